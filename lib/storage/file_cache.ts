@@ -25,6 +25,9 @@ export class FileCache {
   /** Open files by path. The least recently used one comes first. */
   readonly #open = new Map<string, Open>();
   readonly #closings = new Set<Promise<void>>();
+  /** Number of running `use` calls. */
+  #users = 0;
+  #onUnused: (() => void) | null = null;
   #closed = false;
 
   constructor(io: Io, openMax: number, log: StorageLog) {
@@ -49,6 +52,7 @@ export class FileCache {
     } else this.#open.delete(path);
     this.#open.set(path, open);
     open.users++;
+    this.#users++;
     try {
       return await work(await open.opening);
     } catch (error) {
@@ -57,6 +61,7 @@ export class FileCache {
       throw error;
     } finally {
       if (--open.users === 0 && open.doomed) this.#close(open);
+      if (--this.#users === 0) this.#onUnused?.();
     }
   }
 
@@ -68,12 +73,13 @@ export class FileCache {
     this.#doom(open);
   }
 
+  /** Refuses further operations, waits for the running ones, and closes all files. */
   async close(): Promise<void> {
     this.#closed = true;
     const files = [...this.#open.values()];
     this.#open.clear();
     for (const open of files) this.#doom(open);
-    await Promise.allSettled(files.map(({ opening }) => opening));
+    if (this.#users > 0) await new Promise<void>((resolve) => this.#onUnused = resolve);
     // Wait until all files are closed, because another process may open the data directory next.
     await Promise.all(this.#closings);
   }

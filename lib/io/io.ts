@@ -67,6 +67,14 @@ export interface OpenOptions {
   readonly durableWrites?: boolean;
 }
 
+export interface WriteOptions {
+  /**
+   * Keeps the data out of the page cache if the machine can. For large writes that are synced at once and not read soon. No other write to the file may
+   * run at the same time. The data still needs a sync.
+   */
+  readonly bypassCache: boolean;
+}
+
 export interface DirectoryEntry {
   readonly name: string;
   readonly kind: "file" | "directory";
@@ -96,7 +104,7 @@ export interface Disk {
 export interface DiskFile {
   readonly path: string;
   /** Writes the chunks one after another, starting at `offset`. */
-  write(chunks: readonly Uint8Array[], offset: number, deadline: Deadline): Promise<void>;
+  write(chunks: readonly Uint8Array[], offset: number, deadline: Deadline, options?: WriteOptions): Promise<void>;
   /**
    * Makes earlier writes durable with fdatasync. After an error or a passed deadline, the caller must never write or sync this file again
    * (HAZARDS W1, W2).

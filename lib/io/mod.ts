@@ -37,4 +37,5 @@ export type {
   SocketHandler,
   Timer,
   Timers,
+  WriteOptions,
 } from "./io.ts";

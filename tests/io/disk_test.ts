@@ -45,6 +45,26 @@ function conformance(name: string, make: () => { io: Io; root: string; remove():
       expect(await contentOf(path)).toBe("hello World");
     });
 
+    test("write() with bypassCache appends exactly the given bytes, with any alignment and to several files at once", async () => {
+      const lengths = [256 * 1024, 1, 300_001, 4095, 200_000, 3_000_000, 131_072, 9_000_000, 500_000];
+      await Promise.all([1, 2, 3].map(async (id) => {
+        const file = await disk.open(join(root, `uncached-${id}`), { mode: "create" }, soon());
+        await disk.rename(file.path, `${file.path}.moved`, soon());
+        const content = Buffer.alloc(lengths.reduce((sum, length) => sum + length), `${id} is not a power of two`);
+        let end = 0;
+        for (const length of lengths) {
+          const bytes = content.subarray(end, end + length);
+          await file.write([bytes.subarray(0, 7), bytes.subarray(7, 5000), bytes.subarray(5000)], end, soon(), { bypassCache: true });
+          end += length;
+          // Reading puts the end of the file into the page cache, where the next write must not leave old data.
+          const read = Buffer.alloc(end + 1);
+          expect(await file.read(read, 0, soon())).toBe(end);
+          expect(read.subarray(0, end).equals(content.subarray(0, end))).toBe(true);
+        }
+        await file.close(soon());
+      }));
+    });
+
     test("write() accepts more chunks than one system call", async () => {
       const path = join(root, "many");
       const file = await disk.open(path, { mode: "create", durableWrites: true }, soon());

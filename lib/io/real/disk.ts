@@ -7,19 +7,23 @@ import fs from "node:fs";
 import type { Deadline, Deadlines } from "../deadline.ts";
 import type { GarbageRelief } from "./garbage.ts";
 import { IoFailed } from "../errors.ts";
-import type { Disk, DiskFile, OpenOptions } from "../io.ts";
+import type { Disk, DiskFile, OpenOptions, WriteOptions } from "../io.ts";
 import { SyncGate } from "../sync_gate.ts";
+import { BLOCK_BYTES, DirectBuffers } from "./direct_buffers.ts";
 import { lockFile } from "./lock.ts";
 
 /** Maximum number of chunks per system call (IOV_MAX on Linux). */
 const CHUNKS_PER_CALL = 1024;
+/** Smaller writes always use the page cache, because direct I/O needs four more system calls. */
+const DIRECT_BYTES_MIN = 128 * 1024;
 
-const { O_RDONLY, O_RDWR, O_CREAT, O_EXCL, O_DSYNC } = fs.constants;
+const { O_RDONLY, O_RDWR, O_CREAT, O_EXCL, O_DSYNC, O_DIRECT } = fs.constants;
 const FLAGS = { read: O_RDONLY, write: O_RDWR, create: O_RDWR | O_CREAT, exclusive: O_RDWR | O_CREAT | O_EXCL } as const;
 
 /** @param relief collects the garbage of large reads early. Null without a memory limit. */
 export function createRealDisk(deadlines: Deadlines, relief: GarbageRelief | null = null): Disk {
   const syncs = new SyncGate(deadlines);
+  const shared = { deadlines, syncs, relief, direct: new DirectBuffers() };
   const call = <T>(op: string, path: string, deadline: Deadline, start: (done: Done<T>) => void): Promise<T> =>
     deadlines.guard(deadline, path, promised(op, path, start));
 
@@ -28,7 +32,7 @@ export function createRealDisk(deadlines: Deadlines, relief: GarbageRelief | nul
       const opening = promised<number>("open", path, (done) => fs.open(path, flagsOf(options), 0o600, done));
       // Closes a file that opens after the deadline, because the caller has already received an error.
       const fd = await deadlines.guard(deadline, path, opening, (late) => "ok" in late && fs.close(late.ok, () => {}));
-      return new RealFile(path, fd, options.durableWrites === true, deadlines, syncs, relief);
+      return new RealFile(path, fd, options.durableWrites === true, shared);
     },
     async list(path, deadline) {
       const entries = await call<fs.Dirent[]>("list", path, deadline, (done) => fs.readdir(path, { withFileTypes: true }, done));
@@ -67,6 +71,14 @@ export function createRealDisk(deadlines: Deadlines, relief: GarbageRelief | nul
   };
 }
 
+/** The parts of a disk that all of its files use. */
+interface FileDependencies {
+  readonly deadlines: Deadlines;
+  readonly syncs: SyncGate;
+  readonly relief: GarbageRelief | null;
+  readonly direct: DirectBuffers;
+}
+
 class RealFile implements DiskFile {
   readonly path: string;
   readonly #fd: number;
@@ -74,18 +86,25 @@ class RealFile implements DiskFile {
   readonly #deadlines: Deadlines;
   readonly #syncs: SyncGate;
   readonly #relief: GarbageRelief | null;
+  readonly #direct: DirectBuffers;
+  #isClosed = false;
 
-  constructor(path: string, fd: number, durableWrites: boolean, deadlines: Deadlines, syncs: SyncGate, relief: GarbageRelief | null) {
+  constructor(path: string, fd: number, durableWrites: boolean, { deadlines, syncs, relief, direct }: FileDependencies) {
     this.path = path;
     this.#fd = fd;
     this.#durableWrites = durableWrites;
     this.#deadlines = deadlines;
     this.#syncs = syncs;
     this.#relief = relief;
+    this.#direct = direct;
   }
 
-  write(chunks: readonly Uint8Array[], offset: number, deadline: Deadline): Promise<void> {
-    const work = this.#durableWrites ? this.#syncs.run(deadline, () => this.#writeAll(chunks, offset)) : this.#writeAll(chunks, offset);
+  write(chunks: readonly Uint8Array[], offset: number, deadline: Deadline, options?: WriteOptions): Promise<void> {
+    const work = this.#durableWrites
+      ? this.#syncs.run(deadline, () => this.#writeAll(chunks, offset))
+      : options?.bypassCache === true
+      ? this.#writeUncached(chunks, offset)
+      : this.#writeAll(chunks, offset);
     return this.#deadlines.guard(deadline, this.path, work);
   }
 
@@ -117,8 +136,42 @@ class RealFile implements DiskFile {
   }
 
   close(deadline: Deadline): Promise<void> {
+    this.#isClosed = true;
     const work = promised<void>("close", this.path, (done) => fs.close(this.#fd, (error) => done(error ?? null, undefined)));
     return this.#deadlines.guard(deadline, this.path, work);
+  }
+
+  /** Writes whole blocks with direct I/O. The bytes before the first block and after the last one go through the page cache. */
+  async #writeUncached(chunks: readonly Uint8Array[], offset: number): Promise<void> {
+    const start = Math.ceil(offset / BLOCK_BYTES) * BLOCK_BYTES;
+    const end = Math.floor(chunks.reduce((sum, { length }) => sum + length, offset) / BLOCK_BYTES) * BLOCK_BYTES;
+    const blocks = end - start < DIRECT_BYTES_MIN ? null : this.#direct.take(end - start);
+    if (blocks === null) return await this.#writeAll(chunks, offset);
+    let position = start;
+    try {
+      if (start > offset) await this.#writeAll([fill(new Uint8Array(start - offset), chunks)], offset);
+      position += await this.#writeDirect(fill(blocks, dropBytes(chunks, start - offset)), start);
+    } finally {
+      this.#direct.release();
+    }
+    await this.#writeAll(dropBytes(chunks, position - offset), position);
+  }
+
+  /** Returns the number of written bytes. This is 0 if direct I/O is not possible. */
+  async #writeDirect(blocks: Uint8Array, offset: number): Promise<number> {
+    if (this.#isClosed) return 0;
+    let fd: number | null = null;
+    try {
+      // This path leads to the same file even if it was renamed or deleted.
+      fd = await promised<number>("open", this.path, (done) => fs.open(`/proc/self/fd/${this.#fd}`, O_RDWR | O_DIRECT, done));
+      return this.#isClosed ? 0 : await promised<number>("write", this.path, (done) => fs.writev(fd!, [blocks], offset, done));
+    } catch (error) {
+      if (error instanceof IoFailed && error.code === "EINVAL") this.#direct.disable();
+      else if (fd !== null) throw error;
+      return 0;
+    } finally {
+      if (fd !== null) fs.close(fd, () => {});
+    }
   }
 
   /**
@@ -128,6 +181,8 @@ class RealFile implements DiskFile {
   #writeAll(chunks: readonly Uint8Array[], offset: number): Promise<void> {
     return new Promise((resolve, reject) => {
       const step = (rest: readonly Uint8Array[], at: number) => {
+        // The caller may close the file after the deadline. Its descriptor can then belong to another file.
+        if (this.#isClosed) return reject(new IoFailed("write", this.path, "EBADF"));
         const wrote = (error: NodeJS.ErrnoException | null, count: number) => {
           if (error !== null) return reject(failed("write", this.path, error));
           const after = dropBytes(rest, count);
@@ -158,6 +213,14 @@ function failed(op: string, path: string, error: NodeJS.ErrnoException): IoFaile
 
 function flagsOf({ mode, durableWrites }: OpenOptions): number {
   return FLAGS[mode] | (durableWrites === true ? O_DSYNC : 0);
+}
+
+/** Fills `target` with the first bytes of `chunks`, and returns it. */
+function fill(target: Uint8Array, chunks: readonly Uint8Array[]): Uint8Array {
+  for (let index = 0, at = 0; at < target.length; at += chunks[index++]!.length) {
+    target.set(chunks[index]!.subarray(0, target.length - at), at);
+  }
+  return target;
 }
 
 /** Returns `chunks` without their first `count` bytes and without empty chunks. */

@@ -1,11 +1,14 @@
-/** Calls flock(2) in the C library, through Bun's foreign function interface. */
+/** Calls flock(2) and madvise(2) in the C library, through Bun's foreign function interface. */
 import { IoFailed } from "../errors.ts";
-import { bunModule } from "./runtime.ts";
+import { bunModule, isBun } from "./runtime.ts";
 
 const [LOCK_EX, LOCK_NB] = [2, 4];
+const MADV_HUGEPAGE = 14;
+const HUGE_PAGE_BYTES = 2 * 1024 * 1024;
 
 interface Libc {
   readonly flock: (fd: number, operation: number) => number;
+  readonly madvise: (bytes: Uint8Array, length: number, advice: number) => number;
   readonly errno: () => number;
   readonly wouldBlock: number;
 }
@@ -25,14 +28,31 @@ const LIBRARIES: readonly {
 
 /** Locks an open file without waiting. Returns false if the lock is taken. @throws {IoFailed} `ENOTSUP` if no C library can be loaded. */
 export function flock(fd: number, path: string): boolean {
-  const libc = loadLibc(path);
+  const libc = loadLibc();
+  if ("cause" in libc) throw new IoFailed("lock", path, "ENOTSUP", libc);
   if (libc.flock(fd, LOCK_EX | LOCK_NB) === 0) return true;
   const code = libc.errno();
   if (code === libc.wouldBlock) return false;
   throw new IoFailed("lock", path, `errno ${code}`);
 }
 
-function loadLibc(path: string): Libc {
+/**
+ * Returns new memory that starts at a page boundary. Asks the kernel to use huge pages for it, so that the disk can read it in a few large pieces. Returns
+ * null unless this is Bun on Linux.
+ */
+export function hugePages(length: number): Uint8Array | null {
+  if (!isBun || process.platform !== "linux") return null;
+  const libc = loadLibc();
+  if ("cause" in libc) return null;
+  const memory = new Uint8Array(Buffer.allocUnsafeSlow(length + HUGE_PAGE_BYTES).buffer);
+  const start = HUGE_PAGE_BYTES - bunModule("bun:ffi").ptr(memory) % HUGE_PAGE_BYTES;
+  const aligned = memory.subarray(start, start + length);
+  // If the kernel refuses, the memory has normal pages, which also work.
+  libc.madvise(aligned, length, MADV_HUGEPAGE);
+  return aligned;
+}
+
+function loadLibc(): Libc | { readonly cause: unknown } {
   const { dlopen, FFIType, read } = bunModule("bun:ffi");
   let cause: unknown = null;
   for (const { platform, file, errnoSymbol, wouldBlock } of LIBRARIES) {
@@ -40,13 +60,15 @@ function loadLibc(path: string): Libc {
     try {
       const { symbols } = dlopen(file, {
         flock: { args: [FFIType.i32, FFIType.i32], returns: FFIType.i32 },
+        madvise: { args: [FFIType.ptr, FFIType.u64, FFIType.i32], returns: FFIType.i32 },
         [errnoSymbol]: { args: [], returns: FFIType.ptr },
       });
       const location = symbols[errnoSymbol] as unknown as () => number;
-      return { flock: symbols["flock"] as unknown as Libc["flock"], errno: () => read.i32(location() as never, 0), wouldBlock };
+      const { flock, madvise } = symbols as unknown as Libc;
+      return { flock, madvise, errno: () => read.i32(location() as never, 0), wouldBlock };
     } catch (error) {
       cause = error; // Try the next library. If no library loads, the last error is reported.
     }
   }
-  throw new IoFailed("lock", path, "ENOTSUP", { cause });
+  return { cause };
 }

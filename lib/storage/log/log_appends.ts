@@ -9,6 +9,8 @@ import type { LogState } from "./log_state.ts";
 import type { StoredLog } from "./partition_log.ts";
 
 export class LogAppends {
+  /** Whether the latest batches came from the partition's leader. Consumers read them there, so this node need not cache them. */
+  isFollowing = false;
   readonly #dependencies: LogDependencies;
   readonly #log: StoredLog;
   readonly #state: LogState;
@@ -29,6 +31,7 @@ export class LogAppends {
   ): { readonly baseOffset: number; readonly lastOffset: number } {
     this.#state.phase.checkAppend();
     this.#dependencies.admit(bytes.length, internal);
+    this.isFollowing = false;
     const baseOffset = this.#state.end;
     let end = baseOffset;
     let read = 0;
@@ -51,6 +54,7 @@ export class LogAppends {
   appendCopy(bytes: Uint8Array, lease: Lease, nowWallMs: number): void {
     this.#state.phase.checkAppend();
     this.#dependencies.admit(bytes.length, true);
+    this.isFollowing = true;
     const logEnd = this.#state.end;
     const end = this.#endOf(bytes);
     const stored = this.#addToTail(bytes, lease, this.#firstOf(bytes), end, nowWallMs);

@@ -193,7 +193,7 @@ export class StoredLog implements PartitionLog, Participant {
 
   async writeAhead(end: number): Promise<boolean> {
     try {
-      return await this.inTurn(() => this.#tailWriter.writeAhead(end));
+      return await this.inTurn(() => this.#tailWriter.writeAhead(end, { bypassCache: this.#appends.isFollowing }));
     } catch (error) {
       if (!this.isClosed) throw error;
       return false;

@@ -2,7 +2,7 @@
  * Writes, syncs, scans, replaces, truncates and removes the segment files of one log. `reader` reads the files for consumers, and `index` handles the
  * index files. Callers decide when to create or delete a segment.
  */
-import { type BufferPool, type Deadline, IoFailed } from "../../io/mod.ts";
+import { type BufferPool, type Deadline, IoFailed, type WriteOptions } from "../../io/mod.ts";
 import {
   baseOffsetOf,
   BATCH_HEADER_BYTES,
@@ -79,11 +79,17 @@ export class SegmentStore {
   }
 
   /** Writes batches that are not committed yet to the end of an existing file. */
-  async writeAhead(segment: Segment, chunks: readonly Uint8Array[], position: number, byteLength: number): Promise<void> {
+  async writeAhead(
+    segment: Segment,
+    chunks: readonly Uint8Array[],
+    position: number,
+    byteLength: number,
+    options: WriteOptions,
+  ): Promise<void> {
     await this.#dependencies.files.use(
       this.path(segment, ".log"),
       "write",
-      (file) => file.write(chunks, position, this.#deadline("segment.write")),
+      (file) => file.write(chunks, position, this.#deadline("segment.write"), options),
     );
     segment.aheadEnd = position + byteLength;
   }

@@ -1,5 +1,5 @@
 /** Writes the durable batches of one log from memory to its segment files. Syncs nothing. Only one call may run at a time. */
-import { invariant } from "../../io/mod.ts";
+import { invariant, type WriteOptions } from "../../io/mod.ts";
 import type { LogDependencies } from "./log_dependencies.ts";
 import type { LogRepair } from "./log_repair.ts";
 import type { LogState } from "./log_state.ts";
@@ -60,7 +60,7 @@ export class TailWriter {
    * Writes the batches below `end` to their segment although they are not committed yet. Syncs nothing. Returns false if that is not possible any more.
    * `writeSome` later skips these batches.
    */
-  async writeAhead(end: number): Promise<boolean> {
+  async writeAhead(end: number, options: WriteOptions): Promise<boolean> {
     // Batches of earlier large commits are already in the file. They stay in memory for readers.
     const first = this.#state.tail.pendingBelow(end)[0];
     if (first?.position !== first?.segment.aheadEnd) await this.writeAll();
@@ -70,7 +70,7 @@ export class TailWriter {
     const run = this.#state.tail.pendingBelow(end).filter(({ position }) => position >= segment.aheadEnd);
     if (run.length === 0) return true;
     invariant(run[0]!.position === Math.max(segment.written, segment.aheadEnd), "a segment is written without gaps");
-    await this.#store.writeAhead(segment, run.map(({ bytes }) => bytes), run[0]!.position, lengthOf(run));
+    await this.#store.writeAhead(segment, run.map(({ bytes }) => bytes), run[0]!.position, lengthOf(run), options);
     return true;
   }
 }

@@ -1,0 +1,39 @@
+/**
+ * Memory for direct I/O (O_DIRECT), which writes to the disk without the page cache. The address, the length and the file position of such a write must be
+ * multiples of the disk's block size. Measurements: docs/decisions/30.
+ */
+import { hugePages } from "./libc.ts";
+
+/** A multiple of the block size of common disks. */
+export const BLOCK_BYTES = 4096;
+/** Enough for the largest group commit. */
+const MEMORY_BYTES = 8 * 1024 * 1024;
+
+export class DirectBuffers {
+  /** Undefined until the first write needs it. Null if this machine has no direct I/O. */
+  #memory: Uint8Array | null | undefined;
+  #usedBytes = 0;
+  #users = 0;
+
+  /**
+   * Returns an aligned buffer, or null if there is none. Call `release` when the system call has ended.
+   * @param length a multiple of `BLOCK_BYTES`.
+   */
+  take(length: number): Uint8Array | null {
+    if (this.#memory === undefined) this.#memory = hugePages(MEMORY_BYTES);
+    if (this.#memory === null || this.#usedBytes + length > this.#memory.length) return null;
+    this.#users++;
+    this.#usedBytes += length;
+    return this.#memory.subarray(this.#usedBytes - length, this.#usedBytes);
+  }
+
+  /** Releases one buffer. The memory is used again when all buffers are released, which happens after each group commit. */
+  release(): void {
+    if (--this.#users === 0) this.#usedBytes = 0;
+  }
+
+  /** Returns no more buffers. Call this if the file system refuses direct I/O. */
+  disable(): void {
+    this.#memory = null;
+  }
+}

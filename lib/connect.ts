@@ -64,8 +64,8 @@ export const Admin = {
 };
 
 /**
- * Creates a client. Closes all connections if `open` fails.
- * @param open waits until a broker responds, so that `connect` itself reports an unreachable cluster, and not the first call after it.
+ * Creates a client with `open`, and closes all connections if that fails.
+ * @param open must wait for a broker's response, so that `connect` fails if the cluster is unreachable.
  */
 async function connected<Client>(
   options: ClientOptions,

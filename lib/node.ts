@@ -59,7 +59,7 @@ export interface NodeOptions {
   /** Source of the process metrics. The simulator passes its own. */
   readonly meter?: ProcessMeter;
   readonly tuning?: NodeTuning;
-  /** Ends a start that waits for the other nodes of the cluster. `startNode` then throws `StartInterrupted`. */
+  /** Signal that aborts startup while the node waits for the rest of the cluster. `startNode` then throws `StartInterrupted`. */
   readonly interrupted?: AbortSignal;
 }
 
@@ -81,12 +81,12 @@ export interface BootTopic {
 
 /** A setting or flag is invalid. The message says what to do. */
 export class SettingsRefused extends Error {
-  /** As in `KafkaError`, the name that Node.js prints. */
+  /** Class name that Node.js prints for this error. Set explicitly, because the bundler may rename the class. */
   static override readonly name = "SettingsRefused";
   override readonly name = "SettingsRefused";
 }
 
-/** The caller has ended the start. All files and connections are closed. */
+/** Thrown by `startNode` if the caller aborts startup. All files and connections have been closed. */
 export class StartInterrupted extends Error {
   override readonly name = "StartInterrupted";
 }

@@ -31,7 +31,7 @@ export interface ClusterLinks {
   readonly commands: RemoteCommands;
   readonly replicator: Replicator;
   readonly receiver: ReplicaReceiver;
-  /** Executes requests that clients have sent to other nodes. */
+  /** Executes client requests that other nodes forward to this node. */
   readonly incoming: IncomingRequests;
   /** Sends requests of this node's clients to other nodes. */
   readonly outgoing: OutgoingRequests;
@@ -39,13 +39,13 @@ export interface ClusterLinks {
   setController(controller: NodeController): void;
   /** Whether this node and those that it can reach are a majority. */
   hasMajority(): boolean;
-  /** Returns why the start is still waiting. */
+  /** Returns a message that explains what startup is waiting for, for example a leader election. */
   waitsFor(): string;
-  /** Call this when the metadata is usable. Until then, the node logs what it waits for. */
+  /** Stops the periodic warnings that startup is still waiting. Call this once the metadata is usable. */
   started(): void;
   /** Returns the Raft term of this node. It is 0 until the node has voted or received entries. */
   term(): number;
-  /** Closes the connections, and the controller if the start has failed. */
+  /** Cleans up after a failed startup: closes the controller, if it was created, and the connections to other nodes. */
   close(): Promise<void>;
 }
 
@@ -132,8 +132,10 @@ export interface HealthDependencies {
 }
 
 /**
- * Lets other nodes take over while this node's disk does not respond. Also does so while the disk is full, if each partition has enough
- * replicas without this node. Refuses clients while this node gets no metadata or is cut off, so that they use other nodes.
+ * Watches this node's health and moves work to other nodes when needed:
+ * - Disk stalled or failed: gives up leadership.
+ * - Disk full: gives up partition leadership only if every partition has enough replicas without this node.
+ * - Metadata outdated or node isolated: refuses clients, so that they use other nodes.
  */
 export function followHealth({ storage, controller, membership, server, links, nodeId, settings }: HealthDependencies): void {
   const { minInSync } = metadataRules(settings);

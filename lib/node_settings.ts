@@ -42,8 +42,8 @@ export function controllerSettings(
 /** Limit of the memory for requests if `queued.max.request.bytes` is -1 (unlimited). */
 const DEFAULT_REQUEST_BYTES = 24 << 20;
 /**
- * Share of the request memory that records may use before they are flushed to their segment files. This share must be smaller than the
- * share at which paused connections resume reading. Otherwise no connection could resume until the next checkpoint flushes the records.
+ * Maximum share of the request memory that records may hold until they are flushed to segment files. Must stay below the threshold at which
+ * paused connections resume. Otherwise these records alone could keep all connections paused until the next checkpoint.
  */
 const TAIL_SHARE = 1 / 6;
 

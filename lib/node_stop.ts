@@ -34,7 +34,7 @@ export interface NodeParts {
 const LEAVE_MS = 2_000;
 /** Maximum time to wait until the other replicas have all records of the partitions that this node leads. */
 const ACKNOWLEDGE_MS = 100;
-/** Maximum time to close connections while they have no request in progress. Connections that are always busy are closed afterwards. */
+/** Maximum time that the handover waits for client connections to become idle and close. The rest are closed later in the shutdown. */
 const RELEASE_MS = 100;
 /** Share of the shutdown timeout for draining connections. The rest is for the final disk writes. */
 const DRAIN_SHARE = 0.5;
@@ -68,9 +68,8 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
 }
 
 /**
- * Lets other nodes take over before this node stops, without errors for producers, which would wait before they retry. Instead, their
- * requests wait in the sockets until there are new leaders, and are then forwarded to them. Producers look up the new leaders when their
- * connection closes.
+ * Hands partition leadership to other nodes before this node stops. Holds back Produce requests meanwhile and then forwards them to the new
+ * leaders, so that producers get no errors and do not back off. Finally closes the connections, which makes clients refresh their metadata.
  */
 async function handOver({ services, controller, membership, replicas, server, forwarding }: NodeParts, deadline: Deadline): Promise<void> {
   const { clock } = services.io;

@@ -201,7 +201,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     this.#watchDrain();
   }
 
-  /** Stops reading if the requests of all connections use too much memory. Returns false if there is enough memory. */
+  /** Pauses the socket and queues this connection for memory if the broker is over its request memory limit. Returns true if it did. */
   #queueForMemory(): boolean {
     const { budget, io } = this.#shared;
     if (!budget.shouldWait(this, this.#frames.isMidFrame || this.#frames.hasBacklog)) return false;
@@ -213,8 +213,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   }
 
   /**
-   * Leaves the queue for request memory. Called when the connection must first send its replies: it could not use the memory yet, and would
-   * block the connections behind it in the queue.
+   * Gives up this connection's place in the queue for request memory. A connection that must first send its replies cannot use the memory,
+   * and would only block the connections behind it.
    */
   #leaveMemoryQueue(): void {
     const { budget } = this.#shared;
@@ -224,8 +224,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   }
 
   /**
-   * Maximum unsent reply bytes of this connection. Lower while all connections together have too many, to leave memory for clients that
-   * read their replies.
+   * Current limit of unsent reply bytes for this connection. The limit drops while the total of all connections exceeds `unsentBytesTotal`,
+   * so that slow readers cannot use up the memory.
    */
   get #unsentBytesMax(): number {
     const { limits, unsent } = this.#shared;

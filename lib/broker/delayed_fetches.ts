@@ -9,7 +9,7 @@ import type { FetchTarget } from "./fetch_session.ts";
 export interface WatchedPartition {
   readonly partition: Partition;
   readonly target: FetchTarget;
-  /** Result of `partition.readableBytes()` from before the first read. Bytes that have become readable since then count as new. */
+  /** Value of `partition.readableBytes()` before the fetch's first read. Any growth since then counts towards `min_bytes`. */
   readonly readableBytesBefore: number;
 }
 

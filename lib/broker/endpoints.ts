@@ -1,6 +1,6 @@
 /**
- * Decides which brokers a client sees, and under which addresses: those with an endpoint for the listener that the client is connected to. If the
- * client's node forwards requests (`forwarding.listeners`), the client sees only one broker, which seems to lead all partitions.
+ * Decides which brokers and addresses a client sees. Normally, these are all brokers with an endpoint for the client's listener. On a
+ * forwarding listener (`forwarding.listeners`), the client sees a single broker that appears to lead all partitions.
  */
 import type { Controller } from "../controller/types.ts";
 import type { NodeId } from "../protocol/ids.ts";
@@ -12,10 +12,10 @@ export interface ReachableBroker extends NodeEndpoint {
   readonly fenced: boolean;
 }
 
-/** The properties of a connection that decide what its client sees. */
+/** The properties of a connection that determine which brokers and addresses its client sees. */
 export type Viewpoint = Pick<ConnectionInfo, "listener" | "gateway">;
 
-/** Returns the brokers in the order of their ids. */
+/** Returns the brokers that the client sees, sorted by id. */
 export function reachableBrokers(image: MetadataImage, { listener, gateway }: Viewpoint): ReachableBroker[] {
   const reachable: ReachableBroker[] = [];
   for (const broker of [...image.brokers.values()].sort((a, b) => a.id - b.id)) {
@@ -31,8 +31,8 @@ export function reachableBrokers(image: MetadataImage, { listener, gateway }: Vi
 }
 
 /**
- * Returns the address and id of `broker` for responses to this client. If the client's node forwards requests, this is always the only broker that
- * the client sees. Returns null if the client cannot reach the broker.
+ * Returns the id and address at which the client can reach `broker`, or null if there is none. On a forwarding listener, returns the single
+ * broker that the client sees instead.
  */
 export function reachableBroker(image: MetadataImage, broker: number, viewpoint: Viewpoint): ReachableBroker | null {
   const brokers = reachableBrokers(image, viewpoint);
@@ -40,16 +40,16 @@ export function reachableBroker(image: MetadataImage, broker: number, viewpoint:
 }
 
 /**
- * Returns the leader id for responses to this client: the id of the only broker that the client sees, if its node forwards requests, otherwise
- * `leader`. -1 means that there is no leader.
+ * Returns the leader id to report to the client, or -1 if there is no leader. Normally this is `leader`. On a forwarding listener, it is
+ * the id of the single broker that the client sees.
  */
 export function visibleLeader(image: MetadataImage, leader: number, viewpoint: Viewpoint): number {
   return viewpoint.gateway === null || leader === -1 ? leader : reachableBrokers(image, viewpoint)[0]?.nodeId ?? -1;
 }
 
 /**
- * Returns the id of the broker that the client sees as the controller: the Raft leader, or any active broker while there is no Raft leader. Every
- * broker accepts metadata changes and forwards them to the Raft leader, or waits for the next one. Returns -1 if no broker is active.
+ * Returns the controller id to report to the client: the Raft leader if possible, otherwise any active broker, or -1 if none is active. Any
+ * broker will do, because all brokers forward metadata changes to the Raft leader.
  */
 export function controllerIdOf(controller: Controller, own: NodeId, brokers: readonly ReachableBroker[]): number {
   const active = brokers.filter(({ fenced }) => !fenced).map(({ nodeId }) => nodeId);

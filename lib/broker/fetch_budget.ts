@@ -9,7 +9,7 @@ import type { Lease } from "../io/buffers.ts";
 import { invariant } from "../io/mod.ts";
 import type { Deadline, Deadlines } from "../io/deadline.ts";
 
-/** Maximum size of the fetched records that wait to be sent, without the reserve. */
+/** Memory limit for fetched records that wait to be sent. The reserve (`RESERVE_SHARE`) comes on top. */
 export const FETCH_BUDGET_BYTES = 64 * 1024 * 1024;
 /**
  * Minimum number of bytes that the budget grants to a fetch, unless the fetch requests less. With smaller grants, many fetches would read
@@ -18,9 +18,12 @@ export const FETCH_BUDGET_BYTES = 64 * 1024 * 1024;
 const GRANT_BYTES_MIN = 1024 * 1024;
 /** Share of the budget that one client can use. Above this, the client's fetches wait until its earlier replies have been sent. */
 const CLIENT_SHARE = 1 / 8;
-/** Size of the reserve for clients without unsent records, relative to the budget. */
+/**
+ * Size of the reserve, as a share of the budget. The reserve is extra memory for clients that have no unsent records, so that slow readers
+ * cannot starve them.
+ */
 const RESERVE_SHARE = 1 / 2;
-/** Maximum size of the part of the reserve that one fetch gets, relative to the budget. */
+/** Limit on how much one fetch may take from the reserve, as a share of the budget: 64 KiB by default. */
 const RESERVE_GRANT_SHARE = 1 / 1024;
 
 /** Identifies the client of a fetch. Can be any object, but must be the same one for all fetches of a connection. */
@@ -91,8 +94,8 @@ export class FetchBudget {
   }
 
   /**
-   * Corrects the used bytes after a read: replaces the bytes that `take` has granted by the bytes that were read. These can be more,
-   * because the first batch is always read whole. The caller must release the returned lease when the bytes have been sent.
+   * Charges the client for the bytes that a fetch actually read, instead of the bytes that `take` granted. A read can exceed its grant,
+   * because the first batch is always read whole. Release the returned lease when the bytes have been sent.
    */
   settle(grantedBytes: number, usedBytes: number, client: FetchClient): Lease {
     this.#release(grantedBytes - usedBytes, client);

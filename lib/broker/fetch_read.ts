@@ -22,7 +22,7 @@ export interface FetchCandidate {
 
 /** Result for one requested partition: records or an error. */
 export interface FetchRow extends FetchOutcome {
-  /** The partition as this broker led it. Null if the row contains an error. */
+  /** The partition and its leader epoch at the time of the read, to recheck leadership before responding. Null if the row has an error. */
   readonly led: Leadership | null;
   readonly lastStableOffset: number;
   readonly divergingEpoch: EpochEnd | null;
@@ -58,7 +58,10 @@ export function errorRow(target: FetchTarget, error: KafkaErrorName): FetchRow {
   };
 }
 
-/** Returns the finished row of each partition that has an error or no new records. Returns null for partitions that must be read. */
+/**
+ * Builds the response rows that need no log read, because the partition has an error or no new records. The result has one entry per
+ * candidate: its row, or null if the log must be read.
+ */
 function rowsWithoutRecords(candidates: readonly FetchCandidate[], reader: Reader): (FetchRow | null)[] {
   return candidates.map(({ target, partition }) => {
     const { fetchOffset } = target;

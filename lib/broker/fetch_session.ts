@@ -18,7 +18,7 @@ export interface FetchTarget {
   readonly lastFetchedEpoch: number;
 }
 
-/** The part of a partition's result from which a fetch session detects changes since the last response. */
+/** Summary of one partition's fetch result. The session compares it with the previous response to omit unchanged partitions. */
 export interface FetchOutcome {
   readonly target: FetchTarget;
   readonly error: KafkaErrorName | null;
@@ -56,7 +56,8 @@ export interface FetchSessionLimits {
    */
   readonly slots: number;
   /**
-   * A session that was idle for this long can always be evicted. A session in use can be evicted for a larger one if it is older than this.
+   * Time for which a session is safe from eviction. A session that has been idle for longer can be replaced by any new session. A session
+   * that has been in use for longer can be replaced by one with more partitions.
    */
   readonly evictionMs: number;
   /** Maximum number of partitions in a session. A larger session is deleted, and its client sends full fetch requests again. */
@@ -204,8 +205,8 @@ export class FetchSessions {
   }
 
   /**
-   * Evicts a session to make room for a new one with `size` partitions. Chooses a session that was idle for too long, or one that is less important
-   * than the new one (`evictsBefore`). Returns false if there is none.
+   * Evicts a session to make room for a new one with `size` partitions. Returns false if no session can be evicted. Prefers a session that
+   * has been idle for `evictionMs`. Otherwise the evicted session must be older than `evictionMs` and smaller than the new one.
    */
   #evictFor(size: number): boolean {
     const { evictionMs } = this.#limits;

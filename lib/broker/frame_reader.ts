@@ -36,11 +36,11 @@ export class FrameReader {
   readonly #bytesMax: number;
   readonly #sink: FrameSink;
   readonly #release: (length: number) => void;
-  /** The first bytes of a frame whose length and API key arrive in several chunks. */
+  /** Buffer that collects a frame's length prefix and API key if they are split across chunks. */
   readonly #head = new Uint8Array(HEAD_BYTES);
   /**
-   * Number of received bytes of the length prefix and the API key. After the API key has been copied into the frame's buffer, only the length prefix
-   * counts here, and `#filled` counts the API key.
+   * Bytes received so far of the frame's length prefix and API key, from 0 to 6. Drops back to 4 when the API key moves into the frame's
+   * buffer, where `#filled` counts it.
    */
   #headFilled = 0;
   /** Length and API key of the frame that is arriving; -1 and null between frames. */

@@ -17,8 +17,8 @@ export interface ConnectionInfo {
   /** Name of the listener that accepted the connection. */
   readonly listener: string;
   /**
-   * Node that the client is connected to, if that node appears to the client as the only broker (`forwarding.listeners`). Null if the client sees all
-   * brokers.
+   * On a forwarding listener (`forwarding.listeners`): id of the node that the client is connected to and sees as the only broker. Null on
+   * other listeners.
    */
   readonly gateway: NodeId | null;
   /** Whether the client is connected to another node, which forwards its requests to this one. */

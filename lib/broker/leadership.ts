@@ -1,25 +1,25 @@
 /**
- * Confirms that this broker has led partitions while it read them. A broker that was paused or cut off may not know that another one leads them now, and would
- * answer with outdated records. Other brokers take over only when this one has no lease (`controller/read_lease.ts`).
+ * Prevents stale reads by checking after a read that this broker is still the leader. A paused or isolated broker may not know that it has
+ * been replaced. The check uses the read lease: no other broker takes over while the lease is valid (`controller/read_lease.ts`).
  */
 import type { Partition } from "../replication/types.ts";
 import type { RequestContext } from "./handler.ts";
 
-/** A partition as this broker has led it. */
+/** A partition and its leader epoch at the time of a read. Used to detect a leader change before the response is sent. */
 export interface Leadership {
   readonly partition: Partition;
   readonly leaderEpoch: number;
 }
 
-/** Call this before reading the partition. */
+/** Captures the partition's current leader epoch for `confirmLeadership`. Call this before reading the partition. */
 export const leadershipOf = (partition: Partition): Leadership => ({ partition, leaderEpoch: partition.leaderEpoch });
 
 const continues = ({ partition, leaderEpoch }: Leadership): boolean => partition.isLeader && partition.leaderEpoch === leaderEpoch;
 
 /**
- * Call this after reading, right before the response. Waits for up to two seconds if the lease has ended, so that short pauses cause no errors. Returns a
- * function that tells whether this broker still leads a partition. If not, the response must contain NOT_LEADER_OR_FOLLOWER, so that the client looks for the
- * new leader.
+ * Returns a function that checks whether this broker still leads a partition that it has read. Call this right before responding, and
+ * answer NOT_LEADER_OR_FOLLOWER where the check fails. If the read lease has expired, first waits up to two seconds for its renewal, so
+ * that short pauses cause no errors.
  */
 export async function confirmLeadership(
   read: readonly Leadership[],

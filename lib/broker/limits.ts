@@ -18,7 +18,7 @@ export interface BrokerLimits {
   readonly requestsInFlightMax: number;
   /** Maximum size of the replies that one client has not read yet. Above this limit, the client's further requests wait. */
   readonly unsentBytesMax: number;
-  /** If all connections together have more unread reply bytes than this, `unsentBytesScarce` replaces `unsentBytesMax`. */
+  /** Limit of unsent reply bytes over all connections. Above it, each connection's limit drops to `unsentBytesScarce`. */
   readonly unsentBytesTotal: number;
   readonly unsentBytesScarce: number;
   /** A client that reads no reply bytes for this long is disconnected. */
@@ -32,8 +32,8 @@ export interface BrokerLimits {
   readonly frameWindowMs: number;
   readonly frameBytesPerWindowMin: number;
   /**
-   * Stricter limit for an incomplete request while other connections wait for memory: at least `turnBytesMin` bytes in each period of this
-   * length.
+   * Interval in which a client must send at least `turnBytesMin` more bytes of an incomplete request, or be disconnected. Applies only
+   * while other connections wait for the memory of that request.
    */
   readonly turnMs: number;
   readonly turnBytesMin: number;

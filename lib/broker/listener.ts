@@ -168,8 +168,8 @@ export class KafkaServer {
   }
 
   /**
-   * Stops accepting connections. Closes each open one after a response, as soon as no other request is in progress, so that clients lose no request.
-   * Resolves when all are closed, or at the deadline.
+   * Disconnects clients without interrupting a request. Stops accepting connections, and closes each open connection the next time that it
+   * finishes all its requests. Resolves when all connections are closed, or at the deadline.
    */
   async release(deadline: Deadline): Promise<void> {
     this.#refuseAll();

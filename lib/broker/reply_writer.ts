@@ -18,10 +18,7 @@ export class ReplyWriter {
   readonly #queue: ChunkQueue;
   readonly #onProgress: () => void;
   readonly #total: UnsentTotal;
-  /**
-   * Replies that are not in `#queue` yet, as a linked list in the order of the requests. The first one is not ready, so later ones must
-   * wait.
-   */
+  /** Head of the linked list of replies that cannot be sent yet, in request order. The head is not ready and holds back the rest. */
   #first: Slot | null = null;
   #last: Slot | null = null;
   #open = 0;
@@ -104,7 +101,7 @@ export class ReplyWriter {
     this.#onProgress();
   }
 
-  /** Moves the replies before the first unanswered request to the queue. */
+  /** Moves ready replies to the send queue, in request order. Stops at the first request that has no reply yet. */
   #collectReady(): void {
     let slot = this.#first;
     for (; slot !== null && slot.isSettled; slot = slot.next) {

@@ -94,8 +94,8 @@ export class Router {
   }
 
   /**
-   * Returns whether the next request must wait because it appends records, and the disk is slower than the producers, or other nodes are taking over
-   * this node's partitions. If so, calls `onDiskReady` of the producer when the request can start.
+   * Returns true if a request that appends records must wait. This happens while the disk cannot keep up, and during the leadership
+   * handover at shutdown. `producer.onDiskReady` is called when the wait is over.
    */
   mustWaitForDisk(apiKey: number, producer: WaitingProducer): boolean {
     return this.#routes[apiKey]?.handler.appendsRecords === true && this.waitingProducers.mustWait(producer);
@@ -290,7 +290,10 @@ class ActiveRequest implements RequestContext {
     this.route.seconds.observe((this.services.io.clock.mono() - this.#startedAt) / 1000);
   }
 
-  /** Closes the connection, because a missing reply would block all later ones. Stops the node after a broken invariant. */
+  /**
+   * Gives up on a request that cannot be answered. Closes the connection, because the missing reply would block all later replies. Also
+   * stops the node if `error` is a broken invariant.
+   */
   #abandon(error: unknown): void {
     if (error instanceof InvariantBroken) this.router.stop(error);
     const detail = error instanceof Error ? error.stack ?? error.message : String(error);

@@ -32,7 +32,7 @@ export function settingsOf(type: ConfigResourceType, name: string, services: Ser
   }
 }
 
-/** Returns only the settings that have a value for all brokers, with this value. This broker may use another value of its own. */
+/** Returns the dynamic cluster-wide broker defaults. Omits settings without such a default, and ignores this broker's overrides. */
 function defaultsOfAll(rows: readonly ConfigRow[]): ConfigRow[] {
   return rows.flatMap((row) => {
     const ofAll = row.synonyms.find(({ source }) => source === "dynamic-default-broker");

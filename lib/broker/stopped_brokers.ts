@@ -12,7 +12,7 @@ const LISTED_MS = 1_000;
 
 export class StoppedBrokers {
   readonly #clock: Clock;
-  /** For each broker that was active before: when this node learned that the broker is fenced, in monotonic milliseconds. */
+  /** Time at which this node saw each broker change from active to fenced, in monotonic milliseconds. */
   readonly #fencedAt = new Map<number, number>();
   #active: ReadonlySet<number>;
 

@@ -1,6 +1,6 @@
 /**
- * Adds partitions of this node to the transactions of producers. Since KIP-890, a partition joins a transaction with its first batch. For older producers,
- * this node only checks that they have added the partition themselves. Source: KIP-890.
+ * Asks the transaction coordinator to add a partition to a transaction when the transaction's first batch arrives there (KIP-890). Older
+ * producers send AddPartitionsToTxn themselves, so for them this node only verifies that the partition was added.
  */
 import type { Controller } from "../controller/types.ts";
 import { type TransactionCoordinator, TRANSACTIONS_TOPIC } from "../coordinator/mod.ts";

@@ -1,6 +1,6 @@
 /**
- * Lets the partitions of a transactional Produce request join the producer's transaction, before its records are appended. The requests of a connection keep
- * their order, because a request waits until the records of the earlier ones are in the log. Source: KIP-890.
+ * Adds the partitions of a transactional Produce request to the transaction before the records are appended (KIP-890). Later transactional
+ * requests on the same connection wait meanwhile, so that records stay in order.
  */
 import type { KafkaErrorName, ProduceRequest, ProduceResponse } from "../protocol/mod.ts";
 import { isTransactional, readBatchHeader, wholeBatchAt, ZERO_UUID } from "../protocol/mod.ts";
@@ -13,7 +13,7 @@ export const NEW_EPOCHS_SINCE = 12;
 /** First version of Produce whose clients know TRANSACTION_ABORTABLE. */
 const ABORTABLE_SINCE = 11;
 
-/** Results for the partitions that have joined, or could not join, the transaction. */
+/** Outcome of adding a request's partitions to the transaction. `refused` has the error of each partition that could not be added. */
 export interface Joins {
   readonly joined: ReadonlyMap<Partition, TransactionJoin>;
   readonly refused: ReadonlyMap<Partition, KafkaErrorName>;
@@ -22,15 +22,18 @@ export interface Joins {
 type Response = ProduceResponse | typeof NO_REPLY;
 
 const NO_JOINS: Joins = { joined: new Map(), refused: new Map() };
-/** For each connection with transactional records that are not in the log yet: a promise that resolves when the latest of them are appended. */
+/**
+ * For each connection: a promise that resolves when its last pending transactional Produce request has been appended. The next such request
+ * waits for this promise, to keep the order.
+ */
 const appending = new WeakMap<ConnectionInfo, Promise<void>>();
 
 export const hasTransaction = (request: ProduceRequest): boolean =>
   request.topicData.some(({ partitionData }) => partitionData.some(({ records }) => isInTransaction(records)));
 
 /**
- * Appends the records of a request after its partitions have joined the transaction.
- * @param append appends the records before its first `await`.
+ * Adds the request's partitions to the transaction if necessary, then calls `append`.
+ * @param append must append the records before its first `await`, so that they stay in order.
  */
 export function appendInTransaction(
   request: ProduceRequest,
@@ -65,7 +68,7 @@ async function appendLater(
   }
 }
 
-/** Asks the transaction coordinator to add the partitions to the transaction. Returns the partitions that cannot join, with the error. */
+/** Asks the transaction coordinator to add the partitions to the transaction. Returns the partitions that failed, with their errors. */
 async function join(
   request: ProduceRequest,
   context: RequestContext,
@@ -94,7 +97,7 @@ interface Producer {
   readonly partitions: Partition[];
 }
 
-/** Returns the partitions for which this request has the first batch of a transaction, by producer. Usually there is one producer. */
+/** Returns the request's partitions that are not in the transaction yet, grouped by producer. Usually there is only one producer. */
 function producersToJoin(request: ProduceRequest, context: RequestContext): ReadonlyMap<string, Producer> {
   const producers = new Map<string, Producer>();
   for (const { partition, producerId, producerEpoch } of partitionsOf(request, context)) {

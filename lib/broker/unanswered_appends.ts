@@ -1,6 +1,7 @@
 /**
- * Delays later requests of a connection until the records that it produced with `acks=0` are readable. These records have no response, so
- * this class keeps a reply slot open instead: `Router.mayStart` waits for open slots. One slot covers all appends of a group commit.
+ * Lets a client read its own `acks=0` writes: delays the connection's later requests until those records are readable. `Router.mayStart`
+ * waits only for outstanding replies, and `acks=0` has none, so this class keeps a placeholder reply slot open. One slot covers all appends
+ * of a group commit.
  */
 import type { Deadline } from "../io/deadline.ts";
 import type { AcknowledgementWaiter, Partition } from "../replication/types.ts";

@@ -11,7 +11,7 @@ export interface WaitingProducer {
 
 export class WaitingProducers {
   readonly #backpressure: Backpressure;
-  /** At most one entry per connection. The one that has waited longest comes first, so that none waits forever. */
+  /** Producer connections that wait for the disk, oldest first so that none starves. */
   readonly #waiting = new Set<WaitingProducer>();
   #isHeld = false;
 

@@ -78,7 +78,7 @@ interface Reading {
   readonly skipErrors: boolean;
   readonly isolation: "read_uncommitted" | "read_committed";
   readonly printer: Printer;
-  /** Keys of the partitions from which a record was printed. The function `read` adds them. */
+  /** Keys of the partitions from which the consumer has returned a record. The function `read` adds them. */
   readonly handedOut?: Set<string>;
 }
 

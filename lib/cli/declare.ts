@@ -78,10 +78,7 @@ interface Declaration<F extends Flags, A extends Arguments> {
   readonly destroys?: boolean;
   /** Description of the JSON output. If set, the command has the flag --json. */
   readonly json?: string;
-  /**
-   * Whether the command stops by itself after Ctrl-C, when `context.interrupted` is aborted. For all other commands the process exits at
-   * once.
-   */
+  /** Whether the command handles Ctrl-C itself, by watching `context.interrupted`. Otherwise Ctrl-C ends the process at once. */
   readonly endsWhenInterrupted?: boolean;
   /** Whether the command handles signals and ends the process itself. */
   readonly ownsProcess?: boolean;

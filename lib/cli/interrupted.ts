@@ -5,8 +5,8 @@ export async function* untilInterrupted<T>(source: AsyncIterable<T>, signal: Abo
   if (signal.aborted) return;
   const items = source[Symbol.asyncIterator]();
   /**
-   * Ends the wait for the next item. Each item needs a new promise: with a single promise for all items, the runtime would keep all earlier
-   * items in memory.
+   * Resolves the promise that waits for the next item. Called on abort. Each item has its own promise, because racing all items against one
+   * shared abort promise would keep them all in memory.
    */
   let waiting: ((next: null) => void) | null = null;
   const onAbort = () => waiting?.(null);

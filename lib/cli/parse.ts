@@ -57,7 +57,10 @@ function spelledOut(flags: Flags, words: readonly string[]): { readonly options:
   return { options, rest };
 }
 
-/** Returns the flag of a word, its value, and the rest of combined short flags (`-qy`). */
+/**
+ * Parses one flag. Returns its long name and any attached value (`--topic=a`, `-ta`). For combined short flags such as `-qy`, parses the
+ * first and returns the rest (`-y`) as `next`.
+ */
 function named(
   flags: Flags,
   byShort: ReadonlyMap<string, string>,

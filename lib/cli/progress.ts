@@ -47,7 +47,7 @@ export class Progress {
     return this.#clock.mono() - this.#startedAt;
   }
 
-  /** Adds completed work. @param done completed part of `total`. */
+  /** Adds the work completed since the last call. @param done amount of that work, in the unit of `total`. */
   step(records: number, bytes: number, done: number): void {
     this.#records += records;
     this.#bytes += bytes;

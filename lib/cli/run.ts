@@ -59,8 +59,8 @@ async function closed(context: Context, out: Output): Promise<void> {
 }
 
 /**
- * Handles Ctrl-C and SIGTERM. The first signal aborts `signal` if the command stops by itself, and otherwise ends the process. A second
- * signal always ends the process.
+ * Handles Ctrl-C and SIGTERM by ending the process. With `endsByItself`, the first Ctrl-C or SIGTERM only aborts the returned
+ * `AbortSignal`, so that the command can stop cleanly.
  */
 function stopSignals(host: HostProcess, endsByItself: boolean): { readonly signal: AbortSignal; exitCode(): number | null } {
   const controller = new AbortController();

@@ -191,7 +191,10 @@ export interface AdminApi extends AsyncDisposable {
   describeLogDirs(): Promise<readonly LogDir[]>;
   describeProducers(partitions: readonly TopicPartition[]): Promise<readonly PartitionOutcome<readonly ProducerState[]>[]>;
   describeQuorum(): Promise<QuorumDescription>;
-  /** Lists the transactional ids of all brokers. @param filter `olderThanMs` selects transactions that have been open for longer. */
+  /**
+   * Lists the transactional ids of all brokers.
+   * @param filter `olderThanMs` selects transactions that have been open for longer than this time.
+   */
   listTransactions(
     filter?: { readonly states?: readonly string[]; readonly producerIds?: readonly number[]; readonly olderThanMs?: number },
   ): Promise<readonly TransactionListing[]>;
@@ -200,8 +203,8 @@ export interface AdminApi extends AsyncDisposable {
   fenceProducers(ids: readonly string[]): Promise<ReadonlyMap<string, Outcome<void>>>;
   /**
    * Finds transactions that are open in a partition although their coordinator has forgotten them. They block `read_committed` consumers.
-   * @param options `olderThanMs` ignores transactions with newer records. Default 900 000: the longest transaction that brokers allow by
-   * default.
+   * @param options `olderThanMs` is the minimum age of a transaction's last record. Default 900 000, like the broker setting
+   * `transaction.max.timeout.ms`.
    */
   findHangingTransactions(
     partitions: readonly TopicPartition[],

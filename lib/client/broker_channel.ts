@@ -188,8 +188,9 @@ export class BrokerChannel implements ConnectionOwner {
   }
 
   /**
-   * Closes the connection if the response to a request that has timed out does not arrive. Responses arrive in order, so a missing one blocks all later
-   * ones. Normally waits until `requestTimeoutMs` after the request was sent, because the caller's own timeout may have been much shorter.
+   * Closes the connection if a timed-out request stays unanswered: responses arrive in order, so a missing one blocks all later ones. The
+   * broker gets `requestTimeoutMs` from the time of sending, even if the caller's timeout was shorter. Connections for fetches and joins
+   * are closed at once.
    */
   #closeIfStuck(call: AnyCall): void {
     const connection = this.#connection;

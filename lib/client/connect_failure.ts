@@ -11,6 +11,7 @@ const ADVICE: Readonly<Record<string, string>> = {
 };
 
 /**
+ * Creates the error for a failed connection attempt, with advice on what to check.
  * @param name the broker with its address.
  * @param isAdvertised whether the cluster returned the address. Otherwise it is from `bootstrapServers`.
  * @param cause error of the connection attempt, or of the first request.

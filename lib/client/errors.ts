@@ -57,7 +57,7 @@ export class CorruptBatch extends KafkaError {
 
 /**
  * Waits for `work` until the deadline.
- * @param action completes "Cannot ", for example `get metadata`.
+ * @param action for the error message "Cannot <action>: …", for example `get metadata`.
  * @throws {KafkaError} `REQUEST_TIMED_OUT` if the deadline passes first.
  */
 export async function inTime<T>(deadlines: Deadlines, deadline: Deadline, action: string, work: Promise<T>): Promise<T> {
@@ -71,7 +71,7 @@ export async function inTime<T>(deadlines: Deadlines, deadline: Deadline, action
 
 /**
  * Creates the error for an error code in a response.
- * @param action completes "Cannot ", for example `describe topic "orders"`.
+ * @param action for the error message "Cannot <action>: …", for example `describe topic "orders"`.
  * @param detail the broker's own message, if any.
  */
 export function failureOf(code: number | KafkaErrorName, action: string, detail: string | null = null): KafkaError {

@@ -34,7 +34,7 @@ export function expectAtLeast<Name extends string>(options: Readonly<Record<Name
   }
 }
 
-/** Always throws `INVALID_CONFIG`. `why` completes "Cannot use the options: ". */
+/** Throws `INVALID_CONFIG` with the message "Cannot use the options: <why>". */
 export function rejectOptions(why: string): never {
   throw new KafkaError("INVALID_CONFIG", `Cannot use the options: ${why}`);
 }

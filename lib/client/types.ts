@@ -142,8 +142,9 @@ export interface ProducerOptions extends ClientOptions {
   /** Compression of record batches. Default `"none"`. */
   readonly compression?: CompressionType;
   /**
-   * Time that each batch waits for more records. Default: only batches of up to 16 KiB wait, for at most 5 ms, and only while their broker
-   * has unanswered requests. In any case, batches wait while the broker has `inFlightMax` unanswered requests.
+   * Time that a batch waits for more records before it is sent. If not set, a batch for an idle broker is sent at once, and a small batch
+   * (up to 16 KiB) for a busy broker waits up to 5 ms. With or without this option, no batch is sent while its broker has `inFlightMax`
+   * unanswered requests.
    */
   readonly lingerMs?: number;
   /** Maximum size of a batch in bytes. A full batch is sent at once. Default 262 144. */
@@ -226,9 +227,11 @@ export interface ConsumerOptions extends ClientOptions {
   readonly groupId?: string;
   readonly groupInstanceId?: string;
   /**
-   * `"consumer"` is the protocol of KIP-848: the broker assigns the partitions, and a new member interrupts only the partitions that it
-   * takes over. A group can have members of both protocols. Default of `Consumer.connect`: `"consumer"` if the cluster supports it, and
-   * `"classic"` if one of `assignors`, `sessionTimeoutMs` and `heartbeatIntervalMs` is set.
+   * Rebalance protocol. With `"consumer"` (KIP-848), the broker assigns the partitions, and a new member interrupts only the partitions
+   * that it takes over. A group can have members of both protocols.
+   *
+   * By default, `Consumer.connect` uses `"classic"` if `assignors`, `sessionTimeoutMs` or `heartbeatIntervalMs` is set, or if the cluster
+   * does not support KIP-848. Otherwise it uses `"consumer"`.
    */
   readonly groupProtocol?: "classic" | "consumer";
   /** Assignors, the preferred one first. All members must have one in common. Default `["range", "cooperative-sticky"]`, as in Java. */

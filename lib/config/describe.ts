@@ -59,8 +59,8 @@ interface ConfiguredRow {
 }
 
 /**
- * Returns whether a setting has its default value. Apache Kafka stores the default of min.insync.replicas as a value for all brokers.
- * Therefore a value for all brokers also counts as the default, if the two are equal.
+ * Returns whether a setting has its default value. A cluster-wide override that equals the default counts too, because Apache Kafka stores
+ * such an override for `min.insync.replicas` by itself.
  */
 export const isDefault = ({ value, source, synonyms }: ConfiguredRow): boolean =>
   source === "default" || source === "dynamic-default-broker" && value === synonyms.find((one) => one.source === "default")?.value;
@@ -68,8 +68,8 @@ export const isDefault = ({ value, source, synonyms }: ConfiguredRow): boolean =
 const NO_EFFECT = "No effect in Barnabas: ";
 
 /**
- * Returns the reason why a setting has no effect, from the broker's documentation of the setting. Null if the setting has an effect, or if
- * the broker is not Barnabas.
+ * Extracts the reason after "No effect in Barnabas: " from a setting's documentation in DescribeConfigs. Returns null if there is no such
+ * note: the setting has an effect, or the response came from another broker, such as Apache Kafka.
  */
 export function noEffectIn(documentation: string | null): string | null {
   return documentation?.split(NO_EFFECT)[1]?.split(". Accepted: ")[0] ?? null;

@@ -54,7 +54,10 @@ export function groupDefaultProblems(settings: BrokerSettings): readonly string[
   return problems;
 }
 
-/** Returns an error message if the settings of a group are outside of the limits, or null. @param overrides valid numbers. */
+/**
+ * Returns an error message if a group's settings violate the broker's limits, or null.
+ * @param overrides the group's settings. Numeric values must already be validated as numbers.
+ */
 export function checkGroupConfigs(settings: BrokerSettings, overrides: ReadonlyMap<string, string>): string | null {
   const all = ranges(settings);
   for (const { name, min, max } of all) {

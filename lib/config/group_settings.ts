@@ -10,8 +10,8 @@ import type { Synonym } from "./setting.ts";
 const consumer = (brokerName: string) => ({ synonyms: [{ name: brokerName, multiplier: 1 } satisfies Synonym] });
 
 /**
- * Returns a function for declaring settings that have no effect, all for the same reason. Its argument is the name of the broker setting
- * that contains the default.
+ * Returns a helper that marks settings as having no effect, with `noEffect` as the reason. The helper takes the name of the broker setting
+ * that provides the default, if there is one.
  */
 const withoutEffect = (noEffect: string) => (brokerName?: string) => ({
   noEffect,

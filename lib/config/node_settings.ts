@@ -87,7 +87,7 @@ export class NodeSettings {
     for (const [coarse, fine] of COARSER) if (this.sourced(fine)[0]!.source === "default") this.#takeCoarser(coarse, fine);
   }
 
-  /** Uses the value of a setting with a larger unit, if it is set: `log.retention.hours` for `log.retention.ms`. */
+  /** If `coarse` is set, converts its value to milliseconds and uses it for `fine`: `log.retention.hours` for `log.retention.ms`. */
   #takeCoarser(coarse: string, fine: string): void {
     const [given] = this.sourced(coarse);
     if (!given || given.source === "default") return;
@@ -99,8 +99,8 @@ export class NodeSettings {
 }
 
 /**
- * Pairs of settings for the same value. The first setting of a pair applies only if the second one is not set. If several pairs set the
- * same value, the last pair in this list counts.
+ * Pairs of [fallback, setting]: the fallback applies if the setting is not set. Later pairs win, so `log.retention.minutes` overrides
+ * `log.retention.hours`.
  */
 const COARSER = [
   ["log.retention.hours", "log.retention.ms"],

@@ -55,8 +55,8 @@ const JAVA = { group: "Java", why: "Barnabas does not use Java; memory is limite
 const LOG4J = { group: "logging", why: "set logging.level instead; the log goes to standard error" };
 
 /**
- * Environment variables that are not settings, with the reason why they have no effect, for the log. With null, the log does not mention
- * them.
+ * Patterns of environment variables that are ignored because they are not settings, such as `KAFKA_HEAP_OPTS`. Each has an explanation for
+ * the log, or null to ignore the variable silently.
  */
 const VARIABLES: readonly (readonly [RegExp, { readonly group: string; readonly why: string } | null])[] = [
   [/^KAFKA_(?:HEAP_OPTS|OPTS|JVM_PERFORMANCE_OPTS|GC_LOG_OPTS|JMX_OPTS|JMX_PORT|JMX_HOSTNAME)$/, JAVA],

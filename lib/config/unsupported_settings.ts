@@ -196,8 +196,8 @@ export function unsupportedRule(name: string): UnsupportedSetting | null {
 }
 
 /**
- * Decides on the value of "controller.quorum.bootstrap.servers". Accepts the address of this node, and any addresses if the nodes are also
- * in "controller.quorum.voters".
+ * Validates "controller.quorum.bootstrap.servers". If "controller.quorum.voters" is set, any value is accepted. Otherwise the value must be
+ * empty or a single address of this node.
  */
 function controllers(value: string, name: string, given: Given): SettingSupport {
   const addresses = words(value);

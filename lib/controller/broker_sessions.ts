@@ -1,6 +1,6 @@
 /**
- * Fences brokers that no longer respond, so that others take over their partitions. Only the Raft leader does this. Its heartbeats show which nodes
- * respond, and closed connections show at once that a process has ended.
+ * Fences brokers that no longer respond, so that others take over their partitions. Only the Raft leader does this. It detects failures
+ * through unanswered Raft heartbeats and, much sooner, through closed connections.
  */
 import type { Io, Timer } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
@@ -14,15 +14,18 @@ export interface BrokerSessionsOptions {
   readonly image: () => MetadataImage;
   /** Returns the time at which the process of a node has probably ended. Null if it seems to run. */
   readonly downSince: (node: NodeId) => number | null;
-  /** Returns whether the process of a node has certainly ended. It then has no lease. */
+  /** Returns whether the process of a node has certainly ended. If so, fencing need not wait for its read lease to expire. */
   readonly hasEnded: (node: NodeId) => boolean;
   /** Fences brokers if this node is still the Raft leader. */
   readonly fence: (brokers: readonly BrokerInstance[]) => Promise<unknown>;
-  /** Whether a step of Raft is running. A change is then proposed only later, and a broker could get a new lease before. */
+  /**
+   * Returns whether a Raft step is running. Fencing is postponed during a step, because its proposal would be delayed and the broker could
+   * renew its read lease meanwhile.
+   */
   readonly isStepping: () => boolean;
   /** Time without a response after which a broker is fenced. */
   readonly sessionMs: number;
-  /** Time without a response after which a broker certainly has no lease, and does not answer consumers any more. */
+  /** Time without a response after which a broker's read lease has certainly expired, so that it no longer serves consumers. */
   readonly leaseMs: number;
 }
 

@@ -35,10 +35,10 @@ export class CommandRouter {
   }
 
   /**
-   * Executes a command. When it resolves, the result is visible in this node's metadata.
+   * Executes a command. By default, resolves when the result is visible in this node's metadata.
    * @param isDryRun whether to only check the command (`validate_only`).
-   * @param untilVisible with false, resolves when the result is committed. Use this if the disk of this node may not respond.
-   * @throws {NotController} only if this node is the only voter, or stops.
+   * @param untilVisible false skips the wait for this node to apply a remote leader's result. Use this if the local disk may hang.
+   * @throws {NotController} if this node is the only voter, stops, or reaches no leader before the deadline.
    * @throws {Overloaded}
    * @throws {DeadlineExceeded} The outcome is then unknown.
    */

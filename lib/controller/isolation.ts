@@ -1,6 +1,6 @@
 /**
- * Detects that this node is cut off from the others while they may have a leader. Clients must then use the other nodes: this one would keep their requests
- * until these time out, and name itself as the leader of its partitions.
+ * Detects that this node is on the minority side of a network partition, while the majority may have a Raft leader. Clients must then
+ * switch to other nodes: here their requests would time out, and stale metadata would still name this node as partition leader.
  */
 import type { Io, Timer } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
@@ -11,7 +11,7 @@ export interface IsolationOptions {
   readonly controller: NodeController;
   readonly peers: {
     isConnected(node: NodeId): boolean;
-    /** Returns false if it is known that the node does not run, and true if that is unknown. */
+    /** Returns true unless the node is known to be down. */
     mayRun(node: NodeId): boolean;
   };
   readonly onChange: (isIsolated: boolean) => void;

@@ -13,7 +13,10 @@ export interface LeaderTasksOptions {
   readonly settings: ControllerSettings;
   readonly raft: Raft;
   readonly image: () => MetadataImage;
-  /** Executes the changes only while this node leads. They are not sent to a new leader, because they depend on which nodes this node can reach. */
+  /**
+   * Proposes changes while this node is the Raft leader. Changes are never forwarded to a new leader, because they are based on which
+   * brokers this node can reach.
+   */
   readonly proposals: Proposals;
   readonly peers: Peers | null;
   readonly isStepping: () => boolean;

@@ -1,6 +1,6 @@
 /**
- * Registers this broker, fences it while it cannot serve clients, and unfences it afterwards. The controller also fences brokers that do not respond.
- * A broker that learns that it is fenced can communicate again, so it asks to be unfenced.
+ * Registers this broker, fences it while it cannot serve clients, and unfences it afterwards. If the controller has fenced this broker for
+ * not responding, the broker requests unfencing once it sees that in the metadata.
  */
 import type { Deadline, Io, Timer } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
@@ -8,7 +8,7 @@ import { logOf } from "../telemetry/mod.ts";
 import { READ_LEASE_MS_MAX } from "./read_lease.ts";
 import type { BrokerRegistration, Controller } from "./types.ts";
 
-/** Wait before a fenced broker returns, so that an unstable connection does not move leaders back and forth all the time. */
+/** Delay before a fenced broker requests unfencing, so that an unstable connection does not keep moving leaders back and forth. */
 const RETURN_AFTER_MS = 200;
 const COMMAND_MS = 10_000;
 
@@ -27,10 +27,11 @@ export class Membership {
   /** Whether the disk is full. This broker is then fenced only if all partitions accept writes without it. */
   #isFull = false;
   /**
-   * Whether other brokers have taken over since this broker became unavailable. While its disk does not respond, its own metadata does not show this.
+   * Whether the controller has fenced this broker at the broker's own request. Tracked here because the local metadata is not updated while
+   * the disk hangs.
    */
   #isReplaced = false;
-  /** Whether the controller can still accept the request to replace this broker because its disk is full. */
+  /** Whether this broker has requested fencing because its disk is full, and does not yet appear as fenced in the metadata. */
   #mayBeReplaced = false;
   #isChanging = false;
   #timer: Timer | null = null;
@@ -92,7 +93,7 @@ export class Membership {
     else void this.#change(false);
   }
 
-  /** Logs that the controller has accepted a request with `unlessNeeded`. */
+  /** Logs that other brokers take over, once the metadata shows that this broker was fenced because of its full disk. */
   #reportIfReplaced(): void {
     if (!this.#mayBeReplaced || this.#controller.image.brokers.get(this.#id)?.fenced !== true) return;
     this.#mayBeReplaced = false;

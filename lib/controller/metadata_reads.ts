@@ -1,6 +1,6 @@
 /**
- * Lets this node answer requests for metadata from its own state. If it has not heard from the Raft leader for some time, it may have been paused or cut off.
- * It then first waits until it has applied everything that was committed meanwhile.
+ * Checks that the local metadata is current before this node answers a request from it. Without recent contact with the Raft leader, the
+ * node may have been paused or cut off, so it first catches up with the leader's commit index.
  */
 import { type Deadline, DeadlineExceeded, type Io, narrow, Overloaded } from "../io/mod.ts";
 import type { Raft } from "../raft/mod.ts";

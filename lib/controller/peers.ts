@@ -19,8 +19,8 @@ export interface Peers {
   /** Returns the time of the last `onPeerDown` for the node, or null if the node has connected again since. */
   downSince(node: NodeId): number | null;
   /**
-   * Returns whether the process of a node has ended: its connections were closed, and the operating system has then refused a new one. A process that is
-   * only cut off still listens.
+   * Returns whether the process of a node has certainly ended: its connections were closed, and its machine then refused a new one. A
+   * network partition alone does not cause such a refusal.
    */
   hasEnded(node: NodeId): boolean;
 }

@@ -13,7 +13,7 @@ export class Propagation {
   readonly #io: Io;
   readonly #raft: Raft;
   readonly #isActive: (id: NodeId) => boolean;
-  /** Functions that end a wait, with the index of the entry. */
+  /** Pending `applied` calls: maps the callback that resolves each call to the Raft index that it waits for. */
   readonly #waiting = new Map<() => void, number>();
 
   constructor(io: Io, raft: Raft, isActive: (id: NodeId) => boolean) {
@@ -22,7 +22,10 @@ export class Propagation {
     this.#isActive = isActive;
   }
 
-  /** Resolves when all active brokers have applied the entry, at the latest after two seconds or half of the time until the deadline. */
+  /**
+   * Resolves when all active brokers have applied the entry. Stops waiting after two seconds or halfway to the deadline, whichever comes
+   * first.
+   */
   applied(index: number, deadline: Deadline): Promise<void> {
     if (this.#appliedByAll >= index) return Promise.resolve();
     const { deadlines, clock } = this.#io;

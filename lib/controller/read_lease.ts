@@ -1,22 +1,22 @@
 /**
- * Tells whether this broker may answer consumers as the leader of its partitions. It may while no other broker can have taken over: the controller removes a
- * broker only when the broker's lease has ended (`broker_sessions.ts`).
+ * The lease that lets this broker serve consumers as partition leader. While the lease is valid, no other broker can have taken over,
+ * because the controller waits for it to expire before fencing the broker (`broker_sessions.ts`).
  */
 import { type Deadline, type Io, narrow } from "../io/mod.ts";
 import { defaultRaftSettings, type Raft } from "../raft/mod.ts";
 
-/** Time after which a broker that was replaced certainly has no lease any more. */
+/** Upper bound on how long a broker's read lease can stay valid after the broker is fenced. */
 export const READ_LEASE_MS_MAX = defaultRaftSettings.voteRefusalMs + 100;
 
-/** Time without a lease in which requests wait for a new one. Longer than the election of a new controller, so that clients see no error then. */
+/** How long requests wait for an expired lease to be renewed. Longer than a controller election, so that clients see no errors. */
 const WAIT_MS = 2_000;
 
 export class ReadLease {
   readonly #io: Io;
   readonly #raft: Raft;
-  /** Checks of the calls of `confirmed` that wait. */
+  /** One callback per pending `confirmed` call. Each checks whether its call can stop waiting. */
   readonly #waiting = new Set<() => void>();
-  /** Number of requests of this broker to be replaced by others. */
+  /** Number of `suspend` calls still in effect. The lease is invalid while this is above 0. */
   #suspensions = 0;
   /** Time at which a request first found no lease. Null while there is one. */
   #missingSince: number | null = null;
@@ -55,7 +55,7 @@ export class ReadLease {
     return this.isValid;
   }
 
-  /** Call this after each step of Raft. */
+  /** Resolves the pending `confirmed` calls that can stop waiting. Call this after each step of Raft. */
   check(): void {
     if (this.#missingSince === null) return;
     if (this.isValid) this.#missingSince = null;
@@ -63,8 +63,8 @@ export class ReadLease {
   }
 
   /**
-   * Gives up the lease until the returned function is called. Call this before this broker asks the controller to let others take over, because the controller
-   * then does not wait for the end of the lease.
+   * Gives up the lease until the returned function is called. Call this before the broker requests its own fencing, because the controller
+   * grants that request without waiting for the lease to expire.
    */
   suspend(): () => void {
     this.#suspensions++;

@@ -46,7 +46,7 @@ export interface QuorumStatus {
 }
 
 export interface ControllerStats {
-  /** Number of calls of `Controller.current`, and of those that resolved at once. */
+  /** Total number of `Controller.current` calls. `readsUnderLease` counts those that resolved at once. */
   readonly reads: number;
   readonly readsUnderLease: number;
   /** Duration of the steps of the Raft driver. Each one blocks the event loop. */
@@ -57,8 +57,8 @@ export interface Controller {
   readonly stats: ControllerStats;
   readonly image: MetadataImage;
   /**
-   * Call this before a request about the metadata is answered. Resolves with true when `image` contains everything that was committed before, and with
-   * false if this is unknown after half a second.
+   * Call this before answering a request from `image`. Resolves with true at once if this node has a Raft lease, otherwise after catching
+   * up with the Raft leader. Resolves with false if that does not succeed within half a second.
    */
   current(deadline: Deadline): Promise<boolean>;
   readonly readLease: Pick<ReadLease, "isValid" | "confirmed" | "suspend">;

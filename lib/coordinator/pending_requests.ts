@@ -11,9 +11,9 @@ export const UNKNOWN_OUTCOME = "REQUEST_TIMED_OUT" satisfies KafkaErrorName;
 interface PendingRequest {
   readonly errorReply: (error: KafkaErrorName) => unknown;
   readonly timeoutError: KafkaErrorName;
-  /** The reply, if it was given while `start` ran. Most requests are answered during that call, and need neither a promise nor a timeout. */
+  /** The reply, if the request was answered synchronously during `open`. Most are, and so need neither a promise nor a timeout. */
   reply: unknown;
-  /** Null while `start` runs. */
+  /** Resolves the promise that `open` returned. Null until `open` has created that promise. */
   resolve: ((reply: unknown) => void) | null;
   timeout: TimerHandle | null;
 }

@@ -75,7 +75,7 @@ export function coordinatorSettings(
   };
 }
 
-/** Returns a view of the settings of consumer groups without overrides. Each heartbeat reads only a few of them. */
+/** Returns the broker-wide defaults for consumer groups. The fields are getters, because a heartbeat reads only a few of them. */
 function consumerGroupSettings(settings: BrokerSettings): ConsumerGroupSettings {
   return {
     get sessionTimeoutMs() {

@@ -30,7 +30,7 @@ export type ShardState = "loading" | "active" | "closed";
 
 export class ShardHost<Command, Append extends { readonly token: number }, S extends Shard<Command, Append>> {
   readonly partition: Partition;
-  /** Only for reading its state. All changes go through `request` and `submit`. */
+  /** The state machine. Callers may only read its state: all changes go through `request` and `submit`. */
   readonly shard: S;
   readonly #io: Io;
   readonly #pending: PendingRequests;

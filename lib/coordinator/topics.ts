@@ -13,7 +13,7 @@ type Matches = (topic: string) => boolean;
 interface Found {
   /** Null if the expression is invalid. */
   readonly matches: Matches | null;
-  /** Matching topics in ascending order. Null if topics were created or deleted since. */
+  /** Cached names of the matching topics, in ascending order. Reset to null when a topic is created or deleted. */
   topics: readonly string[] | null;
 }
 

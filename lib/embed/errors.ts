@@ -10,7 +10,7 @@ export class RequestRefused extends Error {
   }
 }
 
-/** A wait timed out. The message says what happened instead. */
+/** Thrown when a wait for an event, a condition or records times out. The message has details, such as how many records arrived. */
 export class WaitTimeoutError extends Error {
   override readonly name = "WaitTimeoutError";
 }

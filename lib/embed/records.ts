@@ -137,7 +137,7 @@ class Reader {
   }
 }
 
-/** Watches partitions for new records. `next` also reports records that arrived before the call. */
+/** Watches partitions for new records. If records arrive between two calls of `next`, the second call returns at once. */
 function waker(node: RunningNode, partitions: readonly Partition[], deadline: Deadline) {
   let isChanged = false;
   let isOver = false;

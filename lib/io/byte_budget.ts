@@ -106,7 +106,10 @@ export class ByteBudget {
     return true;
   }
 
-  /** Counts the bytes of a frame as held, because the frame is now complete. The reader is then no longer exempt from the soft limit. */
+  /**
+   * Moves a frame's bytes from the count of incomplete frames to the count of complete frames. If the reader was allowed to exceed the soft
+   * limit to finish this frame, that exemption ends.
+   */
   completed(bytes: number, reader: ByteReader): void {
     this.#partial -= bytes;
     this.#held += bytes;

@@ -42,8 +42,8 @@ export interface Deadlines {
   /** Returns metrics for each operation name: how many operations exceeded their deadline, and how much of their time limit they used. */
   stats(): readonly DeadlineStats[];
   /**
-   * From now on, stops the system timer whenever no deadline is pending. Called when a broker closes, because a running timer would keep
-   * the broker in memory. The `Io` can still be used.
+   * Lets a closed broker be garbage collected: from now on, the system timer stops whenever no deadline is pending. A running timer would
+   * keep the broker in memory. Deadlines still work after this call.
    */
   rest(): void;
 }
@@ -65,7 +65,7 @@ export interface DeadlineStats {
   readonly shareSum: number;
 }
 
-/** Upper bounds of `usedShare`, except for the last element, which counts all operations. */
+/** Bucket bounds of the `usedShare` histogram, as fractions of the time limit. The histogram's last bucket has no bound. */
 export const SHARE_BOUNDS: readonly number[] = [0.01, 0.1, 0.5, 1];
 
 /**

@@ -44,7 +44,7 @@ export interface Timers {
   after(delayMs: number, fire: () => void, keepsAlive?: boolean): Timer;
   /** Calls `fire` in a later turn of the event loop, after pending I/O callbacks. */
   soon(fire: () => void): void;
-  /** Calls `fire` after a delay that can be a fraction of a millisecond. `after` rounds it up. Costs more than `after`. */
+  /** Calls `fire` after `delayMs`, with sub-millisecond precision. More expensive than `after`, which rounds up to whole milliseconds. */
   precisely(delayMs: number, fire: () => void): void;
 }
 

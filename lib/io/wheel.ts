@@ -194,5 +194,5 @@ function ringOfNobody(): Waiter {
   return sentinel;
 }
 
-/** Placeholder callback for the start of a ring. Never called. */
+/** Placeholder callback for the sentinel node of a slot's linked list. Never called. */
 function nothing(): void {}

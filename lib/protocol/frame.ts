@@ -61,7 +61,10 @@ export function cutFrames(bytes: Uint8Array, bytesMax: number, bytesMin = REQUES
   return { frames, consumed: at, needed };
 }
 
-/** Detects TLS, whose records start with a type from 20 to 23 and version 3.x, and HTTP, which starts with a method name or, in a response, with "HTTP". */
+/**
+ * Guesses from the first bytes whether the peer speaks TLS or HTTP instead of the Kafka protocol. TLS starts with a record type from 20 to
+ * 23 and version 3.x. HTTP starts with a method name or "HTTP".
+ */
 function looksLike(bytes: Uint8Array, at: number): "TLS" | "HTTP" | null {
   const first = bytes[at]!;
   if (first >= 20 && first <= 23 && bytes[at + 1] === 3) return "TLS";

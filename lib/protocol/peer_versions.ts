@@ -1,6 +1,6 @@
 /**
- * Versions of the protocol between the nodes of a cluster. All modules with such messages use them. If you change one of these messages, increase the versions:
- * nodes without a common version do not connect, and say which of them must be upgraded.
+ * Supported version range of the protocol between nodes. One range covers all messages between nodes: increase it whenever one of them
+ * changes. Nodes without a common version refuse to connect, and report which node needs an upgrade.
  */
 export const PEER_VERSIONS = { minVersion: 1, maxVersion: 1 } as const;
 

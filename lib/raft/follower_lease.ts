@@ -1,8 +1,9 @@
 /**
- * The lease of a follower. While it lasts, the follower has applied all entries that are older than the lease, so it can answer reads from its applied state.
+ * A read lease, which lets a follower answer reads from its own state. The lease guarantees that the follower has applied all entries that
+ * were committed before the lease started.
  *
- * The lease starts when the follower sends a reply that then reaches the leader. The leader proves this by repeating the time of the reply in a later message.
- * So a message that was delayed, or that waited while the follower was paused, cannot extend the lease.
+ * The follower puts a timestamp in each reply, and the leader echoes it in a later message. The lease starts at that timestamp, not when
+ * the echo arrives. So network delays and process pauses cannot extend the lease.
  */
 interface Confirmation {
   readonly startsAt: number;
@@ -12,7 +13,7 @@ interface Confirmation {
 }
 
 export class FollowerLease {
-  /** Added to all times in messages. A restarted follower has another offset, and ignores the times of its predecessor. */
+  /** Random value added to the timestamps in replies, so that a restarted follower ignores echoes meant for its previous process. */
   readonly #offset: number;
   #startsAt = -Infinity;
   #next: Confirmation | null = null;
@@ -27,7 +28,10 @@ export class FollowerLease {
     return Math.floor(now) + this.#offset;
   }
 
-  /** Handles the stamp that the leader has repeated, after the entries of the same message were appended. */
+  /**
+   * Handles the leader's echo of a timestamp from `stamp()`. The lease is renewed once the entry at `index` is applied. Call this after
+   * appending the entries of the same message.
+   */
   confirmed(stamp: number, index: number, term: number, now: number): void {
     const startsAt = stamp - this.#offset;
     if (startsAt < 0 || startsAt > now) return;

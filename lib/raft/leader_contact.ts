@@ -1,15 +1,14 @@
 /**
- * A leader's lease is based on the replies of its followers. This class tracks which nodes may have a lease to which this node has contributed. Until
- * all of these leases have ended, this node must not vote for a candidate. A lease ends after `voteRefusalMs`, or earlier if its holder proves that
- * it no longer leads.
+ * Tracks how long this node must refuse to vote. By acknowledging a leader's message, the node supports that leader's lease, and must not
+ * help elect another leader until the lease ends: after `voteRefusalMs`, or earlier if the holder proves that it no longer leads.
  */
 import type { NodeId } from "./types.ts";
 
 export class LeaderContact {
   readonly #voteRefusalMs: number;
   /**
-   * Nodes that may have a lease: usually the last leader. After a start all other voters, because this node may have acknowledged a heartbeat of any
-   * of them just before. A node that proves that it does not lead is removed.
+   * Nodes that may hold a leader lease: usually only the last leader. After a restart, the set has all other voters, because this node does
+   * not remember whose heartbeat it acknowledged last. `doesNotLead` removes nodes.
    */
   #leaseHolders: Set<NodeId>;
   #at = 0;
@@ -35,14 +34,14 @@ export class LeaderContact {
   }
 
   /**
-   * Call this when another node has proved that it leads neither the current term nor an earlier one. Its vote request or pre-vote for a later term is
-   * such a proof, even if the message was delayed. Returns true if no node has a lease any more.
+   * Records that `node` holds no lease, because it leads neither the current term nor an earlier one. A vote request or pre-vote for a
+   * later term proves this, even if delayed. Returns true if `node` was the last possible lease holder.
    */
   doesNotLead(node: NodeId): boolean {
     return this.#leaseHolders.delete(node) && this.#leaseHolders.size === 0;
   }
 
-  /** Returns the leader of a term, or null if this process has not heard of it, or has heard of a later one. */
+  /** Returns the last leader that this process has heard from, if its term is `term`. Otherwise null. */
   leaderOf(term: number): NodeId | null {
     return term === this.#term ? this.#leader : null;
   }

@@ -22,14 +22,16 @@ export class Progress {
   contactAt: number;
   /** Time at which a reply last arrived. Initially the time of the election, because an earlier leader may have given the follower a lease. */
   heardAt: number;
-  /** `repliedAt` of the latest reply, or 0. */
+  /** The follower's timestamp in its latest reply, or 0. The leader echoes it to renew the follower's read lease. */
   repliedAt = 0;
   /** Time at which the follower last had all of the leader's entries, for DescribeQuorum. */
   caughtUpAt = -Infinity;
   snapshotSentAt = -Infinity;
-  /** Id of the follower as a learner, or 0 if it is a voter. The replies of a learner count for no majority. */
+  /** Random id that the follower uses while it is a learner, or 0 if it is a voter. Learners do not count toward a majority. */
   learner = 0;
-  /** The learner becomes a voter when it has this entry, and when the entry is committed. Null before the entry is appended. */
+  /**
+   * Index of the no-op entry that promotes this learner to voter, once it is committed and the learner has it. Null until it is appended.
+   */
   votesFrom: number | null = null;
   /** Highest commit index that was sent to the follower. Heartbeats send the commit index again, in case the message was lost. */
   sentCommit = 0;
@@ -76,7 +78,8 @@ export class Progress {
   }
 
   /**
-   * Handles the first reply with another learner id. A new learner has a new disk, so this forgets everything that the previous one had stored.
+   * Handles a change of the follower's learner id. 0 means that it became a voter. Any other id means that it started with an empty disk,
+   * so its progress is reset.
    * @param next index of the first entry to send to a new learner.
    */
   learns(learner: number, next: number): void {

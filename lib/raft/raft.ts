@@ -110,8 +110,8 @@ export class Raft {
   }
 
   /**
-   * Time until which this node may answer reads from its applied state. The state of a follower can miss entries that are newer than the start of its lease,
-   * but not older ones.
+   * Time until which this node may answer reads from its applied state. On a follower, such reads may be slightly stale: they can miss
+   * entries committed since its lease started.
    */
   get readableUntil(): number {
     const { applied, commit, lease } = this.#state;
@@ -356,7 +356,7 @@ export class Raft {
     this.#replication?.append(data.map((bytes) => ({ kind: "command" as const, data: bytes })), now);
   }
 
-  /** Gives up leadership and lets another node start an election. Its own lease ends before, so that the next leader need not wait for it. */
+  /** Steps down and asks the best follower to start an election. This node's lease ends first, so the successor need not wait for it. */
   #resign(now: number): void {
     const successor = this.#replication?.successor(now);
     if (this.#replication === null) return;

@@ -10,7 +10,7 @@ import { NO_ENTRIES } from "./ready.ts";
 import type { RaftState } from "./state.ts";
 import type { Entry, Message } from "./types.ts";
 
-/** A leader that resigns lets another node start an election at once. It does not choose a follower that has not answered this many heartbeats. */
+/** A follower that has been silent for this many heartbeat intervals is not chosen as the successor of a resigning leader. */
 const SILENT_HEARTBEATS = 3;
 
 type AppendReply = Extract<Message, { readonly kind: "appendReply" }>;
@@ -26,7 +26,7 @@ export class Replication {
 
   /**
    * @param now monotonic time of the election in milliseconds. Until a follower replies, this counts as the time of its last reply.
-   * @param deposed leader of the previous term, if known. Its lease has ended, and it had none as a follower.
+   * @param deposed leader of the previous term, if known. Unlike the other followers, it cannot still hold a read lease.
    */
   constructor(state: RaftState, now: number, deposed: NodeId | null) {
     this.#state = state;

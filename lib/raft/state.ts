@@ -28,8 +28,8 @@ export interface RaftOptions {
   };
   readonly settings: RaftSettings;
   /**
-   * A positive random integer, different for each process. If the disk is empty, it identifies this node as a learner. Without it, the node may vote at
-   * once.
+   * A positive random integer, different for each process. A node with an empty disk starts as a non-voting learner with this id
+   * (`founding.ts`). If the id is omitted, such a node may vote at once.
    */
   readonly learnerId?: number;
   /** Returns a number in [0, 1) to randomize election timeouts. */
@@ -46,7 +46,7 @@ export class RaftState {
 
   term: number;
   votedFor: NodeId | null;
-  /** Id of this node as a learner, or 0 if it may vote. */
+  /** Random id that this node uses while it is a non-voting learner (`founding.ts`), or 0 if it may vote. */
   learner: number;
   /** Index of the last committed entry. Always between `applied` and `lastIndex`. */
   commit: number;

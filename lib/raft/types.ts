@@ -19,7 +19,7 @@ export interface HardState {
   readonly term: number;
   readonly votedFor: NodeId | null;
   readonly commit: number;
-  /** Id of this node as a learner. Absent if the node may vote. See `founding.ts`. */
+  /** Random id that this node uses while it is a non-voting learner (`founding.ts`). Absent if the node may vote. */
   readonly learner?: number;
 }
 
@@ -101,8 +101,8 @@ export type Input =
    */
   | { readonly kind: "resign"; readonly now: number }
   /**
-   * Reports that the process of another node has probably ended. If this node was the leader, the next election starts as soon as the vote rules
-   * allow it. `hasEnded` means that the process has certainly ended. Its lease is then over, and the election can start at once.
+   * Reports that the process of `node` has probably ended. If `node` was the leader, an election starts soon after its lease expires.
+   * `hasEnded` means that the process has certainly ended, so the election need not wait for the lease.
    */
   | { readonly kind: "peerDown"; readonly node: NodeId; readonly hasEnded: boolean; readonly now: number }
   /** Reports that a write is durable. `term` and `index` are those of its `Ready.persist.mark`. */
@@ -142,7 +142,10 @@ export type Message =
     readonly sentAt: number;
     /** Id of a learner that becomes a voter with this message. */
     readonly promotes?: number;
-    /** `repliedAt` of the latest reply. The follower's lease starts then. Absent while the leader has no lease, or if more entries follow. */
+    /**
+     * Grants the follower a read lease from this time on: an echo of `repliedAt` in its latest reply. Absent while the leader has no lease
+     * itself, or if more entries follow.
+     */
     readonly leaseFrom?: number;
   })
   | (MessageBase & {
@@ -158,11 +161,11 @@ export type Message =
     /** After a rejection: term of the follower's entry at `index`. After success: 0. */
     readonly hintTerm: number;
     readonly sentAt: number;
-    /** Id of the sender as a learner. Its replies do not count for any majority. Absent if it is a voter. */
+    /** Random id that the sender uses while it is a learner. Learners do not count toward a majority. Absent for a voter. */
     readonly learner?: number;
     /** Commit index that the sender knows. The sender has applied the entries up to this index if they are on its disk. */
     readonly commit?: number;
-    /** Time of the sender, for its own lease. See `follower_lease.ts`. */
+    /** The follower's timestamp, which the leader echoes in `leaseFrom` to grant a read lease. See `follower_lease.ts`. */
     readonly repliedAt?: number;
   })
   | (MessageBase & { readonly kind: "snapshot"; readonly meta: SnapshotMeta; readonly data: Uint8Array; readonly sentAt: number });

@@ -123,9 +123,8 @@ export class FollowerLog {
   }
 
   /**
-   * Returns whether this log has the batch, or had it before its records were deleted. Within a leader epoch, each offset is written only once, so
-   * batches with the same offset and epoch are equal. For a deleted batch, the epoch is unknown. This log had the batch unless the batch has a
-   * later epoch than the first remaining record.
+   * Returns whether this log already has the leader's batch: the same offset with the same leader epoch means the same batch. Below the log
+   * start, epochs are unknown. A batch there counts as present unless its epoch is newer than that of the log's first record.
    */
   #has(records: Uint8Array, at: number): boolean {
     const { logStartOffset } = this.#log;

@@ -19,10 +19,10 @@ export class FollowerProgress {
    * one.
    */
   isMatched = false;
-  /** Number of calls of `restart`. Responses to requests from before the latest call are ignored. */
+  /** Counter that `restart` increments, so that responses to requests from before the restart can be ignored. */
   #round = 0;
   #inFlight = 0;
-  /** The follower is behind, since `#behindSince`, until it has all records below this offset. Set to the log end of the leader at that time. */
+  /** Offset that the follower must reach to reset its lag time: the leader's log end at the time `#behindSince`. */
   #target = 0;
   #behindSince = Infinity;
 
@@ -71,8 +71,8 @@ export class FollowerProgress {
   }
 
   /**
-   * Returns whether the leader must send its high watermark even without new records. As long as some records are not committed, this is always true,
-   * because the follower's responses show whether another node leads the partition by now.
+   * Returns whether the leader must send its high watermark even without new records. Always true while some records are uncommitted: this
+   * node may have been replaced as leader, and the follower's response would reveal that.
    */
   needsHighWatermark({ highWatermark, logEndOffset }: { readonly highWatermark: number; readonly logEndOffset: number }): boolean {
     if (highWatermark < logEndOffset) this.sentHighWatermark = -1;
@@ -95,8 +95,8 @@ export class FollowerProgress {
   }
 
   /**
-   * Returns for how long the follower has been behind. It is behind since the time T if it still lacks a record that the leader already had at T. So
-   * a follower that keeps receiving records, but is always a little late, is never behind for long. Source: `replica.lag.time.max.ms`.
+   * Returns the follower's lag time, for comparison with `replica.lag.time.max.ms`. Measures how long the follower has been trying to reach
+   * an earlier log end of the leader. Reaching it resets the time, so a follower that trails closely under load never lags for long.
    */
   behindMs(now: number, leaderEnd: number): number {
     if (this.isMatched && this.durableEnd >= leaderEnd) this.#behindSince = Infinity;

@@ -94,8 +94,8 @@ export class FollowerSender {
   }
 
   /**
-   * Starts or continues to send the records of a partition. Call this after each change of the partition's metadata. A follower that has left the
-   * in-sync replicas then gets a request even if the log is empty, so that it can join them again.
+   * Starts replicating a partition to this follower, or resumes if the leader epoch is unchanged. Call this after each change of the
+   * partition's metadata, so that a follower that has left the in-sync replicas can rejoin even without new records.
    */
   follow(partition: LocalPartition): void {
     const known = this.#followed.get(partition);
@@ -140,7 +140,7 @@ export class FollowerSender {
     this.#add(followed);
   }
 
-  /** Sends the high watermark after some time, unless records are sent before. Followers need it for retention, and if they become leader. */
+  /** Schedules sending the new high watermarks, unless records carry them first. Followers need them for retention and for failover. */
   committed(): void {
     if (this.#isSharingHighWatermarks) return;
     this.#isSharingHighWatermarks = true;
@@ -361,7 +361,7 @@ export class FollowerSender {
     });
   }
 
-  /** Reports the partitions again whose follower may have had a lease. */
+  /** Reports a slow follower again after `readLeaseMs`. Until then it must stay in the ISR: as a former leader, it may serve reads. */
   #awaitLeaseEnd(): void {
     if (this.#isAwaitingLeaseEnd) return;
     this.#isAwaitingLeaseEnd = true;

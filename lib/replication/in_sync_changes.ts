@@ -12,7 +12,7 @@ export interface InSyncController {
   change(changes: readonly InSyncChange[]): Promise<readonly Row<PartitionImage>[]>;
   /** Returns whether a broker is registered and not fenced. Other brokers cannot be in sync. */
   isActive(broker: NodeId): boolean;
-  /** Time after a change of the leader in which the earlier leader may still answer consumers. */
+  /** Duration of a read lease: how long the previous leader may still serve consumers after a leader change. */
   readonly readLeaseMs: number;
 }
 

@@ -5,13 +5,13 @@
 import type { Io, Timer } from "../io/mod.ts";
 import type { LocalPartition } from "./partition.ts";
 
-/** If another node has received metadata this much earlier, the metadata of this node counts as outdated. */
+/** The metadata of this node counts as outdated if it still lacks a leader epoch this long after another node reported that epoch. */
 const OUTDATED_MS = 700;
 
 export class OutdatedMetadata {
   readonly #io: Io;
   readonly #onChange: (isOutdated: boolean) => void;
-  /** Leader epochs that other nodes know, but the metadata of this node does not contain yet, and when this node first heard of them. */
+  /** For each partition with stale metadata: the newer leader epoch that another node reported, and the time of the first report. */
   readonly #later = new Map<LocalPartition, { readonly leaderEpoch: number; readonly since: number }>();
   #timer: Timer | null = null;
   #isOutdated = false;

@@ -45,7 +45,7 @@ export class LocalPartition implements Partition {
   readonly #followerLog: FollowerLog;
   readonly #listener: ReplicationListener | null;
   #image: PartitionImage;
-  /** Metadata that arrived while the log was being truncated. Applied afterwards, because this node must not lead the partition before. */
+  /** Metadata update that is deferred until the running truncation ends, so that this node cannot become leader in the middle of it. */
   #nextImage: PartitionImage | null = null;
   /** Log end at the start of the current leader epoch. All records that were committed before are below it. */
   #epochStart = 0;

@@ -37,11 +37,11 @@ export type PartitionInput =
   /** The partition was deleted or moved to another node, or this node is stopping. */
   | { readonly kind: "closed" };
 
-/** Work that `LocalPartition` must do after a step, in this order. */
+/** Result of a step: the changes that `LocalPartition` must react to, in the order of the fields. */
 export interface PartitionChange {
   /** True if this node was the leader until this step. Pending requests must fail. */
   readonly hasLostLeadership: boolean;
-  /** True if there are newly committed records: those below `highWatermark`. */
+  /** True if the high watermark advanced. */
   readonly hasCommitted: boolean;
 }
 
@@ -83,9 +83,9 @@ export class PartitionState {
   #highWatermark: number;
 
   /**
-   * @param committedEnd end of the records that are known to be committed. The high watermark starts there.
-   * @param firstLedEpoch first leader epoch in which this node may lead. After a restart, this node may have lost records that its followers still
-   * have. In the old epoch, it could write other records with the same offsets and epoch.
+   * @param committedEnd initial high watermark.
+   * @param firstLedEpoch first leader epoch in which this node may lead. A restarted leader needs a new epoch: it may have lost records
+   * that its followers have, and would otherwise write different records with the same offsets and epoch.
    */
   constructor(nodeId: NodeId, committedEnd: number, minInsyncReplicas: number, firstLedEpoch = 0) {
     this.#nodeId = nodeId;

@@ -69,8 +69,8 @@ class BytesBelow {
   }
 
   /**
-   * Merges each two consecutive appends into one that ends where the first of them ended. Their bytes may be counted a little too early. If they were
-   * counted too late, a delayed fetch could wait for records that are already there.
+   * Halves the array by merging adjacent appends in pairs. Each pair keeps the lower end offset, so its bytes may be counted early, but
+   * never late. Counting late could make a delayed fetch wait for records that are already readable.
    */
   #addPairs(): void {
     const appends = this.#appends;

@@ -24,7 +24,7 @@ export interface SenderSettings {
   readonly lagMs: number;
   /** Time after which an unreachable follower is removed from the in-sync replicas. Shorter than `lagMs`, because producers wait during this time. */
   readonly unreachableMs: number;
-  /** Time after a change of the leader in which the earlier leader may still answer consumers. */
+  /** Duration of a read lease: how long the previous leader may still serve consumers after a leader change. */
   readonly readLeaseMs: number;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Tracks the producers that are joining a transaction in one partition. The leader asks the coordinator to add the partition, and then appends the
- * first batch. If the transaction ends in between, the leader rejects the batch. Otherwise it would start a transaction that no coordinator ends.
- * Source: KIP-890.
+ * Prevents hanging transactions in one partition (KIP-890). Before the leader appends the first batch of a transaction, it asks the
+ * coordinator to add the partition to the transaction. This step is called a join. If the transaction ends during the join, the leader
+ * rejects the batch, which would open a transaction that no coordinator ever ends.
  */
 import type { KafkaErrorName } from "../protocol/errors.ts";
 import { type BatchHeader, isTransactional, readBatchHeader, type TransactionMarker } from "../protocol/records/mod.ts";
@@ -26,7 +26,7 @@ const POSTPONED_MAX = 1_000;
 
 export class TransactionJoins {
   readonly #joins = new Map<number, Set<Join>>();
-  /** For producers whose first batch could not join a transaction yet: the batch that they must send again before all others. */
+  /** By producer id: the batch that was rejected because the partition was not in the transaction yet. The producer must retry it first. */
   readonly #postponed = new Map<number, Batch>();
 
   /** Call this before you ask the coordinator to add the partition to the transaction, and call `end` after the append. */
@@ -44,8 +44,8 @@ export class TransactionJoins {
   }
 
   /**
-   * Call this when a batch is rejected because it cannot join the transaction yet. The producer sends it again. Until then, later batches that are
-   * already on their way are rejected, too.
+   * Remembers a batch that was rejected because the coordinator could not add the partition to the transaction yet. To preserve the order,
+   * the producer's later batches are rejected too, until it retries this one.
    */
   postpone({ producerId, producerEpoch, baseSequence }: Batch): void {
     const first = this.#postponed.get(producerId);
@@ -73,8 +73,8 @@ export class TransactionJoins {
   }
 
   /**
-   * Call this when the marker of a transaction is appended. Batches that are still joining this transaction are then rejected. If each transaction
-   * has its own producer epoch, batches of the next transaction are not affected.
+   * Call this when a transaction marker is appended. Invalidates the producer's pending `TransactionJoin`s, so that batches still waiting
+   * for the coordinator are rejected. With `isNewEpoch`, joins with the marker's epoch stay valid: they belong to the next transaction.
    */
   ended({ producerId, producerEpoch, isNewEpoch }: Pick<TransactionMarker, "producerId" | "producerEpoch" | "isNewEpoch">): void {
     this.#postponed.delete(producerId);

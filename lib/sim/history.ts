@@ -25,7 +25,9 @@ interface Operation {
   readonly invokedAt: number;
   /** Time at which the client got the response, or gave up. */
   readonly completedAt: number;
-  /** Set if the client used the HTTP API. It shows the offsets that one node knows, also if another node leads the partition. */
+  /**
+   * Set if the client used the HTTP API. The result may then be stale, because a node answers even for partitions that it does not lead.
+   */
   readonly isFromHttp?: true;
   /**
    * Position of the request in the order of sending, for clients that send requests without waiting for responses. Such clients use a
@@ -89,7 +91,7 @@ export interface Assigned extends Operation {
   readonly group: string;
   /** Member id. For a static member the instance id, because its member id changes with each restart. */
   readonly member: string;
-  /** Generation of the assignment. With the consumer protocol it is -1, and `partitions` contains only the new partitions. */
+  /** Group generation. Always -1 with the consumer protocol (KIP-848), where `partitions` lists only the newly added partitions. */
   readonly generation: number;
   readonly partitions: readonly string[];
 }

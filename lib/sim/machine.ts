@@ -205,7 +205,7 @@ class MachineTimer implements Timer {
   readonly #fire: () => void;
   readonly #dueAt: number;
   #event: ScheduledEvent;
-  /** This field is needed in addition to `#event.cancelled`: when the process continues after a pause, the timer gets a new event. */
+  /** True after `cancel()`. `#event.cancelled` is not enough: a timer that expires during a process pause is rescheduled as a new event. */
   #isCancelled = false;
 
   constructor(world: World, owner: Incarnation, clock: MachineClock, late: Draws, delayMs: number, fire: () => void) {

@@ -100,9 +100,7 @@ class Search {
   }
 }
 
-/**
- * The search for the shortest run stops at this precision. The start of a node alone takes longer, so a higher precision is not useful.
- */
+/** Precision of the binary search for the shortest failing run. Finer steps are not useful, because even starting a node takes longer. */
 const HORIZON_STEP_MS = 50;
 
 async function shortenHorizon(search: Search): Promise<void> {

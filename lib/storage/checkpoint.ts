@@ -86,17 +86,18 @@ export class Checkpoint {
     return this.#replayWork > this.#dependencies.settings.recoveryWalBytesMax;
   }
   /**
-   * Number of WAL bytes above `recoveryWalBytesMax` that no checkpoint covers yet. They count as part of the commit queue. When this queue is full,
-   * even appends that do not wait for a checkpoint are rejected.
+   * Bytes by which the WAL since the last checkpoint exceeds `recoveryWalBytesMax`. They count toward the size limit of the commit queue,
+   * so that appends are eventually rejected even if they do not wait for checkpoints.
    */
   get excessBytes(): number {
     return Math.max(0, this.#unsavedBytes - this.#dependencies.settings.recoveryWalBytesMax);
   }
 
   /**
-   * Whether a starting node must write a checkpoint before it serves clients. Normally it serves them at once, and only their appends wait for the
-   * checkpoint: a supervisor could otherwise kill every start before the checkpoint is complete. But Raft's appends never wait. If they have made the
-   * WAL much too long, clients must wait.
+   * Whether the WAL is so long that a starting node must write a checkpoint before it serves clients. The WAL can grow that long because
+   * Raft's appends never wait for checkpoints.
+   *
+   * Normally the node serves clients at once and only delays their appends, because a supervisor could keep killing a slow start.
    */
   get delaysStart(): boolean {
     return this.#replayWork > START_FACTOR * this.#dependencies.settings.recoveryWalBytesMax;

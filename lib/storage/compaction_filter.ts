@@ -142,9 +142,9 @@ export class CompactionFilter {
   }
 
   /**
-   * Returns whether a batch must stay in the log even if none of its records does. This is so for the last batch of the log, because consumers and
-   * followers must be able to read up to the log end, and for the latest batch of each producer, because it contains the producer's epoch and last
-   * sequence number.
+   * Returns whether a batch must stay in the log even if all its records are removed. Two kinds of batches must:
+   * - The last batch of the log, so that consumers and followers can read up to the log end.
+   * - The latest batch of each producer, because its header has the producer's epoch and last sequence number.
    */
   #mustStay(header: BatchHeader): boolean {
     const lastOffset = header.baseOffset + header.lastOffsetDelta;

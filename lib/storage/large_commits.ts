@@ -1,8 +1,9 @@
 /**
- * Writes the batches of a large group commit only once. Normally the WAL gets all batches, and the segments get them later. With large commits, the disk
- * would then limit the throughput. So their batches are written to the segments and synced there. The WAL gets only the new state of each log, which
- * replaces the log's state in the checkpoint. A crash before the end of the commit leaves batches in the segment that no state contains. Recovery removes
- * them.
+ * Lets the batches of large group commits bypass the WAL. Normally each batch is written twice, to the WAL and later to its segment, which
+ * limits throughput. A large commit writes and syncs its batches directly in the segments. The WAL gets only the new state of each log,
+ * which recovery prefers to the state in the checkpoint.
+ *
+ * If the node crashes before the commit completes, recovery removes the commit's batches from the segments.
  */
 import { type Io, IoFailed } from "../io/mod.ts";
 import { syncFreshDirectories } from "./fresh_directories.ts";
@@ -16,7 +17,7 @@ export class LargeCommits {
   readonly #bytesMin: number;
   readonly #topicsDirectory: string;
 
-  /** @param bytesMin average number of bytes per log from which a commit is large. */
+  /** @param bytesMin a commit counts as large if it has at least this many bytes per log, on average. */
   constructor(io: Io, syncs: SegmentSyncs, bytesMin: number, topicsDirectory: string) {
     this.#io = io;
     this.#syncs = syncs;

@@ -17,7 +17,10 @@ export interface Manifest {
    * Sequence number after the last WAL frame that was durable when the checkpoint was written. If the WAL ends earlier, frames were lost.
    */
   readonly sequence?: number;
-  /** Index of the last committed Raft entry in the files next to the WAL. The WAL may no longer have this entry. The node refuses to start if this entry is missing. */
+  /**
+   * Index of the last committed Raft entry in Raft's snapshot or state file. The node refuses to start if these files end earlier, because
+   * the WAL may no longer have the missing entries.
+   */
   readonly raftIndex?: number;
   readonly logs: readonly LogDump[];
 }

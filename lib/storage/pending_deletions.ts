@@ -33,7 +33,7 @@ export class PendingDeletions {
     this.#logs = logs;
   }
 
-  /** Makes `whenFree` wait for this directory until `vacated` resolves. */
+  /** Marks a directory as occupied while a deleted log's files are moved away: `whenFree` waits until `vacated` resolves. */
   async vacate(directory: string, vacated: Promise<void>): Promise<void> {
     const all = Promise.all([this.#vacating.get(directory), vacated]);
     this.#vacating.set(directory, all);

@@ -33,7 +33,7 @@ export class StoredRaft implements RaftStore {
   /** State after all writes that Raft has requested. Some of them may not be durable yet. */
   #given = this.#durable;
   #snapshot: Snapshot | null = null;
-  /** Whether the WAL has entries that conflict with the snapshot. The next write then truncates them. */
+  /** Whether the next write must restart the Raft log at the snapshot, to discard WAL entries that conflict with the snapshot. */
   #restarts = false;
   #recovered: RaftStore["recovered"] | null = null;
   /** Whether anything has changed since the last `save`. */

@@ -209,7 +209,10 @@ class Replay {
     await this.#change({ topicId, partition, ...change });
   }
 
-  /** Replays the Raft entries of a frame, and stores the states of logs in `states`. @throws {CorruptLog} if a Raft entry is missing. */
+  /**
+   * First pass over a frame: replays its Raft entries, and collects in `states` the log states that large commits have written.
+   * @throws {CorruptLog} if a Raft entry is missing.
+   */
   raft({ entries, batches, header: { sequence } }: ScannedFrame, states: LogStates): void {
     forEachEntry(entries, batches, {
       raft: (entry) => this.#dependencies.raft.replay(entry),

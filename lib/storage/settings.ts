@@ -20,7 +20,10 @@ export interface StorageSettings {
   readonly walSparesMax: number;
   /** Maximum size of the record batches in one group commit. */
   readonly commitBytesMax: number;
-  /** From this average size of the record batches per log, a group commit writes them to the segments instead of the WAL (`large_commits.ts`). */
+  /**
+   * Threshold for large commits, in average bytes of batches per log. A large commit writes its batches directly to the segments instead of
+   * the WAL (`large_commits.ts`).
+   */
   readonly largeCommitBytes: number;
   /**
    * Maximum size of the record batches that wait for a group commit. Durable records in memory above `tailBytesLimit` also count as waiting. If the

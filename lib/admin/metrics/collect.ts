@@ -13,7 +13,7 @@ import type { AdminContext } from "../mod.ts";
 import { cluster } from "./cluster.ts";
 import { groupLag } from "./group_lag.ts";
 
-/** Time after `transaction.max.timeout.ms` within which the coordinator should have aborted a transaction. The same as in Apache Kafka. */
+/** Grace period after `transaction.max.timeout.ms` before an open transaction counts as late. The same as in Apache Kafka. */
 const LATE_AFTER_MS = 300_000;
 const STORAGE_STATES = ["ok", "stalled", "full", "failed"] as const;
 
@@ -167,7 +167,7 @@ function transactions(scrape: Scrape, { services }: AdminContext): void {
   scrape.set(M.partitionsWithLateTransactions, late, {});
 }
 
-/** Returns whether an open transaction has no records after `timeMs`. */
+/** Returns whether the partition has an open transaction whose last record was written before `timeMs`. */
 function hasLateTransaction(partition: Partition, timeMs: number): boolean {
   // Most partitions have no open transactions. Listing their producers would take too long.
   if (partition.lastStableOffset === partition.highWatermark) return false;

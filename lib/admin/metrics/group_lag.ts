@@ -10,7 +10,10 @@ export interface GroupLagRow {
 
 const ANSWER_MS = 1_000;
 
-/** Returns the lag of each group and topic. `omitted` counts the rows above the limit, and the groups for which there was no more time. */
+/**
+ * Returns one row with the lag for each group and topic. `omitted` counts the rows and whole groups that were skipped because the row limit
+ * or the time limit was reached.
+ */
 export async function groupLag(services: Services): Promise<{ readonly rows: readonly GroupLagRow[]; readonly omitted: number }> {
   const max = services.settings.metricsGroupLagMax;
   const rows: GroupLagRow[] = [];

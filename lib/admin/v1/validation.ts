@@ -23,7 +23,7 @@ export function sentence(errors: readonly FieldError[]): string {
   return `${place} must be ${first.accepted}${first.got === undefined ? ", and is missing" : `, not ${first.got}`}${more}`;
 }
 
-/** Accepted value that is reported for an unknown field or parameter: it must be absent. */
+/** Value of `FieldError.accepted` for an unknown field or parameter, which the request must leave out. */
 const ABSENT = "absent";
 const titles = { path: "Path parameter", query: "Query parameter", header: "Header" } as const;
 

@@ -1,6 +1,6 @@
 /**
- * Delays forwarded requests until this node knows the metadata that the sender has used. Otherwise a node that has just become leader would refuse them, and
- * the client would wait before it tries again.
+ * Delays forwarded requests until this node's metadata has caught up with the sender's. Otherwise a new leader that has not yet learned of
+ * its election would refuse the requests, and clients would back off.
  */
 import type { Timer } from "../../io/mod.ts";
 import type { Services } from "../services.ts";

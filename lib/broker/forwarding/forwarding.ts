@@ -13,8 +13,8 @@ import { type Leaders, splitOf, type TopicKey } from "./split.ts";
 
 export class Forwarding {
   /**
-   * Whether the requests of all clients are forwarded, not only those on `forwarding.listeners`. Set while this node stops, after other nodes have
-   * taken over its partitions. Otherwise clients would get errors, and wait before they try again.
+   * True to forward requests on all listeners, not only on `forwarding.listeners`. Set during shutdown, once other nodes lead this node's
+   * partitions, so that connected clients do not get errors and back off.
    */
   isForAll = false;
   readonly #leaders: CurrentLeaders;
@@ -25,7 +25,7 @@ export class Forwarding {
     this.#outgoing = outgoing;
   }
 
-  /** Adds forwarding to the handlers of all APIs that only the leader of a partition or the coordinator of a group can execute. */
+  /** Returns the handlers with forwarding added. Handlers of APIs that any node can execute stay unchanged. */
   wrap(handlers: readonly AnyHandler[]): readonly AnyHandler[] {
     return handlers.map((handler) => {
       const split = splitOf(handler.api.key);
@@ -48,8 +48,8 @@ export class Forwarding {
 }
 
 /**
- * Finds leaders in this node's metadata. If a partition has no leader, or the leader cannot be reached, returns this node. Its handler then responds
- * with an error after which the client tries again.
+ * Looks up partition leaders and coordinators in this node's metadata. Falls back to this node if the leader is missing or unreachable, so
+ * that the local handler responds with a retriable error.
  */
 class CurrentLeaders implements Leaders {
   readonly own: NodeId;

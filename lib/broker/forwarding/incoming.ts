@@ -57,11 +57,11 @@ export class IncomingRequests implements PurposeHandler {
 /** A connection from another node, with the requests that have arrived on it. */
 class Sender implements WaitingProducer {
   readonly connection: IncomingConnection;
-  /** Requests by id: those in progress, and answered ones whose response still counts for the memory limits of this node. */
+  /** Forwarded requests by id. A request stays here until it has been answered and the memory of its response has been released. */
   readonly requests = new Map<number, ForwardedRequest>();
   /**
-   * Clients of the requests in `requests`, by the id of the client's connection. All requests of a client share one `ConnectionInfo`, from which the
-   * fetch budget knows that they belong together.
+   * Clients that have entries in `requests`, by connection id. All requests of a client share one `ConnectionInfo` object, because the
+   * fetch budget uses that object as the key for its per-client limit.
    */
   readonly clients = new Map<number, { readonly info: ConnectionInfo; requests: number }>();
   /**

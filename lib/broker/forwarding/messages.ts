@@ -33,7 +33,7 @@ export const Forward = api(
       connection: int32,
       /** Listener that the client is connected to. `host` and `port` are the client's address. */
       listener: string,
-      /** Whether the client sees the node that forwards the request as the only broker. */
+      /** True if the client uses a forwarding listener, and therefore sees the sender as the only broker. */
       isGateway: bool,
       host: string,
       port: int32,
@@ -53,7 +53,10 @@ export const Forward = api(
     fields: {
       /** The response in Kafka's protocol, with its length and header. Null if the request has none (acks=0), or after a problem. */
       response: nullable(records),
-      /** Whether the response counts for the memory limits of the node that created it, until that node receives `Release`. */
+      /**
+       * True if the forwarding node must send `Release` when it is done with the response. Until then, the responding node counts the
+       * response against its memory limits.
+       */
       isCounted: bool,
       /** Why the client must be disconnected, or null. */
       problem: nullable(explanation),

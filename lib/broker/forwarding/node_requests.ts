@@ -1,13 +1,13 @@
 /**
- * Sends Kafka requests to other nodes that this node makes itself, not on behalf of a client. Uses the connections on which client requests are
- * forwarded.
+ * Sends this node's own Kafka requests, such as WriteTxnMarkers, to other nodes. Shares the connections that carry forwarded client
+ * requests.
  */
 import type { Controller } from "../../controller/types.ts";
 import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
 import type { AnyApi, Api, NodeId } from "../../protocol/mod.ts";
 import type { ForwardedBy, OutgoingRequests } from "./outgoing.ts";
 
-/** Identifies this node where forwarded requests have the client's connection. The ids of real connections are positive. */
+/** Placeholder for the client connection in this node's own requests, which have no client. Real connections never have id 0. */
 const OWN_CONNECTION = { id: 0, listener: "", gateway: null, remote: { host: "", port: 0 } };
 
 export class NodeRequests {

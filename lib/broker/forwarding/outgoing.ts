@@ -22,7 +22,7 @@ export type ForwardedBy = Pick<RequestContext, "apiVersion" | "clientId" | "dead
   readonly services: { readonly io: Io; readonly controller: Pick<Controller, "image"> };
 };
 
-/** A request, or a part of it, that this node or another one is executing. */
+/** One node's part of a client request, in progress locally or on a remote node. The part can be the whole request. */
 export interface RunningPart {
   /** Rejects if the outcome is unknown. */
   readonly response: Promise<unknown>;
@@ -38,8 +38,8 @@ export class OutgoingRequests {
   readonly #connections = new Map<NodeId, OutgoingConnection>();
   readonly #writer = new Writer();
   /**
-   * For each request in progress, a function that ends it early: a Fetch that waits for records, or a JoinGroup that waits for other members. Called when
-   * this node stops.
+   * Callbacks that end the forwarded requests early when this node stops. A delayed Fetch then responds at once, and a waiting JoinGroup or
+   * SyncGroup fails.
    */
   readonly #pending = new Set<() => void>();
   #nextId = 0;

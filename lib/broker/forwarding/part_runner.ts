@@ -24,7 +24,10 @@ export class PartRunner {
     this.#outgoing = outgoing;
   }
 
-  /** Sends all parts before its first `await`, because the records of a producer must arrive in order. */
+  /**
+   * Splits the request by leader, runs each part on its node, and merges the responses. Sends all parts synchronously, so that a producer's
+   * records stay in order.
+   */
   run(request: AnyMessage, context: RequestContext): AnyMessage | Promise<AnyMessage> {
     const parts = this.split.split(request, this.leaders);
     const [only] = parts.keys();
@@ -105,7 +108,10 @@ class PartContext implements RequestContext {
     this.#whole.holdUntilSent(lease);
   }
 
-  /** Calls `fire` when the response is needed at once. Does not watch the client's connection: when that closes, `forwardFetch` calls `proceed`. */
+  /**
+   * Registers `fire` to run when `proceed` ends a delayed fetch early. This also covers a client that disconnects, because `forwardFetch`
+   * then calls `proceed`.
+   */
   whenGone(fire: () => void): { cancel(): void } {
     if (this.#isUrgent) fire();
     else this.#waiting.add(fire);

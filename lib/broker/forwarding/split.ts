@@ -102,7 +102,7 @@ const SPLITS: readonly (readonly [AnyApi, Split])[] = [
   [ListTransactions, everywhere("transactionStates")],
 ];
 
-/** Returns null for APIs that every node can execute. */
+/** Returns the functions that split an API's requests by node and merge the responses. Null if any node can execute the API. */
 export const splitOf = (apiKey: number): Split | null => SPLITS.find(([{ key }]) => key === apiKey)?.[1] ?? null;
 
 const keyOf = ({ topicId = ZERO_UUID, name = "", topic = name }: AnyMessage): TopicKey => ({ name: topic, topicId });

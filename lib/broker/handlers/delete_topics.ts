@@ -50,7 +50,7 @@ function requestedTopics(request: DeleteTopicsRequest): readonly RequestedTopic[
 
 type Key = { readonly name: string } | { readonly topicId: Uuid };
 
-/** Returns the keys of valid rows, and adds an error to `responses` for each invalid one. */
+/** Returns the name or id of each topic to delete. Skips invalid entries, such as duplicates, and adds their errors to `responses`. */
 function validKeys(topics: readonly RequestedTopic[], responses: ResponseRow[], nameOf: (id: Uuid) => string | null): Key[] {
   const keyOf = ({ name, topicId }: RequestedTopic): string => name ?? nameOf(topicId) ?? `id ${topicId}`;
   // For each topic: the number of its rows, and its name and id for the error response.

@@ -18,7 +18,7 @@ import { handler, type RequestContext } from "../handler.ts";
 
 type PartitionRow = DescribeQuorumResponse["topics"][number]["partitions"][number];
 
-/** Index and timestamps in the response for voters from which the leader has not heard yet. */
+/** Value reported as the log end offset and timestamps of a voter that has not responded to the leader yet. */
 const UNKNOWN = -1;
 const METADATA_TOPIC = "__cluster_metadata";
 

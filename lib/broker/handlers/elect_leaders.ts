@@ -1,7 +1,8 @@
 /**
- * ElectLeaders, versions 0-2 (KIP-460): makes the first replica of a partition the leader. An unclean election gives a partition without a leader any
- * available replica as leader, and may lose records.
- * - Without a list of partitions, holds elections for all partitions that need one. The response then lists all topics, but only these partitions.
+ * ElectLeaders, versions 0-2 (KIP-460).
+ * - A preferred election makes the partition's first replica the leader.
+ * - An unclean election picks any available replica for a leaderless partition, and may lose records.
+ * - A null list means all partitions that need an election. The response then lists every topic, even those without such partitions.
  */
 import { ElectLeaders, type ElectLeadersRequest, type ElectLeadersResponse, errorCode } from "../../protocol/mod.ts";
 import type { Election, PartitionImage } from "../../state/mod.ts";

@@ -161,7 +161,7 @@ async function fetchRecords(request: FetchRequest, candidates: readonly FetchCan
   return read(candidates, reader, maxBytes, until, context);
 }
 
-/** Replaces rows of partitions that another broker may lead by now. */
+/** Rechecks leadership after the read. Replaces a row with NOT_LEADER_OR_FOLLOWER if this broker may no longer lead its partition. */
 async function confirmed(rows: readonly FetchRow[], context: RequestContext): Promise<readonly FetchRow[]> {
   const isStillLed = await confirmLeadership(rows.flatMap(({ led }) => led ?? []), context);
   return rows.map((row) => row.led === null || isStillLed(row.led) ? row : errorRow(row.target, "NOT_LEADER_OR_FOLLOWER"));

@@ -5,7 +5,7 @@
  * - After `timeout_ms`, the error is REQUEST_TIMED_OUT, and the outcome is unknown.
  * - A repeated batch of an idempotent producer gets its original offset (KIP-98).
  * - Errors include the invalid records (KIP-467) and the current leader (KIP-951).
- * - The first batch of a transaction in a partition waits until the partition has joined the transaction (KIP-890).
+ * - The first batch of a transaction in a partition waits until the partition has been added to the transaction (KIP-890).
  */
 import { type Deadline, narrow } from "../../io/mod.ts";
 import {
@@ -35,7 +35,7 @@ interface Row extends PartitionResponse {
   currentLeader: LeaderHint;
 }
 
-/** A request may take this much longer than the client's timeout, because the response is created after the timeout. */
+/** Extra time after the client's `timeout_ms`, so that the handler can still report which partitions timed out. */
 const REPLY_MS = 5_000;
 /** Client id of Kafka's internal admin clients, which may write to internal topics. */
 const INTERNAL_TOPIC_WRITERS = "__admin_client";
@@ -64,7 +64,7 @@ export const produce = handler<ProduceRequest, ProduceResponse>({
 });
 
 /**
- * Appends the records before its first `await`.
+ * Appends the request's records and returns the response. The append is synchronous, so records reach the log in request order.
  * @param joins results of adding the partitions to the producer's transaction. Null for a request without transactional records.
  */
 function append(

@@ -7,8 +7,8 @@ import { handler } from "../handler.ts";
 
 const PROTOCOL_MANDATORY_SINCE = 5;
 /**
- * This limit is long, because the group leader may need minutes to calculate the assignment. Usually the group's sync timeout ends the
- * request earlier.
+ * Time limit of a SyncGroup request. Long, because the group leader may need minutes to compute the assignment. Usually the group's sync
+ * timeout ends the request earlier.
  */
 const BUDGET_MS = 300_000;
 const NO_BYTES = new Uint8Array(0);

@@ -1,7 +1,7 @@
 /**
  * TxnOffsetCommit, versions 0-5: commits offsets of a group in a transaction (KIP-98). They take effect when the transaction is committed.
  * - Since v3, the request contains the consumer's generation, so that an old member cannot commit (KIP-447).
- * - Since v5, the group joins the transaction with this request (KIP-890). Before, the producer has sent AddOffsetsToTxn.
+ * - Since v5, this request also adds the group to the transaction (KIP-890). Older producers send AddOffsetsToTxn first.
  */
 import { type GroupCoordinator, OFFSETS_TOPIC } from "../../coordinator/mod.ts";
 import {
@@ -79,7 +79,10 @@ export const txnOffsetCommit = handler<TxnOffsetCommitRequest, TxnOffsetCommitRe
   refuse: ({ topics }, error) => responseOf(topics, () => error),
 });
 
-/** Lets the group's partition of `__consumer_offsets` join the transaction. Returns the error for the client, or NONE. */
+/**
+ * Adds the group's `__consumer_offsets` partition to the transaction. Before v5, only verifies that the producer has added it. Returns the
+ * error for the client, or NONE.
+ */
 async function join(
   { transactionalId, producerId: id, producerEpoch }: TxnOffsetCommitRequest,
   partition: Partition,

@@ -1,6 +1,6 @@
 /**
- * UnregisterBroker, version 0 (KIP-631). The brokers of a cluster are fixed, because each of them is a voter of the metadata. Therefore no broker can be
- * removed. Apache Kafka would remove even the only broker.
+ * UnregisterBroker, version 0 (KIP-631): never removes a broker, because every broker is a voter in the fixed metadata quorum. Apache
+ * Kafka, in contrast, would remove even a cluster's last broker.
  */
 import { errorCode, UnregisterBroker } from "../../protocol/mod.ts";
 import { refused } from "../../state/mod.ts";

@@ -1,6 +1,6 @@
 /**
- * UpdateFeatures, versions 0-2 (KIP-584): changes the levels of features. If one change is invalid, the whole request is refused. A lower level needs an upgrade
- * type that allows it.
+ * UpdateFeatures, versions 0-2 (KIP-584): changes feature levels. If one change is invalid, the whole request is refused. To lower a level,
+ * the request must explicitly allow a downgrade.
  */
 import { errorCode, UpdateFeatures, type UpdateFeaturesRequest, type UpdateFeaturesResponse } from "../../protocol/mod.ts";
 import { FEATURE_LEVELS, featureLevels } from "../../state/mod.ts";

@@ -1,6 +1,6 @@
 /**
- * WriteTxnMarkers, versions 1-2: writes the markers of ended transactions to partitions that this node leads (KIP-98). The coordinator of the transaction
- * sends this request, and `kafka-transactions abort` for a transaction that no coordinator knows.
+ * WriteTxnMarkers, versions 1-2: writes commit and abort markers to partitions that this node leads (KIP-98). Normally the transaction
+ * coordinator sends this request. `kafka-transactions abort` also sends it, to end a hanging transaction.
  */
 import {
   errorCode,

@@ -45,8 +45,8 @@ export const info = command({
 });
 
 /**
- * Returns whether the cluster has a controller. Metadata responses do not show this: without a controller, brokers name any other node,
- * because clients need one.
+ * Returns whether the cluster has an active controller, according to DescribeQuorum. Metadata responses cannot show this: clients need a
+ * controller id, so brokers report one even if no controller is elected.
  */
 async function hasQuorum(admin: AdminApi): Promise<boolean> {
   try {

@@ -18,10 +18,7 @@ const FIRST_PORTS: Ports = { kafka: 9092, http: 9644, peers: 9192 };
 export interface LocalNode {
   readonly id: number;
   readonly ports: Ports;
-  /**
-   * Path of the data directory. With the extension `.properties`, `.log` or `.pid`, the path of the file with the node's settings, log or
-   * process id.
-   */
+  /** Path of the data directory. The node's settings, log and process id are in `<path>.properties`, `<path>.log` and `<path>.pid`. */
   readonly path: string;
 }
 

@@ -62,7 +62,7 @@ interface Walked {
   readonly isRest: boolean;
 }
 
-/** Interprets the words before the last one. Accepts incomplete command lines. */
+/** Parses the words before the one being completed: collects the flags and counts the arguments. The last flag may lack its value. */
 function walked(flags: Flags, words: readonly string[]): Walked {
   const byShort = new Map(Object.entries(flags).flatMap(([name, { short }]) => short === undefined ? [] : [[short, name] as const]));
   const given = new Map<string, string>();

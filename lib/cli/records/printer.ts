@@ -14,8 +14,7 @@ export class Printer {
   readonly #write: RecordWriter;
   readonly #sink = new ByteSink();
   /**
-   * Offset after the last printed record of each partition. `#waiting`: the output is still buffered. `#flushed`: the output is written,
-   * but the offset is not committed yet.
+   * Next offset of each partition whose output is still buffered. `flush` moves the entries to `#flushed`, where they wait to be committed.
    */
   readonly #waiting = new Map<string, Next>();
   readonly #flushed = new Map<string, Next>();

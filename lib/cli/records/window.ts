@@ -28,7 +28,7 @@ export class SendWindow<Mark> {
   #bytes = 0;
   #failure: Failure<Mark> | null = null;
   #failed = 0;
-  /** Resolves the promise of the method that is waiting. Called when a record was acknowledged or has failed. */
+  /** Wakes the pending `waitForSpace` or `drained` call. Called when a record was acknowledged or has failed. */
   #wake: (() => void) | null = null;
 
   constructor(producer: ProducerApi, onDone: OnDone<Mark>, limits: WindowLimits = WINDOW_LIMITS) {

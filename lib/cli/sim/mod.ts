@@ -166,8 +166,8 @@ class Session {
   }
 
   /**
-   * Prints why the script was written. @throws {CommandFailed} if the script contains a workload or a fault that this version does not
-   * know.
+   * Checks a script before it is replayed, and prints its description (`why`).
+   * @throws {CommandFailed} if the script contains a workload or a fault that this version does not know.
    */
   #introduce(plan: Plan, why: string): void {
     const { workloads, faults, knobs } = findUnknownNames(this.#tier, plan);

@@ -47,7 +47,7 @@ export function summaryOf({ name, topicId, isInternal, partitions }: TopicView) 
   };
 }
 
-/** Returns the names that match a pattern. Only `*` is special. */
+/** Returns a function that tests whether a name matches the pattern. `*` matches any text; all other characters are literal. */
 export function matcher(pattern: string): (name: string) => boolean {
   const parts = pattern.split("*").map((part) => part.replace(/[^\w-]/g, "\\$&"));
   const expression = new RegExp(`^${parts.join("[^]*")}$`);

@@ -95,7 +95,10 @@ const isWorthRetry = ({ error }: KafkaError): boolean => error !== "UNKNOWN_TOPI
 const isOf = (resource: ConfigResource) => (row: { readonly resourceType: number; readonly resourceName: string }): boolean =>
   row.resourceType === RESOURCE_TYPE[resource.type] && row.resourceName === nameOf(resource);
 
-/** Sends one request to each broker whose own settings are in `items`. Sends all other items to any broker. */
+/**
+ * Calls `send` once per destination. An item about a specific broker goes to that broker; all other items go to any broker. Returns one
+ * outcome per item, in the order of `items`.
+ */
 async function atTargets<Item, T>(
   cluster: Cluster,
   deadline: Deadline,

@@ -3,7 +3,8 @@ import type { Deadline, Io } from "../../io/mod.ts";
 import type { Cluster } from "../types.ts";
 
 /**
- * Share of the remaining time that the broker gets as its timeout. The broker's timeout error then arrives before the client's own timeout.
+ * Fraction of the client's remaining time that is sent to the broker as `timeoutMs`. It is below 1, so that the broker's timeout error
+ * arrives before the client gives up.
  */
 const BROKER_SHARE = 0.9;
 

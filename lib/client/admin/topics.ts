@@ -11,8 +11,8 @@ import type { AdminContext } from "./context.ts";
 import { type Again, byName, eachOutcome, failedWith, noAnswer, outcomeOf, succeeded } from "./outcomes.ts";
 
 /**
- * Returns whether a failed change can be retried safely: the change did not happen, or a repetition returns a clear error such as "topic
- * already exists".
+ * Returns whether to retry a failed topic change. After these errors a retry is safe: either the change did not happen, or the retry fails
+ * with a clear error such as "topic already exists".
  */
 const changeAgain: Again = ({ error }) =>
   error === "NOT_CONTROLLER" || error === "THROTTLING_QUOTA_EXCEEDED" || error === "NETWORK_EXCEPTION";

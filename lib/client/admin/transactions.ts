@@ -116,7 +116,7 @@ export async function abortTransaction(admin: AdminContext, transaction: Partiti
 
 /**
  * Returns the hanging transactions of each partition.
- * @param olderThanMs ignores transactions with a record that is newer than this.
+ * @param olderThanMs minimum age of a transaction's last record. Transactions that wrote more recently are ignored.
  */
 export async function findHangingTransactions(
   admin: AdminContext,
@@ -142,7 +142,7 @@ export async function findHangingTransactions(
   });
 }
 
-/** Returns the partitions of the open transactions by producer id, as their coordinators know them. */
+/** Asks the transaction coordinators which partitions are in each producer's transaction. Returns partition keys by producer id. */
 async function knownTransactions(admin: AdminContext, producerIds: readonly number[]): Promise<ReadonlyMap<number, ReadonlySet<string>>> {
   const ids = (await listTransactions(admin, { producerIds })).map(({ transactionalId }) => transactionalId);
   const known = new Map<number, ReadonlySet<string>>();

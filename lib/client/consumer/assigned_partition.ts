@@ -23,13 +23,16 @@ export class AssignedPartition implements TopicPartition {
   readonly topic: string;
   readonly partition: number;
   readonly key: string;
-  /** Start position that must be looked up first, or null if the position is known. */
+  /** Where to start reading, such as `"earliest"`, while its offset still has to be looked up. Null once the offset is known. */
   seekTarget: "committed" | Position | null = "committed";
   /** Incremented by every seek. Responses to earlier requests are then ignored. */
   seekCount = 0;
   isPaused = false;
   route: Route | null = null;
-  /** Id of the topic to which the position belongs. Null before the first fetch from the position, and if the cluster has no topic ids. */
+  /**
+   * Topic id at the last successful fetch, used to detect that the topic was deleted and created again. Null before the first fetch, after
+   * a seek, and if the cluster has no topic ids.
+   */
   topicId: Uuid | null = null;
   /** Follower that the leader has selected for this consumer (KIP-392). Fetch requests go to it until the monotonic time `until`. */
   replica: { readonly node: number; readonly until: number } | null = null;
@@ -132,10 +135,7 @@ export class AssignedPartition implements TopicPartition {
     return this.#chunks[0];
   }
 
-  /**
-   * Updates the buffer after a batch of this size was taken out. Drops the fetch response that contained the batch if it has no other
-   * batches left.
-   */
+  /** Subtracts a batch from the buffered bytes. Releases the oldest fetch response once all its batches have been taken. */
   batchTaken(bytes: number): void {
     this.#bufferedBytes -= bytes;
     if (this.#chunks[0]?.isEmpty) this.#chunks.shift();

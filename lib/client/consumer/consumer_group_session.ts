@@ -13,7 +13,10 @@ import { without } from "./partitions.ts";
 
 /** Content of a heartbeat. A field is null if it has not changed since the last heartbeat. */
 export interface HeartbeatContent {
-  /** Identifies the membership. Responses that arrive after its end are ignored. */
+  /**
+   * Counter that increases each time the member leaves or is removed from the group. If the counter has changed when the response arrives,
+   * the response is ignored.
+   */
   readonly membership: number;
   /** Epoch of the member, or 0 to join the group. */
   readonly epoch: number;
@@ -21,7 +24,10 @@ export interface HeartbeatContent {
   readonly owned: PartitionsByTopic | null;
 }
 
-/** `lost`: the next read runs the callbacks for lost partitions, and then the member joins (again). */
+/**
+ * State of the member. `lost` means that the member waits to join or rejoin the group: the application's next read first runs the callbacks
+ * for any lost partitions.
+ */
 type Phase = "left" | "lost" | "member" | "failed";
 
 const NOTHING: PartitionsByTopic = new Map();
@@ -32,7 +38,7 @@ export class ConsumerGroupSession implements MemberSession {
   #epoch = 0;
   #membership = 0;
   #version = 0;
-  /** Partitions that the application has. A new object makes the next heartbeat report them. */
+  /** Partitions that the application owns. Compared by identity: assigning a new object makes the next heartbeat report them. */
   #owned: PartitionsByTopic = NOTHING;
   /** Partitions that the application should have, or null if nothing has to change. */
   #target: PartitionsByTopic | null = null;
@@ -43,7 +49,7 @@ export class ConsumerGroupSession implements MemberSession {
   #confirmed: { readonly topics: readonly string[]; readonly owned: PartitionsByTopic } | null = null;
   #failure: { readonly error: KafkaErrorName; readonly why: string | null } = { error: "NONE", why: null };
 
-  /** Incremented when the consumer gives up its subscription. Callbacks that began before have no effect on the session. */
+  /** Counter that `leave` increments. `applied` and `revoked` use it to ignore callbacks that started before the member left. */
   get version(): number {
     return this.#version;
   }
@@ -106,7 +112,10 @@ export class ConsumerGroupSession implements MemberSession {
     if (membership === this.#membership) this.#confirmed = null;
   }
 
-  /** Handles an error of the coordinator for a request of this membership. @param why the explanation of the coordinator, or null. */
+  /**
+   * Handles an error response of the coordinator. Ignores it if the member has left the group since the request was sent.
+   * @param why the coordinator's error message, or null.
+   */
   refused(membership: number, error: KafkaErrorName, why: string | null = null): void {
     if (membership !== this.#membership || this.#phase !== "member") return;
     const canJoinAgain = this.#epoch > 0 &&

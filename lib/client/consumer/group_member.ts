@@ -72,8 +72,9 @@ export class GroupMember implements Membership {
   }
 
   /**
-   * Handles the error code of a commit. Returns whether to retry the commit, or null if the caller must decide. During a rebalance, a retry
-   * only helps if the rebalance can end while the application waits for the commit.
+   * Handles the error code of an offset commit. Returns whether to retry the commit, or null if the caller must decide. A commit that
+   * failed because of a rebalance is retried only if the rebalance is over or can finish in the background. Rebalance callbacks cannot run
+   * while the application waits for the commit.
    */
   onCommitError(error: KafkaErrorName, committer: Committer): boolean | null {
     const isNewer = committer.generation !== this.session.generation && this.session.generation >= 0;
@@ -178,8 +179,8 @@ export class GroupMember implements Membership {
   }
 
   /**
-   * Stores the current partition counts if this group leader keeps the existing assignment. Later changes of the counts then start a
-   * rebalance.
+   * Loads the partition counts if the coordinator tells this group leader to skip the assignment (KIP-814). `checkTopics` compares them
+   * with later counts to decide whether to rebalance.
    */
   #watchTopicsAfterJoin(reply: Infer<typeof JoinGroup.response>): void {
     this.#assignedCounts = null;

@@ -49,9 +49,8 @@ type Phase = "left" | "revoke" | "join" | "assign" | "sync" | "apply" | "stable"
 
 const NOTHING: PartitionsByTopic = new Map();
 /**
- * A cooperative assignment leaves out the partitions that another member must give up first. A second rebalance then assigns them. Normally
- * the member that gave up the partitions starts the second rebalance. If it does not, the group leader does so after this number of
- * heartbeats.
+ * Number of heartbeats after which the group leader starts the second rebalance of a cooperative assignment. That rebalance gives revoked
+ * partitions to their new owners. This is a fallback: normally the old owner starts it.
  */
 const HEARTBEATS_BEFORE_REBALANCE = 3;
 
@@ -239,9 +238,8 @@ export class GroupSession implements MemberSession {
   }
 
   /**
-   * Counts the leader's heartbeats after an assignment left out partitions. Starts the second rebalance if no other member has done so.
-   * Normally the member that gave up the partitions starts it (KIP-429). But a static member that restarts in the meantime no longer knows
-   * that the rebalance is necessary (KIP-345).
+   * Counts down the heartbeats until the group leader starts the second rebalance of a cooperative assignment. Normally the member that
+   * gave up partitions starts that rebalance (KIP-429), but a static member forgets to do so if it restarts in between (KIP-345).
    */
   #countHeartbeat(): void {
     if (this.#heartbeatsUntilRebalance === 0 || this.#phase !== "stable" || --this.#heartbeatsUntilRebalance > 0) return;

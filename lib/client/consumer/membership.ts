@@ -25,7 +25,7 @@ export interface Membership {
   readonly session: MemberSession;
   /** Member id, generation and instance id for offset commits. */
   readonly committer: Committer;
-  /** Whether this member must notice when a missing topic of the subscription is created. */
+  /** Whether the group subscribes to a topic that does not exist yet. Only the leader of a classic group tracks this. */
   readonly hasMissingTopics: boolean;
   /** Joins the group, or changes the subscription. */
   start(topics: readonly string[], reason: string): void;

@@ -38,8 +38,8 @@ export class PositionResolver {
   readonly #context: PositionResolverContext;
   readonly #loop: Loop;
   /**
-   * Partitions without a valid position. The application must call `seek` for them. The value is the partition's seek count at the time of
-   * the error.
+   * Partitions that have no valid position and wait for the application to call `seek`. Each maps to its `seekCount` at the time of the
+   * error, so a higher count shows that `seek` was called.
    */
   readonly #awaitingSeek = new Map<AssignedPartition, number>();
 
@@ -141,8 +141,8 @@ export class PositionResolver {
   }
 
   /**
-   * If the topic was deleted and created again, starts at its first record, because the position is an offset of the deleted topic. Does
-   * not use `autoOffsetReset`: all records of the new topic are newer than those that were read.
+   * Seeks to the start of the partition if the topic was deleted and created again, because the old offset is then meaningless. Ignores
+   * `autoOffsetReset`: the consumer has not seen any record of the new topic.
    */
   #checkTopicId(partition: AssignedPartition, topicId: Uuid): void {
     if (partition.topicId === null || topicId === ZERO_UUID || topicId === partition.topicId) return;

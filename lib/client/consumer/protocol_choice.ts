@@ -6,8 +6,8 @@ import type { Cluster, ConsumerOptions } from "../types.ts";
 const CONSUMER_PROTOCOL_SINCE = 1;
 
 /**
- * Returns the group protocol for a consumer whose application has not set `groupProtocol`: the consumer protocol if the cluster supports
- * it. If an option is set that only classic groups have, returns the classic protocol.
+ * Chooses the group protocol if `groupProtocol` is not set. Returns `"classic"` if there is no `groupId`, if an option for classic groups
+ * is set, or if the cluster does not support KIP-848. Otherwise returns `"consumer"`.
  * @throws {KafkaError} if no broker answers.
  */
 export async function defaultGroupProtocol(

@@ -18,7 +18,7 @@ export class RecordQueue {
   readonly #context: RecordQueueContext;
   #current: AssignedPartition | null = null;
   /**
-   * Partitions with returned records that are not marked as processed yet: `#lastPartition` after `pop`, `#unprocessed` after `takeAll`.
+   * Partition of the last record that `pop` returned, until that record is marked as processed. `#unprocessed` does the same for `takeAll`.
    */
   #lastPartition: AssignedPartition | null = null;
   readonly #unprocessed = new Set<AssignedPartition>();

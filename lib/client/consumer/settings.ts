@@ -106,7 +106,8 @@ export function expectTopics(topics: readonly string[] | RegExp): void {
 }
 
 /**
- * Returns the argument of `poll`, at least 0. JavaScript programs may omit it, and `poll` would then wait forever.
+ * Checks that the wait time of `poll` is a number, and returns it. A negative time becomes 0. Without this check, a JavaScript caller that
+ * omits the argument would wait forever.
  * @throws {KafkaError} `INVALID_CONFIG`
  */
 export function expectWaitTime(waitMs: number): number {

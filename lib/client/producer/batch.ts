@@ -93,7 +93,7 @@ export class Batch {
   lastFailure: string | null = null;
   /** Number that defines the order of the partition's batches. */
   ordinal = 0;
-  /** Distance to the next batch's ordinal. Each half of a split batch gets half of this distance. */
+  /** Gap between `ordinal` and the next batch's ordinal. A split halves it: batch 4 becomes 4 and 4.5, which both sort before batch 5. */
   ordinalWidth = 1;
   /** True when all records have succeeded or failed. The batch may still be in flight: its sequence number then remains in use. */
   isSettled = false;
@@ -208,8 +208,8 @@ export class Batch {
   }
 
   /**
-   * Lets other batches use the buffer. Call this when the broker has answered: it has then read the request. The buffer of a batch that was
-   * sent more than once is left to the garbage collector, because the first connection may still write from it.
+   * Returns the batch's buffer to the pool. Call it only after the broker has responded. Does nothing if the batch was sent more than once,
+   * because an earlier connection may still be sending from the buffer.
    */
   recycle(): void {
     if (this.tries === 1) this.#release();

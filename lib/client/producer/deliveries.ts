@@ -5,7 +5,7 @@ import type { Delivery } from "./batch.ts";
 
 /** The transaction of a record. */
 export interface RecordOwner {
-  /** Error for further records, or null while the transaction accepts them. */
+  /** Error with which new records are rejected because the transaction has failed or ended. Null while it accepts records. */
   readonly refusal: KafkaError | null;
   /** Called synchronously when a record fails. Returns the error for the application. */
   fail(error: KafkaError): KafkaError;

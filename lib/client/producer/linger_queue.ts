@@ -8,7 +8,7 @@ import type { Batch } from "./batch.ts";
 import type { PartitionQueue } from "./partition_queue.ts";
 import type { Topic } from "./topic.ts";
 
-/** Batches of at least this size are sent at once, because larger requests hardly save any work per record. */
+/** Size above which a batch stops waiting for more records if `lingerMs` is not set. Larger batches hardly save any work per record. */
 const SMALL_BYTES_MAX = 16 * 1024;
 /** If `lingerMs` is not set: maximum time that a small batch waits while the broker has unanswered requests. */
 const BUSY_BROKER_MS_MAX = 5;
@@ -50,8 +50,8 @@ export class LingerQueue {
   }
 
   /**
-   * Ends the waiting time of large batches and of batches for idle brokers, unless `lingerMs` is set. Does so in the next turn of the event
-   * loop, so that the batches get the records of all pending callbacks.
+   * Marks batches as ready to send if they are large or their broker is idle. Runs in the next event-loop turn, so that pending callbacks
+   * can still add records. Does nothing if `lingerMs` is set.
    */
   check(): void {
     if (this.#lingerMs !== null || this.#isCheckPlanned || this.#entries.length === 0) return;

@@ -39,7 +39,7 @@ interface SendTime {
   readonly deadlineAt: number;
 }
 
-/** Maximum size of the unused batch buffers that are kept for reuse. The largest batches in flight to one broker need about as much. */
+/** Maximum total size of free batch buffers that are kept for reuse. About enough for the full batches in flight to one broker. */
 const IDLE_BYTES_MAX = 2 * 1024 * 1024;
 
 export class Producer implements ProducerApi {
@@ -274,10 +274,7 @@ export class Producer implements ProducerApi {
     batch.fail(() => new KafkaError("REQUEST_TIMED_OUT", why, { isOutcomeUnknown }));
   }
 
-  /**
-   * Fails all records that are not in flight, and waits for the responses to the others. Then fails all records that would have to be sent
-   * again.
-   */
+  /** Fails all unsent records with `error` and waits for the requests in flight. Records that would then need a retry fail too. */
   async #discard(error: KafkaError): Promise<void> {
     this.#discardUnsent(error);
     await this.#sender.whenAnswered();

@@ -102,10 +102,7 @@ export class PartitionQueue {
     this.#reset = "none";
   }
 
-  /**
-   * Returns whether the partition needs a new producer id: the broker rejected `current`, or a new epoch is necessary and `current` already
-   * has the highest one.
-   */
+  /** Returns whether the partition needs a new producer id, because the broker rejected `current` or its epoch cannot be raised further. */
   needsIdentity(current: Identity): boolean {
     if (this.#identity?.producerId !== current.producerId || !this.#canReset) return false;
     return this.#reset === "identity" || (this.#reset === "epoch" && this.#identity.producerEpoch >= EPOCH_MAX);
@@ -159,7 +156,10 @@ export class PartitionQueue {
     return this.#reset === "none" && this.waiting.every(isLater) && this.inFlight.every(isLater);
   }
 
-  /** Whether the sequence numbers can be reset. Checking the first waiting batch is enough: later ones cannot be in the log without it. */
+  /**
+   * Whether the sequence numbers can be reset: no batch is in flight, and no waiting batch may already be in the log. Checks only the first
+   * waiting batch, because the broker appends batches in sequence.
+   */
   get #canReset(): boolean {
     return this.inFlight.length === 0 && this.waiting[0]?.mayBeWritten !== true;
   }

@@ -32,7 +32,10 @@ export class PendingRecords {
   #drainCallers: { readonly position: number; readonly resolve: () => void }[] = [];
   #removedCount = 0;
 
-  /** @param why completes "Cannot send a record in time: ". @param onFailed called for each record that failed or timed out. */
+  /**
+   * @param why reason in the timeout error "Cannot send a record in time: <why>".
+   * @param onFailed called for each record that failed or timed out.
+   */
   constructor(deadlines: Deadlines, why: string, onFailed: (record: PendingRecord) => void = () => {}) {
     this.#deadlines = deadlines;
     this.#why = why;

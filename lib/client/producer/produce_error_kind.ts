@@ -48,10 +48,13 @@ const MAY_BE_WRITTEN: ReadonlySet<KafkaErrorName> = new Set([
   "UNKNOWN_SERVER_ERROR",
 ]);
 /**
- * Errors that prove that the batch is not in the log: each earlier attempt would have failed with the same error. INVALID_TIMESTAMP and
- * INVALID_RECORD are not in the list. They depend on the broker's clock and the topic's settings, which may have changed since an earlier
- * attempt whose response was lost. MESSAGE_TOO_LARGE also depends on a setting, but is in the list, because a batch that is too large must
- * be split. If the size limit is lowered while producers write, a batch may therefore be written twice.
+ * Errors that show that the batch is not in the log, because every earlier attempt would have failed in the same way.
+ *
+ * INVALID_TIMESTAMP and INVALID_RECORD are left out: an earlier attempt may have succeeded before the broker's clock or the topic's
+ * settings changed.
+ *
+ * MESSAGE_TOO_LARGE depends on a setting too, but is included so that the batch can be split. As a result, a batch may be written twice if
+ * the size limit is lowered between two attempts.
  */
 const NEVER_WRITTEN: ReadonlySet<KafkaErrorName> = new Set([
   "OUT_OF_ORDER_SEQUENCE_NUMBER",

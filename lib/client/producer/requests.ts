@@ -24,7 +24,10 @@ export type ProduceRow = ProduceReply["responses"][number]["partitionResponses"]
 const BY_NAME_MAX = 12;
 /** First version of Produce that allows zstd compression (KIP-110). */
 const ZSTD_SINCE = 7;
-/** First version of Produce that adds partitions to a transaction (KIP-890). Forbidden in transactions of version 1. */
+/**
+ * First version of Produce that implicitly adds its partitions to the transaction (KIP-890). Must not be used with version 1 of the
+ * transaction protocol.
+ */
 const JOINS_TRANSACTION_SINCE = 12;
 
 export function produceRequest(
@@ -65,13 +68,11 @@ export function rowsOf(batches: readonly OutgoingBatch[], { responses }: Produce
   );
 }
 
-/**
- * Returns whether the broker has just become the leader and does not know it yet: it reports an earlier leader epoch than the client has.
- */
+/** Returns whether the broker has yet to learn that it is the new leader. Its response then has an older leader epoch than the client. */
 export const isNewLeader = ({ leaderEpoch }: OutgoingBatch, { currentLeader }: ProduceRow): boolean =>
   currentLeader.leaderEpoch >= 0 && currentLeader.leaderEpoch < leaderEpoch;
 
-/** Updates the metadata if the response contains a new leader. Returns whether it does. */
+/** Updates the metadata cache with the current leader from a Produce response. Returns false if the response names no leader. */
 export function learnLeader(cluster: Cluster, { topic, queue }: OutgoingBatch, row: ProduceRow, { nodeEndpoints }: ProduceReply): boolean {
   const { leaderId, leaderEpoch } = row.currentLeader;
   if (leaderId < 0 || leaderEpoch < 0) return false;

@@ -170,7 +170,10 @@ export class Sender {
     }
   }
 
-  /** Returns whether the producer id is valid. Otherwise requests a new id, and resumes sending when the id arrives. */
+  /**
+   * Returns whether these queues have a valid producer id to send with. If not, requests a new id and resumes sending when it arrives. For
+   * a transactional producer, `Transactions.isReady` decides instead.
+   */
   #hasIdentity(queues: readonly (readonly [PartitionQueue, Topic])[]): boolean {
     if (this.#transactions !== null) return this.#transactions.isReady(queues.map(([queue]) => queue), () => this.#offerAgain());
     if (!this.#settings.idempotent) return true;

@@ -18,10 +18,7 @@ export class Topic {
   readonly name: string;
   /** Records that wait for the topic's metadata. */
   readonly pendingRecords: PendingRecords;
-  /**
-   * Queues by partition number. Includes those of partitions that no longer exist, because the topic was created again with fewer
-   * partitions.
-   */
+  /** Queues by partition number. The list never shrinks, even if the topic is created again with fewer partitions. */
   readonly queues: PartitionQueue[] = [];
   view: TopicView | null = null;
   /** Monotonic time at which the metadata was loaded. */

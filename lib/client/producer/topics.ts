@@ -34,7 +34,7 @@ export class Topics {
     return this.#known.values();
   }
 
-  /** Returns the topic. While the topic's `view` is null, records must be added to `pendingRecords`. */
+  /** Returns the topic, and adds it on first use. Until its metadata (`view`) is loaded, callers must queue records in `pendingRecords`. */
   get(name: string): Topic {
     return this.#known.get(name) ?? this.#create(name);
   }

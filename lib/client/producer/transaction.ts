@@ -107,7 +107,11 @@ export class OpenTransaction implements Transaction, RecordOwner {
     if (this.failure !== null) throw this.failure;
   }
 
-  /** Returns whether batches of these partitions can be sent. If they must be added to the transaction first, calls `resume` afterwards. */
+  /**
+   * Returns whether batches can be sent to these partitions now. Always false after the transaction has failed. In protocol version 1, a
+   * partition must first be added to the transaction: this method then sends AddPartitionsToTxn, returns false, and calls `resume` when the
+   * request has finished.
+   */
   isReady(queues: readonly PartitionQueue[], resume: () => void): boolean {
     if (this.failure !== null) return false;
     this.hasStarted = true;
@@ -155,8 +159,8 @@ export class OpenTransaction implements Transaction, RecordOwner {
 }
 
 /**
- * Returns the membership of a consumer after a rebalance.
- * @throws {KafkaError} if another member may own one of the partitions now. The coordinator does not check this.
+ * Returns the consumer's current member id and generation, to retry an offset commit after a rebalance.
+ * @throws {KafkaError} if the consumer no longer owns all partitions in `offsets`. The coordinator does not check ownership.
  */
 function membershipAfterRebalance(consumer: ConsumerApi, offsets: readonly TopicPartition[]): GroupMetadata {
   const { group } = consumer.offsetsForTransaction();

@@ -19,8 +19,8 @@ import type { Cluster, GroupMetadata, OffsetAndMetadata, TopicPartition } from "
 import type { Identity } from "./partition_queue.ts";
 
 /**
- * Version of the transaction protocol (KIP-890). In version 2, partitions and groups join a transaction with their first request, and every
- * transaction has its own producer epoch.
+ * Version of the transaction protocol (KIP-890). Version 2 needs no AddPartitionsToTxn or AddOffsetsToTxn requests, and gives every
+ * transaction its own producer epoch.
  */
 export type TransactionVersion = 1 | 2;
 
@@ -97,8 +97,8 @@ export class TransactionRequests {
 
   /**
    * Commits offsets of a group as part of the transaction.
-   * @param rejoined returns the membership of a consumer after a rebalance, or throws if the consumer has lost its partitions. Null if
-   * `group` does not belong to a consumer of this client: a rebalance is then an error.
+   * @param rejoined called if a rebalance makes the commit fail. Returns the consumer's new member id and generation for the retry, or
+   * throws if the consumer has lost its partitions. If null, the commit is not retried after a rebalance.
    */
   async commitOffsets(
     identity: Identity,

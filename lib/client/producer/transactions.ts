@@ -11,7 +11,7 @@ import { OpenTransaction, type TransactionContext } from "./transaction.ts";
 import type { TransactionVersion } from "./transaction_requests.ts";
 
 export interface TransactionsContext extends TransactionContext {
-  /** Timeout for aborting a transaction. Only afterwards does the application get the error that caused the abort. */
+  /** Timeout for aborting a failed transaction. The application gets the transaction's error only after the abort has ended. */
   readonly abortTimeoutMs: number;
 }
 
@@ -44,7 +44,7 @@ export class Transactions {
     return this.#current?.version ?? null;
   }
 
-  /** Returns whether batches of these partitions can be sent. If not yet, calls `resume` later. */
+  /** Returns whether batches can be sent to these partitions now. False without an open transaction. See `OpenTransaction.isReady`. */
   isReady(queues: readonly PartitionQueue[], resume: () => void): boolean {
     return this.#current?.isReady(queues, resume) ?? false;
   }
@@ -106,8 +106,8 @@ export class Transactions {
   }
 
   /**
-   * Repeats the EndTxn request of the previous transaction if it is unknown whether that has ended.
-   * @throws {KafkaError} if it remains unknown.
+   * Resends the previous transaction's EndTxn request if its outcome is unknown.
+   * @throws {KafkaError} if the outcome is still unknown, or the producer can no longer be used.
    */
   async #resolvePrevious(deadline: Deadline): Promise<void> {
     if (this.#unresolved === null) return;

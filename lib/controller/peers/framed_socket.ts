@@ -17,8 +17,9 @@ import { DecodeError, FrameError, FrameSplitter } from "../../protocol/mod.ts";
 
 export interface FrameHandler {
   /**
-   * @param frame without its length prefix.
-   * @param lease to retain if the handler keeps the buffer.
+   * Handles a received frame.
+   * @param frame the bytes after the length prefix.
+   * @param lease retain it to keep using the frame's buffer after this call.
    * @throws {DecodeError} closes the connection.
    */
   onFrame(frame: Uint8Array, lease: Lease): void;
@@ -33,8 +34,8 @@ export interface FrameHandler {
 }
 
 /**
- * Maximum number of unsent frames. Reached only by a peer that sends requests but does not read the responses. The requests of thousands of clients may
- * share a connection, and be answered at the same moment.
+ * Maximum number of unsent frames. Guards against a peer that sends requests but does not read the responses. The limit is high because
+ * responses for thousands of clients may be queued on one connection at once.
  */
 const UNSENT_FRAMES_MAX = 64 * 1024;
 const EX_SOFTWARE = 70;

@@ -26,8 +26,8 @@ export interface PurposeHandler {
   readonly buffers?: BufferPool;
   onOpen(connection: IncomingConnection): void;
   /**
-   * Handles a request, whose body is next in the reader.
-   * @param lease of the request's buffer, to retain if the handler keeps a part of it.
+   * Handles a request. `body` is positioned at the start of the request body.
+   * @param lease retain it to keep using the request's buffer after this call.
    * @throws {DecodeError} closes the connection.
    */
   onRequest(connection: IncomingConnection, request: RequestPrefix, body: Reader, lease: Lease): void;

@@ -207,7 +207,7 @@ export const Append = message({
     sentAt: float64,
     /** Id of a learner that becomes a voter with this message; 0 for none. */
     promotes: int64,
-    /** See `raft/types.ts`; 0 if absent. */
+    /** Start of the follower's lease: the `repliedAt` of its latest reply. 0 if the leader grants no lease. See `raft/types.ts`. */
     leaseFrom: int64,
     /** Entries in order. Their indexes follow from `prevIndex`. */
     entries: array({ term: int64, kind: int8, data: bytes }),
@@ -229,7 +229,7 @@ export const AppendReply = message({
     /** Id of the sender as a learner; 0 if it is a voter. */
     learner: int64,
     commit: int64,
-    /** See `raft/types.ts`; 0 if absent. */
+    /** Time of this reply on the follower's clock, or 0 if absent. The leader echoes it as `leaseFrom` to grant a lease. */
     repliedAt: int64,
   },
 });

@@ -128,7 +128,7 @@ export class Peer {
     this.#onDown(this.#id);
   }
 
-  /** Whether messages can arrive in both directions. A connection without any data counts as open for up to three pings. */
+  /** Whether the connections in both directions are open. After a silent failure, this stays true for up to three ping intervals. */
   get isConnected(): boolean {
     return this.connection.isOpen && this.#incoming !== null;
   }

@@ -50,7 +50,10 @@ export class PeerNetwork {
     this.#listener.handle(purpose, handler);
   }
 
-  /** Creates this node's connection to another one for a purpose. It is opened by `start`, and again after each failure. Call this before `start`. */
+  /**
+   * Creates an outgoing connection to `voter` for a purpose such as `raft`. Call this before `start`, which opens the connection. It
+   * reconnects after each failure.
+   */
   connectTo(voter: Voter, purpose: string, owner: OutgoingOwner): OutgoingConnection {
     const connection = new OutgoingConnection(this.context, voter, purpose, owner);
     this.#connections.push(connection);

@@ -87,7 +87,10 @@ function bodyOf(apiKey: number, version: number, reader: Reader, from: NodeId, t
   }
 }
 
-/** Terms, indexes and times are never negative or infinite. With an infinite `sentAt`, a leader would believe that its lease never ends. */
+/**
+ * Rejects a negative, infinite or too large number in a Raft message. For example, an infinite `sentAt` would give the leader a lease that
+ * never expires.
+ */
 function checkNumber(reader: Reader, apiKey: number, field: string, value: unknown): void {
   if (typeof value === "number" && !(value >= 0 && value <= Number.MAX_SAFE_INTEGER)) {
     throw impossible(reader, field, `is ${value} in a message with API key ${apiKey}`);

@@ -48,7 +48,7 @@ export class RaftPeers implements Peers, PurposeHandler {
     return this.#peers.get(node)?.isConnected ?? false;
   }
 
-  /** Returns false if it is known that the node does not run, and true if that is unknown. */
+  /** Returns true unless the node is known to be down. */
   mayRun(node: NodeId): boolean {
     return this.#peers.get(node)?.connection.isPeerRunning ?? false;
   }

@@ -56,7 +56,7 @@ export class SendQueue {
 const bytesOf = (message: RaftMessage): number =>
   message.kind === "append" ? message.entries.reduce((sum, { data }) => sum + data.length + HEADER_BYTES, HEADER_BYTES) : HEADER_BYTES;
 
-/** Returns whether a message has no effect if `newer` follows. */
+/** Returns whether `newer` makes the queued message `older` obsolete, so that `older` can be dropped. */
 function isReplaced(older: RaftMessage, newer: RaftMessage): boolean {
   // A pre-vote contains a term that its sender has not reached yet. It therefore does not replace messages of earlier terms.
   const hasOwnTerm = newer.kind !== "preVote" && newer.kind !== "preVoteReply";

@@ -12,11 +12,14 @@ const CAUSES: Readonly<Record<string, string>> = {
 /** Returns whether the other machine has answered that no program listens at the address. */
 export const isRefused = (error: unknown): boolean => error instanceof IoFailed && error.code === "ECONNREFUSED";
 
-/** Returns whether the other machine, or its name service, says that the program does not run. A node that is cut off gets no such answer. */
+/**
+ * Returns whether a connect error shows that the other node is down rather than unreachable: the connection was refused, or the host name
+ * does not exist.
+ */
 export const saysNotRunning = (error: unknown): boolean =>
   error instanceof IoFailed && (error.code === "ECONNREFUSED" || error.code === "ENOTFOUND");
 
-/** @param error from an attempt to connect. */
+/** Turns the error of a failed connection attempt into an explanation for the operator. */
 export function whyUnreachable(error: unknown): string {
   if (error instanceof DeadlineExceeded) {
     return `no response within ${Math.round(error.budgetMs)} ms. Check the address, and firewalls between the nodes`;

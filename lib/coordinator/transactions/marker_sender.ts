@@ -73,7 +73,7 @@ export class MarkerSender {
     }
   }
 
-  /** Same as `MarkerWriter.append`. */
+  /** Appends the marker to local partitions without waiting for the disk. If this returns false, use `send`. See `MarkerWriter.append`. */
   append(markers: PartitionMarkers): boolean {
     return this.#dependencies.writer.append(markers);
   }

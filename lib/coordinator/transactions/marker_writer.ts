@@ -36,8 +36,9 @@ export class MarkerWriter {
   }
 
   /**
-   * Appends the marker to partitions of this node, without waiting for the disk. Returns false if a partition has refused it, or if the marker belongs to
-   * committed offsets. The caller then needs `write`, which has no effect on partitions that have the marker.
+   * Appends the marker to partitions of this node, without waiting for the disk. Returns false if a partition rejects the marker, or if the
+   * transaction includes `__consumer_offsets`. The caller must then fall back to `write`, which has no effect on partitions that already
+   * have the marker.
    */
   append({ partitions, ...marker }: PartitionMarkers): boolean {
     if (partitions.has(OFFSETS_TOPIC)) return false;

@@ -2,7 +2,7 @@
 import type { BrokerSettings } from "../../config/mod.ts";
 import type { TransactionCoordinatorSettings } from "./types.ts";
 
-/** Smaller reads than Kafka's 5 MiB block the event loop for a shorter time. */
+/** Read size while `__transaction_state` is loaded. Smaller than Kafka's 5 MiB, so that each read blocks the event loop for less time. */
 const LOAD_BUFFER_BYTES = 1024 * 1024;
 
 /** Returns settings that always have the current values of the node's settings, so that changes apply at once. */

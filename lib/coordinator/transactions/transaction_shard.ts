@@ -75,7 +75,11 @@ export class TransactionShard implements Shard<TransactionsCommand, Transactions
     this.#isClosed = true;
   }
 
-  /** Writes the markers behind the decision on the same disk. If all partitions accept them, the end of the transaction is stored in the same group commit. */
+  /**
+   * Appends markers right after the PrepareCommit or PrepareAbort record, for transactions whose partitions are all on the same disk as
+   * this log. If all partitions accept them, the transaction completes in the same group commit. Returns the replies that need not wait for
+   * the disk.
+   */
   written({ replies, markers }: TransactionsAppend): TransactionsEffects["replies"] {
     for (const marker of markers) {
       if (this.#markers.append({ ...marker, coordinatorEpoch: this.#partition.leaderEpoch })) this.#ended(marker);

@@ -80,7 +80,10 @@ export class MemoryFile {
     this.#pending = [];
   }
 
-  /** Reverts the writes that were not synced, newest first. Adds the file's size to the used bytes, which the disk has just reset. */
+  /**
+   * Simulates a crash: reverts unsynced writes, newest first. Also adds this file's pages to the disk's used bytes, because the disk
+   * recounts them from zero after a crash.
+   */
   crash(): void {
     for (const page of this.#pages) if (page !== undefined) this.#capacity.usedBytes += PAGE_BYTES;
     for (const { offset, before, sizeBefore } of this.#pending.reverse()) {
@@ -101,7 +104,10 @@ export class MemoryFile {
     this.#pending.push({ offset, before, sizeBefore: this.#size });
   }
 
-  /** Protects a durable write. Otherwise a crash, which reverts earlier writes, would also undo it. */
+  /**
+   * Makes a durable write survive a crash, by copying its bytes into the undo data of earlier unsynced writes. Otherwise rolling back those
+   * writes would overwrite it.
+   */
   #overrule(offset: number, length: number): void {
     for (const pending of this.#pending) {
       const from = Math.max(offset, pending.offset);

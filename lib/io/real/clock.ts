@@ -9,7 +9,7 @@ export const realClock: Clock = {
 /** Maximum delay of `setTimeout`. With a longer delay, which some settings allow, it would fire at once. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
-/** Nobody changes this cell, so that waiting for a change always ends with the timeout. */
+/** A value that never changes. `Atomics.waitAsync` on it always times out, which makes a timer with sub-millisecond precision. */
 const UNCHANGED = new Int32Array(new SharedArrayBuffer(4));
 
 export const realTimers: Timers = {

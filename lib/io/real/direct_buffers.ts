@@ -4,13 +4,13 @@
  */
 import { hugePages } from "./libc.ts";
 
-/** A multiple of the block size of common disks. */
+/** Alignment of direct writes. A multiple of the block size of common disks. */
 export const BLOCK_BYTES = 4096;
-/** Enough for the largest group commit. */
+/** Total size of the buffers for direct writes. Enough for the largest group commit. */
 const MEMORY_BYTES = 8 * 1024 * 1024;
 
 export class DirectBuffers {
-  /** Undefined until the first write needs it. Null if this machine has no direct I/O. */
+  /** Aligned memory that backs all buffers. Undefined until the first `take`. Null if direct I/O is not available. */
   #memory: Uint8Array | null | undefined;
   #usedBytes = 0;
   #users = 0;
@@ -32,7 +32,7 @@ export class DirectBuffers {
     if (--this.#users === 0) this.#usedBytes = 0;
   }
 
-  /** Returns no more buffers. Call this if the file system refuses direct I/O. */
+  /** Turns direct I/O off: `take` returns null from now on. Call this if the file system refuses direct I/O. */
   disable(): void {
     this.#memory = null;
   }

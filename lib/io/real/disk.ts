@@ -14,13 +14,13 @@ import { lockFile } from "./lock.ts";
 
 /** Maximum number of chunks per system call (IOV_MAX on Linux). */
 const CHUNKS_PER_CALL = 1024;
-/** Smaller writes always use the page cache, because direct I/O needs four more system calls. */
+/** Minimum size of a write that uses direct I/O. Smaller writes are not worth its four extra system calls. */
 const DIRECT_BYTES_MIN = 128 * 1024;
 
 const { O_RDONLY, O_RDWR, O_CREAT, O_EXCL, O_DSYNC, O_DIRECT } = fs.constants;
 const FLAGS = { read: O_RDONLY, write: O_RDWR, create: O_RDWR | O_CREAT, exclusive: O_RDWR | O_CREAT | O_EXCL } as const;
 
-/** @param relief collects the garbage of large reads early. Null without a memory limit. */
+/** @param relief triggers garbage collection after large reads if memory use is high. Null if the process has no soft memory limit. */
 export function createRealDisk(deadlines: Deadlines, relief: GarbageRelief | null = null): Disk {
   const syncs = new SyncGate(deadlines);
   const shared = { deadlines, syncs, relief, direct: new DirectBuffers() };

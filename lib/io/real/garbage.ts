@@ -5,8 +5,8 @@
 import type { ProcessMeter } from "./process.ts";
 
 /**
- * Number of received and read bytes between two memory checks. Checks depend on these bytes and not on time, because their buffers are most of the
- * garbage.
+ * Memory use is checked each time this many bytes have been read from sockets and files. The interval is in bytes instead of time, because
+ * read buffers make up most of the garbage.
  */
 const LOOK_EVERY_BYTES = 4 * 1024 * 1024;
 /** Memory growth since the last early collection that triggers the next one. Prevents constant collections when most memory is in use. */

@@ -1,13 +1,15 @@
 /**
- * Resolves host names for `Bun.connect`, which would use an earlier result for up to 30 seconds, and then not find a node that has another address after a
- * restart, as in Kubernetes. Looks up one name at a time: a name server that does not answer blocks a thread for ten seconds, and the same threads write to
- * the disk. Two blocked threads can be enough to delay all writes.
+ * Resolves host names without the DNS cache of `Bun.connect`. That cache keeps addresses for up to 30 seconds, so a node that restarts with
+ * a new address, as in Kubernetes, would be unreachable meanwhile.
+ *
+ * Runs one lookup at a time, because lookups share a thread pool with disk writes. An unresponsive name server blocks a thread for ten
+ * seconds, and two blocked threads can delay all writes.
  */
 
 /** Returns the IP addresses of a host name. @throws {Error} with a `code` if there are none. */
 export type Lookup = (host: string) => Promise<readonly string[]>;
 
-/** Time after which the last known addresses are used. */
+/** Time to wait for a DNS lookup before falling back to the host's last known addresses. */
 const PATIENCE_MS = 300;
 const KNOWN_MAX = 1_000;
 
@@ -24,7 +26,7 @@ export class HostNames {
   readonly #pending = new Map<string, Promise<readonly string[]>>();
   /** Last known addresses by host name. At most `KNOWN_MAX`, the oldest first. */
   readonly #known = new Map<string, readonly string[]>();
-  /** Ends with the last lookup. */
+  /** Resolves when all queued lookups have finished. Each new lookup is chained to this promise, so that only one runs at a time. */
   #queue: Promise<unknown> = Promise.resolve();
 
   constructor(lookup: Lookup = lookupNow, patienceMs = PATIENCE_MS) {

@@ -37,8 +37,8 @@ export function flock(fd: number, path: string): boolean {
 }
 
 /**
- * Returns new memory that starts at a page boundary. Asks the kernel to use huge pages for it, so that the disk can read it in a few large pieces. Returns
- * null unless this is Bun on Linux.
+ * Allocates page-aligned memory for direct I/O. Requests huge pages, so that a write reaches the disk in a few large pieces. Returns null
+ * unless this is Bun on Linux.
  */
 export function hugePages(length: number): Uint8Array | null {
   if (!isBun || process.platform !== "linux") return null;

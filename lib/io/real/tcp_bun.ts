@@ -7,8 +7,8 @@ import { type Accept, failed, isIpAddress, KEEP_ALIVE_MS, plainIp, type Tcp } fr
 /** Maximum number of addresses of a host name to which `dial` connects at the same time. Bun has the same limit. */
 const ATTEMPTS_MAX = 4;
 /**
- * Chunks of this size are freed as soon as they are processed. The garbage collector would do this later, so that each new chunk would need new memory,
- * which the kernel provides slowly. Smaller chunks are not worth the call.
+ * Received chunks of at least this size are freed right after use, so that the next chunk can reuse the memory. Waiting for the garbage
+ * collector would require fresh memory from the kernel, which is slow. Smaller chunks are not worth the call.
  */
 const FREED_BYTES_MIN = 16 * 1024;
 

@@ -6,13 +6,13 @@ import { deno } from "./runtime.ts";
 import { type Accept, failed, KEEP_ALIVE_MS, plainIp, type Tcp } from "./tcp.ts";
 
 /**
- * Maximum unsent bytes of a socket, because `node:net` would queue any amount. Accepted bytes are copied, because callers reuse their
- * buffers before `node:net` has sent the bytes.
+ * Maximum bytes queued for sending on one socket. `node:net` has no limit of its own. The queued bytes are copies, because callers reuse
+ * their buffers as soon as `write` returns.
  */
 const UNSENT_BYTES_MAX = 256 * 1024;
 /** Size of the buffer that an outgoing connection reuses for all received bytes. */
 const RECEIVE_BYTES = 256 * 1024;
-/** Maximum size of the unused buffers that are kept for further copies, for all sockets together. */
+/** Maximum total size of the idle send buffers that are kept for reuse. All sockets share these buffers. */
 const IDLE_BYTES_MAX = 2 * 1024 * 1024;
 
 export function nodeTcp(): Tcp {

@@ -46,7 +46,7 @@ export const ConsumerGroupMetadataValue = message({
   },
 });
 
-/** Not written any more since Apache Kafka 4.1, which stores a hash in ConsumerGroupMetadataValue instead. */
+/** Key of a legacy record with a group's partition metadata. Since 4.1, Kafka stores a hash in ConsumerGroupMetadataValue instead. */
 export const ConsumerGroupPartitionMetadataKey = message({ name: "ConsumerGroupPartitionMetadataKey", versions: [0, 0], fields: groupKey });
 
 export const ConsumerGroupPartitionMetadataValue = message({

@@ -18,7 +18,7 @@ export const TransactionLogValue = message({
     producerId: int64,
     /** Producer id of the last transaction that has ended. */
     previousProducerId: tagged(0, 1, int64, -1),
-    /** Producer id after this transaction, if the epochs of the current one are exhausted. */
+    /** New producer id to use after this transaction. Set only if the current producer id has run out of epochs. */
     nextProducerId: tagged(1, 1, int64, -1),
     producerEpoch: int16,
     transactionTimeoutMs: int32,

@@ -1,6 +1,6 @@
 /**
  * Kafka API that appends the commit or abort markers of transactions to partitions. The transaction coordinator sends it to the leaders,
- * and admin tools to abort a hanging transaction.
+ * and admin tools send it to abort a hanging transaction.
  * Source: KIP-98, KIP-664, KIP-1228 (transaction version).
  */
 import { anyInt64, api, array, bool, type Draft, type Infer, int16, int32, int8, message, since, string } from "../schema/mod.ts";
@@ -19,7 +19,10 @@ export const WriteTxnMarkersRequest = message({
       topics: array({ name: string, partitionIndexes: array(int32) }),
       /** Leader epoch of the coordinator's partition of `__transaction_state`. */
       coordinatorEpoch: int32,
-      /** `transaction.version` of the transaction. With 2, the producer epoch must be higher than that of the records. */
+      /**
+       * `transaction.version` of the transaction. In version 2, the marker must have a higher producer epoch than the transaction's
+       * records.
+       */
       transactionVersion: since(2, int8, 0),
     }),
   },

@@ -24,7 +24,7 @@ export interface TransactionMarker {
   readonly producerEpoch: number;
   /** Leader epoch of the coordinator's partition of `__transaction_state`. */
   readonly coordinatorEpoch: number;
-  /** Whether `producerEpoch` is higher than the epoch of the transaction, so that a late batch cannot join the next one (KIP-890). */
+  /** True if the coordinator bumped `producerEpoch` for this marker. The bump keeps late batches out of the next transaction (KIP-890). */
   readonly isNewEpoch: boolean;
 }
 
@@ -42,7 +42,7 @@ export interface EndTransactionMarker {
 export interface AbortedOffsets {
   /** First offset of the transaction. */
   readonly firstOffset: number;
-  /** First offset of the oldest other transaction that was open when the marker was written, or `Number.MAX_SAFE_INTEGER`. */
+  /** First offset of the oldest transaction that is still open after this abort. `Number.MAX_SAFE_INTEGER` if there is none. */
   readonly firstOpenOffset: number;
 }
 

@@ -11,9 +11,7 @@ type Checksum = (bytes: Uint8Array, seed: number) => number;
 
 /** Size from which the native module is faster than the lookup table. */
 const NATIVE_MIN_BYTES = 96;
-/**
- * Amount of data that is checksummed with the lookup table before the native module is loaded. Enough to start a broker with little data.
- */
+/** Bytes to checksum in JavaScript before loading the native module. Lets a broker with little data start without that slow load. */
 const BEFORE_NATIVE_BYTES = 32 * 1024;
 const POLYNOMIAL = 0x82f63b78;
 
@@ -35,7 +33,7 @@ const loaded = once((): { readonly checksum: Checksum; readonly refusal: string 
 });
 const budget = { left: BEFORE_NATIVE_BYTES };
 
-/** Loads the native module. If that fails, returns the reason why checksums are slow, otherwise null. */
+/** Returns why checksums use the slow fallback, or null if the native module works. Loads the module to find out. */
 export const slowChecksums = (): string | null => loaded().refusal;
 
 /**

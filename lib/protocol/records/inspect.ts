@@ -57,13 +57,13 @@ interface DeltaRules {
   readonly baseTimestamp: Int64;
   readonly oldest: number;
   readonly newest: number;
-  /** Relative timestamp of records without a timestamp: -1 minus the base timestamp. */
+  /** Timestamp delta that means "no timestamp": added to the base timestamp, it gives -1. */
   readonly none: number;
 }
 
 /**
- * Validates records without bigint arithmetic, which would take 20 ns more per record. Returns null if two timestamps are more than 2^53
- * apart.
+ * Fast path of `inspectRecords`: avoids bigint arithmetic, which costs 20 ns per record. Returns null if two timestamps are more than 2^53
+ * apart. The caller then uses `inspectExactly`.
  */
 function inspectNear(bytes: Uint8Array, start: number, recordCount: number, rules: DeltaRules) {
   const { keys, oldest, newest, none } = rules;

@@ -44,7 +44,8 @@ function readTags(layout: Layout, functions: string[]): string[] {
 
 /**
  * Returns source code that decodes a value and assigns it to the variable `target`.
- * @param isPresent Expression that reads whether a struct is present. In tagged fields, the byte for null is 0 instead of -1.
+ * @param isPresent source code that reads the null marker of a nullable struct. Tagged fields override it, because they mark null with 0
+ * instead of -1.
  */
 function readValue(
   shape: Shape,

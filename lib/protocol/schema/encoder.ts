@@ -3,7 +3,7 @@ import type { Writer } from "../wire/mod.ts";
 import { type Layout, presentSlots, type Shape, type Slot, taggedSlots } from "./layout.ts";
 import { evaluate, identifier, literal, primitiveMethod } from "./source.ts";
 
-/** Value of the byte before a struct that means "null". Kafka uses another value in tagged fields than elsewhere. */
+/** Marker byte that encodes a null struct: -1 in ordinary fields, but 0 in tagged fields. */
 const PLAIN_NULL = -1;
 const TAGGED_NULL = 0;
 
@@ -105,8 +105,8 @@ function structIsFallback(layout: Layout, functions: string[]): string {
 }
 
 /**
- * Throws if a tagged field contains records. The writer inserts the size of a tagged field after its value, which shifts the value in the
- * buffer. Records are not in the buffer, so they would end up in the wrong place.
+ * Throws if a tagged field contains record batches, which the writer cannot encode there. The writer keeps large batches outside its buffer
+ * and remembers only their positions. Inserting the field's size prefix afterwards would make these positions wrong.
  */
 function refuseForeign(slot: Slot): void {
   const foreign = (shape: Shape): boolean =>

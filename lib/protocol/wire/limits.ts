@@ -4,13 +4,11 @@ export const ARRAY_ELEMENTS_MAX = 1_000_000;
 /** Maximum number of elements in all arrays of a message. Nested arrays could otherwise take many times the memory of the message. */
 export const MESSAGE_ELEMENTS_MAX = 4_000_000;
 /**
- * Maximum bytes of memory that array elements may take for each byte of the encoded message. Kafka's own messages need at most 12. A
- * message designed to waste memory could need 53.
+ * Limit on the memory of a message's decoded arrays, as a multiple of the message's encoded size. Normal Kafka messages need a factor of at
+ * most 12. A malicious message could reach 53.
  */
 export const MEMORY_PER_BYTE_MAX = 16;
-/**
- * Bytes of memory that array elements may always take, even in a very short message. `MEMORY_PER_BYTE_MAX` limits only the memory beyond.
- */
+/** Fixed memory allowance for the decoded arrays of each message, in bytes. Added to the limit from `MEMORY_PER_BYTE_MAX`. */
 export const MEMORY_BYTES_FREE = 64 * 1024;
 /** Maximum number of tagged fields in a struct. */
 export const TAGGED_FIELDS_MAX = 10_000;

@@ -21,8 +21,8 @@ const UTF8_BYTES_PER_UNIT_MAX = 3;
 export type Chunks = Uint8Array | readonly Uint8Array[];
 
 /**
- * Writes one message after the other: `finish` returns a message, and the next call starts a new one. Large record data is not copied into the
- * writer's buffer. Variables called `mark` contain a position in that buffer, so they do not count such data.
+ * Reusable message encoder: write the fields, then call `finish` to get the message and start the next one. Large record data is referenced
+ * instead of copied. A `mark` is a byte position in the current message, not counting such referenced data.
  */
 export class Writer {
   /** Name of the message that is being encoded, for the text of an `EncodeError`. Set by the message encoders. */

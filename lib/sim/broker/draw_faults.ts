@@ -88,8 +88,8 @@ const CLASSES: Readonly<Record<string, readonly [countMax: number, make: Make]>>
 };
 
 /**
- * Factors for the probability of some kinds of faults. Damaged data is rare, because it may end the run early. Stalled syncs are frequent,
- * because they delay clients and so lead to many unusual situations.
+ * Multipliers for the chance that a kind of fault occurs in a run (default 1). Bit rot is made rarer, because it may end the run early.
+ * Stalled syncs are made more frequent, because they delay clients and so lead to many unusual situations.
  */
 const CHANCE_FACTORS: Readonly<Record<string, number>> = { bitRot: 0.2, syncStalls: 2.5 };
 
@@ -108,8 +108,8 @@ export function drawFaults(draws: Draws, { horizonMs, clients }: Situation): rea
 }
 
 /**
- * If the disk reports syncs that it has not done, removes all power losses. With both faults any data could be lost, so no missing record
- * would prove a bug.
+ * Removes all power losses if the faults include `syncLies` (syncs that succeed but make nothing durable). Together the two can destroy any
+ * data, so the checks could not decide whether a missing record is a bug.
  */
 function withoutUndecidable(faults: readonly Fault[]): Fault[] {
   const lies = faults.some(({ kind }) => kind === "syncLies");

@@ -4,7 +4,10 @@
  */
 import type { DiskFault } from "../plan.ts";
 
-/** How long a fault may still cause errors after its end, for example through retries, timeouts, or data that the next process reads. */
+/**
+ * Grace period after a fault has ended, in which errors are still attributed to the fault. Errors can appear late, for example after
+ * retries, timeouts or a restart.
+ */
 export const PATIENCE_MS = 15_000;
 /** Exit code for disk errors and broken invariants (EX_SOFTWARE). A supervisor restarts the process. */
 const EXIT_CODE = 70;
@@ -29,8 +32,8 @@ const EXPLAINS: Readonly<Partial<Record<Kind, RegExp>>> = {
   pause: DELAYED,
 };
 /**
- * Kinds of faults, in the order in which they are tried as the cause of an exit. Some faults can explain only one exit, so kinds that match
- * few error messages are tried first.
+ * Pairs of a fault kind and the error messages that it can cause. The first active match counts as the cause of an exit. Narrow patterns
+ * come first, because a match uses up a fault that fails only one disk call.
  */
 const EXPLAINED = Object.entries(EXPLAINS) as readonly (readonly [Kind, RegExp])[];
 /** Faults that affect exactly one disk call. Each of them explains only one exit. */

@@ -99,8 +99,8 @@ export function drawKnobs(draws: Draws): Knobs {
 }
 
 /**
- * Number of connections that the clients of a run may need at the same time. The broker must be able to accept this many before it closes
- * the first one as idle. Otherwise the clients would never finish.
+ * Number of connections that the clients may need at the same time. `max.connection.creation.rate` is raised to allow this many within one
+ * idle timeout. Otherwise the broker would close the first connections before accepting the last, and the clients would never finish.
  */
 const CONNECTIONS_WANTED = 30;
 

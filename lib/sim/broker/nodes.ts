@@ -88,7 +88,7 @@ export class Nodes {
     }
   }
 
-  /** Triggers crashes that were scheduled for the next change of leaders or in-sync replicas, on the leaders of the changed partitions. */
+  /** Notifies the leaders of all partitions in a metadata change, which triggers any crash that waits for an election on those nodes. */
   #changed({ topicsChanged }: MetadataDelta): void {
     const leaders = new Set(topicsChanged.flatMap(({ partitions }) => partitions.map(({ leader }) => leader)));
     for (const [at, { targetedFaults }] of this.#nodes.entries()) if (leaders.has(at + 1)) targetedFaults.partitionsChanged();
@@ -108,7 +108,10 @@ export class Nodes {
     }
   }
 
-  /** Stops or crashes all nodes, in one way that is chosen at random. @returns a function that returns true when all nodes run again. */
+  /**
+   * Restarts all nodes, using the same randomly chosen entry of `ways` for each.
+   * @returns a function that checks whether all nodes are running again.
+   */
   restart(ways: readonly ("stop" | "kill" | "powerLoss")[]): () => boolean {
     const before = this.#nodes.map(({ supervised }) => supervised.starts);
     const how = this.#world.draws("restart").pick(ways);
@@ -146,7 +149,7 @@ const PROCESS_FAULTS: ReadonlySet<string> = new Set<ProcessFault["kind"]>(["kill
 const isOfProcess = (fault: ProcessFault | DiskFault): fault is ProcessFault => PROCESS_FAULTS.has(fault.kind);
 
 /**
- * Damages only topic data. Damage to any other file would only prevent the start, and damage at the end of the write-ahead log looks like
- * an incomplete write.
+ * Returns whether the `bitRot` fault may corrupt this file. Only topic data qualifies: corruption elsewhere would just prevent the broker
+ * from starting or, at the end of the write-ahead log, look like a torn write.
  */
 const canRot = (path: string): boolean => path.includes("/topics/");

@@ -30,7 +30,7 @@ const FINAL_READ_MS_MAX = 120_000;
 const RECOVERY_MS_MAX = 20_000;
 /** Time limit for all replicas of a cluster to be in sync. */
 const REPLICATION_MS_MAX = 60_000;
-/** Interval in which the nodes are compared until they are equal. */
+/** Polling interval while the run waits for all nodes to have the same data. */
 const COMPARISON_MS = 20;
 /** Time limit for the broker to release what it holds for disconnected clients. */
 const RELEASE_MS_MAX = 10_000;
@@ -68,7 +68,7 @@ export class BrokerRun {
     this.#workloads = plan.workloads.map((own) => ({ workload: workloadOf(own.kind), context: this.#contextFor(own) }));
   }
 
-  /** Whether a fault damages data on disk. There is only one copy, so the broker may refuse to read it. */
+  /** Whether the plan has a `bitRot` fault. The broker may then refuse to read the corrupt data, so client errors are not bugs. */
   get #isDamaged(): boolean {
     return this.#plan.faults.some(({ kind }) => kind === "bitRot");
   }

@@ -8,20 +8,23 @@ import type { World } from "../world.ts";
 
 /** Maximum delay of a crash. After this time the crash happens in any case. */
 const DELAY_MS_MAX = 400;
-/** In a cluster: share of delayed crashes that wait for the next change of leaders or in-sync replicas, and the maximum time after it. */
+/** In a cluster: share of delayed crashes that happen just after the next change of leaders or in-sync replicas. */
 const AT_ELECTION_CHANCE = 0.4;
 const AFTER_ELECTION_MS_MAX = 50;
-/** Share of the other delayed crashes that wait for the next confirmation to a client. The rest waits for the next disk write. */
+/**
+ * Chance that a delayed crash follows the next acknowledgement to a client, rather than interrupting the next disk write. Applies to
+ * crashes that do not wait for an election.
+ */
 const AT_CONFIRMATION_CHANCE = 0.5;
 
 export class TargetedFaults {
   readonly #world: World;
   readonly #disk: PageCacheDisk;
   readonly #share: number;
-  /** Causes the crash that waits for the next operation that the broker confirms to a client. Null if there is no such crash. */
+  /** Callback that crashes the broker after its next acknowledgement to a client. Null if no such crash is scheduled. */
   #afterConfirmation: (() => void) | null = null;
 
-  /** Causes the crash that waits for the next call of `partitionsChanged`. Null if there is no such crash. */
+  /** Callback that crashes the broker after the next change of leaders or in-sync replicas. Null if no such crash is scheduled. */
   #afterElection: (() => void) | null = null;
   readonly #isInCluster: boolean;
 
@@ -51,8 +54,8 @@ export class TargetedFaults {
   }
 
   /**
-   * Causes the crash that waits for an election. Call this when this node becomes leader of a partition, or when the in-sync replicas of a led
-   * partition change.
+   * Triggers the crash scheduled for the next election, if any. Call this when this node becomes the leader of a partition, or when the
+   * in-sync replicas change for a partition that it leads.
    */
   partitionsChanged(): void {
     const hit = this.#afterElection;

@@ -23,7 +23,7 @@ export class ClusterChecks {
   /** Last known state of each partition. */
   readonly #partitions = new Map<string, PartitionImage>();
 
-  /** Whether the clocks of the nodes run at different speeds. Then leases do not exclude outdated answers. */
+  /** Whether the clocks of the nodes run at different speeds. Leases then cannot prevent stale reads, so that check is skipped. */
   readonly #hasDrift: boolean;
 
   constructor(world: World, hasDrift = false) {
@@ -60,9 +60,10 @@ export class ClusterChecks {
   }
 
   /**
-   * Checks that no leader has a lower high watermark than an earlier one: consumers would lose records that they have read. Also checks that every
-   * replica that may become leader has the records below the high watermark. Also checks that no earlier leader still answers
-   * consumers.
+   * Checks that committed records stay visible to consumers:
+   * - The high watermark never goes back, even after a leader change.
+   * - Every replica that may become leader has all records below the high watermark.
+   * - A deposed leader does not serve consumers with a stale high watermark.
    */
   checkCommitted(nodes: readonly RunningNode[]): void {
     for (const { services, controller } of nodes) {
@@ -107,7 +108,7 @@ export class ClusterChecks {
     return [...node!.controller.image.topics.values()].every(({ partitions }) => partitions.every(({ leader }) => leader >= 0));
   }
 
-  /** Returns how the nodes differ from a healthy cluster without load. Null if they do not. */
+  /** Returns why the cluster has not converged yet, for example "node 2 is fenced". Null if all nodes are healthy and in sync. */
   differenceOf(nodes: readonly RunningNode[]): string | null {
     const [first, ...others] = nodes;
     const { image, stateHash } = first!.controller;

@@ -1,6 +1,8 @@
 /**
- * Allows outdated answers where the product does not exclude them. A broker that is cut off answers requests for metadata from its own state, as Apache
- * Kafka does. The HTTP API shows the state of one node. To other clients, records and offsets come only from a leader with a lease, so they are never outdated, unless the clocks of the nodes run at different speeds.
+ * Relaxes the history checks for the reads that are allowed to be stale in a cluster:
+ * - Metadata: an isolated broker answers from its own state, as in Apache Kafka.
+ * - The HTTP API, which shows the state of one node.
+ * - Records and offsets over Kafka's protocol, but only if clocks drift. Otherwise the leader's lease prevents stale reads.
  */
 import type { History, HistoryEvent } from "../history.ts";
 
@@ -10,7 +12,7 @@ const METADATA_READS: Kinds = new Set<HistoryEvent["kind"]>(["listed", "describe
 const ALL_READS: Kinds = new Set<HistoryEvent["kind"]>([...METADATA_READS, "read", "endOffsetSeen", "logStartSeen", "committedOffsetSeen"]);
 
 /**
- * Returns the history with earlier start times for reads that may be outdated: an answer may describe any state since the start of the run.
+ * Returns the history with every possibly stale read backdated to start at time 0, so that the checks accept any older state as its result.
  * @param healedAt time from which each partition has only one leader. Later reads are not changed.
  * @param hasDrift whether clocks have run at different speeds.
  */

@@ -19,13 +19,13 @@ const EXTRA_MACHINES = 2;
 /** Workloads that work in a cluster, because their clients send each request to the node that is responsible for it. */
 const KINDS = ["log", "sequences", "groups", "retention", "topics"] as const;
 /**
- * Settings with which a failure of the leader neither loses records nor brings deleted ones back. With acks=1, acknowledged records could be lost.
- * With retention, the next leader could have a lower log start, because each node deletes old records at its own time.
+ * Workload settings that turn off acks=1 and retention, which would cause false alarms after a leader change. With acks=1, acknowledged
+ * records can be lost. With retention, deleted records can reappear, because each replica deletes on its own schedule.
  */
 const WITHOUT_LOSSES = { acks1Share: 0, retentionBytes: 0, retentionMs: 0 };
 /**
- * Disk timeouts for groups with the consumer protocol. With shorter timeouts, a slow disk could change the coordinator again and again. Each new
- * coordinator restarts the sessions of the members, so the partitions of a crashed member would never become free.
+ * Disk timeouts long enough to keep a slow disk from causing repeated coordinator failovers. Used with the consumer protocol (KIP-848):
+ * each failover resets the session timers, so a crashed member would never expire and release its partitions.
  */
 const STEADY_COORDINATOR = { "wal.sync.stall.ms": 1_000, "wal.sync.exit.ms": 10_000 };
 /** Smallest receive window of a connection. With less, messages between the nodes would take seconds on a slow network, and none could stay connected. */
@@ -34,7 +34,9 @@ const ELECTIONS_CHANCE = 0.5;
 /** Share of runs with transactions instead of another workload. */
 const TRANSACTIONS_CHANCE = 0.2;
 
-/** Chooses small requests and short times for half of the runs, so that followers are often behind. */
+/**
+ * Returns replication settings. Half of the runs use the defaults. The rest get small requests and short timeouts, so followers often lag.
+ */
 function drawReplicationKnobs(draws: Draws): Plan["knobs"] {
   if (draws.chance(0.5)) return {};
   return {

@@ -149,8 +149,8 @@ export class DirectoryTree {
   }
 
   /**
-   * Simulates a power loss. Of the changes that were not synced, a random number of the oldest ones is on disk. @returns the remaining
-   * files.
+   * Simulates a power loss: keeps a random prefix of the unsynced directory changes and discards the rest.
+   * @returns the files that still exist.
    */
   losePower(draws: Draws): ReadonlySet<SimFile> {
     const kept = draws.chance(0.3) ? 0 : draws.chance(0.3) ? this.#journal.length : draws.below(this.#journal.length + 1);

@@ -55,7 +55,7 @@ export class SimFile {
   readonly #version: number[] = [];
   readonly #durableVersion: number[] = [];
   readonly #durableOrder: number[] = [];
-  /** True if the next sync writes the page. After a failed sync a page is not written again although it is not durable, as on Linux. */
+  /** By page: true if the next sync will write the page. As on Linux, a failed sync clears the flag without making the page durable. */
   readonly #dirty: boolean[] = [];
   /** All pages whose current and durable versions may differ. */
   readonly #changedPages = new Set<number>();
@@ -67,10 +67,7 @@ export class SimFile {
   /** The smallest size to which the file was truncated since the last sync. Infinity if it was not truncated. */
   #truncatedTo = Infinity;
   #sizeOrder = 0;
-  /**
-   * Number of syncs and O_DSYNC writes that have started. Each one keeps its number as `order`, so that a slow sync cannot overwrite data
-   * that a later one has made durable.
-   */
+  /** Sequence number of the latest sync or O_DSYNC write. These numbers keep a slow sync from overwriting newer durable data. */
   #lastOrder = 0;
 
   get size(): number {
@@ -366,8 +363,8 @@ function copyFrom(bytes: Uint8Array, into: Uint8Array, offset: number, available
 }
 
 /**
- * Returns the content of a sector whose write was interrupted: the old or the new one. With `garbage`, sometimes returns wrong bytes where
- * the two differ.
+ * Returns the content of a sector after an interrupted write: either `old` or the new `bytes`. If `garbage` is set, 10 % of the results
+ * instead have garbage in the bytes that the write would have changed.
  */
 function tear(old: Uint8Array, bytes: Uint8Array, draws: Draws, garbage: boolean): Uint8Array {
   const what = draws.float();

@@ -273,8 +273,8 @@ class SimHandle implements DiskFile {
   }
 
   /**
-   * Reads the buffer only at the end of the call. If the caller reuses its buffer too early, the file gets wrong data, and the run reports
-   * the error.
+   * Creates the disk call for a write. The data is copied from `chunks` only when the call completes, to expose callers that reuse their
+   * buffers too early.
    */
   #write(chunks: readonly Uint8Array[], offset: number): Call<void> {
     const { disk } = this.#mount;

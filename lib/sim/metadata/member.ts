@@ -143,8 +143,8 @@ class MetadataMember implements Member {
   }
 
   /**
-   * Checks that the snapshot on disk, and the state restored from it, are the same as on the other nodes. Hashing is slow, so the restored
-   * state is skipped if the previous process started from the same snapshot.
+   * Checks after a start that the snapshot and the restored metadata match those of the other nodes. Hashing is slow, so the metadata is
+   * not checked again if the node restarts from the same snapshot.
    */
   #checkRecovered(controller: NodeController, { recovered: { snapshot } }: RaftStore): void {
     const { oracles } = this.#context;

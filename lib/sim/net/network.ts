@@ -307,7 +307,7 @@ export class Network implements SimNet {
     });
   }
 
-  /** Calls `gone` when the process `watched` has ended, unless `isDone` returns true before. */
+  /** Polls until the process `watched` has ended, then calls `gone`. Stops without calling `gone` once `isDone` returns true. */
   #onProcessEnd(watched: Owner, owner: Owner, isDone: () => boolean, gone: () => void): void {
     this.#world.after(100, "net.watch", owner, () => {
       if (isDone()) return;

@@ -23,9 +23,7 @@ export interface Receiver {
   onArrival(bytes: Uint8Array): boolean;
   onFin(): boolean;
   onReset(code: string): void;
-  /**
-   * Starts the keepalive timeout. Called when the other end of the connection is gone, and this end will not receive a packet that says so.
-   */
+  /** Starts the keepalive timeout. Called when the peer is gone and no FIN or reset will arrive. */
   keepAlive(): void;
 }
 

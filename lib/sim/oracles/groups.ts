@@ -32,8 +32,8 @@ export const oneOwner: Oracle = (history) => {
 };
 
 /**
- * Checks groups with the consumer protocol: a member gets a partition only after the previous owner has reported that it no longer has the
- * partition. If the group has removed the previous owner, the next heartbeat of this owner gets an error instead. Source: KIP-848.
+ * Checks that a partition never has two owners with the consumer protocol (KIP-848). A member may get a partition only after the previous
+ * owner has released the partition or was removed from the group. An owner counts as removed if its next heartbeat does not succeed.
  */
 export const exclusiveOwners: Oracle = (history) => {
   const problems: string[] = [];

@@ -31,8 +31,8 @@ function finalStarts(history: History): readonly string[] {
 }
 
 /**
- * Checks every log start offset that a client saw. It must be at least as high as confirmed deletions require, at most as high as requested
- * deletions allow, and must never decrease.
+ * Checks every log start offset that a client saw. The offset must never decrease, and must reflect all confirmed DeleteRecords requests.
+ * Without retention, it also must not exceed the highest offset that such a request has asked for.
  */
 function observedStarts(history: History): readonly string[] {
   const problems: string[] = [];
@@ -64,8 +64,8 @@ const leastOf = (deletions: readonly Changed[]): number =>
   Math.max(0, ...deletions.filter(({ outcome }) => outcome === "ok").map(({ detail }) => Number(detail)));
 
 /**
- * Returns the highest offset at which the log can start after these deletions.
- * @param all offset to assume for a request that deletes all records, if its response is unknown (detail -1).
+ * Returns the highest log start offset that these DeleteRecords requests can have caused.
+ * @param all offset to assume if a request to delete all records got no response.
  */
 const mostOf = (deletions: readonly Changed[], all: number): number =>
   Math.max(0, ...deletions.map(({ detail }) => Number(detail) < 0 ? all : Number(detail)));

@@ -10,7 +10,7 @@ import type { World } from "../world.ts";
 const SNAPSHOTS_MAX = 20;
 
 interface Route {
-  /** Messages that were sent after the last message that has arrived. */
+  /** Messages that may still arrive, in the order of sending. When one arrives, all earlier ones count as lost. */
   messages: Message[];
   readonly snapshots: Message[];
 }

@@ -24,7 +24,10 @@ const WORLD = {
   reorder: 0,
   /** Number of additional bytes in each proposal. */
   padding: 0,
-  /** Id of the only node with faults. All other nodes must then keep their leader and their term. 0 if all nodes may have faults. */
+  /**
+   * Id of the flapping node: the only node that gets faults, which must not change the others' leader or term. 0 allows faults on all
+   * nodes.
+   */
   flap: 0,
   /**
    * 1 if simulations of the cluster metadata store their log with the real storage on a simulated disk. 0 if they use the much faster

@@ -27,7 +27,7 @@ export class LeaderIsolation {
     this.#links = links;
   }
 
-  /** Isolates the next elected leader. Replaces an earlier request for which no leader has been elected yet. */
+  /** Schedules the isolation of the next elected leader. Replaces any isolation that is still waiting for an election. */
   isolateNext(shot: PlannedIsolation): void {
     this.#next = shot;
   }

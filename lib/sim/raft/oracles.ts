@@ -36,10 +36,7 @@ export class Oracles implements DiskObserver {
   #nodes: readonly ObservedNode[] = [];
   #majority = 1;
   readonly #committedEntries: Entry[] = [];
-  /**
-   * By entry index: the term of the node that was the first to apply the entry, at that moment. The entry was committed in this term or an
-   * earlier one.
-   */
+  /** By entry index: an upper bound for the term in which the entry was committed. Taken from the first node that applies the entry. */
   readonly #committedIn: number[] = [];
   /** State after each entry, by entry index. It must be the same on all nodes. */
   readonly #states: (number | string)[] = [];
@@ -49,7 +46,10 @@ export class Oracles implements DiskObserver {
   readonly #votes = new Map<number, number>();
   /** All entries that were ever on a disk, by index and term. `before` is the term of the previous entry. */
   readonly #knownEntries = new Map<number, { readonly entry: Entry; readonly before: number }>();
-  /** Term of the last entry in each append message, by term of the leader and index of the entry. */
+  /**
+   * Terms of the entries that leaders have sent, as `[leader's term][entry index]`. Covers the last entry of each append message. Used to
+   * check that a follower has the entry on disk when it acknowledges that index.
+   */
   readonly #sentTerms: number[][] = [];
   /** Highest term of each node, according to its messages. It must never decrease. */
   readonly #highestTerm: number[] = [];
@@ -59,8 +59,8 @@ export class Oracles implements DiskObserver {
    */
   readonly #acknowledgedEnds: { term: number; index: number }[] = [];
   /**
-   * For nodes whose disk was replaced: index of the last entry on the old disk. The entries up to this index may have been committed with
-   * the help of the old disk.
+   * By node: the last log index before its disk was replaced. For entries up to this index, the lost disk still counts towards the
+   * majority.
    */
   readonly #replaced: number[] = [];
   /** State of each node at the last check. */
@@ -69,8 +69,8 @@ export class Oracles implements DiskObserver {
   /** The newest term with a leader. */
   #newestTerm = 0;
   /**
-   * The simulation may allow faults on a single node only (`#flappingNode`). The other nodes must then keep their first leader. This is the
-   * term of that leader, or 0 before its election.
+   * For runs with faults on only one node (`#flappingNode`): the term of the first leader among the healthy nodes, or 0 before its
+   * election. A second election of a healthy node is a violation.
    */
   #settledTerm = 0;
   #flappingNode: number;
@@ -154,7 +154,7 @@ export class Oracles implements DiskObserver {
     }
   }
 
-  /** Call this before a disk is replaced by an empty one. The node may then vote again in earlier terms, because those elections are over. */
+  /** Forgets a node's term, votes and acknowledgements, as the node itself will. Call this before its disk is replaced by an empty one. */
   diskReplaced({ node, lastIndex }: ModelDisk): void {
     this.#highestTerm[node] = 0;
     this.#acknowledgedEnds[node] = { term: 0, index: 0 };
@@ -177,9 +177,9 @@ export class Oracles implements DiskObserver {
   }
 
   /**
-   * Checks whether a node may overwrite an entry that the cluster has committed. Raft allows this only on a node that has not heard of the
-   * term in which the entry was committed: such a node still accepts a delayed message from an earlier leader. A majority of the cluster
-   * must have the entry without this node.
+   * Reports a violation if it is unsafe for a node to overwrite its copy of a committed entry. The overwrite is safe only if this copy did
+   * not count towards the commit, and a majority still has the entry. This can happen when a node has not seen the newer term yet and
+   * accepts a delayed append from an earlier leader.
    */
   #checkOverwrite(node: number, { index, term }: Entry): void {
     const others = this.#nodes.filter(({ id, disk }) => id !== node && disk!.holds(index, term)).length;

@@ -202,8 +202,8 @@ class Run {
   }
 
   /**
-   * Checks that a leader resigns if it is not in `core`, and therefore has no connections to a majority. Otherwise its clients would not
-   * look for the new leader.
+   * Checks that any leader cut off from the majority resigns in time. Otherwise its clients would not look for the new leader.
+   * @param core the nodes of the connected majority.
    */
   #checkOthersResign(core: readonly Member[]): void {
     const world = this.#world;

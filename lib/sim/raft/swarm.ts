@@ -85,9 +85,8 @@ function leaderCuts(draws: Draws, electionMinMs: number): Fault[] {
 }
 
 /**
- * Returns faults that disconnect a random minority of the nodes, and another minority as soon as the first one is connected again. An old
- * leader thus comes back just when the new leader disappears. Their logs differ, and a bug in the election can elect the node with the
- * wrong log.
+ * Returns a series of back-to-back network partitions, each of which isolates a random minority. An old leader can thus return just as the
+ * new leader is cut off. Their logs differ, which exposes bugs that elect a node with the wrong log.
  */
 function rolling(draws: Draws, nodes: number, electionMaxMs: number): Fault[] {
   const faults: Fault[] = [];
@@ -128,10 +127,7 @@ function plan(draws: Draws, seed: number, nodes: number, knobs: Plan["knobs"], f
   return { tier: "raft", seed, horizonMs: HORIZON_MS, nodes, knobs, workloads: [workload], faults };
 }
 
-/**
- * Returns random delays and Raft timeouts. The timeouts are the defaults, or all of them shortened by the same factor, so that a run has
- * more elections.
- */
+/** Returns random network and disk delays, and Raft timeouts. Some runs scale the Raft timeouts down to get more elections. */
 function times(draws: Draws): Record<string, number> {
   const pace = draws.pick([1, 1, 0.5, 0.3, 0.2]);
   const delayMs = draws.chance(0.3) ? 1 : round(draws.skewed(0.2, 30));

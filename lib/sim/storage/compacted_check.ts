@@ -16,7 +16,7 @@ export function checkCompacted(model: PartitionModel, seen: ReadonlySet<number>,
   };
   const latest = new Map<string, number>();
   const latestCleaned = new Map<string, number>();
-  /** The batches with records, but not the transaction markers. Each has the outcome of its transaction. */
+  /** The data batches (no control batches), each with the outcome of its transaction. Non-transactional batches count as committed. */
   const batches = model.batches.filter(({ transaction }) => transaction?.end == null).map((batch) => ({
     ...batch,
     outcome: model.transactions.of(batch)?.outcome ?? "commit",

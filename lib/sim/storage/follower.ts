@@ -253,8 +253,8 @@ export class Follower extends Actor {
   }
 
   /**
-   * Writes a checkpoint during a change, at about the time at which the first disk sync of the change ends. Memory and files disagree at this moment, and
-   * the checkpoint must still be correct.
+   * Schedules a checkpoint to race with a log change such as a truncation, at about the end of the change's first disk sync. Memory and
+   * files disagree at this moment, and the checkpoint must still be correct.
    */
   #checkpointMeanwhile({ storage, incarnation }: RunningNode): void {
     const { run, draws } = this;

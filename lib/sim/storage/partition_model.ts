@@ -23,8 +23,8 @@ export class PartitionModel {
   /** Log end offset while the log is empty. */
   #emptyEnd = 0;
   /**
-   * All batches that were ever in the log, including deleted ones. They may reappear after a power loss on a disk that reports syncs without
-   * doing them, because the deletion is then lost.
+   * All batches that were ever in the log, including deleted ones. A deleted batch can reappear after a power loss if the disk only
+   * pretended to sync the deletion.
    */
   readonly #everStored: StoredBatch[] = [];
   /** Records below this offset were acknowledged, or returned to a reader. They must survive every restart. */
@@ -104,8 +104,8 @@ export class PartitionModel {
   }
 
   /**
-   * True if the first batch must begin one offset before the log start. `restartAt` can start an empty log in the middle of a batch. The
-   * simulation assumes this whenever the start offset is odd.
+   * True if this empty follower log starts in the middle of a batch, as can happen after `restartAt`. The simulation treats every odd start
+   * offset as such a case: the first batch from the leader then begins one offset before the log start.
    */
   get isSplitAtStart(): boolean {
     return this.hasGaps && this.#batches.length === 0 && this.start === this.#emptyEnd && this.start % 2 === 1;
@@ -216,9 +216,9 @@ export class PartitionModel {
   }
 
   /**
-   * If the log contains an older copy of an unacknowledged batch, expects this copy from now on. This happens if the same batch was written
-   * twice at the same offset, in two epochs: when a power loss has cut off the end of the first WAL frame, the second write can complete
-   * this frame, because both frames end with the same bytes.
+   * Updates the model if recovery returned an unacknowledged batch with an older leader epoch. Example: a power loss tears the batch's WAL
+   * frame, and the batch is written again at the same offset in a newer epoch. Both frames end with the same bytes, so the second write can
+   * make the torn frame valid again.
    */
   #restoreCopies(epochAt: (offset: number) => number): void {
     for (let at = this.#batches.length - 1; at >= 0; at--) {

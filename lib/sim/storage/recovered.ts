@@ -13,11 +13,14 @@ const READ_MS = 60_000;
 const PIECE_BYTES = 64 * 1024;
 
 /**
- * Maximum number of bytes in the write-ahead log that are not record batches: Raft entries, log starts and truncations. They are not
- * limited by the size of the commit queue.
+ * Allowance in the WAL replay limit for Raft entries, log start changes and truncations. Unlike record batches, these entries are not
+ * bounded by the size of the commit queue.
  */
 const OTHER_ENTRIES_BYTES = 8 * 1024;
-/** Maximum size of the states of logs in a large commit. Counts only if `largeCommitBytes` is so small that the records can be even smaller. */
+/**
+ * Allowance in the WAL replay limit for large group commits, which write each log's state to the WAL instead of its batches. Added only if
+ * `largeCommitBytes` is below this value, because the states can then be larger than the batches.
+ */
 const STATES_BYTES = 4 * 1024;
 
 /**

@@ -41,7 +41,9 @@ export interface Workload {
 }
 
 export const DIRECTORY = "/data";
-/** Raft's writes have a deadline of 10 s. The storage looks for free space once a second. */
+/**
+ * Time for which the disk can be full before Raft writes may time out: their 10 s deadline, minus 1 s for the storage to notice free space.
+ */
 const FULL_MS_MAX = 9_000;
 const CLOSE_MS = 30_000;
 const RESTART_MS_MAX = 1_000;
@@ -173,8 +175,8 @@ export class StorageRun {
   }
 
   /**
-   * From now on, every error counts as a bug again. The only exception is the loss of data that the disk had reported as synced, because it
-   * may be noticed at any later time.
+   * Clears `pastFaults`, so that errors count as bugs again. Keeps `syncLies`, because the resulting data loss can show up at any later
+   * time.
    */
   forgetFaults(): void {
     const lied = this.pastFaults.has("syncLies");

@@ -13,7 +13,7 @@ export class TopicModel {
   readonly name: string;
   readonly config: TopicConfig;
   readonly partitions: readonly PartitionModel[];
-  /** True if this node is a follower: it copies the batches of another node, and truncates its logs after a leader change. */
+  /** True if the simulated node follows this topic's partitions, false if it leads them. */
   readonly isFollowed: boolean;
 
   constructor(name: string, number: number, knobs: Knobs, wall: () => number | null) {

@@ -52,7 +52,10 @@ export class TransactionList {
     return this.all.find(({ lastOffset }) => lastOffset >= highWatermark)?.firstOffset ?? Infinity;
   }
 
-  /** Returns the offsets that the next abort marker of this producer must contain, or null if the producer has no open transaction. */
+  /**
+   * Returns the offsets to store in this producer's abort marker: where its open transaction starts, and where the oldest other open
+   * transaction starts. Null if the producer has no open transaction.
+   */
   abortedOffsets(producerId: number): AbortedOffsets | null {
     const transaction = this.#open.get(producerId);
     if (transaction === undefined) return null;

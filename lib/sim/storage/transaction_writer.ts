@@ -177,7 +177,7 @@ export class TransactionWriter extends Actor {
     this.#sequence = 0;
   }
 
-  /** Starts again with a new epoch and without a transaction, because the log of `topic` does not know the producer. */
+  /** Abandons the current transaction and bumps the producer epoch. Used when the topic was recreated or its log is no longer usable. */
   #restart(topic: TopicModel): void {
     this.#topic = topic;
     this.#step = null;

@@ -25,8 +25,8 @@ const TOPIC_SOURCE = 1;
 type Change = Pick<Changed, "change" | "topic" | "partition" | "detail">;
 
 /**
- * Adds one change, for example a new topic, to the history. `complete` in the result sets its outcome. A request may contain several
- * changes.
+ * Starts recording one admin change, for example a topic creation. Call `complete` on the returned object to add the change to the history
+ * with its outcome.
  */
 function startChange(client: Client, change: Change) {
   const complete = client.invoke((invocation) => ({ ...invocation, kind: "changed", ...change, outcome: "unknown" }));

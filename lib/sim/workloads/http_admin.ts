@@ -163,7 +163,10 @@ export class HttpAdmin {
     }
   }
 
-  /** Sends a change and adds it to the history. @param isDone returns false if the response says that there was nothing to change. */
+  /**
+   * Sends an admin request and adds its outcome to the history.
+   * @param isDone returns whether a successful response really changed something.
+   */
   async #change(
     change: Pick<Changed, "change" | "topic" | "partition" | "detail">,
     operation: HttpOperation,

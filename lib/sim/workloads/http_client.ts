@@ -107,7 +107,7 @@ export class HttpClient {
   }
 }
 
-/** 503 means that nothing was changed. Other 5xx codes leave the outcome unknown. */
+/** Maps an HTTP status to an outcome. 503 counts as `failed`, because nothing was changed. All other 5xx codes are `unknown`. */
 function outcomeOf({ status }: HttpResponse): RequestOutcome {
   if (status < 300) return "ok";
   return status < 500 || status === 503 ? "failed" : "unknown";

@@ -15,7 +15,7 @@ export const WORKLOADS: ReadonlyMap<string, Workload> = new Map(
   [log, sequences, groups, topics, retention, pipeline, apiParity].map((workload) => [workload.kind, workload]),
 );
 
-/** More workloads. They have their own probabilities, and replace a workload from the list above or run in addition. */
+/** Workloads that are not in `WORKLOADS`, because the plans select each of them with its own probability. */
 const OTHERS: readonly Workload[] = [elections, transactions, consumerGroups];
 
 /** Returns a workload by name. @throws {RangeError} if it does not exist. */

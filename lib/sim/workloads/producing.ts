@@ -13,7 +13,7 @@ import { valueOf } from "./values.ts";
 /** Share of runs in which the producers have very short timeouts. */
 const HURRIED_CHANCE = 0.35;
 
-/** Maximum random value of the producer option `lingerMs`. If the random value is higher, the option is not set. */
+/** Largest `lingerMs` that a producer gets. A higher value in the plan means "use the producer's default". */
 const LINGER_MS_MAX = 19;
 
 /** Returns random settings for the producers of a run. @param operations number of records that each producer sends. */

@@ -32,7 +32,7 @@ export interface RequestRecorder<Reply> {
 /** Functions that create the `RequestRecorder` of a request, by Kafka API key. Requests of all other APIs are not added to the history. */
 type Recorders = ReadonlyMap<number, (client: Client, request: never) => RequestRecorder<never>>;
 
-/** If a commit takes longer than this, the run does not check that the offset is on disk: compaction may already have removed it. */
+/** Only offset commits faster than this are checked for durability. After a slower one, compaction may already have removed the record. */
 const NOT_COMPACTED_MS = 100;
 
 /** After these errors, it is unknown whether the broker has executed the request. */

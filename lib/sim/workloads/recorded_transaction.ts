@@ -32,7 +32,7 @@ export class RecordedTransaction {
     this.#add((outcome): Omit<Committed, keyof Invocation> => ({ ...event, transaction: this.#name, outcome }));
   }
 
-  /** Call this before the request to commit is sent. Until then, the transaction cannot be committed. */
+  /** Call this before sending the commit request. If the client dies from then on, the outcome is `unknown` instead of `failed`. */
   commitRequested(): void {
     this.#isCommitRequested = true;
   }

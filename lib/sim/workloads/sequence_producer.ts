@@ -15,8 +15,8 @@ import { valueOf } from "./values.ts";
 /** Last version of Produce that identifies topics by name. */
 const BY_NAME_MAX = 12;
 /**
- * Maximum number of batches from the first unacknowledged batch to the last sent one. With more, the broker could not return the offset of a repeated
- * batch, because it remembers only the last five of a producer.
+ * Size of the send window in batches, counted from the oldest unacknowledged batch. The broker remembers only a producer's last five
+ * batches, so with a larger window it could not return the offset of a retried batch.
  */
 const PENDING_BATCHES_MAX = 5;
 /**
@@ -28,8 +28,8 @@ const REPEATABLE_MAX = 8;
 const CONNECTIONS_MAX = 3;
 
 /**
- * Age of the timestamps in the records. If they were newer, the broker would reject them after its clock was set back. If they were older
- * than a day, the broker would forget the producer.
+ * How far record timestamps are backdated, so that the broker still accepts them after its clock jumps back. Must be less than a day, or
+ * the broker would expire the producer's state.
  */
 const RECORD_AGE_MS = 12 * 3_600_000;
 
@@ -145,7 +145,7 @@ export class SequenceProducer {
     this.#isFindingLeader = false;
   }
 
-  /** Gets a new producer id. Records that are sent with this id may get lower offsets than earlier records with the old id. */
+  /** Gets a new producer id and abandons all pending batches. Record order is not guaranteed between the old id and the new id. */
   async #newProducerId(): Promise<void> {
     const { io, context } = this.#client;
     const reply = await this.#client.retryUntilOk(async () => {

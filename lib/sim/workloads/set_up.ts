@@ -10,8 +10,8 @@ export const partitionsOf = (topic: string, count: number): readonly TopicPartit
   Array.from({ length: count }, (_, partition) => ({ topic, partition }));
 
 /**
- * Creates a topic and adds the change to the history. Only this workload uses the topic, so if it exists, an earlier attempt has created
- * it.
+ * Creates a topic, with retries, and adds the change to the history. TOPIC_ALREADY_EXISTS counts as success: no other workload uses the
+ * name, so an earlier attempt must have created the topic.
  */
 export async function createTopic(
   client: Client,

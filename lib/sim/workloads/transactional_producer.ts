@@ -21,7 +21,7 @@ const BY_NAME_MAX = 12;
  * duplicates.
  */
 const BATCHES_MAX = 4;
-/** Age of the timestamps in the records. With newer ones, the broker would reject the records after its clock was set back. */
+/** How far record timestamps are backdated, so that the broker still accepts them after its clock jumps back. */
 const RECORD_AGE_MS = 12 * 3_600_000;
 
 interface Batch {
@@ -210,8 +210,8 @@ export class TransactionalProducer {
 }
 
 /**
- * Returns whether the transaction can continue after a batch got this error. A batch is out of order if an earlier batch has failed. Both
- * are then sent again.
+ * Returns whether the transaction can continue after this Produce error code. OUT_OF_ORDER_SEQUENCE_NUMBER qualifies: it means that an
+ * earlier batch has failed, and both batches are sent again.
  */
 const isRetriable = (error: KafkaErrorName): boolean =>
   error === "NONE" || error === "DUPLICATE_SEQUENCE_NUMBER" || error === "OUT_OF_ORDER_SEQUENCE_NUMBER" ||

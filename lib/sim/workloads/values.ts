@@ -11,7 +11,8 @@ export function valueOf(marker: string, length: number): string {
 }
 
 /**
- * Returns the marker of a record value. Returns any other value unchanged: no client has written it, so the run will report it as a bug.
+ * Returns the marker at the start of a record value. For a corrupt value, returns the whole text, which the checks then report as a record
+ * that no client wrote.
  */
 export function markerIn(value: Uint8Array | null): string {
   if (value === null) return "";

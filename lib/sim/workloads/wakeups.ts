@@ -25,7 +25,7 @@ const REQUEST_TIMEOUT_MS = 70_000;
 /** Maximum time for a response after its event has happened: well below the timeout, but more than slow disks and networks need. */
 const RESPONSE_MS_MAX = 20_000;
 const CONNECT_TIMEOUT_MS = 10_000;
-/** Time between a request that waits for an event, and the event. Long enough for the request to reach the broker first. */
+/** Time allowed for a Fetch or SyncGroup request to reach the broker and start waiting, before the test triggers its response. */
 const UNTIL_WAITING_MS = 1_500;
 const LATEST = -1;
 const JOIN_VERSION = 3;
@@ -35,10 +35,7 @@ const MEMBERS = 3;
 /** The shortest session timeout that brokers accept. */
 const SESSION_MS = 6_000;
 const POLL_MS = 2_000;
-/**
- * Maximum number of attempts per check. In runs with a very short idle timeout, the broker closes every connection too early. The check is
- * then skipped.
- */
+/** Number of attempts before a check is skipped. All attempts can fail if a very short idle timeout closes the connections too early. */
 const ATTEMPTS_MAX = 5;
 /** Pause between two new connections, because the broker may limit their number per second. */
 const BETWEEN_CONNECTIONS_MS = 400;
@@ -60,9 +57,8 @@ async function tryRepeatedly(client: Client, attempt: (connect: Connect, at: num
 type Connect = () => Promise<WireConnection | null>;
 
 /**
- * Calls `use` with a function that opens connections, and closes these connections afterwards.
- * @returns the result of `use`: false if the check was not possible. In that case, waits a moment first, so that the caller can try again
- * at once.
+ * Runs `use`, then closes all connections that it opened through `connect`.
+ * @returns the result of `use`. False means that the check must be retried, and is returned after a short backoff.
  */
 async function withConnections(client: Client, use: (connect: Connect) => Promise<boolean>): Promise<boolean> {
   const [host, port] = client.context.bootstrap[0]!.split(":");
@@ -132,8 +128,8 @@ interface Member {
 }
 
 /**
- * Several members join a group one after the other. When the last one has joined, all of them must get a response at once. The same applies
- * to SyncGroup requests when the leader of the group has sent the assignments.
+ * Checks that rebalances complete promptly while a group grows. JoinGroup must be answered as soon as the last member has joined, and
+ * SyncGroup as soon as the group leader has sent the assignments.
  */
 async function checkMembers(client: Client, connect: Connect, groupId: string): Promise<boolean> {
   let members: readonly Member[] = [];

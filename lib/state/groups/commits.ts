@@ -193,6 +193,6 @@ function hasCommitInFlight(context: StepContext, group: ClassicGroup | ConsumerG
   return context.state.offsets.tombstones(group.groupId).length > durableCount;
 }
 
-/** Returns the expiry time of an offset. If the sum exceeds 64 bits, the offset never expires. */
+/** Returns the expiry time of an offset: commit time plus retention, capped at `INT64_MAX` (never expires). */
 const expiry = (commitMs: number, retentionMs: Int64): Int64 =>
   retentionMs > INT64_MAX - BigInt(commitMs) ? INT64_MAX : addInt64(commitMs, retentionMs);

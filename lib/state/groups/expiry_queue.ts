@@ -1,6 +1,6 @@
 /**
- * Timers ordered by deadline. A binary heap in which each timer knows its position. Cancelling therefore leaves no outdated items. A timer that is
- * rescheduled to a later time keeps its position until its earlier deadline has passed: almost every heartbeat reschedules one.
+ * A binary heap of timers, ordered by deadline. Each timer stores its heap index, so cancelling removes it at once. Postponing is lazy,
+ * because almost every heartbeat postpones a timer: the timer moves in the heap only when its old deadline has passed.
  */
 
 /** A timer. It belongs to at most one queue. */
@@ -8,7 +8,7 @@ export interface Expiry<Target> {
   readonly target: Target;
   /** Monotonic ms at which the timer expires. Only valid while the timer is scheduled. */
   at: number;
-  /** Deadline by which the heap is ordered: `at`, or an earlier one before the timer was rescheduled. */
+  /** Sort key in the heap. Equals `at`, except that a postponed timer keeps its old deadline here until `popDue` reaches it. */
   orderedAt: number;
   /** Position in the heap, or -1 if the timer is not scheduled. Only the queue changes it. */
   index: number;
@@ -25,7 +25,7 @@ export class ExpiryQueue<Target> {
     return this.#heap.length;
   }
 
-  /** Time of the next `popDue` call, or null if no timer is scheduled. At most the earliest deadline. */
+  /** Time at which to call `popDue` next, or null if no timer is scheduled. May be too early, but never too late. */
   get nextAt(): number | null {
     return this.#heap[0]?.orderedAt ?? null;
   }

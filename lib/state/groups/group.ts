@@ -74,7 +74,7 @@ export class ClassicGroup {
     return group;
   }
 
-  /** Removes a member that has left after the group was stored. Its rebalance was not completed, and starts again after loading. */
+  /** Replays the removal of a member while the log is loaded. Marks the group as rebalancing, so that it rebalances after loading. */
   replayRemoval(memberId: string): void {
     if (!this.#members.has(memberId)) return;
     this.remove(memberId);

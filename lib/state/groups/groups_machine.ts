@@ -251,7 +251,10 @@ export class GroupsMachine {
     this.#createGroup(record.groupId, record.value?.commitTimestampMs ?? -1);
   }
 
-  /** @param nowWallMs null during loading. New groups then have the time of their first commit. */
+  /**
+   * Applies a transaction's offsets on commit, or discards them on abort.
+   * @param nowWallMs timestamp for any group that these offsets create. Null during loading: the offset's commit time is used instead.
+   */
   #endTransaction(producerId: number, isCommit: boolean, nowWallMs: number | null): void {
     for (const { record, order } of this.#state.transactional.end(producerId)) {
       if (isCommit) this.#applyOffset(record, true, nowWallMs ?? record.value?.commitTimestampMs ?? -1, order);

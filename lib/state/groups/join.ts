@@ -52,8 +52,8 @@ export function join(context: StepContext, command: JoinCommand): void {
 }
 
 /**
- * Returns whether the group is small enough to accept the member. During a rebalance, only members that have joined it count. A group thus
- * shrinks after its size limit is lowered. Unused member ids have the same limit, but are counted separately.
+ * Returns whether `group.max.size` allows the member to join. During a rebalance, only members that have already rejoined count, so a group
+ * shrinks after the limit is lowered. In an empty group, the limit applies to member ids that were issued but not used yet.
  */
 function canAccept(group: ClassicGroup, command: JoinCommand, maxSize: number): boolean {
   const member = group.member(command.memberId);

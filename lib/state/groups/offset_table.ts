@@ -1,6 +1,6 @@
 /**
- * Committed offsets by group, topic and partition. A committed offset becomes visible when it is durable. Before that, the table only
- * counts the record, so that a deletion includes the new offset.
+ * Committed offsets by group, topic and partition. An offset becomes visible when it is durable. The table also tracks writes in flight, so
+ * that deleting a group or topic writes tombstones for those offsets too.
  */
 import { type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
 import type { CommittedOffset, GroupRecord } from "./types.ts";
@@ -10,7 +10,7 @@ type OffsetRecord = Extract<GroupRecord, { kind: "offset" }>;
 interface Entry {
   /** Latest offset that is durable, or null if there is none. */
   durable: CommittedOffset | null;
-  /** Position of the record of `durable` among all records of the log. */
+  /** Log position of the record that set `durable`. A record with a lower position cannot overwrite it. */
   order: number;
   /** Number of records for this partition that are being written. */
   inFlight: number;
@@ -97,7 +97,8 @@ export class OffsetTable {
   }
 
   /**
-   * Applies a durable record. Ignores it if a later record of the log was applied before: a transaction may end long after it has committed its offsets.
+   * Applies a durable record, unless a later record in the log has already set this partition's offset. That can happen because
+   * transactional offsets are applied only when their transaction commits.
    * @param order position of the record among all records of the log.
    * @param wasPending False for records that are read from the log at startup: `pending` was not called for them.
    */

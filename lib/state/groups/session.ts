@@ -117,7 +117,7 @@ function leaveOne(context: StepContext, group: ClassicGroup, memberId: string, i
   return "NONE";
 }
 
-/** Removes the member whose timeout has expired, or ends the phase of a rebalance. */
+/** Handles an expired timer: removes the member that timed out, or handles the timeout of a rebalance's JoinGroup or SyncGroup phase. */
 export function expired(context: StepContext, target: TimerTarget): void {
   if (target.kind === "consumerMember") return consumerExpired(context, target);
   const { group } = target;

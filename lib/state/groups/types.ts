@@ -21,7 +21,7 @@ export interface GroupSettings {
   readonly maxSessionTimeoutMs: number;
   /** Time that a new group waits for further members: `group.initial.rebalance.delay.ms`. */
   readonly initialRebalanceDelayMs: number;
-  /** Maximum number of members: `group.max.size`. Unused member ids have the same limit, but are counted separately. */
+  /** Maximum number of members: `group.max.size`. Separately, also limits member ids that were issued but not used yet (KIP-394). */
   readonly maxSize: number;
   /** Timeout of the first JoinGroup request of a new member. The member cannot send heartbeats before the reply. */
   readonly newMemberJoinTimeoutMs: number;

@@ -57,7 +57,7 @@ function smallParts(state: MetadataState): Parts {
   return [clusterId, [...features].sort(byKey), nextProducerId, brokerEpoch, deletedTopics.size, [...deletedTopics].at(-1), configs];
 }
 
-/** Returns a hash below 2^52: FNV-1a in two lanes. Hashing the text is faster than visiting each value. */
+/** Returns a 52-bit hash of `parts` as JSON, built from two FNV-1a hashes. Hashing the JSON text is faster than visiting each value. */
 function hashOf(parts: Parts): number {
   const text = JSON.stringify(parts);
   let [high, low] = [0x811c9dc5 | 0, 0x9e3779b9 | 0];

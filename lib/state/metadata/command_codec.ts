@@ -12,7 +12,7 @@ export const decodeCommand = (bytes: Uint8Array): MetadataCommand => decode(byte
 /** @throws {SyntaxError} */
 export const decodeReply = (bytes: Uint8Array): MetadataReply => decode(bytes) as MetadataReply;
 
-/** Marks a `Map`, which JSON does not have. No command or reply has a field of this name. */
+/** JSON key for the entries of a `Map`, because JSON has no map type. No command or reply has a field of this name. */
 const ENTRIES = "$entries";
 
 function encode(value: unknown): Uint8Array {

@@ -27,8 +27,8 @@ export interface TopicToCreate {
 
 export type TopicKey =
   /**
-   * `knownId`: id of the topic with this name in the sender's metadata. If another topic has the name now, it is not deleted, so that a retry cannot
-   * delete a newer topic.
+   * A topic by name. If `knownId` is set, the topic is deleted only if it still has that id. A retry thus cannot delete a newer topic of
+   * the same name.
    */
   | { readonly name: string; readonly knownId?: Uuid }
   | { readonly topicId: Uuid };
@@ -66,7 +66,7 @@ export interface BrokerToRegister {
 export interface BrokerInstance {
   readonly id: NodeId;
   readonly brokerEpoch: number;
-  /** Set for a broker whose disk is full: fence it only if all partitions accept writes without it. */
+  /** If true, the broker is fenced only if all partitions can accept writes without it. Set when the broker's disk is full. */
   readonly unlessNeeded?: boolean;
 }
 

@@ -10,9 +10,9 @@ import type { MetadataRules } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
 
 /**
- * Registers a broker under a new epoch at every start, so that late requests from before the restart can be rejected. The broker may have restarted
- * before its failure was noticed. Other in-sync replicas then take over its partitions, because it may have lost records that were not synced. It
- * remains in sync, because it still has all committed records.
+ * Registers a starting broker under a new epoch, so that late requests from its previous process can be rejected. If the broker restarted
+ * before it was fenced, other in-sync replicas take over as leaders, because it may have lost unsynced records. The broker stays in the
+ * ISR, because it still has all committed records, unless its data directory has changed.
  */
 export function registerBroker(
   state: MetadataState,
@@ -88,9 +88,9 @@ export function changePartitions(
 }
 
 /**
- * Returns the records that must accompany a change of `min.insync.replicas`. They remove replicas from the eligible leader replicas: with a lower
- * value, records can be committed that these replicas do not have. If no replica is in sync, the eligible ones stay, because nothing can be committed
- * then.
+ * Returns records that clear the eligible leader replicas (ELR) of the selected topics when `min.insync.replicas` changes. With a lower
+ * value, the leader could commit records that these replicas lack. A partition with an empty ISR keeps its ELR, because it cannot commit
+ * anything.
  */
 export function withoutEligible(state: MetadataState, isConcerned: (topic: TopicImage) => boolean): MetadataRecord[] {
   return changePartitions(state, (partition, topic) => {

@@ -256,7 +256,10 @@ function limitRefusal(topic: string, total: number, added: number, planned: Plan
   return null;
 }
 
-/** Returns all brokers if they are enough for a replication factor. Fenced ones count, so that topics can be created while a broker is down. */
+/**
+ * Returns all brokers, or INVALID_REPLICATION_FACTOR if there are fewer than `factor` or all are fenced. Fenced brokers are included, so
+ * that topics can be created while a broker is down.
+ */
 function brokersFor(state: MetadataState, factor: number, cannot: string): Row<readonly BrokerImage[]> {
   const brokers = [...state.brokers.values()];
   const count = brokers.some(({ fenced }) => !fenced) ? brokers.length : 0;

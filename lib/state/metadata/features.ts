@@ -1,7 +1,7 @@
 /** Features of Apache Kafka that clients and tools know, with the levels that this version supports. Source: KIP-584, KIP-848, KIP-890. */
 import type { MetadataImage } from "./image.ts";
 
-/** Largest level by name. The smallest is 0, which switches a feature off. A cluster has the largest one until an administrator changes it. */
+/** Highest supported level of each feature, which is also its default. Level 0 switches a feature off. */
 export const FEATURE_LEVELS: ReadonlyMap<string, number> = new Map([
   // Level 1: groups can use the consumer protocol of KIP-848.
   ["group.version", 1],

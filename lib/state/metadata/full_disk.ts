@@ -3,8 +3,8 @@ import type { NodeId } from "../../protocol/ids.ts";
 import type { MetadataImage } from "./image.ts";
 
 /**
- * Returns whether all partitions accept writes without this broker. If not, the broker must not be fenced: clients can still read and delete its
- * records, and it stores copies while there is space.
+ * Returns whether all partitions of the broker have enough in-sync replicas to accept writes without it. If not, a broker with a full disk
+ * must stay unfenced: it can still serve reads and deletions, and replicate while space remains.
  * @param minInSync returns `min.insync.replicas` for the settings of a topic.
  */
 export function canBeSpared(

@@ -18,8 +18,8 @@ export function withInSync(partition: PartitionImage, isr: readonly NodeId[], mi
 }
 
 /**
- * Removes a replica that has lost its data. It must not become leader before it has copied all records again. The partition always gets a new epoch: the
- * leader may be about to add the replica to the ISR because of the records that it had before.
+ * Removes a replica that has lost its data from the ISR and the eligible leader replicas, so that it cannot be elected. Bumps the partition
+ * epoch even if the replica was in neither list. This invalidates any pending request of the leader to add it to the ISR.
  */
 export function forgetReplica(partition: PartitionImage, id: NodeId, minInSync: number): PartitionImage {
   const { replicas, isr, elr, partitionEpoch } = partition;
@@ -54,7 +54,10 @@ export function electUnclean(partition: PartitionImage, isActive: IsActive): Par
   return next === undefined ? partition : { ...withLeader(partition, next), isr: [next], elr: [] };
 }
 
-/** Every election needs a new leader epoch, even if the same broker is elected again: it may have lost records that were not synced. */
+/**
+ * Sets the leader, and bumps the leader epoch and the partition epoch. Even a re-elected broker needs a new leader epoch, because it may
+ * have lost unsynced records.
+ */
 function withLeader(partition: PartitionImage, leader: number): PartitionImage {
   return { ...partition, leader, leaderEpoch: partition.leaderEpoch + 1, partitionEpoch: partition.partitionEpoch + 1 };
 }

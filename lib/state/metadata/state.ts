@@ -7,7 +7,7 @@ import { DeltaRecorder } from "./delta.ts";
 import type { BrokerImage, ConfigResourceType, MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "./image.ts";
 import type { MetadataRecord } from "./records.ts";
 
-/** Maximum number of stored deletions. A node that was stopped during more deletions keeps the logs of some deleted topics. */
+/** Maximum number of deleted topic ids to remember. A node that misses more deletions while it is down keeps some orphaned logs. */
 const DELETED_TOPICS_MAX = 10_000;
 const NO_CONFIGS: ReadonlyMap<string, string> = new Map();
 

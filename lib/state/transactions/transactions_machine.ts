@@ -41,7 +41,7 @@ import type {
 
 /** Maximum number of requests that wait for the end of a transaction. A producer has only a few. */
 const WAITING_MAX = 100;
-/** Delay before markers are written again, because the end of the transaction could not be stored. */
+/** Delay before a retry when the commit or abort of a transaction could not be written to `__transaction_state`. */
 const RETRY_MS = 1_000;
 
 type Callback = (context: StepContext, error: KafkaErrorName | null) => void;
@@ -51,15 +51,18 @@ interface Transaction {
   /** Latest state, which may not be durable yet. */
   stored: StoredTransaction;
   /**
-   * Previous epoch that InitProducerId accepts from the producer, although the producer now has a newer one: see `Transition`. Not stored: after a
-   * change of the coordinator, the producer gets an error instead.
+   * The producer's previous epoch, or -1. InitProducerId still accepts it, in case the producer did not receive the new one. Kept only in
+   * memory: after a coordinator failover, such a producer gets an error.
    */
   lastProducerEpoch: number;
   /** Token of the latest append with a record of this transaction. */
   lastToken: number;
   /** Whether the tombstone is being written. */
   isDeleting: boolean;
-  /** Whether the producer has committed its next transaction before the first record. */
+  /**
+   * Whether the producer has already tried to commit a transaction that has no records yet. The first attempt gets a retriable error, to
+   * work around a race in the Java producer. Further attempts get INVALID_TXN_STATE.
+   */
   isCommittedEarly: boolean;
   /** Commands that wait for the end of the transaction. */
   readonly waiting: ClientCommand[];
@@ -227,8 +230,8 @@ export class TransactionsMachine {
   }
 
   /**
-   * Aborts the transaction of a producer that is fenced or too slow.
-   * @param lastProducerEpoch epoch with which the producer can continue, or -1 if it must not.
+   * Aborts the transaction of a producer that is fenced or has timed out.
+   * @param lastProducerEpoch old epoch that InitProducerId will still accept, so that the producer can recover. -1 for none.
    */
   #abandon(context: StepContext, transaction: Transaction, lastProducerEpoch: number): void {
     this.#timers.cancel(transaction.timer);

@@ -32,7 +32,10 @@ export function created({ newProducerId, timeoutMs }: InitCommand, nowMs: number
   };
 }
 
-/** Returns whether the client of an InitProducerId request was replaced by another one. Clients without a producer id replace all others. */
+/**
+ * Returns whether an InitProducerId request comes from a producer that a newer instance has fenced. Always false for a request without a
+ * producer id, which starts a new instance.
+ */
 export function isFenced(
   { producerId, producerEpoch }: InitCommand,
   current: StoredTransaction,
@@ -85,8 +88,8 @@ export function abandoned(current: StoredTransaction, nowMs: number): StoredTran
 }
 
 /**
- * Returns the next state after an EndTxn request, or the error for the client. Returns "repeated" if the transaction has already ended in this way, and
- * "empty" for the commit of a transaction without records.
+ * Returns the next state after an EndTxn request, or the error for the client. Returns "repeated" for a retry of a completed commit or
+ * abort, and "empty" for the commit of a transaction without records.
  */
 export function ended(current: StoredTransaction, command: EndCommand, nowMs: number): Transition | KafkaErrorName | "repeated" | "empty" {
   const { producerId, producerEpoch, isCommit, version, newProducerId } = command;

@@ -22,7 +22,7 @@ export type TransactionPartitions = ReadonlyMap<string, readonly number[]>;
 export interface StoredTransaction {
   readonly state: TransactionStateName;
   readonly producerId: number;
-  /** In the state `PrepareCommit` or `PrepareAbort`, the epoch of the markers. */
+  /** Current epoch of the producer. In `PrepareCommit` and `PrepareAbort`, the transaction markers are written with this epoch. */
   readonly producerEpoch: number;
   /** Producer id before the current one, or -1. The producer may still use it if it did not receive the new one. */
   readonly previousProducerId: number;

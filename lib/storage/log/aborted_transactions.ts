@@ -11,7 +11,8 @@ export interface AbortedEntry extends AbortedTransaction {
   /** Offset of the marker that ends the transaction. */
   readonly lastOffset: number;
   /**
-   * All transactions that end after this one begin at or after this offset. A search for transactions with earlier records can therefore stop here.
+   * Last stable offset right after the abort. No transaction that ends later has records below this offset, so a search for aborted records
+   * below it can stop at this entry.
    */
   readonly stableOffset: number;
 }

@@ -17,7 +17,10 @@ export interface LoadedIndex {
   readonly aborted: Uint8Array;
 }
 
-/** Aborted transactions in the checkpoint: number of entries in the file, its checksum, then the four numbers of each entry that is not in the file. */
+/**
+ * A segment's aborted transactions in the checkpoint: `[entry count of the .txnindex file, its checksum, ...unwritten entries]`. Each
+ * unwritten entry takes four numbers.
+ */
 export type AbortedDump = readonly number[];
 
 /** New entries that are being written to the files. */
@@ -207,10 +210,10 @@ export class SegmentIndex {
   }
 
   /**
-   * Removes the entries of all batches that end at or after `relativeOffset`. The index must be loaded. This also removes all transactions that were
-   * aborted after the returned position. The caller reads the segment from there on, and adds the ones that remain.
-   * @returns the position of the last batch that is still indexed, and the largest timestamp up to there with its relative offset (-1 if there is
-   * none).
+   * Truncates the index: removes the entries of all batches that end at or after `relativeOffset`. The index must be loaded. Abort markers
+   * from the returned position on are dropped from the index too, so the caller must scan the segment from there and add them again.
+   * @returns the file position of the last batch that is still indexed, and the largest indexed timestamp with its relative offset (-1 if
+   * there is none).
    */
   truncate(relativeOffset: number): { readonly position: number; readonly timestamp: Int64; readonly timestampOffset: number } {
     const { offsets, times } = this.loaded ?? EMPTY;

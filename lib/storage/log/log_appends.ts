@@ -70,7 +70,7 @@ export class LogAppends {
    */
   replay(bytes: Uint8Array, baseOffset: number, isKept: boolean): void {
     let start = 0;
-    /** Offset after the last batch that is skipped. If none is, the log end when the batches were appended for the first time. */
+    /** Offset at which the replay continues: after the skipped batches, or `baseOffset` if none is skipped. */
     let first = baseOffset;
     for (let last; start < bytes.length && (last = lastOffsetOf(bytes, start)) < this.#state.end; start += batchSize(bytes, start)) {
       first = last + 1;
@@ -91,8 +91,8 @@ export class LogAppends {
   }
 
   /**
-   * Returns the first offset that these batches cover. This is the log end, even if there is a gap before the first batch. If the log is empty, the
-   * first batch may begin earlier, because a log can start in the middle of a batch.
+   * Returns the start of the offset range that these batches will cover: normally the log end, so that the range includes any gap before
+   * the first batch. In an empty log, the range can start earlier, because the log start may lie inside the first batch.
    */
   #firstOf(bytes: Uint8Array): number {
     const { start, end } = this.#state;

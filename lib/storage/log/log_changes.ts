@@ -28,7 +28,9 @@ export class LogChanges {
     this.#flush = flush;
   }
 
-  /** Whether a change waits or runs. It may wait for a group commit, which then must not wait for the log. */
+  /**
+   * Whether a change is queued or running. A change may be waiting for a group commit, so a commit that waited for this log could deadlock.
+   */
   get isChanging(): boolean {
     return this.#running > 0;
   }
@@ -111,10 +113,7 @@ export class LogChanges {
   replayTruncate(offset: number): Promise<void> {
     return this.#log.inTurn(() => this.#truncate(offset));
   }
-  /**
-   * Moves the log start during recovery. If `offset` is above the log end, all records had been deleted, and the log had continued at `offset`.
-   * Recovery repeats this.
-   */
+  /** Moves the log start to `offset` during recovery. If `offset` is above the log end, empties the log and continues at `offset`. */
   replayStart(offset: number): Promise<void> {
     return this.#log.inTurn(async () => {
       if (offset > this.#state.end) return await this.#restart(offset);

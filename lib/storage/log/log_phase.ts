@@ -72,8 +72,8 @@ export class LogPhase {
   }
 
   /**
-   * Call this if records below `end` are missing. Takes the log offline: during recovery only at its end, because a later WAL entry may explain why
-   * they are missing.
+   * Reports that records below `end` are missing, which takes the log offline. During recovery, the decision waits until `endRecovery`,
+   * because a later WAL entry may show that the records were deleted on purpose.
    */
   reportMissing(reason: string, end: number): void {
     if (this.#current !== "recovering") return this.takeOffline(reason);
@@ -86,8 +86,8 @@ export class LogPhase {
   }
 
   /**
-   * Ends recovery. Takes the log offline if records are missing. If all of them lie below the log start, they were deleted on purpose: the log stays
-   * online, and the result is false.
+   * Ends recovery, and takes the log offline if records at or after `logStart` are missing.
+   * @returns false if records are missing only below `logStart`, so that they were deleted on purpose. True in all other cases.
    */
   endRecovery(logStart: number): boolean {
     if (this.#current !== "recovering") return true;

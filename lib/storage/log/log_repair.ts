@@ -15,7 +15,10 @@ export class LogRepair {
   readonly #log: LogState;
   /** Includes the log in the next checkpoint. */
   readonly #changed: () => void;
-  /** The last segment that the checkpoint contains, and its state in the checkpoint. Null after the segment's file has been checked. */
+  /**
+   * The segment whose file `trimToCheckpoint` still has to check and truncate: the last one in the checkpoint. `dump` is its state in the
+   * checkpoint. Null if there is nothing left to check.
+   */
   #unchecked: { readonly segment: Segment; readonly dump: SegmentDump } | null = null;
 
   constructor(log: LogState, changed: () => void) {
@@ -234,8 +237,8 @@ export class LogRepair {
   }
 
   /**
-   * Continues recovery although the file of the segment to truncate is missing. Usually it was deleted before the restart, and the WAL entry of the
-   * deletion follows. Until then, batches go into a new segment. If there is no such entry, `endRecovery` takes the log offline.
+   * Replays a truncation to `offset` when the segment's file is missing, by starting a new segment at `offset`. Usually a later WAL entry
+   * shows that the missing records were deleted on purpose. If none does, `endRecovery` takes the log offline.
    */
   #continueWithout(segment: Segment, offset: number): void {
     const log = this.#log;

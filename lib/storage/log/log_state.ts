@@ -127,7 +127,10 @@ export class LogState {
     return bytes;
   }
 
-  /** Whether `dump` is much smaller than the batches of a large commit. Its size depends on the segments and on the producers with their last batches. */
+  /**
+   * Whether the result of `dump` is small enough for a large commit to write it to the WAL in place of the batches (`large_commits.ts`).
+   * The size is estimated from the number of segments and producers.
+   */
   get isDumpSmall(): boolean {
     return this.segments.length + 4 * this.producers.size <= 400;
   }
@@ -172,8 +175,9 @@ export class LogState {
   }
 
   /**
-   * Prepares the log for records that recovery reads from the WAL. Returns false if they overlap with the segments.
-   * @param first offset at which the log must end. If it ends earlier, records are missing.
+   * Checks that records replayed from the WAL continue at the log end. If there is a gap, reports missing records and starts a new segment.
+   * Returns false if the records overlap the log and cannot be appended.
+   * @param first offset at which the replayed records continue.
    * @param baseOffset first offset of the WAL entry, for the error message.
    */
   continueAt(first: number, baseOffset: number): boolean {

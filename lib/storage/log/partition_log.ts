@@ -42,7 +42,7 @@ export class StoredLog implements PartitionLog, Participant {
   readonly store: SegmentStore;
   /** Repairs the log during recovery. Once the log is in use, call `truncateTo` and `inspect` instead. */
   readonly repair: LogRepair;
-  /** Sequence number of the last WAL frame that recovery need not replay for this log. */
+  /** Sequence number of the WAL frame from which the state was restored, or -1. Recovery skips this log's entries up to that frame. */
   recoveredTo = -1;
   groupCommit: GroupCommit | null = null;
   groupCommitSlot = 0;

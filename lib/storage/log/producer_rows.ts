@@ -13,27 +13,29 @@ interface KeptBatch {
 }
 
 export interface Producer {
-  /** `offset` of the latest `EarlierStates` that contain a copy of this state. Prevents a second copy. */
+  /** Offset of the latest rollback point (`EarlierStates`) for which this producer was saved. Prevents saving it twice. */
   rememberedAt?: number;
   epoch: number;
   /** Offset of the first batch or marker of `epoch`. Not stored in checkpoints: after a restart, this is -1. */
   epochStart: number;
-  /** State before `epochStart`, until a crash can no longer return to it. */
+  /**
+   * The producer's state in its previous epoch. Kept until the batch at `epochStart` is durable, because checkpoints need it until then.
+   */
   previous?: Producer | undefined;
-  /** The last batches of `epoch`, oldest first: `BATCHES_KEPT` durable ones, and all that a crash could remove. */
+  /** The latest batches of `epoch`, oldest first: the last `BATCHES_KEPT` durable ones, and all that are not durable yet. */
   batches: KeptBatch[];
   lastTimestamp: Int64;
   coordinatorEpoch: number;
   /** First offset of the open transaction, or -1. */
   transactionStart: number;
   /**
-   * All batches of `epoch` from this sequence number on are in the log. Not stored in checkpoints: after a restart, this is the sequence number of
-   * the oldest batch in `batches`.
+   * First known sequence number of `epoch`. Used to recognize duplicates that are older than `batches`. Not stored in checkpoints: after a
+   * restart, the oldest batch in `batches` provides the value.
    */
   firstSequence?: number | undefined;
 }
 
-/** Producer states at an earlier offset, to which a truncation can return. Contains only producers that have changed since. */
+/** A rollback point for log truncation: the producer states at `offset`. Contains only producers that have changed since. */
 export interface EarlierStates {
   offset: number;
   /** Each producer with its state at `offset`, or null if it had none. If a producer appears several times, only its first entry counts. */
@@ -43,8 +45,8 @@ export interface EarlierStates {
 /** A producer in the checkpoint: id, epoch, last timestamp, coordinator epoch, transaction start, then five numbers for each batch. */
 export type ProducerDump = readonly [number, number, JsonInt64, number, number, ...JsonInt64[]];
 /**
- * Earlier producer states in the checkpoint, to which a truncation can return. First the offset of these states, then each producer that has changed
- * since, with its state at that offset. If a producer had no state yet, there is only its id.
+ * A rollback point (`EarlierStates`) in the checkpoint: its offset, then one row for each producer that has changed since. A row has the
+ * producer's state at that offset, or only its id if the producer was still unknown.
  */
 export type CommittedProducers = readonly [offset: number, ...(ProducerDump | readonly [number])[]];
 type BatchDump = readonly [number, number, number, number, JsonInt64];
@@ -58,7 +60,7 @@ export function startEpoch(producer: Producer, epoch: number, epochStart: number
   producer.firstSequence = undefined;
 }
 
-/** Forgets batches and earlier epochs that are no longer needed if a crash removes no batch below `durableEnd`. */
+/** Drops history that is no longer needed: durable batches except the last `BATCHES_KEPT`, and epochs before the latest durable one. */
 export function forgetOld(producer: Producer, durableEnd: number): void {
   const { batches } = producer;
   while (batches.length > BATCHES_KEPT && batches[BATCHES_KEPT]!.lastOffset < durableEnd) batches.shift();
@@ -67,7 +69,7 @@ export function forgetOld(producer: Producer, durableEnd: number): void {
   if (state !== undefined) state.previous = undefined;
 }
 
-/** Returns the state of a producer before the batches from `end` on, or null if it had none. */
+/** Returns the state that a producer had when the log ended at `end`, or null if it had none. */
 export function producerAt(end: number, producer: Producer): Producer | null {
   if (producer.epochStart >= end) return producer.previous === undefined ? null : producerAt(end, producer.previous);
   const batches = producer.batches.filter(({ lastOffset }) => lastOffset < end);

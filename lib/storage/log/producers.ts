@@ -33,7 +33,7 @@ export interface LatestBatch {
   readonly timestamp: Int64;
 }
 
-/** Producer states at an earlier offset, as far as they can be derived from the latest states. */
+/** Producer states at the target offset of a truncation. Derived from memory without reading the log, so they may be incomplete. */
 export interface StatesAt {
   /** First offsets of the open transactions, by producer id. */
   readonly open: ReadonlyMap<number, number>;
@@ -54,8 +54,8 @@ export class ProducerStates {
   readonly #producers = new Map<number, Producer>();
   readonly #transactions = new UndecidedTransactions<Producer>();
   /**
-   * Two sets of earlier producer states. A truncation returns to one of them, and need not read the whole log. `#committed` is at or below the high
-   * watermark. When the high watermark reaches the offset of `#next`, `#next` replaces `#committed`.
+   * Two rollback points, so that a truncation can restore the producer states without reading the whole log. `#committed` is at or below
+   * the high watermark. `#next` is newer, and replaces `#committed` when the high watermark reaches it.
    */
   #committed: EarlierStates = { offset: 0, producers: [] };
   #next: EarlierStates = { offset: 0, producers: [] };
@@ -228,8 +228,8 @@ export class ProducerStates {
   }
 
   /**
-   * Offset of the earliest states to which a truncation can return. Compaction must not remove batches after it, because the truncation applies them
-   * again.
+   * Offset of the oldest rollback point. Compaction must keep the batches after it, because a truncation replays them to rebuild the
+   * producer states.
    */
   get committedOffset(): number {
     return this.#committed.offset;
@@ -249,8 +249,8 @@ export class ProducerStates {
   }
 
   /**
-   * Restores the producer states of an earlier offset, which is at most `end`. Returns this offset. The caller must apply the batches between the two
-   * offsets again.
+   * Rolls the producer states back to a saved point at or before `end`, and returns the offset of that point. The caller must then replay
+   * the batches from there to `end`.
    */
   truncate(end: number): number {
     this.#return(this.#next);
@@ -266,14 +266,17 @@ export class ProducerStates {
   }
 
   /**
-   * Returns the producer states at the offset `end`, as far as they are known. Call this before a truncation to `end`. Committed markers must be
-   * below `end`.
+   * Derives the producer states at `end` from memory. Call this before truncating to `end`, and pass the result to `correct` afterwards.
+   * Assumes that the truncation removes no committed transaction marker.
    */
   statesAt(end: number): StatesAt {
     return { open: this.#transactions.openAt(end), ended: this.#transactions.ended, producers: this.#producersAt(end) };
   }
 
-  /** Corrects the states after a truncation. Necessary if some batches could not be applied again, because their segments are deleted. */
+  /**
+   * Completes the producer states after a truncation, using the result of `statesAt`. Replaying the log is not enough if some of the
+   * batches were in deleted segments.
+   */
   correct({ open, ended, producers }: StatesAt): void {
     this.#transactions.correctStarts(ended);
     for (const [id, state] of producers) {
@@ -291,10 +294,7 @@ export class ProducerStates {
     return this.#producersAt(end).map(([id, producer]) => rowOf(id, producer));
   }
 
-  /**
-   * Returns the producer states before the batches from `end` on. These batches may be lost in a crash, so transactions whose markers are among them
-   * count as open.
-   */
+  /** Returns the producer states as if the log ended at `end`. A transaction counts as open if its marker is at or after `end`. */
   #producersAt(end: number): (readonly [number, Producer])[] {
     const beforeMarkers = this.#transactions.ended.toReversed().flatMap(({ producerId, lastOffset, before }): [number, Producer][] =>
       lastOffset >= end && before !== null ? [[producerId, before]] : []
@@ -310,7 +310,7 @@ export class ProducerStates {
     return [this.#committed.offset, ...Array.from(producers, ([id, producer]) => producer === null ? [id] as const : rowOf(id, producer))];
   }
 
-  /** Returns the ended transactions for the checkpoint whose markers are below `end`, but may not be committed. */
+  /** Returns, for the checkpoint, the transactions whose marker is below `end` but not yet known to be committed. */
   dumpEnded(end: number): EndedDump[] {
     return this.#transactions.ended.flatMap(({ producerId, firstOffset, lastOffset }) =>
       lastOffset < end ? [[producerId, firstOffset, lastOffset]] : []

@@ -25,9 +25,9 @@ export class Segment {
   size = 0;
   /** Number of bytes that are in the segment's file. */
   written = 0;
-  /** End of the batches that a group commit has written to the file before they were committed. `written` includes them later. */
+  /** File position up to which large commits have written batches directly, bypassing the WAL. `written` catches up later. */
   aheadEnd = 0;
-  /** Number of bytes of the file that are synced to disk. At most `written`, or `aheadEnd`. */
+  /** Number of bytes of the file that are synced to disk. At most `max(written, aheadEnd)`. */
   synced = 0;
   /** Changes with each truncation of the file, so that a sync that was running at that time can notice it. */
   truncations = 0;
@@ -117,8 +117,8 @@ export class Segment {
   }
 
   /**
-   * Returns to the state that the segment had before its last indexed batch that ends before `offset`. Returns the file position of this batch. The
-   * caller must have loaded the index, and must then call `add` again for the batches from this position on.
+   * Prepares a truncation to `offset`: rolls the in-memory state back to the nearest index entry below `offset`, and returns the file
+   * position of that entry. The index must be loaded. The caller must then `add` the surviving batches from this position on.
    */
   rewind(offset: number): number {
     const { position, timestamp, timestampOffset } = this.index.truncate(offset - this.base);

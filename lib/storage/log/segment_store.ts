@@ -78,7 +78,7 @@ export class SegmentStore {
     segment.written = written + byteLength;
   }
 
-  /** Writes batches that are not committed yet to the end of an existing file. */
+  /** Writes the batches of a large commit directly to an existing segment file, bypassing the WAL. Does not sync. */
   async writeAhead(
     segment: Segment,
     chunks: readonly Uint8Array[],

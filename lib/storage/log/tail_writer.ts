@@ -57,8 +57,8 @@ export class TailWriter {
   }
 
   /**
-   * Writes the batches below `end` to their segment although they are not committed yet. Syncs nothing. Returns false if that is not possible any more.
-   * `writeSome` later skips these batches.
+   * Writes the pending batches below `end` directly to their segment, for a large commit that bypasses the WAL. Does not sync. `writeSome`
+   * later skips these batches. Returns false if `mayWriteAhead` is no longer true.
    */
   async writeAhead(end: number, options: WriteOptions): Promise<boolean> {
     // Batches of earlier large commits are already in the file. They stay in memory for readers.

@@ -7,13 +7,13 @@ export interface EndedTransaction<State> {
   readonly firstOffset: number;
   /** Offset of the marker that ends the transaction. */
   readonly lastOffset: number;
-  /** State of the producer before the marker. Null if the marker is durable, so that a checkpoint does not need this state. */
+  /** State of the producer before the marker, for checkpoints written before the marker is durable. Null if it was durable already. */
   readonly before: State | null;
 }
 
 /**
- * Maximum number of ended transactions with durable markers. If there are more, the newest two are merged into one. This happens only if a long part
- * of the log is read again.
+ * Limits the memory for ended transactions when a long part of the log is replayed. Beyond this count, each further transaction is merged
+ * with the previous one, provided that both markers are durable.
  */
 const ENDED_MAX = 10_000;
 
@@ -51,8 +51,8 @@ export class UndecidedTransactions<State> {
   }
 
   /**
-   * Returns the transactions that were open at `offset`: for each producer id, the first offset of its transaction. Committed markers must be below
-   * `offset`.
+   * Returns the first offset of each transaction that was open at `offset`, by producer id. Misses transactions whose marker has been
+   * committed since, because they are no longer tracked.
    */
   openAt(offset: number): ReadonlyMap<number, number> {
     const open = new Map<number, number>();
@@ -87,7 +87,10 @@ export class UndecidedTransactions<State> {
     this.#ended = this.#ended.filter(({ lastOffset }) => lastOffset >= highWatermark);
   }
 
-  /** Corrects the first offsets of ended transactions whose first batches are deleted. `known` has the same transactions from before. */
+  /**
+   * Restores the first offsets of ended transactions from `known`, a list taken before a truncation. Replaying the log gives a first offset
+   * that is too high if the transaction began in a deleted segment.
+   */
   correctStarts(known: readonly EndedTransaction<State>[]): void {
     const starts = new Map(known.map(({ firstOffset, lastOffset }) => [lastOffset, firstOffset]));
     this.#ended = this.#ended.map((ended) => ({ ...ended, firstOffset: starts.get(ended.lastOffset) ?? ended.firstOffset }));

@@ -1,20 +1,20 @@
 /**
- * Spaces group commits when the disk or the machine cannot keep up with their number. Cloud disks and virtual machines often have a limit per second, and
- * stop for 10 to 100 ms above it. With fewer and larger commits, most records wait a little longer, but none waits for such a stop. As long as there are
- * no repeated stops, commits start at once. Measurements: docs/decisions/29.
+ * Limits the rate of group commits to avoid throttling. Cloud disks and virtual machines often stall for 10 to 100 ms when they exceed a
+ * limit on operations per second. After repeated stalls, the pacer enforces a minimum interval between commits: most records wait a little
+ * longer, but avoid the stalls. Otherwise commits start at once. Measurements: docs/decisions/29.
  */
 import type { Io } from "../../io/mod.ts";
 
-/** A small commit that takes longer than this was probably stopped. */
+/** A small commit that takes longer than this counts as a stall: it was probably throttled. */
 const STOPPED_MS = 5;
-/** Larger commits can take that long by themselves. */
+/** Only commits up to this size can count as stalls. Larger ones can be slow without any throttling. */
 const SMALL_BYTES = 256 * 1024;
-/** A single stop can have many causes. Only a second one within this time increases the interval. */
+/** The interval between commits grows only if two stalls occur within this time. A single stall can have many causes. */
 const REPEATED_MS = 1_000;
 const FIRST_INTERVAL_MS = 0.25;
 const GROWTH = 1.25;
 const INTERVAL_MS_MAX = 1;
-/** Without further stops, the interval halves in this time. */
+/** Half-life of the interval between commits, as long as there are no further stalls. */
 const HALVED_AFTER_MS = 20_000;
 
 export class CommitPacer {

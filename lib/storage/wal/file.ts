@@ -39,7 +39,7 @@ export class WalFiles {
   #gaveUp = false;
   #closed = false;
   #usedShare = 0;
-  /** The file of the next generation, or the error that `take` must throw. Null unless `makeReady` was called. */
+  /** The next WAL file, which `makeReady` opens in advance, or the error of that attempt. Null if no file is being kept ready. */
   #next: Promise<{ readonly file: WalFile } | { readonly error: unknown }> | null = null;
   /** Continues to fill the spare file. Null unless the filling is paused. */
   #continueFilling: (() => void) | null = null;
@@ -76,8 +76,8 @@ export class WalFiles {
   }
 
   /**
-   * Turns a spare file into the file of the next generation, before it is needed. Making its name durable can take 60 ms, because the file system then also
-   * writes the new data of other files. A group commit would wait for it.
+   * Turns a spare file into the next WAL file in advance, so that no group commit has to wait for this. Syncing the new file name can take
+   * 60 ms, because the file system then also writes the new data of other files.
    */
   makeReady(generation: number): void {
     if (this.#next !== null || this.#spares.length === 0 || this.#closed) return;

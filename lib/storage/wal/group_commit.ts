@@ -21,7 +21,10 @@ export interface Participant {
   mayWriteAhead(end: number): boolean;
   /** Writes the batches below `end` to the segment, without a sync. Returns false if that is not possible. */
   writeAhead(end: number): Promise<boolean>;
-  /** Syncs all segments and their names: earlier records must be durable there, too, because the new state of the log replaces them in the WAL. */
+  /**
+   * Syncs all segment files of the log and their directory. This must include earlier records, because after a large commit, recovery skips
+   * the log's earlier WAL entries.
+   */
   syncAhead(): Promise<void>;
   readonly store: NewDirectory;
   /** Returns the state that the log will have after the commit, as a `LogDump` in JSON. */
@@ -46,7 +49,7 @@ export class GroupCommit {
   #appends = 0;
   /** Size of the entries that `append` has added. */
   #appendsBytes = 0;
-  /** Size of the entries at the first call of `absorb`. Null before that call. */
+  /** Byte position in the entries at which those merged in by `absorb` begin. Null if `absorb` was not called. */
   #absorbedFrom: number | null = null;
   /** Whether the batches are in the segments, so that the WAL does not need them. */
   #isWrittenAhead = false;
@@ -122,8 +125,8 @@ export class GroupCommit {
   }
 
   /**
-   * Returns the logs with batches in this commit, and the end of each log after the commit. Returns nothing if they have less than `bytesMin` on average,
-   * or if the commit contains other changes of logs.
+   * If this commit can bypass the WAL (`large_commits.ts`), returns its logs with their new end offsets. Returns an empty list if the
+   * batches average less than `bytesMin` per log, or if the commit has other log changes, such as a truncation.
    */
   largeParts(bytesMin: number): readonly { readonly log: Participant; readonly end: number }[] {
     const isLarge = !this.#isWrittenAhead && this.#batchesBytes >= bytesMin * this.#participants.length;

@@ -200,11 +200,14 @@ function damaged(path: string, at: WalPosition, later: FrameHeader): CorruptLog 
   );
 }
 
-/** Reads a file in large blocks (windows). Memory is limited by the size of the largest frame and by `keptBytesMax`. */
+/**
+ * Buffered reader for a WAL file. Reads one large block at a time, called the window. Up to `keptBytesMax` bytes of blocks stay in memory,
+ * so that recovery can replay their frames without reading them again. Further blocks share one buffer.
+ */
 class WindowReader {
   readonly path: string;
   readonly size: number;
-  /** Number of bytes that may still be kept in memory. Each window that is kept reduces it. */
+  /** Remaining memory budget, in bytes, for keeping blocks of the file so that the replay need not read them again. */
   keptBytesLeft: number;
   readonly #io: Io;
   readonly #file: DiskFile;
@@ -227,12 +230,12 @@ class WindowReader {
     return new WindowReader(io, file, await file.size(deadline), keptBytesMax);
   }
 
-  /** Whether views of the current window stay valid after the next read. */
+  /** Whether the block read last stays in memory. If false, the next read may overwrite the bytes returned from it. */
   get isKept(): boolean {
     return this.#isKept;
   }
 
-  /** Stops keeping windows in memory. */
+  /** Stops keeping further blocks of the file in memory for the replay. */
   forgetKept(): void {
     this.keptBytesLeft = 0;
   }
@@ -246,7 +249,7 @@ class WindowReader {
     return this.#window.subarray(0, length);
   }
 
-  /** Returns bytes of the current window without reading the file, or null if they are outside of the window. */
+  /** Returns a range of the file from the buffered block, without I/O. Null if the range is not fully buffered. */
   seen(position: number, length: number): Uint8Array | null {
     const at = position - this.#from;
     return this.isSeen(position, length) ? this.#window.subarray(at, at + length) : null;
@@ -257,7 +260,7 @@ class WindowReader {
     return at >= 0 && at + length <= this.#window.length;
   }
 
-  /** Returns whether a frame may begin at `position`, which must be in the current window. */
+  /** Returns whether the magic number of a frame is at `position`, which must be in the buffered block. */
   mayBeginFrame(position: number): boolean {
     return hasFrameMagic(this.#window, position - this.#from);
   }

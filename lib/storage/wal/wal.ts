@@ -27,7 +27,10 @@ export interface WalSettings {
 export interface WalHost {
   /** Returns whether a commit may start now. After false, the implementation calls `wal.wake()` as soon as commits may start again. */
   mayCommit(): boolean;
-  /** Returns the number of durable bytes above the limits for memory and for recovery. They count as queued bytes, which limits further appends. */
+  /**
+   * Returns by how many bytes segment writes and checkpoints have fallen behind their limits. These bytes count toward the size limit of
+   * the commit queue.
+   */
   excessBytes(): number;
   /** Writes the batches of a large commit to their segments, so that the WAL does not need them. Returns null if the commit is not large. */
   writeAhead(group: GroupCommit): Promise<void> | null;
@@ -44,14 +47,14 @@ export interface WalHost {
 
 /** Exit code `EX_SOFTWARE` of `sysexits.h`: the supervisor should restart the node. */
 const EXIT_FENCED = 70;
-/** Size from which a growing file is replaced by a preallocated one. Nodes that write less never need to fill 64 MiB with zeros. */
+/** The WAL switches to preallocated files once its file has grown to this size. A node that writes less never fills 64 MiB with zeros. */
 const PREPARE_FROM_BYTES = 1024 * 1024;
-/** Share of a file after which the next one is made ready. Not earlier, because recovery reads the whole next file if it exists. */
+/** The next WAL file is opened when the current one is this full. Not earlier, because recovery would have to read the whole next file. */
 const READY_FROM_SHARE = 15 / 16;
 
 /**
- * Shares of the commit queue: above the first, producers must wait, and below the second, they can continue. With the default settings, these are
- * also the limits for the memory of requests. So the queue does not stop a few producers with large batches earlier than that memory does.
+ * Producers are paused when the commit queue is fuller than `PAUSE_SHARE`, and resumed at `RESUME_SHARE`. With the default settings, both
+ * thresholds match those for request memory, so the queue does not pause producers of large batches any earlier.
  */
 const PAUSE_SHARE = 3 / 4;
 const RESUME_SHARE = 1 / 2;
@@ -217,7 +220,8 @@ export class Wal {
   }
 
   /**
-   * Queued bytes plus `excessBytes`. A limit on the queue alone would not limit memory, because commits can run even when memory is full.
+   * Bytes that count toward the size limit of the queue. Includes `excessBytes`, because some commits run even when memory is full, so the
+   * queued bytes alone would not bound memory.
    */
   get #waitingBytes(): number {
     return this.#queuedBytes + this.#host.excessBytes();
@@ -375,7 +379,7 @@ export class Wal {
     this.#host.healthChanged();
   }
 
-  /** Checks whether producers must wait, and reports a change. If appends fail anyway, producers do not wait for the error. */
+  /** Pauses or resumes producers, depending on how full the queue is. Never pauses while appends are refused, so that they fail fast. */
   #signal(): void {
     const limit = this.#settings.queueBytesMax * (this.#paused ? RESUME_SHARE : PAUSE_SHARE);
     const paused = this.#waitingBytes > limit && this.#fenced === null && !this.#host.refusesAppends();

@@ -26,7 +26,8 @@ export interface ShownGroup extends Omit<ListedGroup, "type"> {
 const OFFSETS_TOPIC = "__consumer_offsets";
 
 /**
- * Returns whether the group exists, from the coordinator's response. Returns false if the cluster has never had a group.
+ * Checks the error code of a group lookup. Returns true if there is no error, and false if the offsets topic does not exist yet, which
+ * means that there are no groups.
  * @throws {Refused} for any other error.
  */
 function isThere(services: Services, groupId: string, error: KafkaErrorName): boolean {

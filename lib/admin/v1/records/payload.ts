@@ -21,8 +21,9 @@ export const Payload = z.object({
 }).openapi("Payload");
 
 /**
- * @param wanted format of the result. `auto` chooses JSON for objects and lists, text for other UTF-8, and otherwise base64. If the bytes
- * do not fit the format, the next format in this order is used.
+ * Converts a record's key or value for a JSON response.
+ * @param wanted format of the result. `auto` chooses JSON for objects and arrays, and otherwise text. JSON falls back to text if the bytes
+ * cannot be returned as JSON. Both fall back to base64 if the bytes are not UTF-8.
  * @param bytesMax longer values are truncated, and never returned as JSON.
  */
 export function toPayload(bytes: Uint8Array | null, wanted: Format | "auto", bytesMax: number): z.output<typeof Payload> | null {

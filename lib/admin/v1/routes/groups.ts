@@ -25,9 +25,7 @@ import { topicNamed } from "../topic_schemas.ts";
 
 const tag = "groups";
 const STATES = ["Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Stable", "Dead"] as const;
-/**
- * Rows are sorted by text keys. Partition numbers in these keys are padded with zeros to this length, so that partition 2 comes before 10.
- */
+/** Width to which partition numbers are padded with zeros in text sort keys, so that partition 2 sorts before 10. */
 const DIGITS = 10;
 
 const state = field(z.enum(STATES), "State of the group. Its members consume records only in `Stable`", "Stable");

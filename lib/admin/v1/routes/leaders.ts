@@ -10,9 +10,7 @@ import { PartitionView, partitionView } from "../topic_schemas.ts";
 
 const tag = "cluster";
 const PARTITIONS_AT_ONCE_MAX = 10_000;
-/**
- * Rows are sorted by text keys. Partition numbers in these keys are padded with zeros to this length, so that partition 2 comes before 10.
- */
+/** Width to which partition numbers are padded with zeros in text sort keys, so that partition 2 sorts before 10. */
 const DIGITS = 10;
 
 const UnderReplicatedPage = z.object({

@@ -8,9 +8,7 @@ import { nextCursor, pageByNumber, pageByText, pageQuery } from "../paging.ts";
 import { count, field, partitionIndex, text, topicName } from "../params.ts";
 
 const tag = "node";
-/**
- * Rows are sorted by text keys. Partition numbers in these keys are padded with zeros to this length, so that partition 2 comes before 10.
- */
+/** Width to which partition numbers are padded with zeros in text sort keys, so that partition 2 sorts before 10. */
 const DIGITS = 10;
 
 const LogDirs = z.object({

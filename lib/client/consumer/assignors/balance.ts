@@ -98,9 +98,8 @@ function take(slot: Slot, member: number, loads: number[]): void {
 }
 
 /**
- * Balances the load: moves partitions until the members differ by at most one partition, as far as their subscriptions allow. Each step
- * takes partitions from the member with the most, until another member has more. Each move lowers the sum of the squared loads, so the loop
- * ends.
+ * Moves partitions from the most loaded members to the least loaded ones, until their partition counts differ by at most one or the
+ * subscriptions allow no further move. The loop ends because each move lowers the sum of the squared counts.
  */
 function level(all: readonly Slot[], loads: number[]): void {
   // Move partitions without a previous owner first.

@@ -7,7 +7,7 @@ export interface AssignorMember {
   readonly name: string;
   /** Ids of the subscribed topics that exist. */
   readonly topics: ReadonlySet<Uuid>;
-  /** Target assignment of the member before this one. May contain topics to which the member no longer subscribes. */
+  /** The member's previous target assignment. May contain topics to which the member no longer subscribes. */
   readonly previous: Partitions;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Remembers which records of a consumer group are outdated in the log. If an append fails, its records become outdated again and are written
- * with the next change of the group. The group in memory therefore never has to return to an earlier state.
+ * Tracks the dirty records of a consumer group: those that have changed in memory and must be written to the log. If an append fails, its
+ * records become dirty again and are written with the group's next change. The state in memory thus needs no rollback.
  */
 import type { GroupRecord } from "../types.ts";
 
@@ -16,7 +16,7 @@ const ORDER = [
 ] as const;
 export type ChangeKind = typeof ORDER[number];
 
-/** A record without its value. `id` is the member id or the regular expression, or empty for records of the whole group. */
+/** The key of a record that must be written. `id` is the member id or the regular expression, or empty for records of the whole group. */
 export interface Change {
   readonly kind: ChangeKind;
   readonly id: string;

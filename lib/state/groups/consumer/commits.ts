@@ -21,7 +21,10 @@ export function refuseConsumerCommit(group: ConsumerGroup, command: CommitComman
   return isClassic || producer !== undefined ? "ILLEGAL_GENERATION" : "STALE_MEMBER_EPOCH";
 }
 
-/** Returns whether the member has owned all partitions of the request since its epoch. No other member can then have committed newer offsets. */
+/**
+ * Returns whether the member owns all partitions in the commit, and received each one no later than the request's member epoch. If so, no
+ * other member can have committed newer offsets for them.
+ */
 function ownedSince({ assignment: { assigned, revoking } }: ConsumerMember, { generation, topics }: CommitCommand): boolean {
   return topics.every(({ topicId, partitions }) =>
     partitions.every(({ partition }) => {

@@ -25,7 +25,7 @@ export class ConsumerGroup {
   /** Group epoch for which the target assignment was computed. Smaller than `epoch` while a new target assignment is needed. */
   targetEpoch = 0;
   targetTimestampMs = 0;
-  /** `Topics.version` for which the group has last checked its subscribed topics. -1 if it must check them again. */
+  /** Value of `Topics.version` when the group last checked its subscribed topics for changes. -1 forces a new check. */
   topicsVersion = -1;
   /** Time of the last target assignment, in monotonic milliseconds. -Infinity after loading. */
   assignedAtMs = -Infinity;
@@ -190,7 +190,7 @@ export class ConsumerGroup {
     }
   }
 
-  /** Applies a record while the log is loaded. Records of one member may be incomplete, because compaction removes older ones. */
+  /** Applies a record while the log is loaded. Some of a member's records may be missing, because compaction removes older ones. */
   replay(record: ConsumerGroupRecord): void {
     switch (record.kind) {
       case "consumerGroup":

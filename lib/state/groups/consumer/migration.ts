@@ -73,7 +73,7 @@ export function replaceClassic(context: StepContext, classic: ClassicGroup, grou
   group.changes.add("group");
 }
 
-/** Deletes a consumer group without members, because its id becomes that of a classic group. Its offsets stay. */
+/** Deletes an empty consumer group, so that a classic group can take over the group id. The committed offsets stay. */
 export function replaceEmpty(context: StepContext, group: ConsumerGroup): void {
   context.state.consumerGroups.delete(group.groupId);
   // If the write fails, the record of the classic group replaces the consumer group in the log.
@@ -81,8 +81,8 @@ export function replaceEmpty(context: StepContext, group: ConsumerGroup): void {
 }
 
 /**
- * Turns the group into a classic group if `old`, a static member, was the last one with the newer protocol, and a client with the classic protocol
- * takes its place. The client must then join the classic group. Returns whether the group was converted.
+ * Tries to downgrade the group when the static member `old` restarts with the classic protocol. This requires that `old` was the last
+ * member with the KIP-848 protocol. Returns true if the group is now a classic group, which the client must then join.
  */
 export function becomesClassic(context: StepContext, group: ConsumerGroup, old: ConsumerMember, profile: Profile, topics: Topics): boolean {
   const members = [...group.members];
@@ -96,7 +96,7 @@ export function becomesClassic(context: StepContext, group: ConsumerGroup, old: 
 
 /**
  * Turns the group into a classic group if only members of the classic protocol remain. Returns whether the group was converted.
- * @param topics topics of the cluster if the members keep their partitions, or null if they must join again.
+ * @param topics pass the cluster's topics to let the members keep their partitions. Null starts a rebalance instead.
  */
 export function downgradeIfClassic(context: StepContext, group: ConsumerGroup, topics: Topics | null = null): boolean {
   const { groupId, epoch } = group;

@@ -1,4 +1,4 @@
-/** Sets of partitions by topic id, as consumer groups store and compare them. */
+/** Types and helpers for the partition sets of consumer groups, keyed by topic id. */
 import type { Uuid } from "../../../protocol/ids.ts";
 
 export type Partitions = ReadonlyMap<Uuid, ReadonlySet<number>>;
@@ -7,7 +7,7 @@ export type OwnedPartitions = ReadonlyMap<Uuid, ReadonlyMap<number, number>>;
 
 export const NO_PARTITIONS: ReadonlyMap<Uuid, never> = new Map<Uuid, never>();
 
-/** Partitions as lists, as requests and records contain them. */
+/** Partitions grouped by topic id, in the array form that requests and records use. */
 export type PartitionList = readonly { readonly topicId: Uuid; readonly partitions: readonly number[] }[];
 
 export function partitionsOf(list: PartitionList): Partitions {

@@ -42,7 +42,7 @@ export function updatedProfile(known: Profile, command: ConsumerHeartbeatCommand
   return isSame(known, next) ? known : next;
 }
 
-/** Compares each field by name, because a loop over all fields would take a large part of the time of a heartbeat. */
+/** Returns whether two profiles are equal. The fields are spelled out, because a loop over them would slow down heartbeats. */
 function isSame(a: Profile, b: Profile): boolean {
   return a.subscription === b.subscription && a.clientId === b.clientId && a.clientHost === b.clientHost && a.instanceId === b.instanceId &&
     a.rackId === b.rackId && a.rebalanceTimeoutMs === b.rebalanceTimeoutMs && a.assignor === b.assignor && a.classic === b.classic;
@@ -54,7 +54,7 @@ function updatedSubscription(known: Subscription, { topicNames, topicRegex }: Co
   return topics === known.topics && regex === known.regex ? known : { topics, regex };
 }
 
-/** @param known Names without duplicates. */
+/** Returns whether both lists contain the same names, in any order. @param known must have no duplicates. */
 function isSameSet(known: readonly string[], names: readonly string[]): boolean {
   const unique = new Set(names);
   return unique.size === known.length && known.every((name) => unique.has(name));

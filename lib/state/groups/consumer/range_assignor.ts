@@ -24,7 +24,10 @@ export function rangeAssignor({ members, partitionCounts }: AssignorInput): Map<
   return new Map([...members.keys()].map((memberId, index) => [memberId, assigned[index]!]));
 }
 
-/** Returns the partitions of the subscriber at `place`. The first subscribers have one partition more than the others. */
+/**
+ * Splits `count` partitions into one range per subscriber, and returns the range with index `place`. The first ranges take the remainder: 7
+ * partitions for 3 subscribers give 0-2, 3-4 and 5-6.
+ */
 function rangeOf(place: number, subscribers: number, count: number): Set<number> {
   const size = Math.floor(count / subscribers);
   const larger = count % subscribers;
@@ -44,7 +47,10 @@ function inPreviousOrder(subscribers: readonly number[], members: readonly Assig
   return [...subscribers].sort((a, b) => positions.get(a)! - positions.get(b)! || compareNames(members[a]!.name, members[b]!.name));
 }
 
-/** Returns where the previous ranges of a member start, as a fraction of the topic, or 1 for a member without partitions. */
+/**
+ * Returns a member's sort key: its first previous partition divided by the partition count, for example 0.25 for partition 2 of 8. With
+ * several topics, the smallest value counts. Returns 1 if the member had no partitions.
+ */
 function previousPosition({ previous }: AssignorMember, topics: readonly TopicSize[]): number {
   let position = 1;
   for (const { topicId, count } of topics) {

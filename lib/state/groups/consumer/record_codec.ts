@@ -32,7 +32,7 @@ const VERSION = 0;
 const { metadata, memberMetadata, targetAssignmentMetadata, targetAssignmentMember, currentMemberAssignment, regularExpression } =
   CONSUMER_GROUP_KEY_TYPES;
 
-/** Returns the type, the key and the value of a record. The value is null for a tombstone. */
+/** Encodes a record as key and value bytes. The value is null for a tombstone. */
 export function encodeConsumerRecord(record: ConsumerGroupRecord, writer: Writer): { key: Uint8Array; value: Uint8Array | null } {
   const bytes = <T>(prefix: number, message: Message<unknown, T>, fields: T): Uint8Array => {
     writer.int16(prefix);
@@ -170,8 +170,8 @@ function storedAssignment(stored: Infer<typeof ConsumerGroupCurrentMemberAssignm
 }
 
 /**
- * Converts assigned partitions. Records of older Kafka versions have no assignment epochs: 0 then lets the owner commit offsets with any earlier
- * member epoch.
+ * Converts a record's partition list to `OwnedPartitions`. Older Kafka versions store no assignment epochs. These default to 0, which lets
+ * the owner commit offsets with any earlier member epoch.
  */
 function owned(list: Infer<typeof ConsumerGroupCurrentMemberAssignmentValue>["assignedPartitions"]): OwnedPartitions {
   return new Map(list.map(({ topicId, partitions, assignmentEpochs }): [Uuid, ReadonlyMap<number, number>] => [

@@ -32,7 +32,7 @@ export function replaceStatic(context: StepContext, group: ConsumerGroup, old: C
   return member;
 }
 
-/** Resets the assignment epochs, because they must not be greater than the next epoch of the member. */
+/** Returns the same partitions with assignment epoch 0, because assignment epochs must not exceed the member's next epoch. */
 function sinceEpochZero(assigned: OwnedPartitions): OwnedPartitions {
   return new Map(
     [...assigned].map(([topicId, partitions]) => [topicId, new Map([...partitions.keys()].map((partition) => [partition, 0]))]),

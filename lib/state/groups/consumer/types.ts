@@ -98,7 +98,7 @@ export interface ClassicMember {
 
 export interface StoredRegex {
   readonly topics: readonly string[];
-  /** Version of the metadata in which the topics were found. */
+  /** Value of `Topics.version` when the regular expression was resolved to `topics`. */
   readonly version: number;
   readonly timestampMs: number;
 }

@@ -46,8 +46,8 @@ class Distribution {
   /** Number of partitions of each member. */
   readonly #loads: number[];
   /**
-   * How many partitions each member has in the end. Set only if all members subscribe to the same topics. Members then keep at most this many of
-   * their previous partitions, so that no partition moves twice.
+   * Each member's even share of the partitions, or null if the members subscribe to different topics. A member keeps its previous
+   * partitions only up to this share, so that no partition moves twice.
    */
   quota: Quota | null = null;
 

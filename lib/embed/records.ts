@@ -1,7 +1,18 @@
 /** Reads records from an embedded broker without a client. Returns committed records only, joins no group and commits no offset. */
 import type { Deadline } from "../io/mod.ts";
 import type { RunningNode } from "../node.ts";
-import { decodeBatch, type DecodedRecord, forEachBatch, type Int64, lastOffsetOf } from "../protocol/mod.ts";
+import {
+  AbortedTransactions,
+  decodeBatch,
+  type DecodedRecord,
+  forEachBatch,
+  type Int64,
+  isControl,
+  isTransactional,
+  lastOffsetOf,
+  readBatchHeader,
+  readEndTransactionMarker,
+} from "../protocol/mod.ts";
 import type { Partition } from "../replication/types.ts";
 import { RequestRefused, WaitTimeoutError } from "./errors.ts";
 import { unknownTopic } from "./topics.ts";
@@ -60,7 +71,7 @@ export async function records<As extends keyof Decoded>(
   try {
     const readers = await Promise.all(partitions.map((partition) => readerAt(partition, options.from ?? "start", deadline)));
     for (;;) {
-      for (const reader of readers) await reader.read(Math.min(count, RECORDS_MAX + 1), deadline);
+      for (const reader of readers) await reader.read(count === Infinity ? RECORDS_MAX + 1 : count, deadline);
       const found = readers.reduce((sum, { records }) => sum + records.length, 0);
       if (count === Infinity && found > RECORDS_MAX) {
         throw new RequestRefused(
@@ -118,10 +129,10 @@ class Reader {
     while (this.#next < partition.lastStableOffset && this.records.length < max) {
       const from = this.#next;
       const request = { fetchOffset: from, maxBytes: READ_BYTES, atLeastOne: true, reader: "committed" } as const;
-      const { records: { chunks, lease } } = await partition.read(request, deadline);
+      const { records: { chunks, lease }, abortedTransactions } = await partition.read(request, deadline);
       try {
         // Copies the bytes: the returned records outlive the lease.
-        this.#take(new Uint8Array(Buffer.concat(chunks)), from);
+        this.#take(new Uint8Array(Buffer.concat(chunks)), from, new AbortedTransactions(abortedTransactions ?? []));
       } finally {
         lease.release();
       }
@@ -129,10 +140,16 @@ class Reader {
     }
   }
 
-  #take(bytes: Uint8Array, from: number): void {
+  #take(bytes: Uint8Array, from: number, aborted: AbortedTransactions): void {
     forEachBatch(bytes, (at) => {
-      for (const record of decodeBatch(bytes, at, UNPACKED_BYTES_MAX)) if (record.offset >= from) this.records.push(record);
-      this.#next = lastOffsetOf(bytes, at) + 1;
+      const header = readBatchHeader(bytes, at);
+      const lastOffset = lastOffsetOf(bytes, at);
+      if (isControl(header)) {
+        if (readEndTransactionMarker(bytes, at)?.type === "abort") aborted.markerRead(header.producerId, lastOffset);
+      } else if (!isTransactional(header) || !aborted.isAborted(header.producerId, lastOffset)) {
+        for (const record of decodeBatch(bytes, at, UNPACKED_BYTES_MAX)) if (record.offset >= from) this.records.push(record);
+      }
+      this.#next = lastOffset + 1;
     });
   }
 }

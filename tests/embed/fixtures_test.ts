@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { Broker, RequestRefused, WaitTimeoutError } from "../../mod.ts";
+import { Broker, Producer, RequestRefused, WaitTimeoutError } from "../../mod.ts";
 
 const start = (settings: Readonly<Record<string, string>> = {}) => Broker.start({ storage: "memory", settings });
 
@@ -122,4 +122,25 @@ describe("Broker.records()", () => {
 test("Broker.lag() is empty for an unknown group", async () => {
   await using broker = await start();
   expect(await broker.lag("nobody")).toEqual([]);
+});
+
+test("Broker.records() returns neither aborted records nor transaction markers", async () => {
+  await using broker = await start();
+  await broker.createTopic("orders");
+  await using producer = await Producer.connect({ bootstrapServers: broker.bootstrapServers, transactionalId: "billing" });
+  await producer.transaction((transaction) => transaction.send({ topic: "orders", value: "first" }));
+  await expect(producer.transaction(async (transaction) => {
+    await transaction.send({ topic: "orders", value: "aborted" });
+    throw new Error("out of stock");
+  })).rejects.toThrow("out of stock");
+  await producer.transaction((transaction) => transaction.send({ topic: "orders", value: "second" }));
+  expect((await broker.records("orders", { count: 2 })).map(({ value }) => value)).toEqual(["first", "second"]);
+});
+
+test("Broker.records() returns more than 100,000 records of a partition if count is set", async () => {
+  await using broker = await start();
+  const records = Array(5_000).fill({ value: "x".repeat(100) });
+  for (let round = 0; round < 24; round++) await broker.produce("orders", records);
+  await expect(broker.records("orders")).rejects.toThrow('Set "count"');
+  expect((await broker.records("orders", { count: 120_000 })).length).toBe(120_000);
 });

@@ -5,6 +5,7 @@
  */
 import type { Deadline, Io } from "../../io/mod.ts";
 import {
+  type AbortedTransactions,
   addInt64,
   BATCH_HEADER_BYTES,
   type BatchHeader,
@@ -30,7 +31,6 @@ import {
 } from "../../protocol/mod.ts";
 import { CorruptBatch } from "../errors.ts";
 import type { IncomingRecord, TopicPartition } from "../types.ts";
-import type { AbortedTransactions } from "./aborted_transactions.ts";
 
 /** The records of one decoded batch. */
 export interface OpenedBatch {

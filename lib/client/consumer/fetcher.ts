@@ -8,11 +8,10 @@
  * batch (KIP-74).
  */
 import type { Io, Timer } from "../../io/mod.ts";
-import { errorName, Fetch, type Infer, type KafkaErrorName, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
+import { AbortedTransactions, errorName, Fetch, type Infer, type KafkaErrorName, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
 import { failureOf, KafkaError } from "../errors.ts";
 import { backoffMs } from "../retry.ts";
 import type { Cluster } from "../types.ts";
-import { AbortedTransactions } from "./aborted_transactions.ts";
 import type { AssignedPartition } from "./assigned_partition.ts";
 import { FetchedBatches } from "./fetched_batches.ts";
 import { FetchSession, type FetchTarget } from "./fetch_session.ts";

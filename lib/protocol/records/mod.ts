@@ -3,6 +3,7 @@ export * from "./batch.ts";
 export * from "./build.ts";
 export { compress, decompress, decompressAsync, requireCompression } from "./compression/mod.ts";
 export * from "./control.ts";
+export { AbortedTransactions } from "./aborted_transactions.ts";
 export { crc32c, slowChecksums } from "./crc32c.ts";
 export { CompressionUnavailable, CorruptRecords, DecompressionLimitExceeded } from "./errors.ts";
 export { encodeRecords, forEachRecord, type NewRecord, readHeaders, type RecordHeader, type RecordView } from "./record.ts";

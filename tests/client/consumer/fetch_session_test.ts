@@ -1,7 +1,7 @@
 /** Client-side fetch sessions against a model of the broker's session, and the decoding of fetched batches. */
 import { describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
-import { AbortedTransactions } from "../../../lib/client/consumer/aborted_transactions.ts";
+import { AbortedTransactions } from "../../../lib/protocol/records/aborted_transactions.ts";
 import { FetchedBatches } from "../../../lib/client/consumer/fetched_batches.ts";
 import { FetchSession, type FetchTarget } from "../../../lib/client/consumer/fetch_session.ts";
 import { encodeBatch, encodeEndTransactionMarker, patchBaseOffset, type Uuid } from "../../../lib/protocol/mod.ts";

@@ -3,7 +3,7 @@
  * the frames or reject a wrong length. Decoding batches must end with records or CorruptBatch, and the position must never go back.
  */
 import { CorruptBatch } from "../../../lib/client/errors.ts";
-import { AbortedTransactions } from "../../../lib/client/consumer/aborted_transactions.ts";
+import { AbortedTransactions } from "../../../lib/protocol/records/aborted_transactions.ts";
 import { FetchedBatches } from "../../../lib/client/consumer/fetched_batches.ts";
 import { createRealIo } from "../../../lib/io/real/mod.ts";
 import { FrameError, FrameSplitter, RESPONSE_BYTES_MIN } from "../../../lib/protocol/mod.ts";

@@ -64,7 +64,9 @@ export class FetchBudget {
 
   /** Requests memory without waiting. Returns the granted bytes, at most `wanted`, or 0 if no memory is available. */
   tryTake(wanted: number, client: FetchClient): number {
-    return this.#queue.length > 0 ? this.#grantFromReserve(wanted, client) : this.#grantShare(wanted, client);
+    // Queued fetches come first, unless they only wait because their own client has used its share.
+    const othersWait = this.#queue.some((queued) => !this.#usesItsShare(queued.client));
+    return othersWait ? this.#grantFromReserve(wanted, client) : this.#grantShare(wanted, client);
   }
 
   /**

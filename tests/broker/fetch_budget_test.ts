@@ -45,7 +45,7 @@ test("FetchBudget does not let a client with many fetches delay other clients", 
   expect([first, budget.waiting]).toEqual([4 * MIB, 2]);
   const other = {};
   const granted = await budget.take(8 * MIB, other, until);
-  expect(granted).toBeGreaterThan(0);
+  expect(granted).toBe(2 * MIB);
   budget.settle(granted, granted, other).release();
   expect(budget.waiting).toBe(2);
 });

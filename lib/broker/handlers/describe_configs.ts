@@ -24,12 +24,14 @@ type Result = DescribeConfigsResponse["results"][number];
 export const describeConfigs = handler<DescribeConfigsRequest, DescribeConfigsResponse>({
   api: DescribeConfigs,
 
-  handle: (request, { services }) => ({
-    results: request.resources.map((resource) => {
+  async handle(request, { services, deadline }) {
+    await services.controller.current(deadline);
+    const results = request.resources.map((resource) => {
       const rows = describe(resource, services);
       return rows.ok ? result(resource, rows.value, request) : errorResult(resource, rows.error, rows.message);
-    }),
-  }),
+    });
+    return { results };
+  },
 
   refuse: (request, error, message) => ({ results: request.resources.map((resource) => errorResult(resource, error, message)) }),
 });

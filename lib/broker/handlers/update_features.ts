@@ -34,7 +34,7 @@ export const updateFeatures = handler<UpdateFeaturesRequest, UpdateFeaturesRespo
   refuse: (_request, error, errorMessage) => ({ errorCode: errorCode(error), errorMessage, results: [] }),
 });
 
-function whyInvalid({ feature, maxVersionLevel, upgradeType }: Update, { services }: RequestContext): string | null {
+function whyInvalid({ feature, maxVersionLevel, upgradeType, allowDowngrade }: Update, { services }: RequestContext): string | null {
   if (!KNOWN_UPGRADE_TYPES.includes(upgradeType)) return "The controller does not support the given upgrade type.";
   if (maxVersionLevel < 0) return "A feature version cannot be less than 0.";
   const levelMax = FEATURE_LEVELS.get(feature);
@@ -42,7 +42,7 @@ function whyInvalid({ feature, maxVersionLevel, upgradeType }: Update, { service
     return maxVersionLevel === 0 ? `Feature ${feature} not found.` : `Local controller ${services.nodeId} does not support this feature.`;
   }
   if (maxVersionLevel > levelMax) return `Local controller ${services.nodeId} only supports versions 0-${levelMax}`;
-  if (upgradeType === UPGRADE && maxVersionLevel < featureLevels(services.controller.image).get(feature)!) {
+  if (upgradeType === UPGRADE && !allowDowngrade && maxVersionLevel < featureLevels(services.controller.image).get(feature)!) {
     return `Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.`;
   }
   return null;

@@ -88,6 +88,7 @@ test("UpdateFeatures refuses unknown features and levels, and a lower level with
   expect(await update(change("transaction.version", 3))).toEqual(["INVALID_UPDATE_VERSION"]);
   expect(await update(change("transaction.version", 1))).toEqual(["INVALID_UPDATE_VERSION"]);
   expect(await update(change("transaction.version", 1, 2), change("transaction.version", 2))).toEqual(["NONE"]);
+  expect(await update({ ...change("transaction.version", 1), allowDowngrade: true })).toEqual(["NONE"]);
 });
 
 test("UnregisterBroker refuses to remove this broker, which Apache Kafka would do", async () => {

@@ -182,6 +182,7 @@ export class FollowerSender {
         this.#ready.delete(followed);
         const isOlder = followed.older !== null;
         const next = this.#next(followed, requestBytes - byteLength);
+        this.#allowRead(); // The partition may have been allowed to read, but no longer needs to.
         if (next === null) continue;
         if (isOlder) this.#olderInFlight++;
         sent.push({ followed, round: followed.progress.round, logStart: next.item.logStartOffset as number, isOlder });
@@ -289,15 +290,15 @@ export class FollowerSender {
   }
 
   #dropOlder(followed: Followed): void {
-    if (followed.older === null) return;
-    followed.older.lease.release();
+    if (followed.older !== null) this.#olderReads--;
+    followed.older?.lease.release();
     followed.older = null;
-    this.#olderReads--;
     this.#allowRead();
   }
 
-  /** Lets the next waiting partition read records from the segments. */
+  /** Lets the next waiting partition read records from the segments, unless too many are reading. */
   #allowRead(): void {
+    if (this.#olderReads + this.#olderInFlight >= this.#settings.olderReads) return;
     for (const followed of this.#waitingToRead) {
       this.#waitingToRead.delete(followed);
       return this.#add(followed);

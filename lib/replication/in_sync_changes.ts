@@ -54,7 +54,7 @@ export class InSyncChanges {
   /** Returns the in-sync replicas that the partition should have, or null if nothing must change. */
   #next(partition: LocalPartition): readonly NodeId[] | null {
     if (!partition.isLeader) return null;
-    const { leader, isr, replicas } = partition.image;
+    const { leader, isr, elr, replicas } = partition.image;
     let isChanged = false;
     const next: NodeId[] = [];
     for (const id of replicas) {
@@ -68,6 +68,8 @@ export class InSyncChanges {
     // may not know which records are committed.
     const others = partition.isDamaged ? next.filter((id) => id !== leader && isr.includes(id)) : [];
     if (others.length > 0) return others;
+    // If it is the only in-sync replica, an empty list asks the controller to elect an eligible leader replica.
+    if (partition.isDamaged && isr.length === 1 && elr.some((id) => this.#controller.isActive(id))) return [];
     return isChanged ? next : null;
   }
 

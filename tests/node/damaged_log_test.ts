@@ -49,3 +49,24 @@ test("a damaged byte on the leader's disk reaches no consumer, and another node 
   await cluster.until(othersAreInSync);
   expect(log.offlineReason).toContain("checksum");
 });
+
+test("a damaged replica that was elected as the last one lets an eligible replica lead when that one returns", async () => {
+  await using cluster = await TestCluster.start({ settings: { "min.insync.replicas": "2" } });
+  const { bootstrapServers } = cluster;
+  await using admin = await Admin.connect({ bootstrapServers });
+  await admin.createTopics([{ name: "orders", assignments: new Map([[0, [1, 2]]]) }]);
+  await using producer = await Producer.connect({ bootstrapServers });
+  await producer.send({ topic: "orders", value: "a" });
+  const leads = (id: number) => cluster.until(({ topics }) => topics.get("orders")!.partitions[0]!.leader === id);
+
+  const { services: { storage, partitions }, controller } = cluster.node(1);
+  (storage.log(controller.image.topics.get("orders")!.topicId, 0) as StoredLog).takeOffline("the test has damaged it");
+  expect(partitions.byName("orders", 0)!.checkEpoch(-1)).toBe("KAFKA_STORAGE_ERROR");
+  await leads(2);
+  await cluster.stop(2);
+  await leads(1);
+  await cluster.start(2);
+  await leads(2);
+  expect(controller.image.topics.get("orders")!.partitions[0]).toMatchObject({ isr: [2], elr: [] });
+  expect(cluster.node(2).services.partitions.byName("orders", 0)!.logEndOffset).toBe(1);
+});

@@ -4,7 +4,7 @@ import type { Decision } from "../machine.ts";
 import { done, type Election, type InSyncChange, type MetadataCommand, type PartitionKey, refused, type Row } from "./commands.ts";
 import { changePartitions, isActive } from "./decide_brokers.ts";
 import type { PartitionImage, TopicImage } from "./image.ts";
-import { electLeader, electPreferred, electUnclean, withInSync } from "./leadership.ts";
+import { electLeader, electPreferred, electUnclean, forgetReplica, withInSync } from "./leadership.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataRules } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
@@ -29,7 +29,10 @@ export function changeInSync(
     const refusal = refusalOf(state, leader, partition, change);
     if (refusal !== null) return refusal;
     const minInSync = rules.minInSync(topic.configs);
-    const changed = withInSync(partition, partition.replicas.filter((id) => change.isr.includes(id)), minInSync);
+    // A damaged leader that was the last in-sync replica must not stay eligible: it could be elected again at once.
+    const changed = change.isr.length === 0
+      ? forgetReplica(partition, leader, minInSync)
+      : withInSync(partition, partition.replicas.filter((id) => change.isr.includes(id)), minInSync);
     // Elect a new leader if the current one has removed itself from the ISR, because its log is damaged.
     const next = electLeader(changed, (id) => isActive(state, id), minInSync);
     records.push({ type: "partitionsChanged", topicId: topic.topicId, partitions: [next] });
@@ -52,7 +55,8 @@ function refusalOf(state: MetadataState, leader: NodeId, partition: PartitionIma
   if (ineligible !== undefined) {
     return refused("INELIGIBLE_REPLICA", `Node ${ineligible} cannot be in sync: it is fenced or has no replica`);
   }
-  return change.isr.length > 0 ? null : refused("INELIGIBLE_REPLICA", "At least one replica must be in sync");
+  const hasLeader = change.isr.length > 0 || partition.elr.some((id) => isActive(state, id));
+  return hasLeader ? null : refused("INELIGIBLE_REPLICA", "At least one replica must be in sync");
 }
 
 /** Holds elections. Each requested partition gets a result, with Kafka's errors for those that need no election or have no candidate. */

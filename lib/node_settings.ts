@@ -34,7 +34,10 @@ export function controllerSettings(
   clusterId: Uuid | null,
   cluster: ClusterAddresses | null,
 ): ControllerSettings {
-  const lone = loneController(id, metadataRules(settings), clusterId);
+  const defaults = loneController(id, metadataRules(settings), clusterId);
+  // Raft writes to the WAL, so it must wait for the disk at least as long as the WAL does.
+  const persistMs = Math.max(defaults.driver.persistMs, toNumberOrInfinity(settings.walSyncExitMs));
+  const lone = { ...defaults, driver: { ...defaults.driver, persistMs } };
   // A single node has a time limit for its start. A node of a cluster waits for the other nodes as long as necessary.
   return cluster === null ? lone : { ...lone, voters: cluster.voters.map((voter) => nodeId(voter.id)), startMs: Infinity };
 }

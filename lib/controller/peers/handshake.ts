@@ -69,6 +69,7 @@ export function problemBetween(own: Introduction, other: Introduction): string |
       listOf(other)
     }. Start all nodes with the same list`;
   }
+  if (!own.voters.includes(other.nodeId)) return `node ${other.nodeId} is not one of the voters ${listOf(own)}. Correct its id`;
   if (own.maxVersion < other.minVersion || other.maxVersion < own.minVersion) {
     const older = own.maxVersion < other.minVersion ? own : other;
     return `node ${own.nodeId} supports versions ${own.minVersion} to ${own.maxVersion} of the protocol between nodes, ` +

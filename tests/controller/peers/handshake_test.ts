@@ -28,3 +28,7 @@ test("problemBetween() rejects nodes with different lists of voters", () => {
     "node 1 has the voters 1, 2, 3, and node 2 has 1, 2. Start all nodes with the same list",
   );
 });
+
+test("problemBetween() rejects a node that is not a voter", () => {
+  expect(problemBetween(node(1, 0, 0), node(99, 0, 0))).toBe("node 99 is not one of the voters 1, 2. Correct its id");
+});

@@ -1,9 +1,10 @@
 /** Preallocation of WAL files. The WAL also works without spare files, and filling them must not delay commits. */
 import { expect, test } from "bun:test";
-import { unpooled } from "../../lib/io/mod.ts";
+import { type Disk, IoFailed, unpooled } from "../../lib/io/mod.ts";
 import { Machine, Network, PageCacheDisk, World } from "../../lib/sim/mod.ts";
 import { openStorage, type Storage } from "../../lib/storage/mod.ts";
 import { WalFiles } from "../../lib/storage/wal/file.ts";
+import { guardedDisk } from "../support/guarded_disk.ts";
 import { batch, deadline, DIRECTORY, id, logSettings, SETTINGS, testIo } from "./setup.ts";
 
 test("commits continue without spare files after the disk has hung while a spare file was filled", () => {
@@ -77,3 +78,22 @@ test("WalFiles.makeReady() creates the next file early, and a clean stop turns i
   await files.stop();
   expect(await names()).toEqual([expect.stringMatching(/^\d+\.spare$/)]);
 });
+
+test.each([["open", "EMFILE", 7], ["sync directory", "EIO", "EIO"]])(
+  "WalFiles.take() repeats the sync of makeReady() only if it had not started: %s fails with %s",
+  async (op, code, outcome) => {
+    const io = testIo();
+    await io.disk.makeDirectory("/wal", deadline(io));
+    await io.disk.open("/wal/0.spare", { mode: "create" }, deadline(io));
+    let syncs = 0;
+    const disk: Disk = {
+      ...guardedDisk(io.disk, { change: (work) => work(), read: (work) => work() }),
+      syncDirectory: () => syncs++ === 0 ? Promise.reject(new IoFailed(op, "/wal", code)) : Promise.resolve(),
+    };
+    const files = new WalFiles({ ...io, disk }, "/wal", { fileBytes: 1 << 20, preallocate: true, sparesMax: 1, durableWrites: false });
+    await files.list();
+    files.makeReady(7);
+    expect(await files.take(7).then(({ generation }) => generation, (error: IoFailed) => error.code)).toBe(outcome);
+    expect(syncs).toBe(op === "open" ? 2 : 1);
+  },
+);

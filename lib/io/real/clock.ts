@@ -1,5 +1,6 @@
 /** Clocks, timers and randomness of the machine. */
 import type { Clock, Random, Timer, Timers } from "../io.ts";
+import { isBun } from "./runtime.ts";
 
 export const realClock: Clock = {
   mono: () => performance.now(),
@@ -27,10 +28,13 @@ export const realTimers: Timers = {
     setImmediate(fire);
   },
   precisely(delayMs, fire) {
-    // The system's timers have a resolution of 1 ms. This timeout is precise to some microseconds.
-    const { async, value } = Atomics.waitAsync(UNCHANGED, 0, 0, delayMs);
-    if (async) void value.then(fire);
-    else setImmediate(fire);
+    // `setTimeout` has a resolution of 1 ms. The timeout of `waitAsync` is precise, but only in Bun, and it does not keep the process alive.
+    if (!isBun || delayMs <= 0) return void setTimeout(fire, delayMs);
+    const keepAlive = setTimeout(() => {}, DELAY_MS_MAX);
+    void Promise.resolve(Atomics.waitAsync(UNCHANGED, 0, 0, delayMs).value).then(() => {
+      clearTimeout(keepAlive);
+      fire();
+    });
   },
 };
 

@@ -39,8 +39,8 @@ export class WalFiles {
   #gaveUp = false;
   #closed = false;
   #usedShare = 0;
-  /** The next WAL file, which `makeReady` opens in advance, or the error of that attempt. Null if no file is being kept ready. */
-  #next: Promise<{ readonly file: WalFile } | { readonly error: unknown }> | null = null;
+  /** The file that `makeReady` prepares, or null. `failure` resolves when that has ended: to its error, or to null. */
+  #next: { readonly path: string; readonly failure: Promise<unknown> } | null = null;
   /** Continues to fill the spare file. Null unless the filling is paused. */
   #continueFilling: (() => void) | null = null;
 
@@ -81,7 +81,9 @@ export class WalFiles {
    */
   makeReady(generation: number): void {
     if (this.#next !== null || this.#spares.length === 0 || this.#closed) return;
-    this.#next = this.#create(generation).then((file) => ({ file }), (error: unknown) => ({ error }));
+    const path = this.path(generation);
+    const named = this.#io.disk.rename(this.#spares.shift()!, path, this.#deadline("wal.rename")).then(() => this.#syncNames());
+    this.#next = { path, failure: named.then(() => null, (error: unknown) => error) };
   }
 
   /** Opens a file for a new generation: a spare file if there is one, otherwise a new file that grows. Makes its name durable. */
@@ -89,9 +91,15 @@ export class WalFiles {
     const ready = this.#next;
     this.#next = null;
     if (ready === null) return await this.#create(generation);
-    const next = await ready;
-    if ("error" in next) throw next.error;
-    return next.file;
+    const failure = await ready.failure;
+    // A sync that could not even start, for example for lack of file descriptors, may be repeated. A failed sync must not.
+    if (failure instanceof IoFailed && failure.op === "open") await this.#syncNames();
+    else if (failure !== null) throw failure;
+    return await this.#open(generation, "write");
+  }
+
+  #syncNames(): Promise<void> {
+    return this.#io.disk.syncDirectory(this.#directory, this.#deadline("wal.syncDirectory"));
   }
 
   async #create(generation: number): Promise<WalFile> {
@@ -99,7 +107,7 @@ export class WalFiles {
     const spare = this.#spares.shift();
     if (spare !== undefined) await this.#io.disk.rename(spare, path, this.#deadline("wal.rename"));
     const file = await this.#open(generation, spare === undefined ? "exclusive" : "write");
-    await this.#io.disk.syncDirectory(this.#directory, this.#deadline("wal.syncDirectory"));
+    await this.#syncNames();
     return file;
   }
 
@@ -176,12 +184,11 @@ export class WalFiles {
 
   /** Turns the file of the next generation into a spare file again. */
   async #returnNext(): Promise<void> {
-    const next = await this.#next;
+    const next = this.#next;
     this.#next = null;
-    if (next === null || "error" in next) return;
-    await this.close(next.file);
-    await this.#adopt(next.file.path);
-    await this.#io.disk.syncDirectory(this.#directory, this.#deadline("wal.syncDirectory"));
+    if (next === null || await next.failure !== null) return;
+    await this.#adopt(next.path);
+    await this.#syncNames();
   }
 
   async #fill(): Promise<void> {

@@ -56,12 +56,12 @@ export function parseCluster({ nodeId, controllerQuorumVoters: texts, peerListen
 }
 
 /**
- * Returns defaults that a cluster of this size needs so that no acknowledged write is lost when one node fails. A single node has Kafka's
- * defaults.
+ * Returns defaults that a cluster of this size needs to keep working when one of three nodes fails, or two of five. A single node has
+ * Kafka's defaults.
  */
 export function clusterDefaults(voters: number): ReadonlyMap<string, string> {
   if (voters < 2) return new Map();
-  const replicas = String(Math.min(3, voters));
+  const replicas = String(voters >= 5 ? 5 : Math.min(3, voters));
   return new Map([
     ["default.replication.factor", replicas],
     ["offsets.topic.replication.factor", replicas],

@@ -4,7 +4,7 @@ import type { NodeId } from "../protocol/mod.ts";
 import type { MetadataRules } from "../state/mod.ts";
 import type { Controller } from "./types.ts";
 
-/** Internal topics have this many replicas if the cluster has as many brokers. */
+/** Internal topics have at least this many replicas if the cluster has as many brokers. */
 const INTERNAL_REPLICATION_FACTOR = 3;
 
 /**
@@ -18,7 +18,7 @@ export function metadataRules(settings: BrokerSettings): MetadataRules {
     get defaultReplicationFactor() {
       return settings.defaultReplicationFactor;
     },
-    internalReplicationFactor: INTERNAL_REPLICATION_FACTOR,
+    internalReplicationFactor: Math.max(INTERNAL_REPLICATION_FACTOR, settings.offsetsTopicReplicationFactor),
     minInSync: (overrides) => Number(overrides.get("min.insync.replicas") ?? settings.minInsyncReplicas),
     get partitionsPerTopicMax() {
       return settings.maxPartitionsPerTopic;

@@ -95,11 +95,11 @@ test("a new controller reports no progress of a node that has failed before the 
   expect(voters.find(({ id }) => id === failed)).toEqual({ id: failed, logEndOffset: -1, lastFetchMs: -1, lastCaughtUpMs: -1 });
 });
 
-test("a cluster of five nodes accepts records while two nodes are down, and copies them when these return", async () => {
+test("a cluster of five nodes with default settings accepts records while two nodes are down, and copies them when these return", async () => {
   await using cluster = await TestCluster.start({ nodes: 5 });
   const { bootstrapServers, controllerId, ids } = cluster;
   await using admin = await Admin.connect({ bootstrapServers });
-  await admin.createTopics([{ name: "orders", partitions: 5, replicationFactor: 5 }]);
+  await admin.createTopics([{ name: "orders", partitions: 5 }]);
   await using producer = await Producer.connect({ bootstrapServers });
   const partitions = [0, 1, 2, 3, 4];
   const sendAll = () => Promise.all(partitions.map((partition) => producer.send({ topic: "orders", partition, value: "v" })));

@@ -55,6 +55,7 @@ export const HTTP_PROBLEMS = {
   "key-in-use": { status: 409, title: "Idempotency key in use", meaning: "The first request with this key is still in progress" },
   "body-too-large": { status: 413, title: "Body too large", meaning: "The body is larger than 1 MiB" },
   "unsupported-media-type": { status: 415, title: "Unsupported media type", meaning: "Bodies must be application/json in UTF-8" },
+  "wrong-node": { status: 421, title: "Wrong node", meaning: "Only the node that `detail` names can execute the request" },
   "key-reused": { status: 422, title: "Idempotency key reused", meaning: "The key was used with a different request before" },
   "internal-error": {
     status: 500,

@@ -20,7 +20,7 @@ import { partitionRoutes } from "./routes/partitions.ts";
 import { recordRoutes } from "./routes/records.ts";
 import { topicRoutes } from "./routes/topics.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
-import { kafkaProblem, kafkaProblemReply, Refused } from "./status.ts";
+import { kafkaProblem, kafkaProblemReply, Refused, WrongNode } from "./status.ts";
 
 /** Exit code after a bug in our own code (EX_SOFTWARE). */
 const EXIT_SOFTWARE = 70;
@@ -88,6 +88,7 @@ export function v1App(context: AdminContext): V1App {
   app.notFound(({ req }) => missing.answer(req.method, req.path));
   app.onError((error) => {
     if (error instanceof Refused) return kafkaProblemReply(error.problem);
+    if (error instanceof WrongNode) return problem("wrong-node", error.message);
     if (error instanceof HTTPException) return problem("invalid-request", error.message);
     if (error instanceof DeadlineExceeded) return problem("timed-out", `${error.message}; check the current state before you retry`);
     if (error instanceof InvariantBroken) {

@@ -91,3 +91,8 @@ export class Refused extends Error {
     this.problem = problem;
   }
 }
+
+/** Thrown by a route that only another node can execute, if Kafka has no error for the case. The message names that node. */
+export class WrongNode extends Error {
+  override readonly name = "WrongNode";
+}

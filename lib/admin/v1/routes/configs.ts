@@ -8,7 +8,7 @@ import type { AdminContext } from "../../mod.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
 import { booleanParam, brokerParam, field, flag, text, topicName, validateOnly } from "../params.ts";
-import { Refused } from "../status.ts";
+import { Refused, WrongNode } from "../status.ts";
 import { brokerWithId, givenConfigs, topicNamed } from "../topic_schemas.ts";
 
 const tag = "configs";
@@ -76,10 +76,11 @@ export function configRoutes(api: Api, { services }: AdminContext): void {
   const topicParams = { topic: topicName };
   const ofTopic = ({ topic }: { readonly topic: string }): Resource => ({ type: "topic", name: topicNamed(topic, services).name });
   const brokerParams = { broker: brokerParam };
-  const ofBroker = ({ broker }: { readonly broker: number }): Resource => ({
-    type: "broker",
-    name: String(brokerWithId(broker, services).id),
-  });
+  const ofBroker = ({ broker }: { readonly broker: number }): Resource => {
+    const { id } = brokerWithId(broker, services);
+    if (id !== services.nodeId) throw new WrongNode(`This node does not have the settings of broker ${id}: send the request to node ${id}`);
+    return { type: "broker", name: String(id) };
+  };
 
   api.add({
     method: "get",
@@ -121,7 +122,7 @@ export function configRoutes(api: Api, { services }: AdminContext): void {
     query,
     answer: ConfigPage,
     answers: { 200: "A page of settings" },
-    problems: [404],
+    problems: [404, 421],
   }, ({ params, query }) => ({ status: 200, body: listed(ofBroker(params), query) }));
 
   api.add({
@@ -130,12 +131,12 @@ export function configRoutes(api: Api, { services }: AdminContext): void {
     id: "changeBrokerConfigs",
     tag,
     summary: "Set and remove settings of a broker",
-    description: `Only settings that are not \`readOnly\`; the others need a restart. ${changes}`,
+    description: `Only settings that are not \`readOnly\`; the others need a restart. Send the request to the broker itself. ${changes}`,
     params: brokerParams,
     body: ConfigChange,
     answer: ConfigPage,
     answers: { 200: "The changed settings" },
-    problems: [404, 507],
+    problems: [404, 421, 507],
   }, async ({ params, body, deadline }) => ({ status: 200, body: await changed(ofBroker(params), body, deadline) }));
 
   api.add({

@@ -238,6 +238,7 @@ export async function startNode(
       fetchBudget: new FetchBudget(io.deadlines),
       delayedFetches: new DelayedFetches(io.deadlines),
       advertisedCheck: new AdvertisedCheck(io.clock, io.net.gateways ?? []),
+      nodeRequests,
       stoppedBrokers: new StoppedBrokers(io.clock, controller),
     };
 

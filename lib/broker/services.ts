@@ -11,6 +11,7 @@ import type { AdvertisedCheck } from "./advertised_check.ts";
 import type { FetchBudget } from "./fetch_budget.ts";
 import type { DelayedFetches } from "./delayed_fetches.ts";
 import type { FetchSessions } from "./fetch_session.ts";
+import type { NodeRequests } from "./forwarding/node_requests.ts";
 import type { StoppedBrokers } from "./stopped_brokers.ts";
 import type { TransactionPartitions } from "./transaction_partitions.ts";
 
@@ -28,6 +29,8 @@ export interface Services {
   readonly transactions: TransactionCoordinator;
   readonly transactionPartitions: TransactionPartitions;
   readonly markers: MarkerWriter;
+  /** Sends Kafka requests to other nodes. Null on a single node. */
+  readonly nodeRequests: NodeRequests | null;
   readonly fetchSessions: FetchSessions;
   readonly fetchBudget: FetchBudget;
   readonly delayedFetches: DelayedFetches;

@@ -42,3 +42,39 @@ test("a node neither shows nor changes the settings of another broker", async ()
   const { body } = await ask(cluster, 3, "GET", "/brokers/3/configs?changed=true&prefix=metrics");
   expect(body.configs).toMatchObject([{ name: "metrics.group.lag.max" }]);
 });
+
+const produce = (cluster: TestCluster, node: number, records: readonly object[]) =>
+  askWhenReady(cluster, node, "POST", "/topics/tea/records", { records });
+const resetTo = (cluster: TestCluster, node: number, to: object) =>
+  askWhenReady(cluster, node, "POST", "/groups/new/offsets/reset", { to, topics: [{ topic: "tea" }] });
+
+/** Writes n records to the partition of node n, and creates the group "new" at offset 0. Returns the coordinator. */
+async function createGroup(cluster: TestCluster): Promise<number> {
+  for (const id of cluster.ids) {
+    await produce(cluster, id, Array.from({ length: id }, (_, at) => ({ partition: id - 1, value: "a", timestamp: 1_000 + at })));
+  }
+  const { status, body } = await resetTo(cluster, 1, { kind: "earliest" });
+  const coordinator = status === 200 ? 1 : Number(/node (\d) does/.exec(body.detail)![1]);
+  expect((await resetTo(cluster, coordinator, { kind: "earliest" })).status).toBe(200);
+  return coordinator;
+}
+
+/** Kills a node, and waits until its partition of "tea" has no leader. */
+async function kill(cluster: TestCluster, node: number): Promise<void> {
+  cluster.kill(node);
+  await cluster.until(({ topics }) => topics.get("tea")!.partitions[node - 1]!.leader === -1);
+}
+
+test("a reset of offsets asks the leaders of the partitions", async () => {
+  await using cluster = await start();
+  const coordinator = await createGroup(cluster);
+  const after = async (to: object) => (await resetTo(cluster, coordinator, to)).body.offsets.map((row: { after: number }) => row.after);
+  expect(await after({ kind: "latest" })).toEqual([1, 2, 3]);
+  expect(await after({ kind: "shift", by: -2 })).toEqual([0, 0, 1]);
+  expect(await after({ kind: "timestamp", timestamp: 1_002 })).toEqual([1, 2, 2]);
+  for (const id of cluster.ids) await askWhenReady(cluster, id, "DELETE", `/topics/tea/partitions/${id - 1}/records?before=1`);
+  expect(await after({ kind: "offset", offset: 0 })).toEqual([1, 1, 1]);
+
+  await kill(cluster, coordinator % 3 + 1);
+  expect((await ask(cluster, coordinator, "POST", "/groups/new/offsets/reset", { to: { kind: "latest" } })).status).toBe(503);
+});

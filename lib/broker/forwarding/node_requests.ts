@@ -19,6 +19,10 @@ export class NodeRequests {
     this.#outgoing = outgoing;
   }
 
+  canReach(node: NodeId): boolean {
+    return this.#outgoing.canReach(node);
+  }
+
   /** Sends a request and waits for the response. @throws {IoFailed} if the node cannot be reached. @throws {DeadlineExceeded} */
   async send<Request, Response>(
     node: NodeId,

@@ -3,10 +3,10 @@
  * together. A dry run only plans. The group must have no members, because running consumers would overwrite the offsets.
  */
 import { addInt64, type Int64, toNumberOrInfinity } from "../../../protocol/mod.ts";
-import { ledPartition, offsetAt, type Services } from "../../../broker/mod.ts";
+import { EARLIEST, LATEST, type Services } from "../../../broker/mod.ts";
 import type { PartitionLag } from "../../../coordinator/types.ts";
 import type { Deadline } from "../../../io/mod.ts";
-import type { Partition } from "../../../replication/types.ts";
+import { leaderOffsets, type PartitionName } from "../../leaders.ts";
 import type { FieldError } from "../../problem.ts";
 import { Refused } from "../status.ts";
 import { topicNamed } from "../topic_schemas.ts";
@@ -35,8 +35,11 @@ export interface ResetStep {
   readonly isClamped: boolean;
 }
 
-interface Place {
-  readonly partition: Partition;
+interface Place extends PartitionName {
+  readonly start: number;
+  readonly end: number;
+  /** Offset of the first record at or after the requested time. -1 if there is no such record, or the request has no time. */
+  readonly atTime: number;
   readonly committed: PartitionLag["committed"] | null;
 }
 
@@ -56,42 +59,53 @@ export async function planReset(
       { in: "body", path: "/topics", accepted: "at least one topic" },
     ]);
   }
-  const places = asked.map(({ topic, index, at }): Place => {
-    const partition = ledPartition(services, topic, index);
-    if (partition.ok) return { partition: partition.value, committed: committed.get(`${topic}/${index}`) ?? null };
-    throw new Refused(partition.error, partition.message, at === null ? undefined : [at]);
-  });
-  const steps = await Promise.all(places.map((place) => step(place, request.to, deadline)));
+  const { to } = request;
+  const names = asked.map(({ topic, index }) => ({ topic, partition: index }));
+  const offsetsAt = async (timestamp: Int64) =>
+    (await leaderOffsets(services, names, timestamp, deadline)).map((row, own) => {
+      if (row.ok) return row.value;
+      const { at } = asked[own]!;
+      throw new Refused(row.error, row.message, at !== null && row.error === "UNKNOWN_TOPIC_OR_PARTITION" ? [at] : undefined);
+    });
+  const [starts, ends, atTimes] = await Promise.all([
+    offsetsAt(EARLIEST),
+    offsetsAt(LATEST),
+    to.kind === "timestamp" ? offsetsAt(to.timestamp) : null,
+  ]);
+  const steps = names.map((name, own) =>
+    step({
+      ...name,
+      start: starts[own]!,
+      end: ends[own]!,
+      atTime: atTimes?.[own] ?? -1,
+      committed: committed.get(`${name.topic}/${name.partition}`) ?? null,
+    }, to)
+  );
   return steps.sort((a, b) => a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1);
 }
 
-async function step({ partition, committed }: Place, to: Target, deadline: Deadline): Promise<ResetStep> {
-  const { logStartOffset: start, highWatermark: end } = partition;
-  const wanted = await offsetOf(partition, committed, to, deadline);
+function step(place: Place, to: Target): ResetStep {
+  const { topic, partition, start, end, committed } = place;
+  const wanted = offsetOf(place, to);
   const after = Math.min(Math.max(wanted, start), end);
-  return { topic: partition.topic, partition: partition.partition, before: committed?.offset ?? null, after, isClamped: after !== wanted };
+  return { topic, partition, before: committed?.offset ?? null, after, isClamped: after !== wanted };
 }
 
-async function offsetOf(
-  partition: Partition,
-  committed: PartitionLag["committed"] | null,
-  to: Target,
-  deadline: Deadline,
-): Promise<number> {
+function offsetOf({ topic, partition, start, end, atTime, committed }: Place, to: Target): number {
   switch (to.kind) {
     case "earliest":
-      return partition.logStartOffset;
+      return start;
     case "latest":
-      return partition.highWatermark;
+      return end;
     case "timestamp":
-      return (await offsetAt(partition, to.timestamp, partition.highWatermark, deadline))?.offset ?? partition.highWatermark;
+      return atTime === -1 ? end : atTime;
     case "offset":
       return to.offset;
     case "shift":
       if (committed !== null) return toNumberOrInfinity(addInt64(committed.offset, to.by));
       throw new Refused(
         "INVALID_REQUEST",
-        `Cannot shift partition ${partition.partition} of "${partition.topic}": it has no committed offset`,
+        `Cannot shift partition ${partition} of "${topic}": it has no committed offset`,
         [
           { in: "body", path: "/to/kind", accepted: "earliest, latest, timestamp or offset if there is no committed offset", got: "shift" },
         ],
@@ -144,7 +158,7 @@ function expanded(
   const place = (index: number, own: number): FieldError => ({
     in: "body",
     path: `/topics/${at}/partitions/${own}`,
-    accepted: `a partition from 0 to ${count - 1} that this node leads`,
+    accepted: `a partition from 0 to ${count - 1}`,
     got: String(index),
   });
   return partitions?.map((index, own) => ({ topic, index, at: place(index, own) })) ??

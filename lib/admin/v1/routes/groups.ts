@@ -309,6 +309,8 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     if (!body.dryRun) {
       const { error } = await groups.locate(id, deadline);
       if (error !== "NONE") throw new Refused(error, "There is no coordinator yet: retry in a moment");
+      // The first group has no coordinator until `locate` creates the offsets topic. Throws if the coordinator is another node.
+      groupOf(services, id);
       await applyReset(services, id, steps, deadline);
     }
     const offsets = steps.map(({ topic, partition, before, after, isClamped }) => ({

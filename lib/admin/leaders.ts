@@ -1,0 +1,107 @@
+/** Finds the leaders of partitions and asks them for offsets, so that an operation can cover the partitions of all nodes. */
+import { EARLIEST, ledPartition, type NodeRequests, offsetAt, type Services } from "../broker/mod.ts";
+import { type Deadline, InvariantBroken } from "../io/mod.ts";
+import { errorName, type Int64, ListOffsets, type NodeId, nodeId } from "../protocol/mod.ts";
+import type { Partition } from "../replication/types.ts";
+import type { Row } from "../state/mod.ts";
+
+const LIST_OFFSETS_VERSION = 7;
+
+export interface PartitionName {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+export interface RemoteLeader {
+  readonly node: NodeId;
+  readonly requests: NodeRequests;
+}
+
+/** Returns a partition that this node leads. The error is NOT_LEADER_OR_FOLLOWER only if another node is the leader. */
+export function ledHere(services: Services, { topic, partition }: PartitionName): Row<Partition> {
+  const led = ledPartition(services, topic, partition);
+  if (led.ok) return led;
+  const leader = services.controller.image.topics.get(topic)?.partitions[partition]?.leader;
+  if (leader === -1) {
+    return noLeader(`Partition ${partition} of "${topic}" has no leader: see /v1/under-replicated-partitions`);
+  }
+  return leader === services.nodeId ? noLeader(led.message) : led;
+}
+
+/** Returns the partition if this node is its leader, and otherwise the leader, if there is a connection to that node. */
+export function leaderOf(services: Services, { topic, partition }: PartitionName): Row<Partition | RemoteLeader> {
+  const led = ledHere(services, { topic, partition });
+  if (led.ok || led.error !== "NOT_LEADER_OR_FOLLOWER") return led;
+  const node = nodeId(services.controller.image.topics.get(topic)!.partitions[partition]!.leader);
+  const requests = services.nodeRequests;
+  if (requests?.canReach(node)) return { ok: true, value: { node, requests } };
+  return noLeader(`Cannot reach node ${node}, which leads partition ${partition} of "${topic}": retry in a moment`);
+}
+
+/**
+ * Looks up a timestamp, `EARLIEST` or `LATEST` in partitions, with one request to each other leader. Returns one row per partition, in the
+ * same order. The offset is -1 if no record matches. A leader that fails or misses the deadline affects only its own rows.
+ */
+export async function leaderOffsets(
+  services: Services,
+  partitions: readonly PartitionName[],
+  timestamp: Int64,
+  deadline: Deadline,
+): Promise<readonly Row<number>[]> {
+  // Removes duplicates, because ListOffsets rejects them.
+  const names = new Map(partitions.map((name) => [keyOf(name), name]));
+  const rows = new Map<string, Row<number>>();
+  const local: Partition[] = [];
+  const remote: (PartitionName & RemoteLeader)[] = [];
+  for (const [key, name] of names) {
+    const leader = leaderOf(services, name);
+    if (!leader.ok) rows.set(key, leader);
+    else if ("node" in leader.value) remote.push({ ...name, ...leader.value });
+    else local.push(leader.value);
+  }
+  await Promise.all([
+    ...local.map(async (partition) => rows.set(keyOf(partition), await localOffset(partition, timestamp, deadline))),
+    ...Array.from(Map.groupBy(remote, ({ node }) => node).values(), async (own) => {
+      for (const [name, row] of await remoteOffsets(own[0]!, own, timestamp, deadline)) rows.set(keyOf(name), row);
+    }),
+  ]);
+  return partitions.map((name) => rows.get(keyOf(name))!);
+}
+
+async function localOffset(partition: Partition, timestamp: Int64, deadline: Deadline): Promise<Row<number>> {
+  // A new leader may know a high watermark that is too low (KIP-207).
+  if (timestamp !== EARLIEST && !partition.isHighWatermarkCurrent) return unavailable(partition, "the leader has just changed");
+  return { ok: true, value: (await offsetAt(partition, timestamp, partition.highWatermark, deadline))?.offset ?? -1 };
+}
+
+async function remoteOffsets(
+  { node, requests }: RemoteLeader,
+  names: readonly PartitionName[],
+  timestamp: Int64,
+  deadline: Deadline,
+): Promise<readonly (readonly [PartitionName, Row<number>])[]> {
+  const topics = Array.from(Map.groupBy(names, ({ topic }) => topic), ([name, own]) => ({
+    name,
+    partitions: own.map(({ partition }) => ({ partitionIndex: partition, currentLeaderEpoch: -1, timestamp })),
+  }));
+  try {
+    const request = { replicaId: -1, isolationLevel: 0, topics, timeoutMs: 0 };
+    const response = await requests.send(node, ListOffsets, LIST_OFFSETS_VERSION, request, deadline);
+    return response.topics.flatMap(({ name: topic, partitions }) =>
+      partitions.map(({ partitionIndex: partition, errorCode, offset = -1 }): [PartitionName, Row<number>] => {
+        const name = { topic, partition };
+        return [name, errorCode === 0 ? { ok: true, value: offset } : unavailable(name, `node ${node} returned ${errorName(errorCode)}`)];
+      })
+    );
+  } catch (error) {
+    if (!(error instanceof Error) || error instanceof InvariantBroken) throw error;
+    return names.map((name) => [name, unavailable(name, error.message)]);
+  }
+}
+
+const noLeader = (message: string): Row<never> => ({ ok: false, error: "LEADER_NOT_AVAILABLE", message });
+
+const keyOf = ({ topic, partition }: PartitionName): string => `${topic}/${partition}`;
+
+const unavailable = ({ topic, partition }: PartitionName, reason: string): Row<number> =>
+  noLeader(`Cannot get the offsets of partition ${partition} of "${topic}": ${reason}; retry in a moment`);

@@ -23,11 +23,11 @@ async function askWhenReady(...request: Parameters<typeof ask>): Promise<Answer>
   }
 }
 
-/** Starts a cluster with the topic "tea". By default, node n has the only replica of partition n - 1. */
-async function start(replicas = [[1], [2], [3]]): Promise<TestCluster> {
+/** Starts a cluster with the topic "tea". Node n has the only replica of partition n - 1. */
+async function start(): Promise<TestCluster> {
   const cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "1" } });
   await cluster.until(({ brokers }) => [...brokers.values()].filter(({ fenced }) => !fenced).length === 3);
-  await askWhenReady(cluster, 1, "POST", "/topics", { topics: [{ name: "tea", replicas }] });
+  await askWhenReady(cluster, 1, "POST", "/topics", { topics: [{ name: "tea", replicas: [[1], [2], [3]] }] });
   await cluster.until(({ topics }) => topics.has("tea"));
   return cluster;
 }
@@ -78,3 +78,38 @@ test("a reset of offsets asks the leaders of the partitions", async () => {
   await kill(cluster, coordinator % 3 + 1);
   expect((await ask(cluster, coordinator, "POST", "/groups/new/offsets/reset", { to: { kind: "latest" } })).status).toBe(503);
 });
+
+test("every node produces to the partitions of all leaders", async () => {
+  await using cluster = await start();
+  const records = [2, 0, 1, 2].map((partition) => ({ partition, value: "a" }));
+  // Waits until all partitions and connections are open. A request for several partitions would return 207 instead of 503.
+  for (const id of cluster.ids) for (const record of records.slice(1)) expect((await produce(cluster, id, [record])).status).toBe(200);
+  const results = [[2, 3], [0, 3], [1, 3], [2, 4]].map(([partition, offset]) => ({ partition, offset, problem: null }));
+  expect((await produce(cluster, 1, [...records, { partition: 3 }])).status).toBe(404);
+  expect(await produce(cluster, 1, records)).toMatchObject({ status: 200, body: { results } });
+  await askWhenReady(cluster, 1, "PATCH", "/topics/tea/configs", { set: { "max.message.bytes": "200" } });
+  expect((await produce(cluster, 1, [{ partition: 1, value: "a".repeat(300) }])).status).toBe(413);
+
+  await kill(cluster, 3);
+  expect(await produce(cluster, 1, records.slice(0, 2))).toMatchObject({
+    status: 207,
+    body: { results: [{ offset: null, problem: { status: 503 } }, { offset: 4 }] },
+  });
+  for (let round = 0; round < 10; round++) {
+    expect((await ask(cluster, 1, "POST", "/topics/tea/records", { records: [{ value: "no key" }] })).status).toBe(200);
+  }
+});
+
+test.each(["fails", "loses the leadership"])(
+  "the outcome of a forwarded record is unknown if the leader %s after the append",
+  async (event) => {
+    await using cluster = await start();
+    await askWhenReady(cluster, 1, "PATCH", "/topics/tea/configs", { set: { "max.message.bytes": "200" } });
+    expect((await produce(cluster, 1, [{ partition: 2, value: "a" }])).status).toBe(200);
+    cluster.node(3).services.partitions.byName("tea", 2)!.whenAcknowledged = (_offset, _acks, _deadline, waiter, tag) =>
+      queueMicrotask(() => event === "fails" ? cluster.kill(3) : waiter.acknowledged(tag, "NOT_LEADER_OR_FOLLOWER"));
+    // The first record is rejected. Its status must not become the status of the whole request.
+    const records = [{ partition: 0, value: "a".repeat(300) }, { partition: 2, value: "b" }];
+    expect((await ask(cluster, 1, "POST", "/topics/tea/records", { records })).status).toBe(504);
+  },
+);

@@ -24,7 +24,7 @@ import { FORMATS, fromPayload, GivenPayload, Payload, toPayload } from "../recor
 import { peek } from "../records/peek.ts";
 import { produceRecords } from "../records/produce.ts";
 import { ProblemBody } from "../schemas.ts";
-import { kafkaProblem, Refused } from "../status.ts";
+import { kafkaProblem, Refused, statusOf } from "../status.ts";
 import { topicNamed } from "../topic_schemas.ts";
 
 const tag = "records";
@@ -106,7 +106,10 @@ const ProducedRecords = z.object({
         partition: partitionIndex,
         offset: field(z.int().min(0).nullable(), "Offset of the record; null if it was rejected or the outcome is unknown", 1042),
         timestamp: int64("Timestamp of the record, in milliseconds since 1970", 1760000000000),
-        problem: orNull(ProblemBody, "Reason for the rejection; null if the record was written"),
+        problem: orNull(
+          ProblemBody,
+          "Null if the record was written. Status 504: it may have been written. Other statuses: it was rejected",
+        ),
       }),
     ),
     "One row for each record, in the order of the request",
@@ -169,12 +172,13 @@ export function recordRoutes(api: Api, { services }: AdminContext): void {
     summary: "Produce records",
     description:
       "Writes a few records. Without `partition`, the key determines the partition, as in Kafka's clients. All records without a key go to " +
-      "the same partition. Send an `Idempotency-Key` to repeat the request safely. For many records, use a Kafka client, which is faster.",
+      "the same partition. Send an `Idempotency-Key` to repeat the request safely. For many records, use a Kafka client, which is faster. " +
+      "Any node accepts the request, and forwards the records to the leaders.",
     params: { topic: topicName },
     body: Produce,
     answer: ProducedRecords,
-    answers: { 200: "All records were written", 207: "Some records were rejected; see their rows" },
-    problems: [404, 413, 421, 507],
+    answers: { 200: "All records were written", 207: "Some records were rejected or have an unknown outcome; see their rows" },
+    problems: [404, 413, 507],
   }, async ({ params, body, deadline }) => {
     const topic = topicNamed(params.topic, services);
     const records = body.records.map(({ partition, key, value, headers = [], timestamp }) => ({
@@ -186,8 +190,11 @@ export function recordRoutes(api: Api, { services }: AdminContext): void {
     }));
     const options = { acks: body.acks === "all" ? -1 : 1, compression: body.compression } as const;
     const rows = await produceRecords(services, topic, records, options, deadline);
-    const [first] = rows;
-    if (rows.every(({ error }) => error !== null)) throw new Refused(first!.error!, first!.message);
+    if (rows.every(({ error }) => error !== null)) {
+      // An unknown outcome takes precedence, because all other errors mean that nothing was written.
+      const { error, message } = rows.find(({ error }) => statusOf(error!) === 504) ?? rows[0]!;
+      throw new Refused(error!, message);
+    }
     const results = rows.map(({ partition, offset, timestamp, error, message }) => ({
       partition,
       offset,

@@ -321,14 +321,15 @@ export const METRICS = {
   groupLag: gauge(
     "group_lag_records",
     "records",
-    "Consumer lag: records of a topic after the group's committed offsets. At most `metrics.group.lag.max` rows",
+    "Consumer lag: records of a topic after the group's committed offsets. The coordinator reports it, and omits the row if the " +
+      "leader of a partition does not respond within one second. At most `metrics.group.lag.max` rows",
     ["group", "topic"],
     "`barnabas_group_lag_records > N and deriv(barnabas_group_lag_records[10m]) > 0`: the group falls behind",
   ),
   rowsOmitted: gauge(
     "metrics_rows_omitted",
     "rows",
-    "Metric rows omitted because of `metrics.topics.max` (topic) or `metrics.group.lag.max` (group_lag)",
+    "Metric rows omitted because of `metrics.topics.max` (topic) or `metrics.group.lag.max` (group_lag), or because a lag is unknown",
     ["family"],
   ),
 

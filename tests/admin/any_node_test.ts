@@ -113,3 +113,25 @@ test.each(["fails", "loses the leadership"])(
     expect((await ask(cluster, 1, "POST", "/topics/tea/records", { records })).status).toBe(504);
   },
 );
+
+test("the lag of a group includes the partitions of other nodes, and is unknown while a leader is silent", async () => {
+  await using cluster = await start();
+  const coordinator = await createGroup(cluster);
+  const get = async (path: string) => (await ask(cluster, coordinator, "GET", path)).body;
+  const scrape = async () => await (await fetch(`http://127.0.0.1:${cluster.node(coordinator).adminAddress!.port}/metrics`)).text();
+  await askWhenReady(cluster, coordinator, "POST", "/groups/other/offsets/reset", {
+    to: { kind: "offset", offset: 1 },
+    topics: [{ topic: "tea" }],
+  });
+  expect((await get("/groups/new")).totalLag).toBe(6);
+  expect((await get("/groups/new/offsets")).offsets).toMatchObject([1, 2, 3].map((lag) => ({ endOffset: lag, lag })));
+  const complete = await scrape();
+  expect(complete).toContain('barnabas_group_lag_records{group="new",topic="tea"} 6');
+  expect(complete).toContain('barnabas_group_lag_records{group="other",topic="tea"} 3');
+
+  cluster.isolate(cluster.ids.find((id) => id !== coordinator && id !== cluster.controllerId)!);
+  const [incomplete, { totalLag }] = await Promise.all([scrape(), get("/groups/new")]);
+  expect(totalLag).toBeNull();
+  expect(incomplete).not.toContain("barnabas_group_lag_records{");
+  expect(incomplete).toContain('barnabas_metrics_rows_omitted{family="group_lag"} 2');
+});

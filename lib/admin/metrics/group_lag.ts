@@ -1,6 +1,6 @@
-/** Calculates the lag of consumer groups by topic, for the partitions on this node. A setting limits the number of rows. */
-import { toNumberOrInfinity } from "../../protocol/mod.ts";
+/** Calculates the lag by topic of the groups that this node coordinates. No other node reports them. A setting limits the number of rows. */
 import type { Services } from "../../broker/mod.ts";
+import { type Committed, totalLag, withLag } from "../lag.ts";
 
 export interface GroupLagRow {
   readonly group: string;
@@ -8,39 +8,45 @@ export interface GroupLagRow {
   readonly lag: number;
 }
 
+/** Time limit for all rows, including the wait for other nodes. */
 const ANSWER_MS = 1_000;
 
 /**
  * Returns one row with the lag for each group and topic. `omitted` counts the rows and whole groups that were skipped because the row limit
- * or the time limit was reached.
+ * or the time limit was reached, and the rows with a partition whose end is unknown. A sum without that partition would be too low.
  */
 export async function groupLag(services: Services): Promise<{ readonly rows: readonly GroupLagRow[]; readonly omitted: number }> {
   const max = services.settings.metricsGroupLagMax;
-  const rows: GroupLagRow[] = [];
+  const wanted: { readonly group: string; readonly topic: string; readonly offsets: readonly Committed[] }[] = [];
   let omitted = 0;
-  if (max === 0) return { rows, omitted };
+  if (max === 0) return { rows: [], omitted };
   const deadline = services.io.deadlines.in("metrics.lag", ANSWER_MS);
   for (const { groupId: group } of services.groups.list().groups) {
-    if (rows.length >= max || services.io.clock.mono() > deadline.at) {
+    if (wanted.length >= max || services.io.clock.mono() > deadline.at) {
       omitted++;
       continue;
     }
     // Does not wait for pending commits: the next scrape includes them.
     const { topics } = await services.groups.fetch(group, null, false, deadline);
     for (const { topic, partitions } of topics) {
-      let lag = 0;
-      let isKnown = false;
-      for (const { partition, committed } of partitions) {
-        const end = services.partitions.byName(topic, partition)?.highWatermark;
-        if (committed === null || end === undefined) continue;
-        isKnown = true;
-        lag += Math.max(0, end - toNumberOrInfinity(committed.offset));
-      }
-      // Skips partitions on other nodes: those nodes report the lag.
-      if (!isKnown) continue;
-      if (rows.length < max) rows.push({ group, topic, lag });
+      const count = services.controller.image.topics.get(topic)?.partitions.length ?? 0;
+      const offsets = partitions.flatMap(({ partition, committed }) =>
+        committed === null || partition >= count ? [] : [{ topic, partition, committed }]
+      );
+      if (offsets.length === 0) continue;
+      if (wanted.length < max) wanted.push({ group, topic, offsets });
       else omitted++;
     }
+  }
+  // One call for all groups, so that each other node gets only one request.
+  const lags = await withLag(services, wanted.flatMap(({ offsets }) => offsets), deadline);
+  const rows: GroupLagRow[] = [];
+  let next = 0;
+  for (const { group, topic, offsets } of wanted) {
+    const lag = totalLag(lags.slice(next, next + offsets.length));
+    next += offsets.length;
+    if (lag === null) omitted++;
+    else rows.push({ group, topic, lag });
   }
   return { rows, omitted };
 }

@@ -1,9 +1,10 @@
 /** Reads groups and their offsets from this node's coordinator. */
 import type { Services } from "../../../broker/mod.ts";
-import type { GroupCoordinator, PartitionLag } from "../../../coordinator/types.ts";
+import type { GroupCoordinator } from "../../../coordinator/types.ts";
 import { assignedPartitions, type AssignedTopic } from "./assignment.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import type { KafkaErrorName } from "../../../protocol/mod.ts";
+import type { Committed } from "../../lag.ts";
 import { notCoordinator } from "../not_coordinator.ts";
 import { Refused } from "../status.ts";
 
@@ -72,10 +73,10 @@ export function groupNamed(services: Services, groupId: string): ShownGroup {
 }
 
 /**
- * Returns the committed offsets and lag of a group. Empty if the group does not exist.
+ * Returns the committed offsets of a group. Empty if the group does not exist.
  * @throws {Refused} if this node does not coordinate the group, or is still loading it.
  */
-export async function committedOf(services: Services, groupId: string, deadline: Deadline): Promise<readonly PartitionLag[]> {
+export async function committedOf(services: Services, groupId: string, deadline: Deadline): Promise<readonly Committed[]> {
   const { error, partitions } = await services.groups.lag(groupId, deadline);
   return isThere(services, groupId, error) ? partitions : [];
 }

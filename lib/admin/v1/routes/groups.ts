@@ -1,6 +1,7 @@
 /** Operations on consumer groups: list, show, delete, and reset offsets. */
 import { int64ToJson } from "../../../protocol/mod.ts";
 import { z } from "@hono/zod-openapi";
+import { totalLag, withLag } from "../../lag.ts";
 import type { AdminContext } from "../../mod.ts";
 import { committedOf, groupNamed, groupOf } from "../groups/committed.ts";
 import { applyReset, hasMembers, planReset } from "../groups/reset.ts";
@@ -20,6 +21,7 @@ import {
   topicName,
   unsignedInt64,
 } from "../params.ts";
+import { shortWait } from "../short_wait.ts";
 import { Refused } from "../status.ts";
 import { topicNamed } from "../topic_schemas.ts";
 
@@ -44,7 +46,7 @@ const GroupDetail = Group.extend({
   protocol: text("Assignment strategy; empty unless the group is stable", "range"),
   totalLag: field(
     z.int().min(0).nullable(),
-    "Number of unread records in all partitions with a committed offset; null if this node does not host some of them",
+    "Number of unread records in all partitions with a committed offset; null if the leader of one of them is not available",
     42,
   ),
   members: field(
@@ -73,7 +75,7 @@ const GroupOffsets = z.object({
       leaderEpoch: field(z.int(), "Leader epoch of the last record read; -1 if unknown", 0),
       metadata: text("Text that the client stored with the offset", ""),
       committedAtMs: count("Time of the commit, in milliseconds since 1970", 1760000000000),
-      endOffset: field(z.int().min(0).nullable(), "High watermark of the partition; null if this node does not host it", 1084),
+      endOffset: field(z.int().min(0).nullable(), "High watermark of the partition; null if its leader is not available", 1084),
       lag: field(z.int().min(0).nullable(), "Number of unread records; null if the end is unknown", 42),
     })),
     "Ordered by topic and partition",
@@ -181,7 +183,7 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     problems: [404, 421],
   }, async ({ params, deadline }) => {
     const { groupId, state, protocolType, protocol, members } = groupNamed(services, params.group);
-    const lags = (await committedOf(services, groupId, deadline)).map(({ lag }) => lag);
+    const lags = await withLag(services, await committedOf(services, groupId, deadline), shortWait(services.io, deadline));
     const { nodeId } = await groups.locate(groupId, deadline);
     return {
       status: 200,
@@ -191,7 +193,7 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
         protocolType,
         coordinator: nodeId ?? services.nodeId,
         protocol,
-        totalLag: lags.reduce((sum, lag) => sum === null || lag === null ? null : sum + lag, 0),
+        totalLag: totalLag(lags),
         members: members.map(({ memberId, instanceId, clientId, clientHost, assignment }) => ({
           memberId,
           instanceId,
@@ -241,7 +243,8 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     const { groupId } = groupNamed(services, params.group);
     const all = (await committedOf(services, groupId, deadline)).filter((row) => topic === undefined || row.topic === topic);
     const { rows, nextCursor } = pageByText(all, (row) => `${row.topic}/${String(row.partition).padStart(DIGITS, "0")}`, page);
-    const offsets = rows.map(({ topic, partition, committed, endOffset, lag }) => ({
+    const lags = await withLag(services, rows, shortWait(services.io, deadline));
+    const offsets = lags.map(({ topic, partition, committed, endOffset, lag }) => ({
       topic,
       partition,
       committedOffset: int64ToJson(committed.offset),

@@ -1,18 +1,7 @@
 /** Reads records from an embedded broker without a client. Returns committed records only, joins no group and commits no offset. */
 import type { Deadline } from "../io/mod.ts";
 import type { RunningNode } from "../node.ts";
-import {
-  AbortedTransactions,
-  decodeBatch,
-  type DecodedRecord,
-  forEachBatch,
-  type Int64,
-  isControl,
-  isTransactional,
-  lastOffsetOf,
-  readBatchHeader,
-  readEndTransactionMarker,
-} from "../protocol/mod.ts";
+import { AbortedTransactions, decodeBatch, type DecodedRecord, forEachBatch, type Int64, lastOffsetOf } from "../protocol/mod.ts";
 import type { Partition } from "../replication/types.ts";
 import { RequestRefused, WaitTimeoutError } from "./errors.ts";
 import { unknownTopic } from "./topics.ts";
@@ -142,14 +131,10 @@ class Reader {
 
   #take(bytes: Uint8Array, from: number, aborted: AbortedTransactions): void {
     forEachBatch(bytes, (at) => {
-      const header = readBatchHeader(bytes, at);
-      const lastOffset = lastOffsetOf(bytes, at);
-      if (isControl(header)) {
-        if (readEndTransactionMarker(bytes, at)?.type === "abort") aborted.markerRead(header.producerId, lastOffset);
-      } else if (!isTransactional(header) || !aborted.isAborted(header.producerId, lastOffset)) {
+      if (aborted.isVisible(bytes, at)) {
         for (const record of decodeBatch(bytes, at, UNPACKED_BYTES_MAX)) if (record.offset >= from) this.records.push(record);
       }
-      this.#next = lastOffset + 1;
+      this.#next = lastOffsetOf(bytes, at) + 1;
     });
   }
 }

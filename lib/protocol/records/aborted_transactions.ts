@@ -2,6 +2,8 @@
  * Filters out records of aborted transactions while a log is read in order. Uses the list of aborted transactions in the fetch response.
  * Only for `read_committed`. Source: KIP-98.
  */
+import { isControl, isTransactional, lastOffsetOf, readBatchHeader } from "./batch.ts";
+import { readEndTransactionMarker } from "./control.ts";
 
 export interface AbortedTransaction {
   readonly producerId: number;
@@ -17,6 +19,15 @@ export class AbortedTransactions {
 
   constructor(list: readonly AbortedTransaction[]) {
     this.#ahead = list.toSorted((a, b) => b.firstOffset - a.firstOffset);
+  }
+
+  /** Returns false if the batch at `at` is a marker or was aborted. Call it for all batches in offset order. */
+  isVisible(bytes: Uint8Array, at: number): boolean {
+    const header = readBatchHeader(bytes, at);
+    const lastOffset = lastOffsetOf(bytes, at);
+    if (!isControl(header)) return !isTransactional(header) || !this.isAborted(header.producerId, lastOffset);
+    if (readEndTransactionMarker(bytes, at)?.type === "abort") this.markerRead(header.producerId, lastOffset);
+    return false;
   }
 
   /**

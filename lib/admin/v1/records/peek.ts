@@ -1,9 +1,10 @@
 /**
- * Reads some records of a partition, limited by number and size. Reads up to the high watermark like a consumer, but commits no offsets
+ * Reads some records of a partition, limited by number and size. Reads like a consumer, but commits no offsets
  * and does not wait.
  */
 import { type Deadline, type Io, narrow } from "../../../io/mod.ts";
 import {
+  AbortedTransactions,
   addInt64,
   BATCH_HEADER_BYTES,
   type BatchHeader,
@@ -15,7 +16,6 @@ import {
   forEachRecord,
   hasLogAppendTime,
   type Int64,
-  isControl,
   readBatchHeader,
   readHeaders,
   type RecordHeader,
@@ -40,6 +40,8 @@ export interface PeekedRecord {
 export interface PeekRequest {
   readonly from: number;
   readonly limit: number;
+  /** Whether to skip aborted transactions and stop before the first open one. */
+  readonly isCommittedOnly: boolean;
   /** Maximum total size of keys, values and headers. The first record is always returned, even if it is larger. */
   readonly maxBytes: number;
 }
@@ -56,25 +58,35 @@ const READ_BYTES = 256 * 1024;
 /** Maximum size of a decompressed batch, because a small batch can decompress to a very large one (HAZARDS N5). */
 const DECOMPRESSED_BYTES_MAX = 16 * 1024 * 1024;
 
-export async function peek(partition: Partition, { from, limit, maxBytes }: PeekRequest, io: Io, deadline: Deadline): Promise<Peeked> {
-  const end = partition.highWatermark;
+/** Returns the offset at which a read stops. */
+export const readableEnd = (partition: Partition, isCommittedOnly: boolean): number =>
+  isCommittedOnly ? partition.lastStableOffset : partition.highWatermark;
+
+export async function peek(
+  partition: Partition,
+  { from, limit, maxBytes, isCommittedOnly }: PeekRequest,
+  io: Io,
+  deadline: Deadline,
+): Promise<Peeked> {
+  const end = readableEnd(partition, isCommittedOnly);
   const records: PeekedRecord[] = [];
   let offset = from;
   let bytes = 0;
   for (let reads = 0; reads < READS_MAX && offset < end; reads++) {
-    const { records: read } = await partition.read(
-      { fetchOffset: offset, maxBytes: READ_BYTES, atLeastOne: true, reader: "consumer" },
+    const { records: read, abortedTransactions } = await partition.read(
+      { fetchOffset: offset, maxBytes: READ_BYTES, atLeastOne: true, reader: isCommittedOnly ? "committed" : "consumer" },
       deadline,
     );
     try {
       const whole = joined(read.chunks, read.byteLength);
+      const aborted = new AbortedTransactions(abortedTransactions ?? []);
       const places: number[] = [];
       forEachBatch(whole, (at) => void places.push(at));
       if (places.length === 0) break;
       for (const at of places) {
         const header = readBatchHeader(whole, at);
         const after = header.baseOffset + header.lastOffsetDelta + 1;
-        if (!isControl(header)) {
+        if (aborted.isVisible(whole, at)) {
           for (const record of await opened(whole, at, header, io, deadline)) {
             if (record.offset < offset) continue;
             const size = sizeOf(record);

@@ -21,7 +21,7 @@ import {
   unsignedInt64,
 } from "../params.ts";
 import { FORMATS, fromPayload, GivenPayload, Payload, toPayload } from "../records/payload.ts";
-import { peek } from "../records/peek.ts";
+import { peek, readableEnd } from "../records/peek.ts";
 import { produceRecords } from "../records/produce.ts";
 import { ProblemBody } from "../schemas.ts";
 import { kafkaProblem, Refused, statusOf } from "../status.ts";
@@ -68,6 +68,7 @@ const RecordPage = z.object({
   ),
   startOffset: offset("First readable offset", 0),
   highWatermark: offset("Offset after the last readable record", 2000),
+  lastStableOffset: offset("Offset at which `read_committed` stops: the start of the first open transaction, or the high watermark", 2000),
   nextOffset: offset("Value of `offset` for the next page", 1062),
 }).openapi("RecordPage");
 
@@ -131,10 +132,20 @@ export function recordRoutes(api: Api, { services }: AdminContext): void {
     query: {
       offset: integerParam({ min: 0, max: OFFSET_MAX, example: 1042 }, "First offset to show").optional(),
       timestamp: int64Param("Starts with the first record at or after this time, in milliseconds since 1970", 1760000000000).optional(),
-      last: integerParam({ min: 1, max: LIMIT_MAX, example: 10 }, "Starts this many offsets before the end").optional(),
+      last: integerParam(
+        { min: 1, max: LIMIT_MAX, example: 10 },
+        "Starts this many offsets before the end. Transaction markers and skipped records also have offsets, so fewer records may follow, or none",
+      ).optional(),
       limit: integerParam({ min: 1, max: LIMIT_MAX, default: LIMIT, example: 10 }, "Maximum number of records").optional(),
       maxBytes: integerParam({ min: 1, max: BYTES_MAX, default: BYTES, example: 65536 }, "Maximum size of keys, values and headers")
         .optional(),
+      isolation: z.enum(["read_uncommitted", "read_committed"]).optional().openapi({
+        description:
+          "`read_uncommitted` includes the records of aborted and open transactions. `read_committed` skips aborted transactions " +
+          "and stops before the first open one",
+        default: "read_uncommitted",
+        example: "read_committed",
+      }),
       keyFormat: formatParam("keys"),
       valueFormat: formatParam("values and headers' values"),
     },
@@ -144,8 +155,9 @@ export function recordRoutes(api: Api, { services }: AdminContext): void {
   }, async ({ params, query, deadline }) => {
     const { limit = LIMIT, maxBytes = BYTES, keyFormat = "auto", valueFormat = "auto" } = query;
     const partition = led(services, params.topic, params.partition);
-    const from = await begin(partition, { ...query, limit }, deadline);
-    const { records, nextOffset } = await peek(partition, { from, limit, maxBytes }, services.io, deadline);
+    const isCommittedOnly = query.isolation === "read_committed";
+    const from = await begin(partition, { ...query, limit, isCommittedOnly }, deadline);
+    const { records, nextOffset } = await peek(partition, { from, limit, maxBytes, isCommittedOnly }, services.io, deadline);
     return {
       status: 200,
       body: {
@@ -159,6 +171,7 @@ export function recordRoutes(api: Api, { services }: AdminContext): void {
         })),
         startOffset: partition.logStartOffset,
         highWatermark: partition.highWatermark,
+        lastStableOffset: partition.lastStableOffset,
         nextOffset,
       },
     };
@@ -218,9 +231,14 @@ interface Start {
   readonly timestamp?: Int64 | undefined;
   readonly last?: number | undefined;
   readonly limit: number;
+  readonly isCommittedOnly: boolean;
 }
 
-async function begin(partition: Partition, { offset, timestamp, last, limit }: Start, deadline: Deadline): Promise<number> {
+async function begin(
+  partition: Partition,
+  { offset, timestamp, last, limit, isCommittedOnly }: Start,
+  deadline: Deadline,
+): Promise<number> {
   const given = Object.entries({ offset, timestamp, last }).filter(([, value]) => value !== undefined);
   if (given.length > 1) {
     const errors = given.slice(1).map(([name, value]) => ({
@@ -242,6 +260,7 @@ async function begin(partition: Partition, { offset, timestamp, last, limit }: S
       { in: "query", path: "offset", accepted: `${start} to ${end}`, got: String(offset) },
     ]);
   }
-  if (timestamp !== undefined) return (await offsetAt(partition, timestamp, end, deadline))?.offset ?? end;
-  return Math.max(start, end - (last ?? limit));
+  const readable = readableEnd(partition, isCommittedOnly);
+  if (timestamp !== undefined) return (await offsetAt(partition, timestamp, readable, deadline))?.offset ?? readable;
+  return Math.max(start, readable - (last ?? limit));
 }

@@ -26,6 +26,10 @@ export async function deleteRecordsBefore(
     return { ok: true, value: await partition.value.deleteRecords(offset, deadline) };
   } catch (error) {
     const name = kafkaErrorOf(error);
+    if (name === "OFFSET_OUT_OF_RANGE") {
+      const range = `the partition has offsets from ${partition.value.logStartOffset} to ${partition.value.highWatermark}`;
+      return refused(name, `Cannot delete the records of "${topic}-${index}" before offset ${offset}: ${range}`);
+    }
     return refused(name, error instanceof Error ? error.message : String(error));
   }
 }

@@ -135,3 +135,29 @@ test("the lag of a group includes the partitions of other nodes, and is unknown 
   expect(incomplete).not.toContain("barnabas_group_lag_records{");
   expect(incomplete).toContain('barnabas_metrics_rows_omitted{family="group_lag"} 2');
 });
+
+test("every node shows the progress of all voters, and responds without the controller", async () => {
+  await using cluster = await start();
+  const { controllerId } = cluster;
+  const follower = controllerId % 3 + 1;
+  const { body } = await ask(cluster, follower, "GET", "/quorum");
+  expect(body.voters.map(({ logEndOffset }: { logEndOffset: number }) => logEndOffset >= 0)).toEqual([true, true, true]);
+  cluster.kill(controllerId);
+  expect((await ask(cluster, follower, "GET", "/quorum")).status).toBe(200);
+});
+
+test("operations on a partition explain why they fail", async () => {
+  await using cluster = await start();
+  expect(await askWhenReady(cluster, 1, "DELETE", "/topics/tea/partitions/0/records?before=5")).toMatchObject({
+    status: 400,
+    body: { detail: 'Cannot delete the records of "tea-0" before offset 5: the partition has offsets from 0 to 0' },
+  });
+  await kill(cluster, 3);
+  for (const [method, path] of [["GET", "records"], ["GET", "producers"], ["DELETE", "records?before=0"]] as const) {
+    expect((await askWhenReady(cluster, 1, method, `/topics/tea/partitions/1/${path}`)).status).toBe(421);
+    expect((await ask(cluster, 1, method, `/topics/tea/partitions/2/${path}`)).body).toMatchObject({
+      status: 503,
+      kafkaError: "LEADER_NOT_AVAILABLE",
+    });
+  }
+});

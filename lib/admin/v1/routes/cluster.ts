@@ -1,11 +1,13 @@
 /** Read-only operations about the cluster and its nodes. */
 import { z } from "@hono/zod-openapi";
+import { isUnexpected } from "../../../broker/mod.ts";
 import type { FollowerLag } from "../../../replication/mod.ts";
 import type { BrokerImage, MetadataImage } from "../../../state/mod.ts";
 import { VERSION } from "../../../version.ts";
 import type { AdminContext } from "../../mod.ts";
 import type { Api } from "../operation.ts";
 import { brokerParam, count, field, flag, text } from "../params.ts";
+import { shortWait } from "../short_wait.ts";
 import { brokerWithId } from "../topic_schemas.ts";
 
 const tag = "cluster";
@@ -58,7 +60,7 @@ const Quorum = z.object({
   voters: field(
     z.array(z.object({
       id: field(z.int().min(0), "Id of the node", 1),
-      logEndOffset: field(z.int(), "Last entry in the node's log", 42),
+      logEndOffset: field(z.int(), "Last entry in the node's log; -1 if unknown", 42),
       lastFetchMs: field(z.int(), "Time of the last message from the node, in milliseconds since 1970; -1 if unknown", 1760000000000),
       lastCaughtUpMs: field(z.int(), "Last time when the node had all entries, in milliseconds since 1970; -1 if unknown", 1760000000000),
     })),
@@ -117,11 +119,16 @@ export function clusterRoutes(api: Api, { services, followerLags }: AdminContext
     id: "getQuorum",
     tag,
     summary: "Show the metadata quorum",
-    description: "The Raft group that stores the cluster's metadata.",
+    description:
+      "The Raft group that stores the cluster's metadata, as its leader knows it. If the leader does not respond within one second, " +
+      "the node returns its own state, with -1 for the other voters.",
     answer: Quorum,
     answers: { 200: "The quorum" },
-  }, () => {
-    const { leader, term, highWatermark, voters } = controller.quorum();
+  }, async ({ deadline }) => {
+    const { leader, term, highWatermark, voters } = await controller.leaderQuorum(shortWait(services.io, deadline)).catch((error) => {
+      if (isUnexpected(error)) throw error;
+      return controller.quorum();
+    });
     return { status: 200, body: { leader, term, highWatermark, voters: voters.map((voter) => ({ ...voter })) } };
   });
 }

@@ -1,13 +1,13 @@
 /** Operations on a partition: list its producers, and delete old records. */
 import { int64ToJson } from "../../../protocol/mod.ts";
 import { z } from "@hono/zod-openapi";
-import { deleteRecordsBefore, LATEST, ledPartition } from "../../../broker/mod.ts";
+import { deleteRecordsBefore, LATEST } from "../../../broker/mod.ts";
 import type { AdminContext } from "../../mod.ts";
+import { led } from "../led_partition.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByNumber, pageQuery } from "../paging.ts";
 import { count, field, int64, offset, OFFSET_MAX, partitionIndex, partitionParam, topicName } from "../params.ts";
 import { Refused } from "../status.ts";
-import { topicNamed } from "../topic_schemas.ts";
 
 const params = { topic: topicName, partition: partitionParam };
 
@@ -47,10 +47,7 @@ export function partitionRoutes(api: Api, { services }: AdminContext): void {
     answers: { 200: "A page of producers" },
     problems: [404, 421],
   }, ({ params, query }) => {
-    topicNamed(params.topic, services);
-    const partition = ledPartition(services, params.topic, params.partition);
-    if (!partition.ok) throw new Refused(partition.error, partition.message);
-    const { rows, nextCursor } = pageByNumber(partition.value.producers(), ({ producerId }) => producerId, query);
+    const { rows, nextCursor } = pageByNumber(led(services, params).producers(), ({ producerId }) => producerId, query);
     return {
       status: 200,
       body: { producers: rows.map((producer) => ({ ...producer, lastTimestamp: int64ToJson(producer.lastTimestamp) })), nextCursor },
@@ -80,7 +77,7 @@ export function partitionRoutes(api: Api, { services }: AdminContext): void {
     answers: { 200: "The new first offset" },
     problems: [404, 421, 507],
   }, async ({ params: { topic, partition }, query, deadline }) => {
-    topicNamed(topic, services);
+    led(services, { topic, partition });
     const row = await deleteRecordsBefore(services, topic, partition, query.before === "latest" ? LATEST : query.before, deadline);
     if (!row.ok) throw new Refused(row.error, row.message);
     return { status: 200, body: { topic, partition, startOffset: row.value } };

@@ -1,10 +1,11 @@
 /** Operations that read and write a few records. `records/payload.ts` converts keys and values to and from JSON. */
 import { z } from "@hono/zod-openapi";
-import { ledPartition, offsetAt, type Services } from "../../../broker/mod.ts";
+import { offsetAt } from "../../../broker/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { COMPRESSION_TYPES, type CompressionType, type Int64, int64ToJson } from "../../../protocol/mod.ts";
 import type { Partition } from "../../../replication/types.ts";
 import type { AdminContext } from "../../mod.ts";
+import { led } from "../led_partition.ts";
 import type { Api } from "../operation.ts";
 import {
   field,
@@ -154,7 +155,7 @@ export function recordRoutes(api: Api, { services }: AdminContext): void {
     problems: [404, 413, 421, 507],
   }, async ({ params, query, deadline }) => {
     const { limit = LIMIT, maxBytes = BYTES, keyFormat = "auto", valueFormat = "auto" } = query;
-    const partition = led(services, params.topic, params.partition);
+    const partition = led(services, params);
     const isCommittedOnly = query.isolation === "read_committed";
     const from = await begin(partition, { ...query, limit, isCommittedOnly }, deadline);
     const { records, nextOffset } = await peek(partition, { from, limit, maxBytes, isCommittedOnly }, services.io, deadline);
@@ -216,14 +217,6 @@ export function recordRoutes(api: Api, { services }: AdminContext): void {
     }));
     return { status: rows.some(({ error }) => error !== null) ? 207 : 200, body: { results } };
   });
-}
-
-/** Returns a partition that this node leads. @throws {Refused} if this node does not lead it. */
-function led(services: Services, topic: string, index: number): Partition {
-  topicNamed(topic, services);
-  const partition = ledPartition(services, topic, index);
-  if (!partition.ok) throw new Refused(partition.error, partition.message);
-  return partition.value;
 }
 
 interface Start {

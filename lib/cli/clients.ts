@@ -8,6 +8,7 @@ import { CommandFailed, ExitCode, UsageError } from "./exit.ts";
 export class RealClients implements Clients {
   readonly bootstrap: string;
   readonly timeoutMs: number;
+  wasReached = false;
   readonly #io: Io;
   readonly #opened: { close(): Promise<void> }[] = [];
   #cluster: Promise<Cluster> | null = null;
@@ -54,6 +55,7 @@ export class RealClients implements Clients {
     try {
       const cluster = this.#kept(openCluster(this.#io, this.#options()));
       await cluster.nodes(this.#io.deadlines.in("reach the cluster", this.timeoutMs));
+      this.wasReached = true;
       return cluster;
     } catch (error) {
       if (!isKafkaError(error)) throw error;

@@ -9,6 +9,8 @@ import type { Output } from "./output.ts";
 export interface Clients {
   readonly bootstrap: string;
   readonly timeoutMs: number;
+  /** True after a broker has responded. */
+  readonly wasReached: boolean;
   cluster(): Promise<Cluster>;
   admin(): Promise<AdminApi>;
   producer(options: Omit<ProducerOptions, keyof ClientOptions>): Promise<ProducerApi>;

@@ -4,6 +4,7 @@ import type { Context } from "./context.ts";
 import { command } from "./declare.ts";
 import { causeOf, isKafkaError, unreachable } from "./errors.ts";
 import { CommandFailed, ExitCode, UsageError } from "./exit.ts";
+import { controllerState, NO_CONTROLLER } from "./majority.ts";
 import { counted } from "./values.ts";
 
 export const healthCommand = command({
@@ -11,7 +12,7 @@ export const healthCommand = command({
   summary: "check whether a broker is ready; exit code 0 or 1",
   details:
     `Uses the HTTP admin API of a Barnabas node. With --bootstrap, uses the Kafka protocol, which works with any Kafka cluster: the cluster
-is healthy if it responds and all partitions have a leader.`,
+is healthy if it responds, has a controller, and all partitions have a leader.`,
   json: "status (ok or unavailable), reasons",
   flags: {
     "url": {
@@ -69,9 +70,11 @@ function reasonsIn(text: string): readonly string[] | null {
   }
 }
 
-async function byWire({ clients }: Context): Promise<readonly string[]> {
+async function byWire(context: Context): Promise<readonly string[]> {
+  const { clients } = context;
   try {
     const admin = await clients.admin();
+    if (await controllerState(context) === "none") return [NO_CONTROLLER];
     const topics = await admin.listTopics({ internal: true });
     const leaderless = topics.flatMap(({ name, partitions }) =>
       partitions.filter(({ leader }) => leader < 0).map(({ partition }) => `${name}-${partition}`)

@@ -5,6 +5,7 @@ import type { Command, CommonValues } from "./declare.ts";
 import { endOf } from "./errors.ts";
 import { CommandFailed, ExitCode } from "./exit.ts";
 import { commandHelp } from "./help.ts";
+import { diagnosed } from "./majority.ts";
 import type { OpenContext } from "./open_context.ts";
 import { Output } from "./output.ts";
 import { parseCommand } from "./parse.ts";
@@ -39,7 +40,7 @@ export async function runCommand(
     await command.run(context, values);
     return stopped.exitCode() ?? ExitCode.ok;
   } catch (error) {
-    const { message, exitCode } = endOf(error, context.clients.bootstrap);
+    const { message, exitCode } = command.connects ? await diagnosed(context, error) : endOf(error, context.clients.bootstrap);
     if (message !== "") out.error(message);
     return stopped.exitCode() ?? exitCode;
   } finally {

@@ -43,6 +43,10 @@ test("the cluster commands show a failed node, and elect-leaders repairs what it
   // The remaining node first has to notice that it is alone.
   while (await json("cluster", "quorum").then(({ leaderId }) => leaderId !== -1));
   expect((await run("cluster", "info")).out).toContain("none: a majority of the nodes must run");
+  expect(await run("health", "-b", bootstrap, "--timeout", "30s")).toMatchObject({
+    code: 1,
+    error: expect.stringContaining("a majority of the nodes must run"),
+  });
   expect((await run("cluster", "quorum")).out).toMatch(/^ +2 +voter +- +- +- +-$/m);
 });
 

@@ -1,5 +1,6 @@
 /** Runs a command line in this process, with a fake process and a fake cluster, and records the output. */
 import type { AdminApi, Cluster, ConsumerApi, ConsumerOptions, ProducerApi, ProducerOptions } from "../../lib/client/mod.ts";
+import { failureOf } from "../../lib/client/errors.ts";
 import type { OpenContext } from "../../lib/cli/open_context.ts";
 import type { Clients } from "../../lib/cli/context.ts";
 import type { Command } from "../../lib/cli/declare.ts";
@@ -97,7 +98,12 @@ export async function runWith(world: World, ...args: readonly string[]): Promise
   const clientsOf = (bootstrap: string, timeoutMs: number): Clients => ({
     bootstrap,
     timeoutMs,
-    admin: async () => given("admin", world.admin),
+    wasReached: true,
+    admin: async () =>
+      given<AdminApi>("admin", {
+        describeQuorum: () => Promise.reject(failureOf("UNSUPPORTED_VERSION", "describe the quorum")),
+        ...world.admin,
+      }),
     cluster: async () => given("cluster", world.cluster),
     producer: async (options) => {
       world.onProducer?.(options);

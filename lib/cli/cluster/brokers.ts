@@ -1,7 +1,6 @@
 /** `barnabas cluster info` shows a summary of the cluster. `barnabas cluster brokers` lists the brokers with their state and addresses. */
-import type { AdminApi } from "../../client/mod.ts";
 import { command } from "../declare.ts";
-import { isKafkaError } from "../errors.ts";
+import { controllerState, MAJORITY_MUST_RUN, NO_CONTROLLER } from "../majority.ts";
 import { impairedPartitions, impairedTable } from "./impaired.ts";
 
 export const info = command({
@@ -12,13 +11,14 @@ export const info = command({
   flags: {},
   arguments: {},
   examples: [{ command: "barnabas cluster info", does: "the cluster of the broker on this machine" }],
-  async run({ clients, out, io }) {
+  async run(context) {
+    const { clients, out, io } = context;
     const admin = await clients.admin();
     const [cluster, topics] = await Promise.all([admin.describeCluster({ fenced: true }), admin.listTopics({ internal: true })]);
     const impaired = await impairedPartitions(clients, topics, io.deadlines.in("cluster info", clients.timeoutMs));
     const value = {
       clusterId: cluster.clusterId,
-      controller: await hasQuorum(admin) ? cluster.controller : null,
+      controller: await controllerState(context) === "none" ? null : cluster.controller,
       brokers: cluster.nodes.length,
       fenced: cluster.nodes.filter(({ isFenced }) => isFenced).map(({ id }) => id),
       topics: topics.length,
@@ -31,7 +31,7 @@ export const info = command({
       [
         out.fields([
           ["Cluster id", value.clusterId],
-          ["Controller", value.controller ?? "none: a majority of the nodes must run. The rows below may be outdated"],
+          ["Controller", value.controller ?? `none: ${MAJORITY_MUST_RUN}. The rows below may be outdated`],
           ["Brokers", value.brokers],
           ["Fenced brokers", value.fenced.length === 0 ? "none" : value.fenced.join(",")],
           ["Topics", value.topics],
@@ -44,20 +44,6 @@ export const info = command({
   },
 });
 
-/**
- * Returns whether the cluster has an active controller, according to DescribeQuorum. Metadata responses cannot show this: clients need a
- * controller id, so brokers report one even if no controller is elected.
- */
-async function hasQuorum(admin: AdminApi): Promise<boolean> {
-  try {
-    return (await admin.describeQuorum()).leaderId >= 0;
-  } catch (error) {
-    // Assume that there is a controller: older clusters do not support this request, and other clusters may not permit it.
-    if (isKafkaError(error)) return true;
-    throw error;
-  }
-}
-
 export const brokers = command({
   name: "brokers",
   summary: "list the brokers with their state and addresses",
@@ -67,9 +53,12 @@ export const brokers = command({
   flags: {},
   arguments: {},
   examples: [{ command: "barnabas cluster brokers", does: "the addresses that clients connect to" }],
-  async run({ clients, out }) {
+  async run(context) {
+    const { clients, out } = context;
     const admin = await clients.admin();
     const [cluster, topics] = await Promise.all([admin.describeCluster({ fenced: true }), admin.listTopics({ internal: true })]);
+    const isOutdated = await controllerState(context) === "none";
+    if (isOutdated) out.note(`${NO_CONTROLLER}. The rows below may be outdated`);
     const partitions = topics.flatMap((topic) => topic.partitions);
     const rows = cluster.nodes.toSorted((a, b) => a.id - b.id).map(({ id, host, port, rack, isFenced }) => ({
       id,
@@ -77,7 +66,7 @@ export const brokers = command({
       port,
       rack,
       isFenced,
-      isController: id === cluster.controller,
+      isController: !isOutdated && id === cluster.controller,
       leads: partitions.filter(({ leader }) => leader === id).length,
       inSync: partitions.filter(({ isr }) => isr.includes(id)).length,
       replicas: partitions.filter(({ replicas }) => replicas.includes(id)).length,
@@ -100,7 +89,7 @@ export const brokers = command({
           host,
           port,
           rack,
-          isFenced ? "fenced" : "active",
+          isOutdated ? "unknown" : isFenced ? "fenced" : "active",
           isController ? "yes" : "no",
           leads,
           inSync,

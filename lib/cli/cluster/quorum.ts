@@ -1,6 +1,7 @@
 /** `barnabas cluster quorum`: shows the leader and the replicas of the metadata log. Source: KIP-595, KIP-836. */
 import type { QuorumVoter } from "../../client/mod.ts";
 import { command } from "../declare.ts";
+import { MAJORITY_MUST_RUN } from "../majority.ts";
 import { timeText } from "../values.ts";
 
 export const quorum = command({
@@ -25,7 +26,7 @@ export const quorum = command({
     ];
     await out.result(found, () =>
       [
-        out.fields([["Leader", found.leaderId < 0 ? "none: a majority of the nodes must run" : found.leaderId], [
+        out.fields([["Leader", found.leaderId < 0 ? `none: ${MAJORITY_MUST_RUN}` : found.leaderId], [
           "Epoch",
           found.leaderEpoch,
         ], ["High watermark", found.highWatermark]]),

@@ -62,7 +62,7 @@ ${FORMAT_HELP}`,
     const names = flags.partition === null ? args.topics : args.topics.map((topic) => `${topic}:${flags.partition}`);
     const admin = await context.clients.admin();
     const partitions = await chosenPartitions(admin, "TOPIC", names);
-    const stops = until === null ? null : await stopsOf(admin, partitions, until);
+    const stops = until === null ? null : byKey(partitions, await offsetsAt(context, admin, partitions, until, flags.isolation));
     const printer = new Printer(context.out, write);
     const reading = { partitions, stops, count: flags.count, skipErrors: flags["skip-errors"], isolation: flags.isolation, printer };
     if (flags.group === null) await alone(context, admin, { ...reading, from: from ?? "earliest" });
@@ -84,14 +84,13 @@ interface Reading {
 
 const keyOf = ({ topic, partition }: TopicPartition): string => `${topic}/${partition}`;
 
-async function stopsOf(admin: AdminApi, partitions: readonly TopicPartition[], until: Place): Promise<ReadonlyMap<string, number>> {
-  const offsets = await offsetsAt(admin, partitions, until);
+function byKey(partitions: readonly TopicPartition[], offsets: readonly number[]): ReadonlyMap<string, number> {
   return new Map(partitions.map((partition, row) => [keyOf(partition), offsets[row]!]));
 }
 
 async function alone(context: Context, admin: AdminApi, reading: Reading & { readonly from: Place }): Promise<void> {
   const { partitions, stops, from, isolation } = reading;
-  const starts = await offsetsAt(admin, partitions, from);
+  const starts = await offsetsAt(context, admin, partitions, from, isolation);
   const open = partitions.map((partition, row) => ({ partition, start: starts[row]! }))
     .filter(({ partition, start }) => stops === null || start < stops.get(keyOf(partition))!);
   if (open.length === 0) return;

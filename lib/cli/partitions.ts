@@ -1,7 +1,9 @@
 /** Finds the partitions and offsets that the user selected on the command line. Queries the cluster. */
 import type { AdminApi, Outcome, PartitionOutcome, Position, TopicPartition, TopicView } from "../client/mod.ts";
+import type { Context } from "./context.ts";
 import { CommandFailed } from "./exit.ts";
 import { valueOf } from "./outcomes.ts";
+import { type Isolation, startsOfLast } from "./records/last.ts";
 import { parseTopicPartitions, type Place } from "./values.ts";
 
 /**
@@ -45,19 +47,26 @@ const offsetOf = (row: PartitionOutcome<number | null> | undefined): number | nu
 /**
  * Returns the offset of a position in each partition, limited to the offsets that exist. For a time after the last record, returns the end
  * offset.
+ * @param isolation selects the records that count for "the last N".
  * @throws {KafkaError} if a partition has no leader.
  */
-export async function offsetsAt(admin: AdminApi, partitions: readonly TopicPartition[], place: Place): Promise<readonly number[]> {
+export async function offsetsAt(
+  context: Context,
+  admin: AdminApi,
+  partitions: readonly TopicPartition[],
+  place: Place,
+  isolation: Isolation = "read_uncommitted",
+): Promise<readonly number[]> {
   const at = async (position: Position) =>
     (await admin.listOffsets(partitions.map((partition) => ({ ...partition, position })))).map((row) => valueOf(row));
   const position = typeof place === "object" && "last" in place ? "latest" : place;
   const [starts, ends, found] = await Promise.all([at("earliest"), at("latest"), typeof position === "object" ? at(position) : []]);
-  return partitions.map((_, row) => {
-    const [start, end] = [starts[row] ?? 0, ends[row] ?? 0];
+  const ranges = partitions.map((partition, row) => ({ ...partition, start: starts[row] ?? 0, end: ends[row] ?? 0 }));
+  if (typeof place === "object" && "last" in place) return await startsOfLast(context, ranges, place.last, isolation);
+  return ranges.map(({ start, end }, row) => {
     if (place === "earliest") return start;
     if (place === "latest") return end;
     if (typeof place === "number") return Math.min(Math.max(place, start), end);
-    if ("last" in place) return Math.max(start, end - place.last);
     return found[row] ?? end;
   });
 }

@@ -53,7 +53,7 @@ export function parseTime(text: string, nowMs: number): Int64 | null {
 /** A position in a partition: an offset, a time, the start or end of the log, or a number of records before the end. */
 export type Place = Position | { readonly last: number };
 
-export const PLACE_FORM = `earliest, latest, an offset, -N (the last N), or a time: ${TIME_FORM}`;
+export const PLACE_FORM = `earliest, latest, an offset, -N (the last N records), or a time: ${TIME_FORM}`;
 
 /** Parses a position such as `earliest`, an offset or a time. @throws {UsageError} if the text is invalid. */
 export function parsePlace(flag: string, text: string, nowMs: number): Place {

@@ -1,7 +1,7 @@
 /** Tests commands with a fake cluster: the requests that they send, their output and their exit codes. */
 import { describe, expect, test } from "bun:test";
 import { KafkaError, type Outcome, type TopicView } from "../../lib/client/mod.ts";
-import { runWith } from "./fake.ts";
+import { consumerOf, runWith } from "./fake.ts";
 
 const view = (name: string, partitions = 1): TopicView => ({
   name,
@@ -141,7 +141,16 @@ describe("barnabas topic", () => {
   });
 
   test("offsets shows the offset of a position", async () => {
-    const { out } = await runWith({ admin: { describeTopics, listOffsets } }, "topic", "offsets", "orders:1", "--at", "-3", "--json");
+    const consumer = consumerOf({ topic: "orders", partition: 1 }, 10, 20);
+    const { out } = await runWith(
+      { admin: { describeTopics, listOffsets }, consumer },
+      "topic",
+      "offsets",
+      "orders:1",
+      "--at",
+      "-3",
+      "--json",
+    );
     expect(JSON.parse(out)).toEqual([{ topic: "orders", partition: 1, start: 10, end: 20, at: 17 }]);
   });
 

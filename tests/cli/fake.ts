@@ -1,5 +1,13 @@
 /** Runs a command line in this process, with a fake process and a fake cluster, and records the output. */
-import type { AdminApi, Cluster, ConsumerApi, ConsumerOptions, ProducerApi, ProducerOptions } from "../../lib/client/mod.ts";
+import type {
+  AdminApi,
+  Cluster,
+  ConsumerApi,
+  ConsumerOptions,
+  ProducerApi,
+  ProducerOptions,
+  TopicPartition,
+} from "../../lib/client/mod.ts";
 import { failureOf } from "../../lib/client/errors.ts";
 import type { OpenContext } from "../../lib/cli/open_context.ts";
 import type { Clients } from "../../lib/cli/context.ts";
@@ -134,4 +142,18 @@ function given<T extends object>(name: string, part: Partial<T> | undefined): T 
       throw new Error(`The test gave no ${name}.${String(property)}`);
     },
   });
+}
+
+/** Returns a fake consumer that reads one record for each offset from `start` to `end`, without `end`. */
+export function consumerOf(partition: TopicPartition, start: number, end: number): Partial<ConsumerApi> {
+  const record = { ...partition, timestamp: 0, timestampType: "create", key: null, value: null, headers: [], leaderEpoch: 0 } as const;
+  return {
+    assign: () => undefined,
+    pause: () => undefined,
+    resume: () => undefined,
+    seek: async () => undefined,
+    close: async () => undefined,
+    position: () => end,
+    poll: async () => Array.from({ length: end - start }, (_, at) => ({ ...record, offset: start + at })),
+  };
 }

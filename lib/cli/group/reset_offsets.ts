@@ -33,7 +33,7 @@ export const resetOffsets = command({
     if (flags.execute && flags["dry-run"]) throw new UsageError("Choose one of --execute and --dry-run");
     const target = flags.to === null ? { shift: flags.shift! } : parsePlace("--to", flags.to, context.io.clock.wall());
     const admin = await context.clients.admin();
-    const plan = await planned(admin, args.group, flags.topic, target);
+    const plan = await planned(context, admin, args.group, flags.topic, target);
     if (plan.length === 0) throw new CommandFailed(`Group "${args.group}" has no committed offsets: choose partitions with --topic`);
     const failures = flags.execute ? await execute(admin, args.group, plan) : new Map<Step, string>();
     await show(context, args.group, plan, flags.execute, failures);
@@ -47,6 +47,7 @@ interface Step extends TopicPartition {
 }
 
 async function planned(
+  context: Context,
   admin: AdminApi,
   group: string,
   topics: readonly string[],
@@ -61,7 +62,7 @@ async function planned(
   const isShift = typeof target === "object" && "shift" in target;
   const [ends, offsets] = await Promise.all([
     isShift ? endsOf(admin, partitions) : [],
-    isShift ? [] : offsetsAt(admin, partitions, target),
+    isShift ? [] : offsetsAt(context, admin, partitions, target),
   ]);
   const next = (partition: TopicPartition, row: number): number => {
     if (!isShift) return offsets[row]!;

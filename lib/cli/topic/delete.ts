@@ -29,6 +29,7 @@ export const deleteTopics = command({
 export const deleteRecords = command({
   name: "delete-records",
   summary: "delete the oldest records of partitions",
+  details: "--before -N keeps the last N records of each partition that a consumer with read_committed receives, and all later records.",
   connects: true,
   destroys: true,
   json: "an array of topic, partition, ok, and start (the new first offset) or error and message",
@@ -43,7 +44,7 @@ export const deleteRecords = command({
     const place = parsePlace("--before", flags.before, context.io.clock.wall());
     const admin = await context.clients.admin();
     const partitions = await chosenPartitions(admin, "TOPIC", args.topics);
-    const [ends, offsets] = await Promise.all([endsOf(admin, partitions), offsetsAt(admin, partitions, place)]);
+    const [ends, offsets] = await Promise.all([endsOf(admin, partitions), offsetsAt(context, admin, partitions, place, "read_committed")]);
     const count = offsets.reduce((sum, offset, row) => sum + Math.max(0, offset - (ends[row]?.start ?? offset)), 0);
     if (partitions.length === 0) throw new CommandFailed("No partitions to change");
     await confirm(context, `Delete ${counted(count, "record")} of ${listed("partition", partitions.map(partitionText))}`);

@@ -14,12 +14,16 @@ export const offsets = command({
     { command: "barnabas topic offsets orders", does: "first and next offset of each partition" },
     { command: "barnabas topic offsets orders:0 --at 1h", does: "the first offset of the last hour" },
   ],
-  async run({ clients, out, io }, { flags, args }) {
+  async run(context, { flags, args }) {
+    const { clients, out, io } = context;
     const place = flags.at === null ? null : parsePlace("--at", flags.at, io.clock.wall());
     const admin = await clients.admin();
     const partitions = await chosenPartitions(admin, "TOPIC", args.topics);
-    const [ends, at] = await Promise.all([endsOf(admin, partitions), place === null ? null : offsetsAt(admin, partitions, place)]);
-    const rows = partitions.map((one, row) => ({ ...one, ...ends[row]!, ...(at === null ? {} : { at: at[row] ?? null }) }));
+    const ends = await endsOf(admin, partitions);
+    const withLeader = partitions.filter((_, row) => ends[row]!.end !== null);
+    const found = place === null ? null : await offsetsAt(context, admin, withLeader, place);
+    const at = found && new Map(withLeader.map((one, row) => [one, found[row]!]));
+    const rows = partitions.map((one, row) => ({ ...one, ...ends[row]!, ...(at === null ? {} : { at: at.get(one) ?? null }) }));
     await out.result(rows, () =>
       out.table(
         [

@@ -5,6 +5,7 @@ import { type AdminApi, type ConsumerApi, CorruptBatch, type IncomingRecord, typ
 import type { Context } from "./context.ts";
 import { command } from "./declare.ts";
 import { CommandFailed, UsageError } from "./exit.ts";
+import { valueOf } from "./outcomes.ts";
 import { chosenPartitions, offsetsAt } from "./partitions.ts";
 import { Progress } from "./progress.ts";
 import { compileFormat, FORMAT_HELP } from "./records/format.ts";
@@ -15,7 +16,7 @@ export const consumeCommand = command({
   name: "consume",
   summary: "print records of topics",
   details: `Without --follow, stops at the end of the partitions at the time of the start. With a group, starts at the committed offsets
-and commits the printed records.
+and commits the printed records. If the group has other members, reads only the partitions that the group assigns to this one.
 
 ${FORMAT_HELP}`,
   connects: true,
@@ -66,7 +67,7 @@ ${FORMAT_HELP}`,
     const printer = new Printer(context.out, write);
     const reading = { partitions, stops, count: flags.count, skipErrors: flags["skip-errors"], isolation: flags.isolation, printer };
     if (flags.group === null) await alone(context, admin, { ...reading, from: from ?? "earliest" });
-    else await asMember(context, { ...reading, group: flags.group, reset: from === "latest" ? "latest" : "earliest" });
+    else await asMember(context, admin, { ...reading, group: flags.group, reset: from === "latest" ? "latest" : "earliest" });
   },
 });
 
@@ -78,8 +79,8 @@ interface Reading {
   readonly skipErrors: boolean;
   readonly isolation: "read_uncommitted" | "read_committed";
   readonly printer: Printer;
-  /** Keys of the partitions from which the consumer has returned a record. The function `read` adds them. */
-  readonly handedOut?: Set<string>;
+  /** Keys of the partitions of which a received record is not written to the output. The function `read` updates them. */
+  readonly unprinted?: Set<string>;
 }
 
 const keyOf = ({ topic, partition }: TopicPartition): string => `${topic}/${partition}`;
@@ -97,27 +98,28 @@ async function alone(context: Context, admin: AdminApi, reading: Reading & { rea
   const consumer = await context.clients.consumer({ autoCommitIntervalMs: null, isolation });
   consumer.assign(open.map(({ partition }) => partition));
   await Promise.all(open.map(({ partition, start }) => consumer.seek(partition, start)));
-  await read(context, consumer, reading, () => true, () => Promise.resolve());
+  await read(context, consumer, reading, () => Promise.resolve(true), () => Promise.resolve());
 }
 
 const COMMIT_EVERY_MS = 5000;
 
 async function asMember(
   context: Context,
+  admin: AdminApi,
   reading: Reading & { readonly group: string; readonly reset: "earliest" | "latest" },
 ): Promise<void> {
   const { partitions, printer, group, reset, isolation } = reading;
   let hasJoined = false;
   const printed = () => printer.takeFlushed();
-  const handedOut = new Set<string>();
+  const unprinted = new Set<string>();
   const commit = async (consumer: ConsumerApi) => {
-    // Also commit the position of partitions without records. Otherwise a later run with --from latest would skip records that arrive
-    // between the runs.
-    const idle = consumer.assignment.flatMap((partition) => {
-      const offset = handedOut.has(keyOf(partition)) ? null : consumer.position(partition);
+    // Commit the position wherever all received records are printed: it is after transaction markers and aborted records. This includes
+    // partitions without records. Otherwise a later run with --from latest would skip records that arrive between the runs.
+    const positions = consumer.assignment.flatMap((partition) => {
+      const offset = unprinted.has(keyOf(partition)) ? null : consumer.position(partition);
       return offset === null ? [] : [{ ...partition, offset }];
     });
-    const offsets = [...printed(), ...idle];
+    const offsets = [...new Map([...printed(), ...positions].map((row) => [keyOf(row), row])).values()];
     if (offsets.length > 0) await consumer.commit(offsets);
   };
   const consumer: ConsumerApi = await context.clients.consumer({
@@ -141,10 +143,37 @@ async function asMember(
     committedAt = context.io.clock.mono();
   };
   try {
-    await read(context, consumer, { ...reading, handedOut }, () => hasJoined, commitNowAndThen);
+    await read(
+      context,
+      consumer,
+      { ...reading, unprinted },
+      async () => hasJoined && await hasFinalAssignment(admin, group, consumer, partitions),
+      commitNowAndThen,
+    );
+    if (consumer.assignment.length === 0 && !context.interrupted.aborted) {
+      context.out.note(`Other members of group "${group}" have all partitions. Stop them, or read without --group`);
+    }
   } finally {
     await commit(consumer);
   }
+}
+
+/**
+ * Returns whether the rebalance is complete and the consumer has its result. With the consumer protocol or a cooperative assignor, a new
+ * member first gets an empty or partial assignment, until the other members have released its partitions.
+ */
+async function hasFinalAssignment(
+  admin: AdminApi,
+  group: string,
+  consumer: ConsumerApi,
+  partitions: readonly TopicPartition[],
+): Promise<boolean> {
+  const own = new Set(consumer.assignment.map(keyOf));
+  if (partitions.every((partition) => own.has(keyOf(partition)))) return true;
+  const { state, members } = valueOf((await admin.describeGroups([group])).get(group)!);
+  const assigned = new Set(members.flatMap(({ assignment }) => assignment.map(keyOf)));
+  return state === "Stable" && partitions.every((partition) => assigned.has(keyOf(partition))) &&
+    members.some(({ assignment }) => assignment.length === own.size && assignment.every((partition) => own.has(keyOf(partition))));
 }
 
 /** Timeout of one read. Ctrl-C takes effect after this time at the latest. */
@@ -157,10 +186,10 @@ async function read(
   context: Context,
   consumer: ConsumerApi,
   reading: Reading,
-  hasStarted: () => boolean,
+  isAssigned: () => Promise<boolean>,
   between: () => Promise<void>,
 ): Promise<void> {
-  const { stops, printer, count, isolation } = reading;
+  const { stops, printer, count, isolation, unprinted = new Set() } = reading;
   const { clock } = context.io;
   const progress = new Progress(context.host, clock, {
     what: "Consuming",
@@ -172,19 +201,23 @@ async function read(
     while (!context.interrupted.aborted) {
       const records = await polled(context, consumer, reading.skipErrors);
       if (records.length > 0) movedAt = clock.mono();
-      for (const record of records) reading.handedOut?.add(keyOf(record));
+      const complete = new Set(records.map(keyOf).filter((key) => !unprinted.has(key)));
+      for (const key of complete) unprinted.add(key);
       for (const record of records) {
-        if (stops !== null && record.offset >= (stops.get(keyOf(record)) ?? Infinity)) continue;
+        if (progress.records === count || record.offset >= (stops?.get(keyOf(record)) ?? Infinity)) {
+          complete.delete(keyOf(record));
+          continue;
+        }
         printer.print(record);
         progress.step(1, bytesOf(record), 1);
         if (printer.isFull) await printer.flush();
-        if (progress.records === count) break;
       }
       await printer.flush();
+      for (const key of complete) unprinted.delete(key);
       if (progress.records === count) return;
       await between();
       if (stops === null) continue;
-      if (hasStarted() && isDone(consumer, stops)) return;
+      if (isDone(consumer, stops) && await isAssigned()) return;
       if (clock.mono() - movedAt > context.clients.timeoutMs) {
         throw new CommandFailed(stalled(consumer, context.clients.timeoutMs, isolation));
       }

@@ -2,6 +2,8 @@
  * `barnabas debug bundle`: collects information for troubleshooting in one archive. Uses the broker's HTTP API if it responds. Reads the
  * data directory directly, so the command also works if the broker hangs or does not start. The archive contains no records and no secrets.
  */
+import { NodeSettings, parseAddress } from "../config/mod.ts";
+import { adminUrl } from "./admin_url.ts";
 import type { Context } from "./context.ts";
 import { listData } from "./data_listing.ts";
 import { command } from "./declare.ts";
@@ -22,8 +24,17 @@ export const debugBundleCommand = command({
     "and names and sizes of the files in the data directory. Contains no records. Also works when the node is down.",
   json: "the archive's path, its files, and the information that is missing",
   flags: {
-    "data": { type: "string", value: "DIRECTORY", default: "./data", help: "the data directory", completes: "directory" },
-    "admin": { type: "string", value: "URL", default: "http://127.0.0.1:9644", help: 'URL of the HTTP admin API, or "none"' },
+    "data": {
+      type: "string",
+      value: "DIRECTORY",
+      help: "the data directory; default log.dirs of the settings, or ./data",
+      completes: "directory",
+    },
+    "admin": {
+      type: "string",
+      value: "URL",
+      help: 'URL of the HTTP admin API, or "none"; default admin.listener of the settings, or http://127.0.0.1:9644',
+    },
     "config": { type: "string", value: "FILE", help: "properties file of the broker", completes: "file" },
     "out": {
       type: "string",
@@ -45,19 +56,24 @@ export const debugBundleCommand = command({
     const problems: string[] = [];
     const texts = new Map<string, string>();
 
-    if (flags.admin !== "none") await askNode(context, flags.admin, flags.wait!, texts, problems);
+    const settings = await loadFor(context.host, { configFile: flags.config, settings: new Map(), installation: new Map(), problems: [] });
+    const { adminListener, logDirs } = new NodeSettings(settings.loaded.given).values;
+    const listener = parseAddress(adminListener);
+    const admin = flags.admin ?? (listener.ok ? adminUrl(listener.value) : "none");
+    const directory = flags.data ?? logDirs;
+    if (admin !== "none") await askNode(context, admin, flags.wait!, texts, problems);
     const answered = texts.size > 0;
-    const data = await listData(io, flags.data, flags.wait!);
+    const data = await listData(io, directory, flags.wait!);
     const { fileCount } = data;
     if (fileCount === 0 && !answered) {
-      const where = flags.admin === "none" ? "" : ` and nothing answers at "${flags.admin}"`;
-      throw new CommandFailed(`Cannot find a node: "${flags.data}" holds no data${where}; choose one with --data or --admin`);
+      const where = admin === "none" ? "" : ` and nothing answers at "${admin}"`;
+      throw new CommandFailed(`Cannot find a node: "${directory}" holds no data${where}; choose one with --data or --admin`);
     }
     texts.set("data.json", json(data));
-    texts.set("settings.json", json(await settingsOf(context, flags.config)));
+    texts.set("settings.json", json(withoutSecrets(settings)));
     texts.set(
       "bundle.json",
-      json({ made: `${time}Z`, by: `barnabas ${VERSION}`, data: flags.data, admin: flags.admin, answered, problems }),
+      json({ made: `${time}Z`, by: `barnabas ${VERSION}`, data: directory, admin, answered, problems }),
     );
 
     const files: TarFile[] = [...texts].map(([path, text]) => ({ name: `${name}/${path}`, bytes: new TextEncoder().encode(text) }));
@@ -121,9 +137,7 @@ function readable(document: string): readonly string[] {
  * Returns the effective settings without secrets. Ignored settings are listed without their values, because an unknown setting could
  * contain a secret.
  */
-async function settingsOf({ host }: Context, configFile: string | null): Promise<object> {
-  const none = { settings: new Map<string, string>(), installation: new Map<string, string>() };
-  const { loaded, problems } = await loadFor(host, { configFile, ...none, problems: [] });
+function withoutSecrets({ loaded, problems }: Awaited<ReturnType<typeof loadFor>>): object {
   const ignored = loaded.ignored.map(({ name, where, why }) => ({ name, where, why }));
   return { understood: loaded.understood, ignored, warnings: loaded.warnings, problems };
 }

@@ -1,5 +1,6 @@
 /** `barnabas health`: a readiness check for containers and scripts, over HTTP, or with --bootstrap over the Kafka protocol. */
-import { formatAddress, isWildcard, parseAddress } from "../config/mod.ts";
+import { parseAddress } from "../config/mod.ts";
+import { adminUrl } from "./admin_url.ts";
 import type { Context } from "./context.ts";
 import { command } from "./declare.ts";
 import { causeOf, isKafkaError, unreachable } from "./errors.ts";
@@ -44,8 +45,7 @@ is healthy if it responds, has a controller, and all partitions have a leader.`,
 function defaultUrl(listener: string | undefined): string {
   const parsed = parseAddress(listener || "127.0.0.1:9644");
   if (!parsed.ok) throw new CommandFailed(`BARNABAS_ADMIN_LISTENER is not an address: ${parsed.message}`, ExitCode.config);
-  const { host, port } = parsed.value;
-  return `http://${formatAddress(isWildcard(host) ? "127.0.0.1" : host, port)}`;
+  return adminUrl(parsed.value);
 }
 
 /** Returns the reasons why the broker is not ready; empty if it is ready. */

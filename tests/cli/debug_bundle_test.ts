@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { tarOf } from "../../lib/cli/tar.ts";
+import { runWith } from "./fake.ts";
 
 setDefaultTimeout(60_000);
 
@@ -127,3 +128,10 @@ async function produce(bootstrap: string): Promise<void> {
   await producer.send({ topic: "orders", messages: [{ key: SECRET, value: SECRET }] });
   await producer.disconnect();
 }
+
+test("debug bundle finds the node through --config, unless flags name another one", async () => {
+  const files = { "two.properties": "admin.listener=0.0.0.0:9645\nlog.dirs=two\n" };
+  const bundle = async (...flags: string[]) => (await runWith({ files }, "debug", "bundle", "--config", "two.properties", ...flags)).error;
+  expect(await bundle()).toContain('"two" holds no data and nothing answers at "http://127.0.0.1:9645"');
+  expect(await bundle("--data", "d", "--admin", "http://a:1")).toContain('"d" holds no data and nothing answers at "http://a:1"');
+});

@@ -23,6 +23,7 @@ test("the cluster commands show a failed node, and elect-leaders repairs what it
   expect({ fenced, offline, underReplicated }).toEqual({ fenced: [3], offline: 1, underReplicated: 4 });
   const lost = impaired.find(({ leader }: { leader: number }) => leader === -1);
   expect(lost).toMatchObject({ topic: "single", inSync: [], outOfSync: [3], eligible: [3] });
+  expect((await run("cluster", "info")).out).toMatch(/^PARTITION .*\nsingle-\d +none /m);
   const brokers = await run("cluster", "brokers");
   expect(brokers.out).toMatch(/^ 3 .* fenced .* 0 +0 +4$/m);
   expect((await run("topic", "describe", "orders")).out).toMatch(/Not fully replicated:\nPARTITION .*\norders-0 +1 +1,2 +3 /);

@@ -49,6 +49,10 @@ test("cluster start refuses while a node is still running, and keeps its ports",
     code: 78,
     error: expect.stringContaining("Node 2 is still running. Stop it with Ctrl-C"),
   });
+  await mkdir(`${directory}/node-3`);
+  const other = await io.disk.lock(`${directory}/node-3/lock`, io.deadlines.in("test", 5_000));
+  expect((await run(["cluster", "start", "--data", directory])).error).toContain("Node 2 and node 3 are still running. Stop them with");
+  other.release();
   lock.release();
   expect(await fileOf(directory, 2).text()).toBe(before);
 });
@@ -71,6 +75,7 @@ test("cluster start runs three nodes, reports a killed one, and stops all with C
     const lines = cluster.stdout.pipeThrough(new TextDecoderStream() as never) as unknown as AsyncIterable<string>;
     let printed = "";
     let killed = false;
+    let hasStalePid = false;
     for await (const chunk of lines) {
       printed += chunk;
       const bootstrap = /BARNABAS_BOOTSTRAP=(.+)/.exec(printed)?.[1];
@@ -84,10 +89,15 @@ test("cluster start runs three nodes, reports a killed one, and stops all with C
         expect((await run(["cluster", "start", "--data", directory])).error).toContain("A cluster is already running in");
         process.kill(Number(await Bun.file(`${directory}/node-2.pid`).text()), "SIGKILL");
         killed = true;
-      } else if (printed.includes("node-2.properties\n")) cluster.kill("SIGINT");
+      } else if (printed.includes("node-2.properties\n")) {
+        hasStalePid ||= await Bun.file(`${directory}/node-2.pid`).exists();
+        cluster.kill("SIGINT");
+      }
     }
     expect(printed).toContain("Node 2 has ended (SIGKILL)");
     expect(await cluster.exited).toBe(0);
     expect(await readdir(directory)).toContain("node-1");
+    expect(hasStalePid).toBe(false);
+    expect((await readdir(directory)).filter((name) => name.endsWith(".pid"))).toEqual([]);
   }
 });

@@ -66,11 +66,13 @@ const page = (
 
 const ROWS_MAX = 20;
 
-/** Formats the partitions as a table with at most 20 rows. */
+/** Formats the partitions as a table with at most 20 rows. Partitions without a leader come first. */
 export function impairedTable(out: Output, partitions: readonly ImpairedPartition[]): string {
   const table = out.table(
     [{ title: "PARTITION" }, { title: "LEADER", align: "right" }, { title: "IN SYNC" }, { title: "OUT OF SYNC" }, { title: "ELIGIBLE" }],
-    partitions.slice(0, ROWS_MAX).map(({ topic, partition, leader, inSync, outOfSync, eligible }) => [
+    partitions.toSorted((a, b) => Number(b.leader < 0) - Number(a.leader < 0)).slice(0, ROWS_MAX).map((
+      { topic, partition, leader, inSync, outOfSync, eligible },
+    ) => [
       `${topic}-${partition}`,
       leader < 0 ? "none" : leader,
       inSync.join(","),

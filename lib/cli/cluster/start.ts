@@ -1,5 +1,5 @@
 /** `barnabas cluster start`: runs a cluster of three nodes on this machine, each in its own process. */
-import { IoFailed } from "../../io/mod.ts";
+import { DeadlineExceeded, type Io, IoFailed } from "../../io/mod.ts";
 import { createRealIo } from "../../io/real/mod.ts";
 import type { ChildProgram, HostProcess } from "../../io/real/process.ts";
 import { command } from "../declare.ts";
@@ -35,6 +35,8 @@ To run the nodes on different machines, start each with \`barnabas serve --voter
 interface Running {
   readonly node: LocalNode;
   readonly child: ChildProgram;
+  /** Resolves with the exit code or signal after the process has ended and its pid file is removed. */
+  readonly ended: ChildProgram["ended"];
   isRunning: boolean;
 }
 
@@ -64,17 +66,18 @@ async function runCluster(host: HostProcess, data: string): Promise<void> {
   // Check this before `prepareNodes`, which would find the ports of a running node in use and choose others.
   const running = await runningNodes(io, directory);
   if (running.length > 0) {
+    const [verb, pronoun] = running.length === 1 ? ["is", "it"] : ["are", "them"];
     throw new CommandFailed(
-      `Node ${running.join(" and node ")} is still running. Stop it with Ctrl-C, then start the cluster again`,
+      `Node ${running.join(" and node ")} ${verb} still running. Stop ${pronoun} with Ctrl-C, then start the cluster again`,
       ExitCode.config,
     );
   }
   const nodes = await prepareNodes(io, host, directory);
   const all = await Promise.all(nodes.map(async (node): Promise<Running> => {
     const child = await host.startAgain(["serve", "--config", `${node.path}.properties`, "--log-format", "text"], `${node.path}.log`);
-    return { node, child, isRunning: true };
+    await host.writeText(`${node.path}.pid`, `${child.processId}\n`);
+    return { node, child, ended: child.ended.finally(() => removePidFile(io, node)), isRunning: true };
   }));
-  for (const { node, child } of all) await host.writeText(`${node.path}.pid`, `${child.processId}\n`);
   for (const one of all) void one.child.ended.then(() => one.isRunning = false);
   // The other nodes wait for one that has failed, so do not wait for them.
   const ready = all.map(({ child }) => child.prints(READY));
@@ -89,14 +92,24 @@ async function runCluster(host: HostProcess, data: string): Promise<void> {
   const failed = outcome === "ready" ? null : outcome;
   if (outcome === "ready") {
     host.writeOut(introduction(new Output(host, { json: false, quiet: false, color: true }), data, all));
-    for (const { node, child } of all) {
-      void child.ended.then((how) => isStopping || host.writeOut(endedText(node, data, how)));
+    for (const { node, ended } of all) {
+      void ended.then((how) => isStopping || host.writeOut(endedText(node, data, how)));
     }
     await stopped;
   }
   if (failed !== null) host.writeError(await failureText(host, failed, data));
   await stopAll(all);
   host.exit(failed === null ? ExitCode.ok : ExitCode.failed);
+}
+
+/** Removes the pid file of an ended node, because the system may give its process id to another program. */
+async function removePidFile(io: Io, { path }: LocalNode): Promise<void> {
+  try {
+    await io.disk.removeFile(`${path}.pid`, io.deadlines.in("remove a pid file", LOCK_MS));
+  } catch (error) {
+    // The user may have removed the file. The other nodes must keep running in any case.
+    if (!(error instanceof IoFailed || error instanceof DeadlineExceeded)) throw error;
+  }
 }
 
 /** Time after which a message says that the nodes are not ready yet. */
@@ -121,9 +134,9 @@ async function failureText(host: HostProcess, { node: { id, path }, child }: Run
 
 /** Stops one node after another, so that each can hand over its partitions. */
 async function stopAll(all: readonly Running[]): Promise<void> {
-  for (const { child, isRunning } of all) {
+  for (const { child, ended, isRunning } of all) {
     if (isRunning) child.stop();
-    await child.ended;
+    await ended;
   }
 }
 

@@ -1,5 +1,6 @@
 /** Commands that show and repair a cluster, against three real nodes in this process. */
 import { expect, setDefaultTimeout, test } from "bun:test";
+import { ExitCode } from "../../lib/cli/exit.ts";
 import { Admin, Consumer, Producer } from "../../lib/connect.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { runWith } from "./fake.ts";
@@ -41,8 +42,11 @@ test("the cluster commands show a failed node, and elect-leaders repairs what it
 
   cluster.kill(3);
   cluster.kill(2);
-  // The remaining node first has to notice that it is alone.
-  while (await json("cluster", "quorum").then(({ leaderId }) => leaderId !== -1));
+  // The remaining node first has to notice that it is alone. It refuses clients until it knows that the others are down, not just cut off.
+  for (;;) {
+    const { code, out } = await run("cluster", "quorum", "--json");
+    if (code !== ExitCode.unreachable && JSON.parse(out).leaderId === -1) break;
+  }
   expect((await run("cluster", "info")).out).toContain("none: a majority of the nodes must run");
   expect(await run("health", "-b", bootstrap, "--timeout", "30s")).toMatchObject({
     code: 1,

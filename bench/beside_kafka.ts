@@ -8,6 +8,7 @@ import { type LoadGenerator, loadGenerator, type ProduceLoad } from "./support/l
 import { fillPageCache } from "./support/page_cache.ts";
 import { cpuMicros, residentMib } from "./support/process_stats.ts";
 import { quietDisk } from "./support/quiet_disk.ts";
+import { rawLatency } from "./support/raw_latency.ts";
 import { type Figure, median, printTable } from "./support/table.ts";
 import { createTopics } from "./support/wire.ts";
 
@@ -84,12 +85,15 @@ const scenarios: Record<string, (load: LoadGenerator, ours: Rival, theirs: Rival
 
   /** The time from produce() to the acknowledgement of a record while the brokers have little to do. */
   async latency(load, ours, theirs) {
-    const text = ({ p50, p99, p999 }: Measured) => [p50, p99, p999].map((ms) => ms.toFixed(2)).join(" / ") + " ms";
+    const text = ({ p50, p99, p999 }: Pick<Measured, "p50" | "p99" | "p999">) =>
+      [p50, p99, p999].map((ms) => ms.toFixed(2)).join(" / ") + " ms";
     const shape = { bytes: 1024, inFlight: 5 };
     const [a, b] = await duel(load, ours, theirs, "records", { ...shape, partitions: 4, records: 60_000, batch: 10_000, rate: 10_000 });
+    const raw = await rawLatency({ ...shape, records: ROUNDS * 60_000, rate: 10_000 });
     const [c, d] = await duel(load, ours, theirs, "requests", { ...shape, partitions: 1, records: 6_000, batch: 1, rate: 1_000 });
     return [
       { what: "10,000 records/s: p50 / p99 / p99.9", ours: text(a), beside: text(b), ratio: b.p99 / a.p99, target: 2 },
+      { what: "  against a loop of write and fdatasync", ours: text(a), beside: text(raw), ratio: raw.p99 / a.p99, target: null },
       {
         what: "10,000 records/s: p50",
         ours: `${a.p50.toFixed(2)} ms`,

@@ -1,6 +1,6 @@
 /**
  * Measures how long producers wait when a node of a cluster fails, and reads everything back at the end:
- * `bun bench/failover.ts FAULT [ROUNDS] [--kafka]`. With `--kafka`, three nodes of Apache Kafka then get the same fault.
+ * `bun bench/failover.ts FAULT [ROUNDS [KAFKA_ROUNDS]] [--kafka]`. With `--kafka`, three nodes of Apache Kafka then get the same fault.
  */
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -59,7 +59,7 @@ async function measure<Kind extends Cluster>(cluster: Kind, directory: string, n
   }
 }
 
-const [name = "", rounds = "5"] = process.argv.slice(2).filter((argument) => argument !== "--kafka");
+const [name = "", rounds = "5", kafkaRounds = rounds] = process.argv.slice(2).filter((argument) => argument !== "--kafka");
 const besideKafka = process.argv.includes("--kafka");
 const known = besideKafka ? common : faults;
 if (!(name in known)) throw new Error(`No fault "${name}": there are ${Object.keys(known).join(", ")}`);
@@ -72,7 +72,7 @@ try {
   if (besideKafka) {
     const theirs = join(directory, "kafka");
     await mkdir(theirs);
-    await measure(await KafkaCluster.prepare(theirs), theirs, name, common[name]!, Number(rounds));
+    await measure(await KafkaCluster.prepare(theirs), theirs, name, common[name]!, Number(kafkaRounds));
   }
 } finally {
   if (process.env["KEEP"] === undefined) await rm(directory, { recursive: true, force: true });

@@ -51,7 +51,7 @@ export interface ClusterLinks {
 
 const log = logOf("controller");
 
-/** Creates the connections, without opening them. @param clusterId cluster of this node, null if it does not belong to one yet. */
+/** Creates the modules that talk to other nodes. Does not connect yet. @param clusterId null if this node has no cluster yet. */
 export function clusterLinks(
   io: Io,
   settings: BrokerSettings,

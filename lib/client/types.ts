@@ -191,8 +191,8 @@ export interface Transaction {
   sendAll(records: Iterable<OutgoingRecord> | AsyncIterable<OutgoingRecord>): Promise<readonly RecordMetadata[]>;
   /**
    * Commits offsets of a consumer group as part of the transaction.
-   * @param source a consumer without automatic commits. With `GroupMetadata`, `offsets` is required.
-   * @param offsets default: those of all records that the consumer has returned so far.
+   * @param source either a consumer without automatic commits, or the `GroupMetadata` of another client.
+   * @param offsets required for `GroupMetadata`. For a consumer, the default is the position after the last returned records.
    */
   commitOffsets(source: ConsumerApi | GroupMetadata, offsets?: readonly (TopicPartition & OffsetAndMetadata)[]): Promise<void>;
 }

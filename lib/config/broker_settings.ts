@@ -277,15 +277,10 @@ const connections = [
 
 const groups = [
   positive("offsets.topic.num.partitions", 50, "Number of partitions of __consumer_offsets when it is created"),
-  short(
-    "offsets.topic.replication.factor",
-    1,
-    "Number of replicas of __consumer_offsets. The default is 3 in a cluster, and 5 with five nodes",
-    {
-      min: 1,
-      kafka: "uses 3 by default, also for a single node",
-    },
-  ),
+  short("offsets.topic.replication.factor", 1, "Number of replicas of __consumer_offsets. The default is 3 or 5 in a cluster", {
+    min: 1,
+    kafka: "uses 3 by default, also for a single node",
+  }),
   int("offsets.topic.segment.bytes", 104_857_600, "Segment size of __consumer_offsets", { min: 1_048_576 }),
   positive("offsets.retention.minutes", 10_080, "How long the committed offsets of an empty group are kept"),
   durationMs("offsets.retention.check.interval.ms", 600_000, "Time between two checks for expired offsets", { min: 1 }),
@@ -359,15 +354,10 @@ const transactions = [
   positive("transaction.max.timeout.ms", 900_000, "Longest transaction timeout that a producer may request"),
   positive("transactional.id.expiration.ms", 604_800_000, "Time after which an unused transactional id is deleted"),
   positive("transaction.state.log.num.partitions", 50, "Number of partitions of __transaction_state when it is created"),
-  short(
-    "transaction.state.log.replication.factor",
-    1,
-    "Number of replicas of __transaction_state. The default is 3 in a cluster, and 5 with five nodes",
-    {
-      min: 1,
-      kafka: "uses 3 by default, also for a single node",
-    },
-  ),
+  short("transaction.state.log.replication.factor", 1, "Number of replicas of __transaction_state. The default is 3 or 5 in a cluster", {
+    min: 1,
+    kafka: "uses 3 by default, also for a single node",
+  }),
   int("transaction.state.log.min.isr", 1, "Number of in-sync replicas that __transaction_state needs. The default is 2 in a cluster", {
     min: 1,
     kafka: "uses 2 by default, also for a single node",

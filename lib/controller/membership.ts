@@ -55,7 +55,7 @@ export class Membership {
     this.#check();
   }
 
-  /** Sets whether this broker can serve its partitions. It cannot, for example, while its disk does not respond. */
+  /** Sets whether this broker can serve its partitions. @param isFull true if the reason is a full disk. */
   setAvailable(isAvailable: boolean, isFull = false): void {
     this.#isAvailable = isAvailable;
     this.#isFull = isFull;

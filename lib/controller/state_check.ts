@@ -8,7 +8,7 @@ import type { MetadataRecord } from "../state/mod.ts";
 
 export interface StateCheckOptions {
   readonly io: Io;
-  /** Returns false while this node starts. It does not report checksums then, because it also replays requests from before the start. */
+  /** Returns false while this node starts. A starting node replays old state checks from the Raft log, and must not answer them. */
   readonly isStarted: () => boolean;
   readonly checksum: () => number;
   readonly voterCount: () => number;

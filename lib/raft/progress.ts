@@ -78,8 +78,8 @@ export class Progress {
   }
 
   /**
-   * Handles a change of the follower's learner id. 0 means that it became a voter. Any other id means that it started with an empty disk,
-   * so its progress is reset.
+   * Records that the follower has become a learner or a voter. A node that starts with an empty disk is a learner, so its progress is reset.
+   * @param learner random number that identifies such a start, or 0 for a voter.
    * @param next index of the first entry to send to a new learner.
    */
   learns(learner: number, next: number): void {

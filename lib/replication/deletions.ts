@@ -29,7 +29,7 @@ export class Deletions {
   /** All replicas that may become leader have deleted their records below this offset. */
   #completeTo = 0;
 
-  /** @param followers returns the followers that may become leader, or null if this node does not lead. */
+  /** @param followers returns the followers that must confirm a deletion, or null if this node does not lead. */
   constructor(deadlines: Deadlines, followers: () => readonly NodeId[] | null) {
     this.#deadlines = deadlines;
     this.#followers = followers;

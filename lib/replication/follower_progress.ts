@@ -95,8 +95,8 @@ export class FollowerProgress {
   }
 
   /**
-   * Returns the follower's lag time, for comparison with `replica.lag.time.max.ms`. Measures how long the follower has been trying to reach
-   * an earlier log end of the leader. Reaching it resets the time, so a follower that trails closely under load never lags for long.
+   * Returns the follower's lag time, for comparison with `replica.lag.time.max.ms`. When the follower falls behind, the leader's log
+   * end becomes its target. The time starts again whenever the follower reaches its target, even if the log has grown meanwhile.
    */
   behindMs(now: number, leaderEnd: number): number {
     if (this.isMatched && this.durableEnd >= leaderEnd) this.#behindSince = Infinity;

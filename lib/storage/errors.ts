@@ -7,7 +7,7 @@ export class OffsetOutOfRange extends Error {
   }
 }
 
-/** Acknowledged data on disk is damaged or missing. The log is not truncated, unlike after an incomplete last write (HAZARDS W4). */
+/** Acknowledged data on disk is damaged or missing. Recovery reports this instead of truncating the log (HAZARDS W4). */
 export class CorruptLog extends Error {
   override readonly name = "CorruptLog";
 }

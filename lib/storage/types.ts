@@ -69,7 +69,7 @@ export type SequenceCheck =
   };
 
 export type MarkerCheck =
-  /** `transaction` is null if the producer has no open transaction in this log. */
+  /** The marker must be appended. `transaction` has the offsets for an abort marker, or is null if no transaction is open. */
   | { readonly kind: "append"; readonly transaction: AbortedOffsets | null }
   /** The log already has this marker. */
   | { readonly kind: "duplicate" }

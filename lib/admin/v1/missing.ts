@@ -47,7 +47,7 @@ export class Missing {
   }
 }
 
-/** Returns how many segments match from the start. A parameter matches any segment. */
+/** Returns how many leading parts of a URL path match a route. A placeholder such as `{topic}` matches any part. */
 function overlap(pattern: readonly string[], segments: readonly string[]): number {
   let at = 0;
   while (

@@ -2,7 +2,7 @@
 import type { SimFile } from "./file.ts";
 
 const TILDE = 0x7e;
-/** Length of a marker: `~`, 7 digits of base 36 and `~`. */
+/** Length of the unique text that identifies a test record: `~`, 7 digits of base 36 and `~`. */
 const MARKER_BYTES = 9;
 
 interface Location {

@@ -57,8 +57,8 @@ class Write {
     return this.snapshot === null ? "persist" : "snapshot";
   }
   /**
-   * Number of parts: one for the hard state and one for each entry, or a single one for a snapshot. After an interrupted write, only the
-   * first parts may be on disk.
+   * Number of atomic steps of this write: one for the hard state and one for each entry, or a single one for a snapshot.
+   * A crash can interrupt the write after any step.
    */
   get parts(): number {
     return this.snapshot !== null ? 1 : (this.hardState === null ? 0 : 1) + this.entries.length;

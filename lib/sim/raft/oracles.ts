@@ -42,7 +42,7 @@ export class Oracles implements DiskObserver {
   readonly #states: (number | string)[] = [];
   readonly #stateOf: StateOf;
   readonly #leaderOfTerm = new Map<number, number>();
-  /** The candidate for which a node has voted, by node and term. */
+  /** The candidate for which a node has voted in a term. The key is `term * 16 + node id`. */
   readonly #votes = new Map<number, number>();
   /** All entries that were ever on a disk, by index and term. `before` is the term of the previous entry. */
   readonly #knownEntries = new Map<number, { readonly entry: Entry; readonly before: number }>();

@@ -103,8 +103,8 @@ export class SequenceProducer {
   }
 
   /**
-   * Whether the next batch may be sent. A broker accepts any sequence number from an unknown producer, so the first batch must be
-   * acknowledged before the others are sent.
+   * Whether the next batch may be sent. The first batch is sent alone. Otherwise the second one could be written first, because a broker
+   * accepts any sequence number from an unknown producer.
    */
   get #canSend(): boolean {
     const first = this.#pending[0]?.ordinal ?? this.#batches;

@@ -8,7 +8,7 @@ type OffsetRecord = Extract<GroupRecord, { kind: "offset" }>;
 
 export interface UndecidedOffset {
   readonly record: OffsetRecord;
-  /** Position of the offset's record among all records of the log. */
+  /** Orders offset commits: a commit that is later in `__consumer_offsets` has a higher number. */
   readonly order: number;
 }
 

@@ -16,7 +16,7 @@ export interface Producer {
   /** Offset of the latest rollback point (`EarlierStates`) for which this producer was saved. Prevents saving it twice. */
   rememberedAt?: number;
   epoch: number;
-  /** Offset of the first batch or marker of `epoch`. Not stored in checkpoints: after a restart, this is -1. */
+  /** Offset at which this producer epoch first appears in the log. Not stored in checkpoints: after a restart, this is -1. */
   epochStart: number;
   /**
    * The producer's state in its previous epoch. Kept until the batch at `epochStart` is durable, because checkpoints need it until then.

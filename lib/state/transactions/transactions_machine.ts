@@ -50,6 +50,8 @@ interface Transaction {
   readonly transactionalId: string;
   /** Latest state, which may not be durable yet. */
   stored: StoredTransaction;
+  /** Latest state that is durable. Before the first successful write, the initial state. */
+  durable: StoredTransaction;
   /**
    * The producer's previous epoch, or -1. InitProducerId still accepts it, in case the producer did not receive the new one. Kept only in
    * memory: after a coordinator failover, such a producer gets an error.
@@ -265,11 +267,6 @@ export class TransactionsMachine {
     const stored = transaction?.stored;
     if (stored === undefined || !isEnding(stored) || stored.producerId !== producerId || stored.producerEpoch !== producerEpoch) return;
     this.#write(context, transaction!, completed(stored, context.now.wall), null);
-    context.callbacks.push((later, error) => {
-      // If the end of the transaction cannot be stored, repeat both steps later: writing the markers, which has no effect the second time, and
-      // storing the end.
-      if (error !== null && isEnding(transaction!.stored)) this.#timers.schedule(transaction!.timer, later.now.mono + RETRY_MS);
-    });
     // Commands for the next transaction need not wait until the end of this one is durable, because their records follow in the same log.
     this.#resume(context, transaction!);
   }
@@ -295,15 +292,21 @@ export class TransactionsMachine {
     }
   }
 
-  /** Changes the state, and replies to `command` when the record is durable. If it cannot be written, the earlier state is restored. */
+  /** Changes the state, and replies to `command` when the record is durable. If it cannot be written, the durable state is restored. */
   #write(context: StepContext, transaction: Transaction, next: StoredTransaction, command: ClientCommand | null): void {
-    const { transactionalId, stored } = transaction;
+    const { transactionalId } = transaction;
     transaction.stored = next;
     transaction.isCommittedEarly = false;
     context.records.push({ transactionalId, value: next });
     context.changed.add(transaction);
     context.callbacks.push((later, error) => {
-      if (error !== null && transaction.stored === next) transaction.stored = stored;
+      if (error === null) transaction.durable = next;
+      else if (transaction.stored === next) {
+        transaction.stored = transaction.durable;
+        // If the end of the transaction cannot be stored, repeat both steps later: writing the markers, which has no effect the second time, and
+        // storing the end.
+        if (isEnding(transaction.stored)) this.#timers.schedule(transaction.timer, later.now.mono + RETRY_MS);
+      }
       if (command !== null) reply(later, command, next, error);
     });
   }
@@ -345,6 +348,7 @@ function transactionOf(transactionalId: string, stored: StoredTransaction): Tran
   const transaction: Partial<Transaction> = {
     transactionalId,
     stored,
+    durable: stored,
     lastProducerEpoch: -1,
     lastToken: 0,
     isDeleting: false,

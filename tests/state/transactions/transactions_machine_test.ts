@@ -222,3 +222,27 @@ test("on a single disk, records and markers follow at once, but the commit is ac
   expect([node.settle().reply(end), node.markers.length]).toEqual(["100/1", 1]);
   expect(node.mark().machine.describe("t")?.state).toBe("CompleteCommit");
 });
+
+test("several failed writes in a row restore the durable state, so that a repeated request is stored", () => {
+  const node = new TestTransactions();
+  node.init();
+  node.settle();
+  node.add(100, 0);
+  node.add(100, 0, new Map([["invoices", [0]]]));
+  node.settle("COORDINATOR_NOT_AVAILABLE");
+  const again = node.add(100, 0);
+  expect(node.settle().reply(again)).toBe("100/0");
+  expect(node.restart().machine.describe("t")?.partitions).toEqual(ORDERS);
+});
+
+test("the end of a transaction is stored later if its write fails together with that of the next transaction", () => {
+  const node = new TestTransactions();
+  node.init();
+  node.add(100, 0);
+  node.end(100, 0);
+  node.settle();
+  for (const marker of node.markers.splice(0)) node.submit({ kind: "markersWritten", ...marker });
+  node.add(100, 1);
+  node.settle("COORDINATOR_NOT_AVAILABLE").advance(1_000).mark();
+  expect(node.log.at(-1)?.value?.state).toBe("CompleteCommit");
+});

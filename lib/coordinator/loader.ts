@@ -10,15 +10,23 @@ const READ_BUDGET_MS = 30_000;
 /**
  * Reads all records up to the current log end, and waits until they are committed.
  * @param replay applies whole batches. Returns the offset after the last one, or -1 if there is none.
+ * @param onWait called before each wait for the high watermark.
  * @returns False if leadership was lost meanwhile.
  * @throws Errors of `partition.read`, and errors for damaged records.
  */
-export async function loadLog(io: Io, partition: Partition, bufferBytes: number, replay: (bytes: Uint8Array) => number): Promise<boolean> {
+export async function loadLog(
+  io: Io,
+  partition: Partition,
+  bufferBytes: number,
+  replay: (bytes: Uint8Array) => number,
+  onWait: () => void,
+): Promise<boolean> {
   const end = partition.logEndOffset;
   let offset = partition.logStartOffset;
   while (offset < end) {
     if (!partition.isLeader) return false;
     if (partition.highWatermark <= offset) {
+      onWait();
       await moved(partition);
       continue;
     }

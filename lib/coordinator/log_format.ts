@@ -20,7 +20,7 @@ const BATCH_BYTES_TARGET = 512 * 1024;
 export const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * Encodes records as one batch, or as several if they are large. Needs at least one record.
+ * Encodes records as one batch, or as several if they are large. Returns no batch if there are no records.
  * @param producer producer whose transaction the records belong to, or null.
  */
 export function encodeBatches(records: readonly RecordBytes[], producer: ProducerIdentity | null, nowWallMs: number): Uint8Array[] {
@@ -38,7 +38,7 @@ export function encodeBatches(records: readonly RecordBytes[], producer: Produce
     open.push({ key, value, timestamp: nowWallMs });
     bytes += size;
   }
-  batches.push(encodeBatch({ records: open, ...transaction }));
+  if (open.length > 0) batches.push(encodeBatch({ records: open, ...transaction }));
   return batches;
 }
 

@@ -33,6 +33,7 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
   /** The state machine. Callers may only read its state: all changes go through `request` and `submit`. */
   readonly shard: S;
   readonly #io: Io;
+  readonly #onClosed: () => void;
   readonly #pending: PendingRequests;
   readonly #watching: { cancel(): void };
   /**
@@ -49,7 +50,8 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
   #timer: TimerHandle | null = null;
   #wakeAt = Infinity;
 
-  constructor(io: Io, partition: Partition, shard: S) {
+  constructor(io: Io, partition: Partition, shard: S, onClosed: () => void) {
+    this.#onClosed = onClosed;
     this.partition = partition;
     this.shard = shard;
     this.#io = io;
@@ -75,8 +77,8 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
   }
 
   /** Loads the state from the log. During loading, requests fail with COORDINATOR_LOAD_IN_PROGRESS. Rejects if the log cannot be read. */
-  async load(bufferBytes: number): Promise<void> {
-    const isWhole = await loadLog(this.#io, this.partition, bufferBytes, (bytes) => this.shard.replay(bytes));
+  async load(bufferBytes: number, onWait: () => void): Promise<void> {
+    const isWhole = await loadLog(this.#io, this.partition, bufferBytes, (bytes) => this.shard.replay(bytes), onWait);
     if (isWhole) this.#loaded();
     else this.close();
   }
@@ -135,6 +137,7 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
     this.#pending.refuseAll("NOT_COORDINATOR");
     this.#wakeDrained();
     this.shard.closed?.();
+    this.#onClosed();
   }
 
   #now(): Now {

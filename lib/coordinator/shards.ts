@@ -38,7 +38,10 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
   readonly #toLoad: ShardHost<Command, Append, S>[] = [];
   readonly #retryAt = new Map<number, number>();
   readonly #watching: { cancel(): void };
-  #loading = 0;
+  /** For each partition without a shard: the timer or subscription that opens it later. A request for it may never come. */
+  readonly #nextOpen = new Map<number, { cancel(): void }>();
+  /** Shards that count for `LOADS_MAX`. */
+  readonly #loading = new Set<ShardHost<Command, Append, S>>();
   #isClosed = false;
 
   /** Starts to load all partitions that this node leads. */
@@ -84,6 +87,7 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
     this.#watching.cancel();
     for (const host of this.#hosts.values()) host.close();
     this.#hosts.clear();
+    for (const next of this.#nextOpen.values()) next.cancel();
   }
 
   /**
@@ -97,9 +101,25 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
     if (known !== undefined && known.partition === partition && known.state !== "closed") return known;
     known?.close();
     this.#hosts.delete(index);
-    if (this.#isClosed || partition === null || !partition.isLeader) return "NOT_COORDINATOR";
-    if (io.clock.mono() < (this.#retryAt.get(index) ?? -Infinity)) return "COORDINATOR_NOT_AVAILABLE";
-    const host = new ShardHost<Command, Append, S>(io, partition, create(partition));
+    this.#nextOpen.get(index)?.cancel();
+    this.#nextOpen.delete(index);
+    if (this.#isClosed || partition === null) return "NOT_COORDINATOR";
+    if (!partition.isLeader) {
+      // If this node is elected while it truncates the log, it leads only after the truncation, without another change of the metadata.
+      this.#nextOpen.set(
+        index,
+        partition.subscribe(() => {
+          if (partition.isLeader) this.#openAfter(index, 0);
+        }),
+      );
+      return "NOT_COORDINATOR";
+    }
+    const waitMs = (this.#retryAt.get(index) ?? -Infinity) - io.clock.mono();
+    if (waitMs > 0) {
+      this.#openAfter(index, waitMs);
+      return "COORDINATOR_NOT_AVAILABLE";
+    }
+    const host = new ShardHost<Command, Append, S>(io, partition, create(partition), () => this.#openAfter(index, RELOAD_AFTER_MS));
     this.#hosts.set(index, host);
     opened?.(host);
     this.#toLoad.push(host);
@@ -107,17 +127,24 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
     return host;
   }
 
+  #openAfter(index: number, delayMs: number): void {
+    const { deadlines } = this.#options.io;
+    this.#nextOpen.get(index)?.cancel();
+    this.#nextOpen.set(index, deadlines.wake(deadlines.in("coordinator.open", delayMs), () => this.#open(index)));
+  }
+
   #loadNext(): void {
-    while (this.#loading < LOADS_MAX) {
+    while (this.#loading.size < LOADS_MAX) {
       const host = this.#toLoad.shift();
       if (host === undefined) return;
       if (host.state !== "loading" || host.loadIfEmpty()) continue;
-      this.#loading++;
-      void this.#load(host).finally(() => {
-        this.#loading--;
-        this.#loadNext();
-      });
+      this.#loading.add(host);
+      void this.#load(host).finally(() => this.#letNextLoad(host));
     }
+  }
+
+  #letNextLoad(host: ShardHost<Command, Append, S>): void {
+    if (this.#loading.delete(host)) this.#loadNext();
   }
 
   async #load(host: ShardHost<Command, Append, S>): Promise<void> {
@@ -126,7 +153,8 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
     const startedAt = io.clock.mono();
     const elapsedMs = () => Math.round(io.clock.mono() - startedAt);
     try {
-      await host.load(loadBufferBytes);
+      // With too few in-sync replicas, a load waits until another node returns. Other partitions must not wait that long.
+      await host.load(loadBufferBytes, () => this.#letNextLoad(host));
       const records = host.partition.logEndOffset - host.partition.logStartOffset;
       log("debug", `Loaded the ${content} of a partition`, { partition, records, elapsedMs: elapsedMs() });
     } catch (error) {

@@ -35,7 +35,7 @@ const LEAVE_MS = 2_000;
 /** Maximum time to wait until the other replicas have all records of the partitions that this node leads. */
 const ACKNOWLEDGE_MS = 100;
 /** Maximum time that the handover waits for client connections to become idle and close. The rest are closed later in the shutdown. */
-const RELEASE_MS = 300;
+const RELEASE_MS = 100;
 /** Share of the shutdown timeout for draining connections. The rest is for the final disk writes. */
 const DRAIN_SHARE = 0.5;
 

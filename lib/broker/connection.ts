@@ -4,7 +4,7 @@
  * Source: docs/architecture.md "Produce", HAZARDS N2, N3, N7.
  */
 import type { Piece, Socket, SocketHandler, TimerHandle } from "../io/mod.ts";
-import { Fetch, FrameError, REQUEST_BYTES_MIN } from "../protocol/mod.ts";
+import { FrameError, REQUEST_BYTES_MIN } from "../protocol/mod.ts";
 import { FrameMemoryExceeded, FrameReader, type FrameSink } from "./frame_reader.ts";
 import type { ConnectionState, SharedResources } from "./connection_types.ts";
 import type { ConnectionInfo } from "./handler.ts";
@@ -12,9 +12,6 @@ import type { PeerEvent } from "./peer_log.ts";
 import { ReplyWriter } from "./reply_writer.ts";
 import type { Origin } from "./router.ts";
 import { UnansweredAppends } from "./unanswered_appends.ts";
-
-/** Time without a request after which a stopping node considers a connection idle. */
-const QUIET_MS = 1;
 
 export class Connection implements SocketHandler, FrameSink, Origin {
   readonly info: ConnectionInfo;
@@ -240,7 +237,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     if (this.#isDraining) return this.#closeWhenDrained();
     // The idle timeout starts after the last reply: the duration of a request is not idle time.
     if (this.replies.unanswered === 0) this.#activeAt = this.#shared.io.clock.mono();
-    if (this.closesWhenIdle && this.replies.unanswered === 0) this.#closeIfQuiet();
+    if (this.closesWhenIdle && !this.#frames.isMidFrame && !this.#frames.hasBacklog) this.#closeWhenDrained();
     this.#continueIfRoom();
     this.#watchDrain();
   }
@@ -285,22 +282,6 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     this.replies.uncork();
     this.#socket.end();
     this.onClose(null);
-  }
-
-  /**
-   * Closes the connection unless the client sends another request right after the last reply. Such a request would be lost, and the client would
-   * retry it only after its backoff.
-   */
-  #closeIfQuiet(): void {
-    const { timers } = this.#shared.io;
-    const { receivedBytes } = this.traffic;
-    const close = (): void => {
-      if (this.traffic.receivedBytes === receivedBytes && !this.#frames.isMidFrame && !this.#frames.hasBacklog) this.#closeWhenDrained();
-    };
-    // Consumers always send their next fetch at once.
-    if (this.latestApiKey === Fetch.key) return close();
-    // With `soon`, the event loop first reads the requests that are already in the socket.
-    timers.after(QUIET_MS, () => timers.soon(close));
   }
 
   #closeWhenDrained(): void {

@@ -646,21 +646,3 @@ function refused(broker: FakePort, host: string): string {
 function time({ time }: { readonly time: FakePort["time"] }, ms: number): void {
   time.advance(ms);
 }
-
-test("KafkaServer.release() answers a request that directly follows the last reply, and then closes the connection", async () => {
-  const { server, time, desk, connect } = port();
-  const socket = connect();
-  const released = server.release({ op: "test", at: Infinity });
-  for (const id of [0, 1]) {
-    socket.deliver(echoRequest(id, "later"));
-    time.advance(5);
-    await time.settle();
-    desk.parked.pop()!();
-    await time.settle();
-    expect([repliesOf(socket).length, socket.isClosed]).toEqual([id + 1, false]);
-  }
-  time.advance(1);
-  await time.settle();
-  expect(socket.isClosed).toBe(true);
-  await released;
-});

@@ -95,7 +95,8 @@ export class Scene {
       const checked = await checkTopic(place, progress);
       const readers = members.map((member) => member.progress);
       if (members.length > 0) {
-        await eventually("the rest of the records in the group", () => Promise.resolve(unreadBy(readers, progress) === 0 ? true : null));
+        const what = `the last ${unreadBy(readers, progress)} records in the group (${checked.lost} are missing in the topic)`;
+        await eventually(what, () => Promise.resolve(unreadBy(readers, progress) === 0 ? true : null));
       }
       results.push({ ...checked, unread: members.length === 0 ? 0 : unreadBy(readers, progress) });
     }

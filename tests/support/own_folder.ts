@@ -17,7 +17,8 @@ export function ownFolder(prefix: string): string {
 }
 
 export function removeFolder(folder: string): void {
-  for (const pid of processesIn(folder)) process.kill(pid, "SIGKILL");
+  // A process may end between the listing and the signal, for example because its parent was killed.
+  for (const pid of processesIn(folder)) orElse(() => process.kill(pid, "SIGKILL"), true);
   for (const mounted of mountsIn(folder)) {
     // Lazy unmount, because killed processes may still be exiting.
     const { exitCode, stderr } = Bun.spawnSync(["umount", "-l", mounted]);

@@ -12,6 +12,8 @@ export interface Running {
   readonly exited: Promise<number>;
   /** Output to standard error so far. */
   said(): Promise<string>;
+  /** Sends a signal. Does nothing if the process has already ended. */
+  signal(name: NodeJS.Signals): void;
   /** Sends SIGTERM and returns the exit code. */
   stop(): Promise<number>;
   /** Sends SIGKILL. */
@@ -51,6 +53,7 @@ export async function start(
     pid: child.pid,
     exited: child.exited,
     said: () => Bun.file(log).text(),
+    signal: (name) => child.kill(name),
     async stop() {
       child.kill("SIGTERM");
       return await child.exited;

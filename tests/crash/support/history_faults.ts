@@ -56,13 +56,13 @@ export class Broker {
   }
 
   async kill(): Promise<void> {
-    process.kill(this.node.pid, "SIGKILL");
+    this.node.signal("SIGKILL");
     await this.ended([137], "SIGKILL");
   }
 
   /** Sends SIGTERM and expects exit code 0. */
   async terminate(): Promise<void> {
-    process.kill(this.node.pid, "SIGTERM");
+    this.node.signal("SIGTERM");
     await this.ended([0], "SIGTERM");
   }
 
@@ -110,9 +110,9 @@ export const PROCESS_FAULTS: Readonly<Record<string, Fault>> = {
     await mustServe(run);
   },
   async pause({ broker, draws }) {
-    process.kill(broker.node.pid, "SIGSTOP");
+    broker.node.signal("SIGSTOP");
     await lasts(draws.skewed(100, 3_000));
-    process.kill(broker.node.pid, "SIGCONT");
+    broker.node.signal("SIGCONT");
   },
   async terminate(run) {
     await run.broker.terminate();
@@ -120,9 +120,9 @@ export const PROCESS_FAULTS: Readonly<Record<string, Fault>> = {
   },
   async terminateAndKill(run) {
     const { node } = run.broker;
-    process.kill(node.pid, "SIGTERM");
+    node.signal("SIGTERM");
     await lasts(run.draws.skewed(1, 50));
-    process.kill(node.pid, "SIGKILL");
+    node.signal("SIGKILL");
     await run.broker.ended([0, 137], "SIGTERM and SIGKILL");
     await mustServe(run);
   },

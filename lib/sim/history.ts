@@ -12,14 +12,12 @@
  */
 export type RequestOutcome = "ok" | "failed" | "unknown";
 
-/**
- * An operation of a client. Its start and end times are in milliseconds of one clock for all clients, so that operations can be ordered.
- */
+/** An operation of a client. Its times are in milliseconds on a clock that all clients share, so that operations can be ordered. */
 interface Operation {
   /** Name of the client process. A restarted client gets a new name. */
   readonly client: string;
   /**
-   * Time at which the client sent the request. For a `Read` event it may be the start of the consumer, because a consumer does not report
+   * Time at which the client sent the request. A `Read` event may use the consumer's start time instead, because a consumer does not report
    * when it fetched a record.
    */
   readonly invokedAt: number;
@@ -89,9 +87,9 @@ export interface LogStartSeen extends Operation, PartitionId {
 export interface Assigned extends Operation {
   readonly kind: "assigned";
   readonly group: string;
-  /** Member id. For a static member the instance id, because its member id changes with each restart. */
+  /** Member id, or the instance id for a static member, whose member id changes with each restart. */
   readonly member: string;
-  /** Group generation. Always -1 with the consumer protocol (KIP-848), where `partitions` lists only the newly added partitions. */
+  /** Group generation, or -1 with the consumer protocol (KIP-848). With that protocol, `partitions` lists only newly added partitions. */
   readonly generation: number;
   readonly partitions: readonly string[];
 }
@@ -135,11 +133,12 @@ export interface Changed extends Operation {
   readonly change: "createTopic" | "deleteTopic" | "createPartitions" | "alterConfig" | "deleteRecords" | "deleteGroup";
   /** Name of the topic, or of the group for `deleteGroup`. */
   readonly topic: string;
-  /** `createTopic` and `createPartitions`: the requested total number of partitions. `deleteRecords`: the partition. Otherwise 0. */
+  /** The partition for `deleteRecords`, or the requested partition count for `createTopic` and `createPartitions`. Otherwise 0. */
   readonly partition: number;
   /**
-   * `createTopic` and `alterConfig`: settings as `name=value`, separated by spaces. `deleteRecords`: the offset below which records are
-   * deleted. If the client asked to delete all records, this is the log start from the response, or -1 without a response.
+   * The argument of the change:
+   * - For `createTopic` and `alterConfig`: the settings as `name=value`, separated by spaces.
+   * - For `deleteRecords`: the new log start offset. It is -1 if a request to delete all records got no response.
    */
   readonly detail: string;
   readonly outcome: RequestOutcome;

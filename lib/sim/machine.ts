@@ -205,7 +205,10 @@ class MachineTimer implements Timer {
   readonly #fire: () => void;
   readonly #dueAt: number;
   #event: ScheduledEvent;
-  /** True after `cancel()`. `#event.cancelled` is not enough: a timer that expires during a process pause is rescheduled as a new event. */
+  /**
+   * True after `cancel()`. Needed in addition to `#event.cancelled`, because a timer that expires while its process is paused is
+   * rescheduled as a new event.
+   */
   #isCancelled = false;
 
   constructor(world: World, owner: Incarnation, clock: MachineClock, late: Draws, delayMs: number, fire: () => void) {

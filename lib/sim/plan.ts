@@ -55,8 +55,8 @@ export type ClientFault =
 
 export type DiskFault =
   /**
-   * The next sync fails with EIO or ENOSPC. As on Linux, later syncs do not write the same data again, so a power loss destroys the data
-   * although the process can still read it.
+   * The next sync fails with EIO or ENOSPC. As on Linux, later syncs skip the affected data: it stays readable from the page cache, but is
+   * lost in a power loss.
    */
   | NodeFault & { readonly kind: "syncFails" }
   /** For `forMs` milliseconds no sync and no write with O_DSYNC completes, not even those already in progress. */
@@ -70,8 +70,8 @@ export type DiskFault =
   /** The next read fails with EIO. */
   | NodeFault & { readonly kind: "readFails" }
   /**
-   * One bit flips in a random file. A node without replicas cannot repair it. The broker may then refuse to start or to read the log, but
-   * must never return wrong data or a shorter log.
+   * One bit flips in a random file. If no replica can repair the damage, the broker may refuse to start or to read the log. It must never
+   * return wrong data or a shorter log.
    */
   | NodeFault & { readonly kind: "bitRot" };
 
@@ -82,15 +82,15 @@ export type ReplacementFault = NodeFault & Lasting & { readonly kind: "newDisk" 
 export type NetFault =
   /** All connections of the node are reset. */
   | NodeFault & { readonly kind: "reset" }
-  /** No bytes arrive from `from` at `to`. A second fault can cut the other direction. */
+  /** The network blocks all traffic from machine `from` to machine `to`. The opposite direction is not affected. */
   | Timed & Lasting & { readonly kind: "cut"; readonly from: string; readonly to: string }
   /** All connections between the two machines break, but one or both ends still consider them open. */
   | Timed & { readonly kind: "halfOpen"; readonly from: string; readonly to: string }
   | Timed & Lasting & { readonly kind: "throttle"; readonly from: string; readonly to: string; readonly bytesPerMs: number };
 
 /**
- * Disconnects the next elected Raft leader from all other nodes after it has sent `messages` messages. If the previous fault of this kind
- * has disconnected a leader, that leader gets its connections back at the same moment.
+ * Isolates the next elected Raft leader from all other nodes after it has sent `messages` messages. At that moment, the previously isolated
+ * leader, if any, is reconnected.
  */
 export type LeaderFault = Timed & Lasting & { readonly kind: "leaderCut"; readonly messages: number };
 

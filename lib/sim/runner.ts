@@ -1,6 +1,6 @@
 /**
- * Runs plans one after the other and sums up their results. Also makes two checks that need more than one run or the real event loop:
- * running a plan twice gives the same result, and no promise rejection stays unhandled.
+ * Runs plans one after the other and sums up their results. Also checks that a plan gives the same result when it runs twice, and that no
+ * promise rejection goes unhandled.
  */
 import type { Clock } from "../io/mod.ts";
 import type { Plan, RunResult, Tier, TierName } from "./plan.ts";
@@ -57,7 +57,7 @@ function runCaught(tier: Tier, plan: Plan, trace: boolean): RunResult {
 const DIFFERS = "Two runs of the same plan differ";
 const UNHANDLED = "Unhandled rejection";
 
-/** Returns whether the violation appears only if the plan runs twice. */
+/** Returns whether the violation reports nondeterminism. Reproducing such a violation requires running the plan twice. */
 export const needsTwoRuns = (violation: string): boolean => violation.startsWith(DIFFERS);
 
 function differenceOf(one: RunResult, other: RunResult): string | null {
@@ -110,7 +110,7 @@ export interface SeedsOptions {
   /** The real clock, for `forMs`. */
   readonly clock: Clock;
   readonly stopAtFirst?: boolean;
-  /** With 10, every tenth seed runs twice. With 0, no seed runs twice. */
+  /** How often a seed runs twice, to check determinism: 10 means every tenth seed, 0 means never. */
   readonly twiceEvery: number;
   readonly monitor?: RunMonitor;
   /** Called before each seed. The remaining seeds are skipped if it returns true. */

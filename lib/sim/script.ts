@@ -77,7 +77,7 @@ export function parseScript(text: string): Script {
 
 const TIER_NAMES: readonly TierName[] = ["raft", "peers", "metadata", "storage", "broker", "cluster"];
 
-/** Names of the fields that a fault has besides `at` and `kind`. With this type, the compiler rejects wrong names in `FAULTS`. */
+/** The field names of a fault kind, except `at` and `kind`. Lets the compiler check the names listed in `FAULTS`. */
 type FieldsOf<F, Kind> = F extends { readonly kind: infer Own } ? Kind extends Own ? Exclude<keyof F, "at" | "kind"> : never : never;
 const FAULTS: { readonly [Kind in Fault["kind"]]: readonly FieldsOf<Fault, Kind>[] } = {
   kill: ["node", "forMs"],

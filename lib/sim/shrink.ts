@@ -100,11 +100,11 @@ class Search {
   }
 }
 
-/** Precision of the binary search for the shortest failing run. Finer steps are not useful, because even starting a node takes longer. */
+/** Precision of the binary search for the shortest fault period that still fails. A node takes longer than this just to start. */
 const HORIZON_STEP_MS = 50;
 
 async function shortenHorizon(search: Search): Promise<void> {
-  /** The longest horizon tried so far with which the plan does not fail. */
+  /** Lower bound of the search: the longest fault period with which the plan has passed so far. */
   let passing = 0;
   while (search.plan.horizonMs - passing > HORIZON_STEP_MS && !search.ended) {
     const horizonMs = Math.ceil((passing + search.plan.horizonMs) / 2);
@@ -165,7 +165,7 @@ async function reduceOperations(search: Search): Promise<void> {
 /** Finds the smallest number of clients or operations with which the plan still fails: tries 1, then bisects. */
 async function minimize(search: Search, step: string, workload: number, field: "clients" | "operations"): Promise<void> {
   if (search.plan.workloads[workload]![field] > 1) await changeWorkload(search, step, workload, { [field]: 1 });
-  /** The largest number of clients or operations tried so far with which the plan does not fail. */
+  /** Lower bound of the search: the largest number of clients or operations with which the plan has passed so far. */
   let passing = 0;
   for (;;) {
     const now = search.plan.workloads[workload]![field];

@@ -1,6 +1,6 @@
 /**
- * Finds names of workloads, faults and settings that a script uses but this version does not know. The script may come from another version,
- * or a name may be misspelled. The known names are taken from the plans of many seeds, so there is no separate list.
+ * Finds unknown workload, fault and setting names in a saved script, which may be misspelled or come from another version. A name counts as
+ * known if it appears in any of a large sample of generated plans.
  */
 import type { Plan, Tier } from "./plan.ts";
 
@@ -10,7 +10,7 @@ const SEEDS = 2_000;
 export interface UnknownNames {
   readonly workloads: readonly string[];
   readonly faults: readonly string[];
-  /** Unknown settings. For settings of a workload, the name of the workload comes first: `topic.partitions`. */
+  /** Unknown settings. A workload's settings are prefixed with its name, as in `topic.partitions`. */
   readonly knobs: readonly string[];
 }
 

@@ -14,7 +14,7 @@ const EXIT_CODE = 70;
 
 type Kind = DiskFault["kind"] | "pause";
 
-/** Patterns of error messages. Each message contains the failed call and the error code. */
+/** Patterns that match the error messages of failed disk calls, by operation and error code. */
 const READ_FAILED = /Cannot read [^:]*: EIO/;
 const WRITE_FAILED = /Cannot (?:write|create|resize|allocate|truncate|link|rename|remove|open)\b[^:]*: EIO/;
 const SYNC_FAILED = /Cannot (?:write\b[^:]*: EIO|sync\b[^:]*: (?:EIO|ENOSPC))/;
@@ -32,8 +32,8 @@ const EXPLAINS: Readonly<Partial<Record<Kind, RegExp>>> = {
   pause: DELAYED,
 };
 /**
- * Pairs of a fault kind and the error messages that it can cause. The first active match counts as the cause of an exit. Narrow patterns
- * come first, because a match uses up a fault that fails only one disk call.
+ * Each fault kind with the pattern of the error messages that it can cause. An exit is attributed to the first active fault that matches.
+ * Specific patterns come first, so that an exit is not attributed to the wrong fault.
  */
 const EXPLAINED = Object.entries(EXPLAINS) as readonly (readonly [Kind, RegExp])[];
 /** Faults that affect exactly one disk call. Each of them explains only one exit. */
@@ -41,16 +41,19 @@ const SINGLE_CALL: ReadonlySet<Kind> = new Set<Kind>(["readFails", "writeFails",
 
 export class ExpectedExits {
   readonly #until = new Map<Kind, number>();
-  /** For the kinds in `SINGLE_CALL`: number of faults that have not explained an exit yet. */
+  /** For each kind in `SINGLE_CALL`: how many more exits it can explain. Each injected fault allows one exit. */
   readonly #unused = new Map<Kind, number>();
 
-  /** Adds an injected fault. @param forMs duration in milliseconds. Infinity for a fault that takes effect at the next disk call. */
+  /**
+   * Registers an injected fault.
+   * @param forMs duration in milliseconds. Pass Infinity if the fault stays armed until a disk call triggers it.
+   */
   add(kind: Kind, now: number, forMs: number): void {
     this.#until.set(kind, Math.max(this.#until.get(kind) ?? 0, now + forMs + PATIENCE_MS));
     if (SINGLE_CALL.has(kind)) this.#unused.set(kind, (this.#unused.get(kind) ?? 0) + 1);
   }
 
-  /** Ends all faults. They still explain errors for `PATIENCE_MS`. */
+  /** Marks all faults as ended. Errors are still attributed to them for the grace period `PATIENCE_MS`. */
   heal(now: number): void {
     for (const [kind, until] of this.#until) this.#until.set(kind, Math.min(until, now + PATIENCE_MS));
   }

@@ -1,7 +1,9 @@
 /**
- * Chooses the settings of a run at random. In the plan of the run they are called knobs, and each is a number. Broker settings have their
- * Kafka names. The other names have a prefix: `storage.`, `log.`, `limits.` and `replication.` for internal limits, `net.` and `disk.` for the network and
- * disk without faults, `clients.` for clock errors of the clients, `faults.` for the timing of crashes.
+ * Chooses the numeric settings (knobs) of a run at random. Broker settings have their Kafka names. All others have a prefix:
+ * - `storage.`, `log.`, `limits.`, `replication.`: internal limits of the broker.
+ * - `net.`, `disk.`: normal behavior of the simulated network and disk.
+ * - `clients.`: clock errors of the clients.
+ * - `faults.`: timing of crashes.
  */
 import { loadSettings } from "../../config/mod.ts";
 import type { NodeTuning } from "../../node.ts";

@@ -1,4 +1,4 @@
-/** Names and ports of the machines in simulations of a complete broker. */
+/** Returns the host name of the simulated broker with this number. */
 export const nodeName = (number: number): string => `node${number}`;
 export const PORT = 9092;
 export const PEER_PORT = 9093;

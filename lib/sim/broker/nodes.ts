@@ -88,18 +88,18 @@ export class Nodes {
     }
   }
 
-  /** Notifies the leaders of all partitions in a metadata change, which triggers any crash that waits for an election on those nodes. */
+  /** Handles a metadata change. If the leader of a changed partition is scheduled to crash after the next election, triggers that crash. */
   #changed({ topicsChanged }: MetadataDelta): void {
     const leaders = new Set(topicsChanged.flatMap(({ partitions }) => partitions.map(({ leader }) => leader)));
     for (const [at, { targetedFaults }] of this.#nodes.entries()) if (leaders.has(at + 1)) targetedFaults.partitionsChanged();
   }
 
-  /** Triggers crashes that were scheduled for the next operation that the broker confirms to a client. */
+  /** Call this when a client operation completes. If it succeeded, triggers the crashes that were waiting for an acknowledgement. */
   completed(event: HistoryEvent): void {
     for (const { targetedFaults } of this.#nodes) targetedFaults.completed(event);
   }
 
-  /** Ends the faults of all nodes and starts those that are down. @param except number of a node that stays as it is. */
+  /** Ends the faults of all nodes and starts those that are down. @param except number of a node to skip. */
   heal(except = 0): void {
     for (const [at, { supervised }] of this.#nodes.entries()) {
       if (at + 1 === except) continue;
@@ -109,7 +109,7 @@ export class Nodes {
   }
 
   /**
-   * Restarts all nodes, using the same randomly chosen entry of `ways` for each.
+   * Restarts all nodes in the same way, which is chosen at random from `ways`.
    * @returns a function that checks whether all nodes are running again.
    */
   restart(ways: readonly ("stop" | "kill" | "powerLoss")[]): () => boolean {

@@ -50,7 +50,7 @@ export class BrokerRun {
   readonly #counts = new Map<string, number>();
   readonly #clients: Machine[] = [];
   #markers = 0;
-  /** True after all faults have ended. Client machines that are created later get a correct clock. */
+  /** True once all faults have ended. Client machines created after that get no clock drift. */
   #isHealed = false;
   /** Time at which all nodes of a cluster had the same data again after the faults. Infinity before that. */
   #equalAt = Infinity;
@@ -73,7 +73,7 @@ export class BrokerRun {
     return this.#plan.faults.some(({ kind }) => kind === "bitRot");
   }
 
-  /** Whether a fault lets the disk report syncs that it has not done. Such runs have no power loss. */
+  /** Whether the plan has a `syncLies` fault, in which the disk reports syncs that it has not done. Such plans have no power loss. */
   get #hasFalseSyncs(): boolean {
     return this.#plan.faults.some(({ kind }) => kind === "syncLies");
   }

@@ -232,7 +232,7 @@ function isDiskError(error: unknown): boolean {
   return error instanceof IoFailed || error instanceof StorageFenced || error instanceof DeadlineExceeded;
 }
 
-/** Simulated processes have no real memory or CPU usage to report. */
+/** A stub that reports zero memory and CPU usage, because a simulated process has none to measure. */
 const NO_METER: ProcessMeter = {
   runtime: "simulated",
   startSeconds: 0,

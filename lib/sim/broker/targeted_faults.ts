@@ -1,6 +1,6 @@
 /**
- * Delays crashes until a moment at which they are likely to reveal bugs: during the next disk write, or right after the broker has
- * confirmed an operation to a client. The second kind finds data that is confirmed before it is on disk.
+ * Delays crashes until a moment at which they are likely to reveal bugs: during the next disk write, right after an election, or right
+ * after the broker has acknowledged an operation. The last case catches a broker that acknowledges data before it is on disk.
  */
 import type { PageCacheDisk } from "../disk/disk.ts";
 import type { HistoryEvent } from "../history.ts";
@@ -12,8 +12,8 @@ const DELAY_MS_MAX = 400;
 const AT_ELECTION_CHANCE = 0.4;
 const AFTER_ELECTION_MS_MAX = 50;
 /**
- * Chance that a delayed crash follows the next acknowledgement to a client, rather than interrupting the next disk write. Applies to
- * crashes that do not wait for an election.
+ * For delayed crashes that do not wait for an election: the chance of crashing right after the next acknowledgement to a client. The others
+ * interrupt the next disk write.
  */
 const AT_CONFIRMATION_CHANCE = 0.5;
 
@@ -36,7 +36,7 @@ export class TargetedFaults {
     this.#share = share;
   }
 
-  /** Calls `hit`, which causes the crash: now, during the next disk write, or after the next confirmed operation. */
+  /** Schedules a crash, which `hit` performs. It happens now, during the next disk write, or after the next acknowledgement or election. */
   schedule(hit: () => void): void {
     const draws = this.#world.draws("aim");
     if (!draws.chance(this.#share)) return hit();
@@ -45,7 +45,7 @@ export class TargetedFaults {
     else this.#waitForDiskCall(hit);
   }
 
-  /** Call this for every completed operation. Causes the waiting crash if the broker has confirmed the operation. */
+  /** Call this when a client operation completes. If it succeeded, triggers the crash that was waiting for an acknowledgement, if any. */
   completed(event: HistoryEvent): void {
     const hit = this.#afterConfirmation;
     if (hit === null || !("outcome" in event) || event.outcome !== "ok") return;
@@ -81,8 +81,7 @@ export class TargetedFaults {
   }
 
   /**
-   * Returns a function that causes the crash after a given delay. If this function is not called in time, the crash happens after
-   * `DELAY_MS_MAX`.
+   * Schedules `hit` to run after `DELAY_MS_MAX`. Returns a function that cancels this timeout and runs `hit` after a given delay instead.
    */
   #once(kind: string, hit: () => void, onTimeout: () => void): (delayMs: number) => void {
     const timeout = this.#world.after(DELAY_MS_MAX, kind, null, () => {

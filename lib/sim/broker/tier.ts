@@ -22,15 +22,12 @@ const GROUPS_HORIZON_MS = 20_000;
 const WORKLOADS_MAX = 2;
 /** Share of runs with transactions instead of other workloads. */
 const TRANSACTIONS_CHANCE = 0.15;
-/**
- * Workloads create a few machines in addition to those of their clients, for example to set up topics. Faults can affect up to this many of
- * them.
- */
+/** Number of additional client machines that faults can target. Workloads create such machines for tasks like setting up topics. */
 const EXTRA_MACHINES = 2;
 
 /**
- * Loads modules that a broker otherwise loads on first use. During a run this is not possible, because virtual time does not advance while
- * files are read.
+ * Preloads the modules that a broker normally imports on first use. Call this before a run: a run is synchronous and cannot wait for an
+ * import.
  */
 export const loadBroker = loadAdmin;
 

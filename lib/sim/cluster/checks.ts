@@ -14,7 +14,7 @@ const READ_MS = 30_000;
 
 export class ClusterChecks {
   readonly #world: World;
-  /** By Raft index: hash of the metadata after the entry with this index. */
+  /** Hash of the cluster metadata after each Raft entry, by entry index. */
   readonly #hashes = new Map<number, string>();
   /** Leader by partition and leader epoch. */
   readonly #leaders = new Map<string, number>();
@@ -23,7 +23,7 @@ export class ClusterChecks {
   /** Last known state of each partition. */
   readonly #partitions = new Map<string, PartitionImage>();
 
-  /** Whether the clocks of the nodes run at different speeds. Leases then cannot prevent stale reads, so that check is skipped. */
+  /** Whether the clocks of the nodes drift. If so, the check for stale reads is skipped, because leader leases rely on accurate clocks. */
   readonly #hasDrift: boolean;
 
   constructor(world: World, hasDrift = false) {
@@ -140,7 +140,7 @@ export class ClusterChecks {
   }
 }
 
-/** Returns which rule the replicas of a partition violate, or null. */
+/** Checks that a partition's leader, ISR and eligible leader replicas (ELR) are consistent. Returns the problem, or null. */
 function problemOf({ brokers }: MetadataImage, { leader, replicas, isr, elr }: PartitionImage): string | null {
   const stranger = [...isr, ...elr].find((id) => !replicas.includes(id));
   if (stranger !== undefined) return `has no replica on node ${stranger}`;

@@ -17,7 +17,7 @@ type Crash = ProcessFault & { readonly kind: "kill" | "powerLoss" };
 
 /** Faults start only after this time, so that the nodes can start and do some work first. */
 const FIRST_AT_MS = 500;
-/** Time between two restarts of a rolling restart. */
+/** Maximum time between the restarts of two nodes in a rolling restart. */
 const ROLLING_MS_MAX = 3_000;
 /** If all nodes crash together, the crashes are at most this far apart. */
 const TOGETHER_MS_MAX = 50;
@@ -110,7 +110,10 @@ const CLASSES: Readonly<Record<string, readonly [countMax: number, make: Make]>>
   writeFails: [2, once("writeFails")],
 };
 
-/** Factors for the probability of some kinds of faults. Crashes and cut connections lead to new leaders, in which most bugs show. */
+/**
+ * Multipliers for the chance that a kind of fault occurs in a run (default 1). Crashes and network cuts are made more frequent, because
+ * they cause leader changes, which expose most bugs.
+ */
 const CHANCE_FACTORS: Readonly<Record<string, number>> = { kill: 2, powerLoss: 2, isolate: 2, cut: 1.5 };
 
 export function drawClusterFaults(draws: Draws, situation: Situation): readonly Fault[] {

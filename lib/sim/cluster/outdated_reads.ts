@@ -1,8 +1,8 @@
 /**
- * Relaxes the history checks for the reads that are allowed to be stale in a cluster:
- * - Metadata: an isolated broker answers from its own state, as in Apache Kafka.
- * - The HTTP API, which shows the state of one node.
- * - Records and offsets over Kafka's protocol, but only if clocks drift. Otherwise the leader's lease prevents stale reads.
+ * Relaxes the history checks for a cluster, where these reads may be stale:
+ * - Metadata reads, because an isolated broker answers from its own state, as in Apache Kafka.
+ * - Reads through the HTTP API, because it shows the state of one node.
+ * - Reads of records and offsets through Kafka's protocol, but only if clocks drift, which makes leader leases unreliable.
  */
 import type { History, HistoryEvent } from "../history.ts";
 
@@ -12,7 +12,8 @@ const METADATA_READS: Kinds = new Set<HistoryEvent["kind"]>(["listed", "describe
 const ALL_READS: Kinds = new Set<HistoryEvent["kind"]>([...METADATA_READS, "read", "endOffsetSeen", "logStartSeen", "committedOffsetSeen"]);
 
 /**
- * Returns the history with every possibly stale read backdated to start at time 0, so that the checks accept any older state as its result.
+ * Returns a copy of the history in which every read that may be stale starts at time 0. The checks then accept any older state as the
+ * result of such a read.
  * @param healedAt time from which each partition has only one leader. Later reads are not changed.
  * @param hasDrift whether clocks have run at different speeds.
  */

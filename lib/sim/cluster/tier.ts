@@ -14,7 +14,7 @@ import { drawClusterFaults } from "./draw_faults.ts";
 const NODES = 3;
 const HORIZON_MS = 10_000;
 const GROUPS_HORIZON_MS = 20_000;
-/** Workloads create a few more machines than there are clients, for example to set up topics. */
+/** Number of additional client machines that faults can target. Workloads create such machines for tasks like setting up topics. */
 const EXTRA_MACHINES = 2;
 /** Workloads that work in a cluster, because their clients send each request to the node that is responsible for it. */
 const KINDS = ["log", "sequences", "groups", "retention", "topics"] as const;
@@ -24,11 +24,14 @@ const KINDS = ["log", "sequences", "groups", "retention", "topics"] as const;
  */
 const WITHOUT_LOSSES = { acks1Share: 0, retentionBytes: 0, retentionMs: 0 };
 /**
- * Disk timeouts long enough to keep a slow disk from causing repeated coordinator failovers. Used with the consumer protocol (KIP-848):
- * each failover resets the session timers, so a crashed member would never expire and release its partitions.
+ * Long disk timeouts for runs with the consumer protocol (KIP-848). With short ones, a slow disk causes repeated coordinator failovers.
+ * Each failover resets the session timers, so a crashed member would never expire.
  */
 const STEADY_COORDINATOR = { "wal.sync.stall.ms": 1_000, "wal.sync.exit.ms": 10_000 };
-/** Smallest receive window of a connection. With less, messages between the nodes would take seconds on a slow network, and none could stay connected. */
+/**
+ * Minimum TCP receive window. With a smaller one, messages would take seconds on a slow network, and the nodes would lose their connections
+ * to each other.
+ */
 const WINDOW_BYTES_MIN = 1_024;
 const ELECTIONS_CHANCE = 0.5;
 /** Share of runs with transactions instead of another workload. */

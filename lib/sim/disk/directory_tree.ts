@@ -96,8 +96,7 @@ export class DirectoryTree {
 
   /**
    * Removes a directory with its content, starting with the innermost entries.
-   * @param entriesMax maximum number of entries to remove. A lower number than there are entries simulates a process that ends during the
-   * call.
+   * @param entriesMax stops after this many entries, to simulate a process that dies during the call.
    */
   removeDirectory(path: string, entriesMax = Infinity): void {
     const parts = this.#partsOf(path);
@@ -214,7 +213,7 @@ export class DirectoryTree {
     }
   }
 
-  /** Returns the file or directory at the path that consists of the first `count` parts. */
+  /** Looks up the path formed by the first `count` components of `parts`. Returns the file or directory, if it exists. */
   #find(parts: readonly string[], count: number): TreeNode | undefined {
     let node: TreeNode | undefined = this.#root;
     for (let at = 0; at < count; at++) node = node?.kind === "directory" ? node.entries.get(parts[at]!) : undefined;

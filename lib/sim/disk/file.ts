@@ -20,13 +20,10 @@ const copyBytes = Buffer.prototype.copy as unknown as (
   end: number,
 ) => number;
 
-/**
- * Version number of pages that contain only zeros. Every write gives its pages a new version number, so pages with equal versions have
- * equal content.
- */
+/** Version number reserved for pages that contain only zeros. All other pages get a new version number with each write. */
 const ZEROS = 0;
 
-/** A sync in progress, with a copy of the file's changes at the start of the sync. */
+/** A sync in progress. Holds a copy of the changes that were unsynced when it started. */
 export interface PendingSync {
   readonly pages: readonly number[];
   readonly versions: readonly number[];
@@ -55,7 +52,7 @@ export class SimFile {
   readonly #version: number[] = [];
   readonly #durableVersion: number[] = [];
   readonly #durableOrder: number[] = [];
-  /** By page: true if the next sync will write the page. As on Linux, a failed sync clears the flag without making the page durable. */
+  /** Dirty flag of each page: true if the next sync will write it. As on Linux, a failed sync also clears the flag. */
   readonly #dirty: boolean[] = [];
   /** All pages whose current and durable versions may differ. */
   readonly #changedPages = new Set<number>();
@@ -67,7 +64,7 @@ export class SimFile {
   /** The smallest size to which the file was truncated since the last sync. Infinity if it was not truncated. */
   #truncatedTo = Infinity;
   #sizeOrder = 0;
-  /** Sequence number of the latest sync or O_DSYNC write. These numbers keep a slow sync from overwriting newer durable data. */
+  /** Sequence number of the latest sync or O_DSYNC write. Used to order them, so that a slow sync cannot overwrite newer durable data. */
   #lastOrder = 0;
 
   get size(): number {
@@ -137,7 +134,7 @@ export class SimFile {
     if (this.#sizeOrder < order) this.#makeSizeDurable(size, truncatedTo, order);
   }
 
-  /** Ends a failed sync. The next sync does not write its pages again, as on Linux. */
+  /** Ends a failed sync. As on Linux, its pages stay marked as clean, so the next sync does not write them. */
   failSync(sync: PendingSync): void {
     const at = this.#pendingSyncs.indexOf(sync);
     if (at >= 0) this.#pendingSyncs.splice(at, 1);
@@ -256,7 +253,7 @@ export class SimFile {
     }
   }
 
-  /** Sets the current content from `size` to `end` to zero. */
+  /** Fills the current content with zeros from offset `size` to offset `end`. */
   #zeroFrom(size: number, end: number): void {
     const first = Math.floor(size / PAGE_BYTES);
     const last = Math.min(this.#pages, Math.ceil(end / PAGE_BYTES));
@@ -353,7 +350,10 @@ function grown(bytes: Uint8Array<ArrayBuffer>, length: number): Uint8Array<Array
   return larger;
 }
 
-/** Copies bytes from `offset` on, and returns their number. @param available number of bytes from `offset` to the end of the file. */
+/**
+ * Copies `bytes` from `offset` on to `into`, and pads with zeros past the end of `bytes`. Returns the number of bytes read.
+ * @param available number of bytes from `offset` to the end of the file.
+ */
 function copyFrom(bytes: Uint8Array, into: Uint8Array, offset: number, available: number): number {
   const count = Math.max(0, Math.min(into.length, available));
   const stored = Math.max(0, Math.min(count, bytes.length - offset));

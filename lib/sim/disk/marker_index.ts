@@ -69,7 +69,7 @@ function idOf(marker: string): number {
   return bytes.length === MARKER_BYTES ? idAt(bytes, 0) : -1;
 }
 
-/** Returns the id of the marker at this position, or -1. */
+/** Parses the record marker that starts at `at`. Returns its numeric id, or -1 if no marker starts there. */
 function idAt(bytes: Uint8Array, at: number): number {
   if (bytes[at] !== TILDE || bytes[at + MARKER_BYTES - 1] !== TILDE) return -1;
   let id = 0;

@@ -168,8 +168,8 @@ export class SimMount implements Disk {
   }
 
   /**
-   * Executes a call that only needs the page cache.
-   * @param interrupted effect that the call may still have if the process ends before the call does.
+   * Executes a disk call that only needs the page cache.
+   * @param interrupted may run instead of `effect` if the process dies during the call.
    */
   callWithoutDevice<T>(
     kind: string,

@@ -7,7 +7,7 @@ import type { Owner } from "../world.ts";
 export interface SimDisk {
   /** Returns the disk as one process sees it. After the end of the process, its calls in progress may still take effect. */
   mount(owner: Owner, deadlines: Deadlines): Disk;
-  /** Handles the end of the process, or a power loss. Interrupts its calls and releases its locks. */
+  /** Called when the process dies or the machine loses power. Interrupts the process's pending calls and releases its locks. */
   end(kind: EndKind): void;
   /** Starts a fault. */
   apply(fault: DiskFault): void;

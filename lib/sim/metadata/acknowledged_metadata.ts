@@ -1,6 +1,6 @@
 /**
- * Remembers all changes of the cluster metadata that were acknowledged, and checks at the end of the run that every node has them. A
- * comparison of the nodes would not find a change that all of them have lost.
+ * Remembers all acknowledged changes of the cluster metadata, and checks at the end of the run that every node has them. Just comparing the
+ * nodes with each other would miss a change that all of them have lost.
  */
 import type { MetadataImage } from "../../state/mod.ts";
 import type { World } from "../world.ts";

@@ -15,15 +15,12 @@ import { ModelDisk } from "../raft/disk.ts";
 import type { ClusterContext, Member, ProposalOutcome, StateMachineFactory } from "../raft/member.ts";
 import { AcknowledgedMetadata } from "./acknowledged_metadata.ts";
 
-/** Time limit for the start of a node. Longer than any run, so that a start that hangs is reported as a bug and not as a timeout. */
+/** Startup timeout of a node. It is longer than any run, so a startup that hangs never times out and is reported as a bug. */
 const START_MS = 1_000_000;
 /** Time limit for one change of the metadata. */
 const PROPOSE_MS = 3_000;
 
-/**
- * The states of the nodes are compared after every entry whose index is a multiple of this number. Computing the hash of a state is too
- * slow for every entry.
- */
+/** Number of Raft entries between two comparisons of the nodes' state hashes. Hashing the state after every entry would be too slow. */
 const HASHED_EVERY = 16;
 
 const RULES: MetadataRules = {
@@ -38,7 +35,7 @@ const RULES: MetadataRules = {
   listDefault: () => null,
 };
 
-/** Small files and frequent checkpoints, so that a run of a few seconds creates as many of them as a real node in days. */
+/** Storage settings with small files and frequent checkpoints. A run of seconds then creates as many as a real node does in days. */
 const STORAGE: Partial<StorageSettings> = {
   walFileBytes: 64 * 1024,
   checkpointWalBytes: 16 * 1024,
@@ -63,10 +60,10 @@ class MetadataMember implements Member {
   readonly #context: ClusterContext;
   readonly #acknowledged: AcknowledgedMetadata;
   readonly #files: PageCacheDisk | null;
-  /** Whether the last process was a learner when it ended. Used only for nodes with real storage. */
+  /** Whether this node was a Raft learner when its process last ended. Used only for nodes with real storage. */
   #wasLearner = true;
   #controller: NodeController | null = null;
-  /** Hash of the snapshot that the latest process of this node has read at its start. Null if there was none. */
+  /** Hash of the snapshot that this node loaded at its last start. Null if there was none. */
   #startedFrom: string | null = null;
   #pending = new Set<(outcome: ProposalOutcome) => void>();
   /** Names of the topics that this node has created and not deleted. */

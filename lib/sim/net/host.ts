@@ -2,7 +2,7 @@
 import type { HttpHandler, Socket, SocketHandler } from "../../io/mod.ts";
 import type { Owner } from "../world.ts";
 
-/** Waits until a machine has power again. `Host` then calls `onPowerUp`. */
+/** A listener that `Host` notifies when a machine has power again. */
 export interface PowerListener {
   onPowerUp(): void;
 }

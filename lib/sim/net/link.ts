@@ -14,7 +14,7 @@ export interface Transfer {
   speedUp(): void;
 }
 
-/** Maximum time that one packet occupies the link. A slow link therefore uses smaller packets. */
+/** Maximum time to transmit one packet. Slow links use smaller packets to stay within it. */
 const PIECE_MS = 5;
 const PIECE_BYTES_MIN = 64;
 
@@ -52,7 +52,7 @@ export class Link {
     return this.#cuts.size > 0;
   }
 
-  /** Bytes that the link transfers in one step. Smaller on slow links, so that a step never takes long. */
+  /** Maximum packet size in bytes. It shrinks with the bandwidth, so that one packet never occupies the link for long. */
   get pieceBytesMax(): number {
     return Math.max(PIECE_BYTES_MIN, Math.min(CHUNK_BYTES_MAX, Math.floor(this.#bytesPerMs * PIECE_MS)));
   }

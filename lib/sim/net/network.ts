@@ -35,7 +35,7 @@ interface Connection {
   readonly streams: readonly [Stream, Stream];
 }
 
-/** An HTTP request without a response. If the connection breaks, the client does not know whether the server has handled the request. */
+/** An HTTP request that is waiting for its response. `fail` is called if the connection breaks first. */
 interface HttpExchange {
   readonly hosts: readonly [string, string];
   fail(code: string): void;
@@ -112,7 +112,7 @@ export class Network implements SimNet {
 
   /**
    * Ends all network cuts and bandwidth limits, and reduces packet loss to the default, so that the clients can finish in time.
-   * @param host ends only the network cuts and bandwidth limits of this machine.
+   * @param host if given, only the links of this machine are healed, and packet loss stays unchanged.
    */
   heal(host?: string): void {
     if (host !== undefined) {
@@ -202,8 +202,8 @@ export class Network implements SimNet {
   }
 
   /**
-   * Connects to a port: repeats the first packet of the TCP handshake until the other machine answers.
-   * @param answered gets the open port, or null if the port is closed. If the other machine does not answer, gets null and an error code.
+   * Simulates the TCP handshake: resends the SYN until the other machine answers or the attempts run out.
+   * @param answered called with the open port, or with null if the port is closed. After a timeout, called with null and `ETIMEDOUT`.
    */
   #handshake(
     { owner, host }: Caller,

@@ -45,7 +45,7 @@ export const NETWORK_DEFAULTS: NetworkOptions = {
 
 /** Maximum number of bytes that a reader gets at once. */
 export const CHUNK_BYTES_MAX = 64 * 1024;
-/** Shortest and longest time until TCP sends a lost packet again. Real TCP doubles the time with each attempt. */
+/** Lower and upper bound of the TCP retransmission timeout. */
 export const RETRANSMIT_MS = 200;
 export const RETRANSMIT_MS_MAX = 3_000;
 /** Time until an unanswered connection attempt is repeated. Doubles with each attempt. */

@@ -114,8 +114,8 @@ export class Stream implements Transfer {
   }
 
   /**
-   * Resets the connection on behalf of the sender. If the network is cut, the reset is lost, and the receiver notices the end only by its
-   * keepalive timeout.
+   * Sends a TCP reset from the sender to the receiver. If the network is cut, the reset is lost, and the receiver's side stays open until
+   * its keepalive timeout.
    */
   abort(): void {
     this.truncate();
@@ -175,7 +175,7 @@ export class Stream implements Transfer {
     this.#schedule();
   }
 
-  /** Retries delivery to a machine that had no power. The machine then answers with a reset. */
+  /** Called when the receiver's machine has power again. Retries delivery, which the machine answers with a reset. */
   onPowerUp(): void {
     this.retry(this.#draws.between(0, 1000));
   }
@@ -258,7 +258,10 @@ export class Stream implements Transfer {
     });
   }
 
-  /** Answers data for a closed socket with a reset. A machine without power answers when it has power again. */
+  /**
+   * Sends a TCP reset to the sender, because data has arrived for a closed socket. If the receiver's machine is off, waits until it has
+   * power again.
+   */
   #answerWithReset(): void {
     this.#event = null;
     if (this.link.isCut) return this.link.stall(this);

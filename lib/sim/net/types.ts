@@ -13,6 +13,6 @@ export interface SimNet {
    */
   detach(owner: Owner, kind: EndKind): void;
   apply(fault: NetFault): void;
-  /** Ends all faults. A connection that has lost one of its ends stays open until the other end writes data or times out. */
+  /** Ends all faults. Half-open connections stay open until the surviving end writes data or times out. */
   heal(): void;
 }

@@ -6,8 +6,8 @@ import type { Oracle, Read } from "../history.ts";
 import { changesOf, eventsOf, happensBefore, lossesOf, mayHaveGaps, partitionName } from "./facts.ts";
 
 /**
- * Checks that each client reads every partition in order, without skipped or repeated records. A new assignment starts a new sequence,
- * because the member continues at the committed offset.
+ * Checks that each client reads every partition in order, without skipped or repeated records. The check starts over after each new
+ * assignment, because the member then resumes at the committed offset.
  */
 export const pollOrder: Oracle = (history) => {
   const problems: string[] = [];

@@ -1,6 +1,9 @@
 /**
- * Checks consumer groups: a partition has one owner per generation, members of older generations cannot commit, clients see the latest
- * committed offset, and members of the group have read every record below it. Source: KIP-62, KIP-429.
+ * Checks these rules for consumer groups (KIP-62, KIP-429):
+ * - A partition has one owner per generation.
+ * - Members of older generations cannot commit.
+ * - Clients see the latest committed offset.
+ * - The group has read every record below its committed offset.
  */
 import type { Assigned, Heartbeat, History, Oracle } from "../history.ts";
 import { changesOf, eventsOf, happensBefore, latestEffectAt, lossesOf, mayHaveGaps, partitionName } from "./facts.ts";
@@ -33,7 +36,7 @@ export const oneOwner: Oracle = (history) => {
 
 /**
  * Checks that a partition never has two owners with the consumer protocol (KIP-848). A member may get a partition only after the previous
- * owner has released the partition or was removed from the group. An owner counts as removed if its next heartbeat does not succeed.
+ * owner has released it or left the group. The check assumes that an owner has left if its next heartbeat fails.
  */
 export const exclusiveOwners: Oracle = (history) => {
   const problems: string[] = [];
@@ -94,9 +97,10 @@ export const generations: Oracle = (history) => {
 };
 
 /**
- * Checks that clients see the latest committed offset of each group and partition. -1 means that there is none. Concurrent operations are
- * judged by the rules of `register.ts`. After a topic is deleted, its committed offsets may remain visible for a while, as in Kafka. They
- * must be gone once a new topic of that name exists.
+ * Checks that clients see the latest committed offset of each group and partition, or -1 if there is none. `register.ts` has the rules for
+ * concurrent operations.
+ *
+ * As in Kafka, the offsets of a deleted topic may remain visible for a while. They must be gone once the topic is recreated.
  */
 export const committedOffsets: Oracle = (history) => {
   const created = changesOf(history, "createTopic").filter(({ outcome }) => outcome === "ok");
@@ -149,7 +153,7 @@ export const groupSkips: Oracle = (history) => {
     if (!offsets.has(offset)) offsets.set(offset, completedAt);
     read.set(key, offsets);
   }
-  /** By group and partition: the end of the offsets that were already checked for an earlier commit. */
+  /** For each group and partition: the offset below which records have already been checked. */
   const checkedBelow = new Map<string, number>();
   for (const commit of eventsOf(history, "committed")) {
     // A commit without a generation comes from an administrator, who may commit any offset.

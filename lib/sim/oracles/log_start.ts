@@ -64,7 +64,7 @@ const leastOf = (deletions: readonly Changed[]): number =>
   Math.max(0, ...deletions.filter(({ outcome }) => outcome === "ok").map(({ detail }) => Number(detail)));
 
 /**
- * Returns the highest log start offset that these DeleteRecords requests can have caused.
+ * Returns the highest log start offset that could result from these DeleteRecords requests.
  * @param all offset to assume if a request to delete all records got no response.
  */
 const mostOf = (deletions: readonly Changed[], all: number): number =>

@@ -11,10 +11,7 @@ export interface Write<Value> {
   /** Time at which the write completed. Infinity if the outcome is unknown, because the write may take effect at any later time. */
   readonly completedAt: number;
   readonly isCertain: boolean;
-  /**
-   * Generation of the group member that wrote a committed offset. The write has no effect if a newer generation has written before. Not set
-   * for other values.
-   */
+  /** Group generation of the writer. Set only for offset commits: a commit has no effect if a newer generation has already committed. */
   readonly fence?: number;
 }
 
@@ -29,7 +26,7 @@ export const initialWrite = <Value>(value: Value): Write<Value> => ({
   ...{ value, invokedAt: -Infinity, completedAt: -Number.MAX_VALUE, isCertain: true },
 });
 
-/** Returns the reads whose value was impossible at that time, each with a reason. */
+/** Returns the reads that saw a value that was never written or was already overwritten, each with the reason. */
 export function impossibleReads<Value, Read extends RegisterRead<Value>>(
   writes: readonly Write<Value>[],
   reads: readonly Read[],

@@ -1,18 +1,17 @@
 /**
- * Checks that the requests of a connection take effect in the order of sending, even if the client does not wait for responses. A response
- * must show the effects of all earlier requests and of no later one. Uses two values that never decrease: the end offset of a partition,
- * and the committed offset of a group that only this connection uses.
+ * Checks that the requests of a connection take effect in the order of sending, even if they are pipelined. A response must reflect all
+ * earlier requests and no later one. The check observes partition end offsets and committed offsets, which only increase in this test.
  */
 import type { HistoryEvent, Oracle } from "../history.ts";
 import { partitionName } from "./facts.ts";
 
 interface Request {
-  /** Identifies what the request reads or writes, and its connection. Requests with the same key must take effect in order. */
+  /** Identifies the connection and the offset that the request reads or writes. Requests with the same key must take effect in order. */
   readonly key: string;
   readonly position: number;
   readonly type: "write" | "read";
   readonly value: number;
-  /** False if it is unknown whether the request has set the value. */
+  /** True if the write is known to have taken effect. */
   readonly isCertain: boolean;
 }
 

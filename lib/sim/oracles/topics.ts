@@ -63,7 +63,7 @@ function withoutOpposite(kind: readonly Changed[], other: readonly Changed[]): r
   return problems;
 }
 
-/** Checks that clients see confirmed changes of topic settings. A setting that is not set on the topic counts as an empty text. */
+/** Checks that clients see confirmed changes of topic settings. An unset setting is treated as the empty string. */
 export const topicConfigs: Oracle = (history) => {
   const problems: string[] = [];
   const changes = eventsOf(history, "changed").filter(({ outcome }) => outcome !== "failed");

@@ -5,7 +5,7 @@
 import type { History, Oracle } from "../history.ts";
 import { byPartition, eventsOf, partitionName } from "./facts.ts";
 
-/** Checks that each complete read of all partitions has either all records of a transaction or none. */
+/** Checks that transactions are atomic: each final read at the end of the run must see all records of a transaction or none. */
 export const tornTransactions: Oracle = (history) => {
   const transactions = recordsByTransaction(history);
   return [...Map.groupBy(eventsOf(history, "finalRead"), ({ reader }) => reader)].flatMap(([reader, reads]) => {

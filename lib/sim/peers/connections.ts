@@ -35,7 +35,7 @@ export class PeerConnections implements RaftNetwork, NodeIsolation {
   readonly #voters: readonly Voter[];
   readonly #nodes: Node[] = [];
   readonly #delivery: DeliveryCheck;
-  /** Disconnects newly elected leaders. Null until the first fault of this kind. */
+  /** Isolates newly elected leaders. Created when the first `leaderCut` fault occurs. */
   #leaderIsolation: LeaderIsolation | null = null;
 
   constructor(world: World, voters: readonly NodeId[], knobs: Knobs) {

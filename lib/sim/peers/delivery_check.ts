@@ -6,7 +6,7 @@ import type { Message } from "../../raft/mod.ts";
 import { sameEntry } from "../raft/ledger.ts";
 import type { World } from "../world.ts";
 
-/** Number of snapshots to remember for each pair of nodes. Older ones are not sent any more. */
+/** Number of recently sent snapshots to remember for each pair of nodes. Older ones are assumed to be no longer in transit. */
 const SNAPSHOTS_MAX = 20;
 
 interface Route {

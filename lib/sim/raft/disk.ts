@@ -1,6 +1,6 @@
 /**
- * A simple replacement for the real Raft log store (`RaftStore`), much faster than real files on a simulated disk. It has at most one write
- * in progress. If a write is interrupted, fails or takes longer than its deadline, only a random first part of it is on disk.
+ * A simple, fast replacement for the real Raft log store (`RaftStore`). At most one write is in progress at a time. If a write is
+ * interrupted, fails or times out, only a random prefix of it reaches the disk.
  */
 import { type Deadline, DeadlineExceeded, type Disk, IoFailed } from "../../io/mod.ts";
 import type { Entry, HardState, SnapshotMeta } from "../../raft/mod.ts";
@@ -15,8 +15,9 @@ import { NO_FILES } from "../null_io.ts";
 /** Checks the changes of the data on disk. Its methods are called before each change is made. */
 export interface DiskObserver {
   /**
+   * Called before an entry is written to the disk of a node.
    * @param before term of the entry at the previous index.
-   * @param replaces the entry that was at this index on the disk, or null.
+   * @param replaces the entry that is overwritten, or null.
    */
   entryWritten(node: number, entry: Entry, before: number, replaces: Entry | null): void;
   snapshotWritten(node: number, meta: SnapshotMeta, data: Uint8Array, drops: readonly Entry[]): void;
@@ -116,10 +117,7 @@ export class ModelDisk implements SimDisk {
     return this.#pending !== null;
   }
 
-  /**
-   * Returns the term of an entry, or null if it is unknown. Of the entries that a snapshot has replaced, only the term of the last one is
-   * known.
-   */
+  /** Returns the term of the entry at `index`, or null if it is unknown. A snapshot keeps only the term of its last entry. */
   termAt(index: number): number | null {
     const at = index - this.snapshotIndex - 1;
     if (at === -1) return this.#snapshotTerm;
@@ -151,7 +149,7 @@ export class ModelDisk implements SimDisk {
     return NO_FILES;
   }
 
-  /** Interrupts the write in progress. Only a random first part of it is then on disk. */
+  /** Interrupts the write in progress, so that only a random prefix of it reaches the disk. */
   end(_kind: EndKind): void {
     const write = this.#pending;
     if (write === null) return;

@@ -25,12 +25,12 @@ const WORLD = {
   /** Number of additional bytes in each proposal. */
   padding: 0,
   /**
-   * Id of the flapping node: the only node that gets faults, which must not change the others' leader or term. 0 allows faults on all
-   * nodes.
+   * Id of the only node that gets faults (the flapping node), or 0 if all nodes get faults. A flapping node must not cause a new leader or
+   * term on the other nodes.
    */
   flap: 0,
   /**
-   * 1 if simulations of the cluster metadata store their log with the real storage on a simulated disk. 0 if they use the much faster
+   * Selects the Raft log store in simulations of the cluster metadata: 1 for the real storage on a simulated disk, 0 for the much faster
    * `ModelDisk`.
    */
   realStore: 0,

@@ -37,7 +37,7 @@ export class Links implements RaftNetwork, NodeIsolation {
   readonly #boxes: Mailbox[] = [];
   readonly #links: Link[] = [];
   #knobs: LinkKnobs;
-  /** Disconnects newly elected leaders. Null until the first fault of this kind, because the checks of each message take time. */
+  /** Isolates newly elected leaders. Created only when the first `leaderCut` fault occurs, because it slows down every message. */
   #leaderIsolation: LeaderIsolation | null = null;
 
   constructor(world: World, knobs: LinkKnobs) {

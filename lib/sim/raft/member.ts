@@ -19,17 +19,14 @@ export interface ClusterContext {
   readonly oracles: Oracles;
 }
 
-/** Outcome of a proposal. `unknown`: the node has lost its leadership or has ended, and the entry may be committed or not. */
+/** Outcome of a proposal. It is `unknown` if the node lost its leadership or died first: the entry may or may not be committed. */
 export type ProposalOutcome = "committed" | "unknown";
 
 /** Called once for each run. Returns functions that create the nodes of the run and read their snapshots. */
 export type StateMachineFactory = (world: World) => StateMachine;
 export interface StateMachine {
   member(id: NodeId, context: ClusterContext): Member;
-  /**
-   * Returns the index of the last entry in a snapshot, and a value that represents the state, for example a hash. Equal states must have
-   * equal values.
-   */
+  /** Decodes a snapshot. Returns the index of its last entry and a fingerprint of its state, such as a hash. */
   stateOf(meta: SnapshotMeta, data: Uint8Array): { readonly index: number; readonly state: number | string };
 }
 
@@ -39,7 +36,7 @@ export interface Member extends ObservedNode {
   readonly core: Raft | null;
   /** Index of the last entry that the running process has applied. */
   readonly applied: number;
-  /** A value that represents the state after the last applied entry, for example a hash. Equal states have equal values. */
+  /** Fingerprint of the state after the last applied entry, such as a hash. Used to compare nodes. */
   readonly state: number | string;
   /** Whether the node would start as a learner, which cannot vote. */
   readonly isLearner: boolean;

@@ -28,7 +28,7 @@ export interface ObservedNode {
   isDurable?(marker: string): boolean;
 }
 
-/** Returns the index of the last entry in a snapshot, and a value that represents the state. Equal states have equal values. */
+/** Decodes a snapshot. Returns the index of its last entry and a fingerprint of its state, such as a hash. */
 export type StateOf = (meta: SnapshotMeta, data: Uint8Array) => { readonly index: number; readonly state: number | string };
 
 export class Oracles implements DiskObserver {
@@ -36,7 +36,7 @@ export class Oracles implements DiskObserver {
   #nodes: readonly ObservedNode[] = [];
   #majority = 1;
   readonly #committedEntries: Entry[] = [];
-  /** By entry index: an upper bound for the term in which the entry was committed. Taken from the first node that applies the entry. */
+  /** For each entry index: the term of the first node that applied the entry. The entry was committed in that term or earlier. */
   readonly #committedIn: number[] = [];
   /** State after each entry, by entry index. It must be the same on all nodes. */
   readonly #states: (number | string)[] = [];
@@ -47,20 +47,17 @@ export class Oracles implements DiskObserver {
   /** All entries that were ever on a disk, by index and term. `before` is the term of the previous entry. */
   readonly #knownEntries = new Map<number, { readonly entry: Entry; readonly before: number }>();
   /**
-   * Terms of the entries that leaders have sent, as `[leader's term][entry index]`. Covers the last entry of each append message. Used to
-   * check that a follower has the entry on disk when it acknowledges that index.
+   * Term of the last entry in each append message, stored as `[leader's term][entry index]`. When a follower acknowledges an index, its
+   * disk must have an entry with this term there.
    */
   readonly #sentTerms: number[][] = [];
   /** Highest term of each node, according to its messages. It must never decrease. */
   readonly #highestTerm: number[] = [];
-  /**
-   * For each node: the newest term in which it has acknowledged entries, and the index of the last entry that it has acknowledged in that
-   * term.
-   */
+  /** Latest acknowledgement that each node has sent to a leader: the term, and the last log index acknowledged in that term. */
   readonly #acknowledgedEnds: { term: number; index: number }[] = [];
   /**
-   * By node: the last log index before its disk was replaced. For entries up to this index, the lost disk still counts towards the
-   * majority.
+   * For each node whose disk was replaced: the last log index on the old disk. The majority check still counts the node as having the
+   * entries up to this index.
    */
   readonly #replaced: number[] = [];
   /** State of each node at the last check. */
@@ -69,8 +66,8 @@ export class Oracles implements DiskObserver {
   /** The newest term with a leader. */
   #newestTerm = 0;
   /**
-   * For runs with faults on only one node (`#flappingNode`): the term of the first leader among the healthy nodes, or 0 before its
-   * election. A second election of a healthy node is a violation.
+   * Term in which a healthy node first became leader, or 0 until then. Used in runs where only `#flappingNode` has faults: in such a run,
+   * any further election of a healthy node is a violation.
    */
   #settledTerm = 0;
   #flappingNode: number;
@@ -92,7 +89,7 @@ export class Oracles implements DiskObserver {
     }
   }
 
-  /** Allows leader changes from now on, even if only one node has had faults. */
+  /** Turns off the check that the healthy nodes keep their leader. That check applies to runs in which only one node has faults. */
   allowLeaderChanges(): void {
     this.#flappingNode = 0;
   }
@@ -177,9 +174,9 @@ export class Oracles implements DiskObserver {
   }
 
   /**
-   * Reports a violation if it is unsafe for a node to overwrite its copy of a committed entry. The overwrite is safe only if this copy did
-   * not count towards the commit, and a majority still has the entry. This can happen when a node has not seen the newer term yet and
-   * accepts a delayed append from an earlier leader.
+   * Checks a node that overwrites its copy of a committed entry. This is legal when the node has not seen the newer term yet and accepts a
+   * delayed append from an earlier leader. Reports a violation if this copy counted towards the commit, or if the remaining copies are
+   * fewer than a majority.
    */
   #checkOverwrite(node: number, { index, term }: Entry): void {
     const others = this.#nodes.filter(({ id, disk }) => id !== node && disk!.holds(index, term)).length;
@@ -222,8 +219,8 @@ export class Oracles implements DiskObserver {
   }
 
   /**
-   * Checks an entry that a node applies.
-   * @param after index of the last entry that the node has applied before.
+   * Checks that a node applies entries in order, and only entries that are safely committed.
+   * @param after index of the previous entry that the node applied.
    */
   checkApplied(node: ObservedNode, entry: Entry, after: number): void {
     const { index } = entry;

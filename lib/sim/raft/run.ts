@@ -17,10 +17,7 @@ import { Oracles } from "./oracles.ts";
 const HEALED_MS = 120_000;
 /** Interval between proposals after the faults have ended. */
 const ASK_MS = 50;
-/**
- * A leader without connections must resign within `electionMinMs` times this number. The number is high enough for clock drift and late
- * timers.
- */
+/** Time limit for an isolated leader to resign, as a multiple of `electionMinMs`. Includes a margin for clock drift and late timers. */
 const RESIGNS_WITHIN = 3;
 /** Number of new entries that a majority of the nodes must be able to commit while the others are down or disconnected. */
 const NEW_ENTRIES = 3;
@@ -42,7 +39,7 @@ class Run {
   readonly #network: RaftNetwork;
   readonly #members: readonly Member[];
   readonly #chaos: Draws;
-  /** True after the faults have ended. Restarts of nodes that were scheduled before then do not happen any more. */
+  /** True once the faults have ended. Node restarts and resumes that the faults had scheduled are then skipped. */
   #healed = false;
   #proposals = 0;
   readonly #outcomes = { committed: 0, unknown: 0 };
@@ -122,8 +119,8 @@ class Run {
   };
 
   /**
-   * Replaces the disk of a node by an empty one. Does not do this while another node copies the log to its own new disk, because committed
-   * entries could then really be lost.
+   * Replaces the disk of a node with an empty one. Skipped while any node is still a learner that is catching up, because losing a second
+   * disk could destroy committed entries.
    */
   #replaceDisk(member: Member, forMs: number): void {
     const { disk } = member;
@@ -179,8 +176,8 @@ class Run {
   }
 
   /**
-   * First ends the faults of a random majority, which must elect a leader and commit entries without the other nodes. Then ends all faults,
-   * and all nodes must reach the same state.
+   * Checks recovery in two steps. First heals a random majority of the nodes, which must elect a leader and commit entries on their own.
+   * Then heals all nodes, which must reach the same state.
    */
   recovery(): void {
     if (this.#world.violation !== null) return;

@@ -62,7 +62,7 @@ function anything(draws: Draws, seed: number, nodes: number): Plan {
   return plan(draws, seed, nodes, knobs, faults);
 }
 
-/** Returns faults that replace disks. Each node stays down until no messages to or from its old process are in transit any more. */
+/** Returns faults that replace disks. The node stays down long enough for all messages to or from its old process to arrive. */
 function newDisks(draws: Draws, nodes: number, strayMs: number): Fault[] {
   if (!draws.chance(NEW_DISKS_SHARE)) return [];
   const faults: Fault[] = [];

@@ -48,9 +48,9 @@ export abstract class Actor implements Workload {
 
   /** True while an operation is pending. */
   protected abstract readonly isBusy: boolean;
-  /** Starts the next operations. Returns the delay until the next call in milliseconds, or nothing for a random delay. */
+  /** Starts the next operations. May return the delay in milliseconds until the next call of `act`. By default, the delay is random. */
   protected abstract act(node: RunningNode): number | void;
-  /** Called when the storage is open, at first and after each restart. */
+  /** Called each time the storage has been opened, including after restarts. */
   protected resumed(): void {}
   /** Called when the storage process has ended. Its pending operations will not complete. */
   protected lost(): void {}

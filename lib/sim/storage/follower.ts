@@ -32,7 +32,7 @@ export class Follower extends Actor {
   readonly #knobs: Knobs;
   readonly #hasTransactions: boolean;
   #waiting = 0;
-  /** True while the log is truncated or replaced by an empty one, or while its oldest records are deleted. */
+  /** True while a truncation, a log replacement or a deletion of old records is in progress. */
   #isChanging = false;
   /** Leader epoch of the next batch. */
   #epoch = 1;
@@ -167,7 +167,7 @@ export class Follower extends Actor {
     return markerBatch(bytes, this.run.nextMarker(), timestamp, { producerId, end: type });
   }
 
-  /** Checks that other followers could already read the new records, although they are not durable yet. */
+  /** Checks that newly appended records can be read from memory for replication before they are durable. */
   #readRecent(model: PartitionModel, log: PartitionLog, from: number): void {
     const read = log.readRecent(from, 1 << 20);
     if (read === null) throw new Violation(`${model.name}: the records from offset ${from} on are not in memory directly after an append`);
@@ -253,8 +253,8 @@ export class Follower extends Actor {
   }
 
   /**
-   * Schedules a checkpoint to race with a log change such as a truncation, at about the end of the change's first disk sync. Memory and
-   * files disagree at this moment, and the checkpoint must still be correct.
+   * Starts a checkpoint in the middle of a log change such as a truncation, near the end of the change's first disk sync. The in-memory
+   * state and the files differ at that moment, but the checkpoint must still be correct.
    */
   #checkpointMeanwhile({ storage, incarnation }: RunningNode): void {
     const { run, draws } = this;

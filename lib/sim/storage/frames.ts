@@ -1,6 +1,6 @@
 /**
- * Provides the buffers for appended batches, as a network connection does. When the storage releases a buffer, its content is overwritten.
- * If the storage still used the buffer, it would then store wrong data, and the run would report it.
+ * Provides the buffers for appended batches, as a network connection does. Each buffer is overwritten with garbage when it is released, so
+ * that a use after release shows up as corrupt data.
  */
 import type { Lease } from "../../io/mod.ts";
 import { Violation } from "../world.ts";

@@ -11,10 +11,7 @@ export class RetentionLimits {
   readonly #log: LogSettings;
   readonly #wall: () => number | null;
 
-  /**
-   * @param wall returns the wall clock of the machine, or null if the clock may have jumped. With null, every record counts as old, because
-   * the clock may have shown any time.
-   */
+  /** @param wall returns the machine's wall-clock time, or null if the clock may have jumped. In that case, any record may have expired. */
   constructor(log: LogSettings, wall: () => number | null) {
     this.isCompacted = log.cleanupPolicy.compact;
     this.isRetained = log.cleanupPolicy.delete && (log.retentionBytes >= 0 || log.retentionMs >= 0);

@@ -16,9 +16,9 @@ export class PartitionModel {
   readonly limits: RetentionLimits;
   /** All batches of the log in offset order. Only the log of a follower can have gaps between them. */
   #batches: StoredBatch[] = [];
-  /** Transactions in the log. Null if batches were removed: the next use then creates the list again. */
+  /** Cached list of the transactions in the log. Reset to null when batches are removed, and rebuilt on the next use. */
   #transactions: TransactionList | null = null;
-  /** The batches in the log, by the marker id of their first record. */
+  /** The batches in the log, keyed by the unique test id (marker) of their first record. */
   readonly #byMarker = new Map<number, StoredBatch>();
   /** Log end offset while the log is empty. */
   #emptyEnd = 0;
@@ -31,7 +31,7 @@ export class PartitionModel {
   acknowledgedEnd = 0;
   /** The most recent log start offset that the storage has reported. It must never decrease. */
   start = 0;
-  /** The largest offset up to which a client has requested to delete records. */
+  /** The highest offset that a client has passed to a request to delete records. */
   requestedStart = 0;
   /** Target offset of the truncation in progress, or null. */
   #truncatingTo: number | null = null;
@@ -39,12 +39,9 @@ export class PartitionModel {
   #restartingAt: number | null = null;
   /** The largest high watermark that was reported to the log of a follower. */
   committedEnd = 0;
-  /**
-   * True if the content is unknown, because the disk lost power after it had reported syncs that it had not done. The log is not checked
-   * any more.
-   */
+  /** True if a power loss after faked syncs has left the content of the log unknown. The log is then no longer checked. */
   isUnknown = false;
-  /** Number of truncations so far. If it changes during a read, the result of the read cannot be checked. */
+  /** Number of truncations so far. A read that overlaps a truncation cannot be checked, and this counter detects the overlap. */
   truncations = 0;
   /** True if the storage has taken the log offline because of an injected disk fault. The next start tries to open it again. */
   isOffline = false;
@@ -104,8 +101,8 @@ export class PartitionModel {
   }
 
   /**
-   * True if this empty follower log starts in the middle of a batch, as can happen after `restartAt`. The simulation treats every odd start
-   * offset as such a case: the first batch from the leader then begins one offset before the log start.
+   * True if this follower log is empty and starts in the middle of the leader's next batch, as can happen after `restartAt`. To cover this
+   * case, the simulated leader begins its batch one offset early whenever the log start offset is odd.
    */
   get isSplitAtStart(): boolean {
     return this.hasGaps && this.#batches.length === 0 && this.start === this.#emptyEnd && this.start % 2 === 1;
@@ -216,9 +213,9 @@ export class PartitionModel {
   }
 
   /**
-   * Updates the model if recovery returned an unacknowledged batch with an older leader epoch. Example: a power loss tears the batch's WAL
-   * frame, and the batch is written again at the same offset in a newer epoch. Both frames end with the same bytes, so the second write can
-   * make the torn frame valid again.
+   * Updates the model if recovery brought back an older copy of an unacknowledged batch, with an earlier leader epoch. This happens if a
+   * power loss tears the batch's WAL frame and the batch is then rewritten at the same offset. Both frames end with the same bytes, so the
+   * second write can make the torn frame valid again.
    */
   #restoreCopies(epochAt: (offset: number) => number): void {
     for (let at = this.#batches.length - 1; at >= 0; at--) {
@@ -234,9 +231,8 @@ export class PartitionModel {
   }
 
   /**
-   * Accepts the content of the log as the expected content. Call this after the disk has lost data that it had reported as synced: the log
-   * may then end too early, even before acknowledged batches. Checks that every remaining batch was once written at its offset, and that
-   * there are no gaps.
+   * Resets the model to the content of the recovered log. Call this after the disk has lost data that it had reported as synced, so even
+   * acknowledged batches may be missing. Still checks that there are no gaps, and that each batch was really written at its offset.
    */
   recoveredFromLies(start: number, end: number, chunks: readonly Uint8Array[]): void {
     this.#truncatingTo = this.#restartingAt = null;
@@ -285,7 +281,7 @@ export class PartitionModel {
     return -1;
   }
 
-  /** Returns the first offset between `from` and `end` with the largest timestamp, or -1. */
+  /** Returns the offset of the record with the largest timestamp between `from` and `end`, or -1. On a tie, returns the first. */
   largestIn(from: number, end: number): number {
     let largest = -1, largestMs = -1;
     for (let at = this.#indexOf(from); at < this.#batches.length && this.#batches[at]!.base < end; at++) {
@@ -296,10 +292,10 @@ export class PartitionModel {
   }
 
   /**
-   * Checks the result of a read from offset `from`. It must have complete batches in order, without gaps and with the written content.
-   * @param limit end of the readable records.
-   * @param seen for compacted topics: gets the offsets of all returned records.
-   * @returns the next offset.
+   * Checks that a read from offset `from` returned complete batches, in order, without gaps and with the content that was written.
+   * @param limit offset below which records are readable.
+   * @param seen if given, collects the offsets of all returned records. Used for compacted topics.
+   * @returns the next offset to read.
    */
   checkRead(chunks: readonly Uint8Array[], from: number, limit: number, seen: Set<number> | null = null): number {
     const next = this.checkContent(chunks, from, seen);
@@ -360,7 +356,7 @@ export class PartitionModel {
     return last + 1;
   }
 
-  /** Returns the log end after a truncation to `offset`: the end of the last batch that does not contain `offset` or later records. */
+  /** Returns the log end offset after a truncation to `offset`. A batch that contains `offset` is removed whole. */
   batchBoundary(offset: number): number {
     const at = this.#indexOf(offset);
     return Math.max(at === 0 ? this.#emptyEnd : this.#batches[at - 1]!.last + 1, Math.min(offset, this.start));

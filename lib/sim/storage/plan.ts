@@ -106,7 +106,7 @@ function workloadsOf(draws: Draws): WorkloadPlan[] {
 
 const CHORES = [["restart", 0.25, 2_000, 8_000], ["checkpoint", 0.3, 500, 5_000], ["maintain", 0.5, 500, 5_000]] as const;
 
-/** For topics with retention or compaction: the share for which this node is a follower instead of the leader. */
+/** Chance that the simulated node is a follower of a topic instead of its leader. Applies to topics with retention or compaction. */
 const FOLLOWED_CHANCE = 0.25;
 
 function topicOf(draws: Draws, kind: string, thinkMs: number): WorkloadPlan {

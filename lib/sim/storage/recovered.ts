@@ -13,19 +13,19 @@ const READ_MS = 60_000;
 const PIECE_BYTES = 64 * 1024;
 
 /**
- * Allowance in the WAL replay limit for Raft entries, log start changes and truncations. Unlike record batches, these entries are not
- * bounded by the size of the commit queue.
+ * Extra WAL bytes that recovery may replay, to allow for Raft entries, log start changes and truncations. The commit queue's size limit
+ * does not cover these entries.
  */
 const OTHER_ENTRIES_BYTES = 8 * 1024;
 /**
- * Allowance in the WAL replay limit for large group commits, which write each log's state to the WAL instead of its batches. Added only if
- * `largeCommitBytes` is below this value, because the states can then be larger than the batches.
+ * Extra WAL bytes that recovery may replay if `largeCommitBytes` is very small. A commit above that threshold writes each log's state to
+ * the WAL instead of its batches, and the states can be larger than the batches.
  */
 const STATES_BYTES = 4 * 1024;
 
 /**
- * Checks that a start reads only a limited part of the write-ahead log. This must be true even after many processes were killed before they
- * could write a checkpoint. @throws {Violation}
+ * Checks that recovery replayed no more of the write-ahead log than its limit allows. The limit must hold even after many crashes in a row
+ * without a checkpoint. @throws {Violation}
  */
 export function checkRecoveryWork(run: StorageRun, { replayedBytes }: NodeStorage): void {
   // The disk may have lost the newest checkpoint.

@@ -42,7 +42,8 @@ export interface Workload {
 
 export const DIRECTORY = "/data";
 /**
- * Time for which the disk can be full before Raft writes may time out: their 10 s deadline, minus 1 s for the storage to notice free space.
+ * Longest time that the disk can stay full without a Raft write timing out. The write timeout is 10 s, and the storage needs up to 1 s to
+ * notice free space.
  */
 const FULL_MS_MAX = 9_000;
 const CLOSE_MS = 30_000;
@@ -58,8 +59,7 @@ export class StorageRun {
   readonly workloads: Workload[] = [];
   readonly counts = { appended: 0, acknowledged: 0, duplicates: 0, refused: 0, read: 0, starts: 0, raft: 0, cuts: 0 };
   /**
-   * Kinds of faults that have happened since the start of the run or the last `forgetFaults()`. An error that one of them can cause is no
-   * bug.
+   * Kinds of faults injected since the run started or `forgetFaults()` was last called. Errors that these faults can cause are tolerated.
    */
   readonly pastFaults = new Set<string>();
   /**
@@ -67,20 +67,20 @@ export class StorageRun {
    * never written must not appear.
    */
   mayMissData = false;
-  /** True if the storage refuses to open, because data is lost that the disk had reported as synced. */
+  /** True if the storage refuses to open because the disk has lost data that it had reported as synced. */
   refusesToStart = false;
   /** True if a new process starts after each exit. */
   restarts = true;
   serving: RunningNode | null = null;
   largestBatchBytes = 0;
   /**
-   * True if the storage may forget a producer that still retries a batch, because its limits for producers are low in this run. The batch
-   * may then appear twice.
+   * True if the storage may drop a producer's state while the producer is still retrying, so that a batch can appear twice. This happens in
+   * runs with low limits for producer state, or with clock jumps.
    */
   readonly mayForgetProducers: boolean;
   /** True if the wall clock never jumps in this run. */
   readonly hasSteadyClock: boolean;
-  /** True if faults that overlap keep the disk full for longer than the deadline of Raft's writes. */
+  /** True if overlapping `diskFull` faults last long enough for Raft writes to time out. */
   readonly #isFullForLong: boolean;
   #markers = 0;
   /** Number of failed starts since the last successful one. */
@@ -166,7 +166,7 @@ export class StorageRun {
     for (const workload of this.workloads) workload.ended();
   }
 
-  /** Ends all faults. Until `forgetFaults` is called, errors that they may have caused are no bugs. */
+  /** Ends all faults. Errors that they may have caused are still tolerated until `forgetFaults` is called. */
   heal(): void {
     this.disk.heal();
     this.machine.clock.drift(1);

@@ -4,11 +4,9 @@ import { Violation } from "../world.ts";
 import type { RunningNode, StorageRun } from "./run.ts";
 
 const EVERY_MS = 400;
-/** Extra time beyond `syncStalledMs` in which the storage must report a stalled sync, because timers fire late. */
+/** Tolerance for late timers: the storage must report a stalled sync within `syncStalledMs` plus this time. */
 const LATE_MS = 30;
-/**
- * Number of files that may be open beyond the limit of the file cache: for writers, a checkpoint, maintenance, the inspection and readers.
- */
+/** Number of open files allowed above the file cache's limit, because reads, writes and background tasks keep files open while they run. */
 const FILES_IN_USE_MAX = 16;
 
 export function watchAccounts(run: StorageRun): void {

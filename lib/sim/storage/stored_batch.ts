@@ -30,7 +30,7 @@ export interface StoredBatch extends NewBatch {
   readonly earlier: StoredBatch | null;
 }
 
-/** Returns whether `one` has `size` bytes and equals the bytes of `other` at position `at`. */
+/** Returns whether `one` equals the `size` bytes of `other` that start at `at`. */
 export function areEqual(one: Uint8Array, other: Uint8Array, at: number, size: number): boolean {
   if (one.length !== size) return false;
   for (let i = 0; i < size; i++) if (one[i] !== other[at + i]) return false;

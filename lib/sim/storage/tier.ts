@@ -18,7 +18,7 @@ import { Writer } from "./writer.ts";
 
 /** Time limit for each step after the last fault, in virtual milliseconds. */
 const CONVERGE_MS = 120_000;
-/** Some crashes wait for the next disk write, to interrupt it. After this time they happen even without a disk write. */
+/** Maximum time that a crash is delayed in order to interrupt a disk write. If no write starts by then, the crash happens anyway. */
 const AIM_MS = 400;
 
 export const storageTier: Tier = { name: "storage", plan: planOf, run: (plan, trace) => runStorage(plan, trace === true) };

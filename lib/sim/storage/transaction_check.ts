@@ -5,8 +5,8 @@ import { Violation } from "../world.ts";
 import type { PartitionModel } from "./partition_model.ts";
 
 /**
- * Returns the expected last stable offset: the start of the oldest transaction that is open or whose marker is not committed. If there is
- * no such transaction, the log end.
+ * Returns the expected last stable offset: the start of the oldest undecided transaction, or the log end if there is none. A transaction is
+ * undecided until its commit or abort marker is below the high watermark.
  */
 export function firstUnstable(model: PartitionModel, { logStartOffset, logEndOffset, highWatermark }: PartitionLog): number {
   return Math.min(logEndOffset, Math.max(logStartOffset, model.transactions.undecidedFrom(highWatermark)));
@@ -36,8 +36,8 @@ export async function checkAborted(model: PartitionModel, log: PartitionLog): Pr
 const nameOf = ({ producerId, firstOffset }: AbortedTransaction): string => `${producerId}@${firstOffset}`;
 
 /**
- * Skips the records of aborted transactions as a consumer does, and checks that these are the right ones.
- * @param isCommitted whether the read must not return records of open transactions.
+ * Filters a read by its list of aborted transactions, as a consumer does, and checks that exactly the aborted records are dropped.
+ * @param isCommitted true for a `read_committed` read, which must not return records of open transactions.
  * @throws {Violation}
  */
 export function checkVisible(

@@ -47,14 +47,17 @@ export class TransactionList {
     return this.#byBatch.get(batch) ?? null;
   }
 
-  /** Returns the first offset of the oldest transaction that is open or whose marker is at or above the high watermark. Infinity if there is none. */
+  /**
+   * Returns the first offset of the oldest undecided transaction, or Infinity if there is none. A transaction is undecided until its commit
+   * or abort marker is below the high watermark.
+   */
   undecidedFrom(highWatermark: number): number {
     return this.all.find(({ lastOffset }) => lastOffset >= highWatermark)?.firstOffset ?? Infinity;
   }
 
   /**
-   * Returns the offsets to store in this producer's abort marker: where its open transaction starts, and where the oldest other open
-   * transaction starts. Null if the producer has no open transaction.
+   * Returns the two offsets for this producer's abort marker: the start of its own open transaction, and the start of the oldest open
+   * transaction of any other producer. Returns null if the producer has no open transaction.
    */
   abortedOffsets(producerId: number): AbortedOffsets | null {
     const transaction = this.#open.get(producerId);

@@ -17,12 +17,12 @@ import { createTopic, partitionsOf } from "./set_up.ts";
 import type { Workload } from "./types.ts";
 import { WireConnection } from "./wire.ts";
 
-/** The former name of this workload. It must not change: saved scripts contain it, and the random numbers of a run depend on it. */
+/** Name of this workload in plans. Do not change it: saved scripts contain it, and it seeds the random numbers of a run. */
 const KIND = "doors";
 /** Topics of the workload: offsets are committed for `TOPIC`, and records are deleted from `TRUNCATED`. */
 const TOPIC = "doors";
 const TRUNCATED = "doors-cut";
-/** Prefix of topics that no client uses. They only make the lists of topics longer. */
+/** Name prefix of filler topics, which exist only to make topic listings longer. */
 const UNUSED = "doors-other";
 const GROUP = "doors-group";
 const RECORDERS = new Map([...ADMIN_RECORDERS, ...GROUP_RECORDERS]);
@@ -179,8 +179,8 @@ class ParityClient {
   }
 
   /**
-   * Sends a request twice with the same idempotency key. The broker must return the saved response without writing the record again. After
-   * a restart it may write the record again, because it keeps saved responses only in memory.
+   * Sends an HTTP produce request twice with the same idempotency key, and checks that the second gets the saved response. Skips the check
+   * if the broker may have restarted in between, because saved responses are kept only in memory.
    */
   async #repeatRequest(partition: number): Promise<void> {
     const restartDetector = await this.#openRestartDetector();
@@ -198,8 +198,8 @@ class ParityClient {
   }
 
   /**
-   * Opens a connection that the caller can check later: if it is closed, the broker may have restarted. Returns null if the broker is not
-   * available.
+   * Opens a connection for detecting a broker restart: as long as it stays open, the broker has not restarted. Returns null if the broker
+   * is unavailable.
    */
   async #openRestartDetector(): Promise<WireConnection | null> {
     const [host, port] = this.#client.context.bootstrap[0]!.split(":");

@@ -48,9 +48,9 @@ export class Client {
   }
 
   /**
-   * Starts an operation. Call this when the client sends the request. The operation is added to the history when it completes.
-   * @param onUnknown creates its history entry if the process ends first. Null: the history then does not contain the operation.
-   * @returns a function that completes the operation with its history entry, or with null to add none. Only the first call has an effect.
+   * Starts recording an operation. Call this when the client sends the request.
+   * @param onUnknown builds the history entry if the process dies before the operation completes. Pass null to record nothing in that case.
+   * @returns a function that completes the operation. Pass it the history entry, or null to record nothing. Only the first call counts.
    */
   invoke(onUnknown: EventBuilder | null): (event: EventBuilder | null) => void {
     const invokedAt = this.world.now;
@@ -84,8 +84,8 @@ export class Client {
   }
 
   /**
-   * Returns a new client name for the records of a single fetch. The checks require that one client reads records in order, but separate
-   * fetches have no guaranteed order.
+   * Returns a unique client name under which to record the results of one fetch. The checks expect each client to read in order, so
+   * independent fetches must appear as different clients.
    */
   nextReaderName(): string {
     return `${this.name}/${++this.#readings}`;

@@ -16,10 +16,7 @@ import {
 import type { Client } from "./client.ts";
 import { clientOptions, knob } from "./knobs.ts";
 
-/**
- * Highest request versions of older producers, which keep their epoch after a transaction. Newer producers get a new epoch for each
- * transaction (KIP-890).
- */
+/** Request versions for simulating a producer from before KIP-890, which keeps its epoch from one transaction to the next. */
 const OLD_VERSIONS = { addPartitions: 3, endTxn: 4, txnOffsetCommit: 4 };
 /** Maximum delay before `sendLate` sends a request again. */
 const LATE_MS_MAX = 10_000;
@@ -142,8 +139,8 @@ export class CoordinatorRequests {
   }
 
   /**
-   * Sometimes sends a request again after a random delay, like a slow network. By then the request must have no effect, so its response is
-   * ignored.
+   * Sometimes sends a duplicate of a request after a random delay, to simulate a slow network. The response is ignored: the checks at the
+   * end of the run detect any harm that the duplicate does.
    */
   sendLate(send: (cluster: Cluster) => Promise<unknown>): void {
     const { draws, context } = this.#client;

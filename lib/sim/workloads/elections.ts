@@ -1,6 +1,6 @@
 /**
- * Clients of a cluster that trigger elections of preferred leaders and read the end offsets of all partitions, while clients of other
- * workloads use these partitions. No client may see an end offset that is lower than an earlier one.
+ * A workload that triggers preferred leader elections and reads the end offsets of all partitions, while other workloads use those
+ * partitions. An end offset must never go backwards.
  */
 import { KafkaError, openAdmin, openCluster } from "../../client/mod.ts";
 import { ElectLeaders } from "../../protocol/mod.ts";

@@ -127,7 +127,7 @@ export const GROUP_KINDS: ReadonlySet<string> = new Set([groups.kind, consumerGr
 /** Share of group workloads with the consumer protocol. */
 const CONSUMER_PROTOCOL_CHANCE = 0.4;
 
-/** Returns the given workload kind. Sometimes replaces a classic group by a group with the consumer protocol. */
+/** Returns `kind`, but sometimes replaces the classic group workload with its variant for the consumer protocol (KIP-848). */
 export const withGroupProtocol = (kind: string, draws: Draws): string =>
   kind === groups.kind && draws.chance(CONSUMER_PROTOCOL_CHANCE) ? CONSUMER_PROTOCOL : kind;
 

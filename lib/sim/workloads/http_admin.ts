@@ -99,8 +99,8 @@ export class HttpAdmin {
 
   /**
    * Produces one record.
-   * @param repeatKey idempotency key, if the caller will repeat the request. The log may then contain the record twice, because a restarted
-   * broker does not remember the key.
+   * @param repeatKey idempotency key to use if the caller plans to repeat the request. A duplicate record is then tolerated, because the
+   * broker forgets the key when it restarts.
    * @returns the request and its outcome, so that the caller can repeat the request.
    */
   async produce(

@@ -10,7 +10,7 @@ import { knob } from "./knobs.ts";
 const BASE = "http://node1:9644";
 const TRIES_MAX = 5;
 const PAUSE_MS = 100;
-/** The broker sends this problem type if it is still executing an earlier request with the same idempotency key. */
+/** Problem type in the HTTP error response if the broker is still executing an earlier request with the same idempotency key. */
 const KEY_IN_USE = "/v1/docs#problem-key-in-use";
 
 // deno-lint-ignore no-explicit-any -- the type of a body depends on the operation
@@ -19,7 +19,7 @@ type Body = any;
 export interface HttpResponse {
   readonly status: number;
   readonly body: Body;
-  /** True if the broker did not execute the request, but sent its saved response to an earlier one with the same idempotency key. */
+  /** True if this is a replay: the broker recognized the idempotency key and returned the saved response without executing the request. */
   readonly isReplayed: boolean;
 }
 
@@ -28,10 +28,7 @@ export interface HttpResult {
   readonly outcome: RequestOutcome;
   /** The response that ended the operation, or null if no request got one. */
   readonly response: HttpResponse | null;
-  /**
-   * True if the broker has certainly executed the operation at most once: the client sent it once, or the second request got the saved
-   * response to the first one.
-   */
+  /** True if the operation is known to have run at most once: either it was sent only once, or the retry got a replayed response. */
   readonly isOnce: boolean;
   /** True if a request without an idempotency key got no response. It may still take effect later. */
   readonly mayComeLate: boolean;

@@ -23,10 +23,10 @@ const SPAN_MS_MAX = 7_000;
 const SPREAD_CHANCE = 0.7;
 
 /**
- * Returns the pause between two operations. Usually the operations are spread over the time in which faults happen, because faults of an
- * idle broker reveal little.
+ * Returns a random pause between two operations. Usually the pause spreads the operations over the fault period, because faults reveal
+ * little while the broker is idle.
  * @param rounds number of operations.
- * @param longestMs longest pause if they are not spread.
+ * @param longestMs maximum pause in runs that do not spread the operations.
  */
 export function paceMs(draws: Draws, rounds: number, longestMs: number): number {
   const span = draws.between(SPAN_MS_MIN, SPAN_MS_MAX);

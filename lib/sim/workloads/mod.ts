@@ -15,7 +15,7 @@ export const WORKLOADS: ReadonlyMap<string, Workload> = new Map(
   [log, sequences, groups, topics, retention, pipeline, apiParity].map((workload) => [workload.kind, workload]),
 );
 
-/** Workloads that are not in `WORKLOADS`, because the plans select each of them with its own probability. */
+/** Special workloads. Plans select each of them with its own probability, instead of picking them from `WORKLOADS`. */
 const OTHERS: readonly Workload[] = [elections, transactions, consumerGroups];
 
 /** Returns a workload by name. @throws {RangeError} if it does not exist. */

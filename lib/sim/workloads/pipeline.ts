@@ -1,7 +1,9 @@
 /**
- * Clients send many requests of different types without waiting for the responses, and sometimes close the connection in between. Every
- * request must get one response, in the order of sending, and records must be in the log in this order. At the end, without faults, a
- * request that waits for an event, such as a new record, must be answered when the event happens and not at its timeout.
+ * A workload whose clients pipeline requests of many types and sometimes close their connections. Each request must get one response, and
+ * both responses and records must keep the order of sending.
+ *
+ * After the faults, it also checks that delayed requests, such as a fetch that waits for records, complete promptly and not at their
+ * timeout.
  */
 import { namedOracles, RECORD_ORACLES } from "../oracles/mod.ts";
 import { runClient } from "./client.ts";

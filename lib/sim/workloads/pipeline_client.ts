@@ -221,8 +221,8 @@ export class PipelineClient {
   }
 
   /**
-   * Commits a higher offset than all earlier requests, in a group that only this connection uses. The offset that a later request reads
-   * then shows which of the commits have taken effect.
+   * Commits an offset to a group that only this connection uses. The offset increases with each request, so reading it back shows which
+   * commit was the last to take effect.
    */
   async #commit(connection: WireConnection, partition: number): Promise<void> {
     const sent = this.#nextRequest();

@@ -41,8 +41,8 @@ export function producerKnobs(draws: Draws, operations: number): Knobs {
 }
 
 /**
- * Returns random settings for impatient producers: short delivery timeouts, long pauses between retries and a slow clock. Such a producer
- * often gives up between two attempts, and must then know which records may have been written.
+ * Returns random settings for impatient producers: short delivery timeouts, long retry backoffs and a slow clock. Such a producer often
+ * times out between two attempts, which tests whether it reports the outcome of its records correctly.
  */
 function hurriedKnobs(draws: Draws, lingerMs: number): Knobs {
   const requestTimeoutMs = atLeastOne(draws.skewed(200, 1_000));
@@ -156,7 +156,7 @@ export class RecordingProducer {
     context.count(outcome === "ok" ? "acknowledged" : outcome);
   }
 
-  /** Sends as many records as `budget` allows, to random partitions. Waits for earlier records only sometimes. */
+  /** Sends as many records as `budget` allows, to random partitions. Occasionally waits for all records in flight before sending more. */
   async sendMany(budget: Budget, topic: string, partitions: number): Promise<void> {
     const { context, draws } = this.#client;
     const inFlight: Promise<void>[] = [];

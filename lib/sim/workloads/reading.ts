@@ -84,7 +84,7 @@ export function recordRead(client: Client, { topic, partition, offset, value }: 
 const hasReached = (consumer: ConsumerApi, partitions: readonly TopicPartition[], ends: readonly number[]): boolean =>
   partitions.every((partition, at) => (consumer.position(partition) ?? -1) >= ends[at]!);
 
-/** Reads all data at the end of a run, for workloads with a single topic that has the name of the workload. */
+/** Reads all records of the topic that is named after the workload. Called at the end of a run. */
 export const readOwnTopic = (context: WorkloadContext, reader: string): Promise<void> =>
   runClient(
     context,
@@ -94,7 +94,7 @@ export const readOwnTopic = (context: WorkloadContext, reader: string): Promise<
 
 /**
  * Reads all records of the partitions and adds them to the history. Omits records that retention deletes meanwhile.
- * @param reader name of this read. All data is read several times.
+ * @param reader name that distinguishes this pass in the history, because a run reads all data more than once.
  */
 export async function readAllRecords(
   client: Client,

@@ -23,7 +23,7 @@ import type { Client } from "./client.ts";
 
 /** Adds one request to the history when its outcome is known. Either `replied` or `failed` is called, and only once. */
 export interface RequestRecorder<Reply> {
-  /** If set, this request is sent instead of the original one. Used to add a unique text, which the simulator can find on the disk. */
+  /** Replacement for the original request, if set. Lets the recorder insert a unique marker that the simulator can later find on disk. */
   readonly request?: unknown;
   replied(reply: Reply): void;
   failed(outcome: RequestOutcome): void;
@@ -32,7 +32,7 @@ export interface RequestRecorder<Reply> {
 /** Functions that create the `RequestRecorder` of a request, by Kafka API key. Requests of all other APIs are not added to the history. */
 type Recorders = ReadonlyMap<number, (client: Client, request: never) => RequestRecorder<never>>;
 
-/** Only offset commits faster than this are checked for durability. After a slower one, compaction may already have removed the record. */
+/** An offset commit is checked for durability only if it completes within this time. After that, compaction may have removed its record. */
 const NOT_COMPACTED_MS = 100;
 
 /** After these errors, it is unknown whether the broker has executed the request. */

@@ -19,10 +19,7 @@ const BY_NAME_MAX = 12;
  * batches, so with a larger window it could not return the offset of a retried batch.
  */
 const PENDING_BATCHES_MAX = 5;
-/**
- * How many of the latest acknowledged batches the producer may send again. The broker remembers fewer, so some of these duplicates are
- * unknown to it.
- */
+/** Number of recently acknowledged batches that the producer may resend. This deliberately exceeds the five that the broker remembers. */
 const REPEATABLE_MAX = 8;
 /** Maximum number of open connections, including old ones with requests in transit. */
 const CONNECTIONS_MAX = 3;
@@ -45,7 +42,7 @@ interface SequencedBatch {
   readonly complete: (outcome: RequestOutcome, baseOffset: number) => void;
   /** Number of requests with this batch that have no response yet. */
   inFlight: number;
-  /** Offset in the log. -1: in the log at an unknown offset. -2: not known to be in the log. */
+  /** Offset of the batch in the log. It is -1 if the batch was written at an unknown offset, and -2 if no write has been confirmed. */
   offset: number;
 }
 
@@ -103,8 +100,8 @@ export class SequenceProducer {
   }
 
   /**
-   * Whether the next batch may be sent. The first batch is sent alone. Otherwise the second one could be written first, because a broker
-   * accepts any sequence number from an unknown producer.
+   * Whether the next batch may be sent. Until the first acknowledgement, only one batch may be in flight. A broker accepts any sequence
+   * number from an unknown producer, so a second batch could overtake the first.
    */
   get #canSend(): boolean {
     const first = this.#pending[0]?.ordinal ?? this.#batches;
@@ -214,7 +211,7 @@ export class SequenceProducer {
     return this.#epoch > this.#firstEpoch && this.#acknowledged.length > 0;
   }
 
-  /** Sends a batch of the previous epoch, as an outdated process of the same producer would. The broker must reject it. */
+  /** Sends a batch with the previous epoch, as a zombie producer would. The broker must reject it. */
   #sendOfEarlierEpoch(): void {
     const batch = this.#batchAt(this.#sequence, this.#epoch - 1);
     void this.#request(batch).then((error) => {

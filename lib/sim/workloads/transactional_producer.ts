@@ -17,8 +17,8 @@ const OLD_EPOCH_MAX = 11;
 /** Last version of Produce that identifies topics by name. */
 const BY_NAME_MAX = 12;
 /**
- * Maximum number of batches per partition in one transaction. The broker remembers the last five batches of a producer, to detect
- * duplicates.
+ * Maximum number of batches per partition in one transaction. It stays below the five batches that the broker remembers per producer, so
+ * that every retry is recognized as a duplicate.
  */
 const BATCHES_MAX = 4;
 /** How far record timestamps are backdated, so that the broker still accepts them after its clock jumps back. */

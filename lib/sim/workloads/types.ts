@@ -11,10 +11,7 @@ import type { World } from "../world.ts";
 export interface WorkloadContext {
   readonly world: World;
   readonly plan: WorkloadPlan;
-  /**
-   * Creates a machine for a client. Its method `start()` starts a process and returns the `Io` of the process, which includes the simulated
-   * network.
-   */
+  /** Creates a simulated machine for a client. Call its `start()` method to start a process and get access to the simulated network. */
   machine(name: string): Machine;
   /** Bootstrap addresses of the brokers, for example `node1:9092`. */
   readonly bootstrap: readonly string[];

@@ -1,7 +1,10 @@
 /**
- * Checks that waiting requests are answered as soon as their event happens, long before their timeout: a fetch after the next record, a
- * produce after the disk sync, a join after the other members. Runs at the end, without faults. During faults, clients that retry would
- * hide a response that comes too late.
+ * Checks that delayed requests complete as soon as they can, long before their timeout:
+ * - Fetch, when the next record arrives.
+ * - Produce, when the disk sync ends.
+ * - JoinGroup, when the last member joins.
+ *
+ * Runs after all faults have ended. During faults, client retries would hide a late response.
  */
 import {
   DescribeGroups,
@@ -58,7 +61,7 @@ type Connect = () => Promise<WireConnection | null>;
 
 /**
  * Runs `use`, then closes all connections that it opened through `connect`.
- * @returns the result of `use`. False means that the check must be retried, and is returned after a short backoff.
+ * @returns the result of `use`. If that is false, waits briefly before returning, because the caller will retry.
  */
 async function withConnections(client: Client, use: (connect: Connect) => Promise<boolean>): Promise<boolean> {
   const [host, port] = client.context.bootstrap[0]!.split(":");
@@ -177,8 +180,8 @@ async function hasCoordinator(client: Client, connection: WireConnection, groupI
 }
 
 /**
- * Joins a group.
- * @param expected `together`: number of members that join at the same time. `after`: the previous generation of the group.
+ * Sends a JoinGroup request and waits for the response.
+ * @param expected `together` is the expected number of members, and `after` is the group's previous generation.
  * @returns null if the request failed, or if members are missing because their requests were delayed.
  */
 async function join(

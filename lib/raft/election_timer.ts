@@ -33,14 +33,14 @@ export class ElectionTimer {
     this.reset(now);
   }
 
-  /** Schedules an election soon after `time`, because there is no leader. */
+  /** Moves the next election up to a random time shortly after `time`. Used when the cluster has no leader. */
   soonAfter(time: number): void {
     this.#at = Math.min(this.#at, time + this.#random() * 2 * this.#settings.heartbeatMs);
   }
 
   /**
-   * Schedules the next election soon, because the votes of the last one were probably split. The random delay is several times as long as the replies
-   * took, so that one node usually finishes its next election before another one starts.
+   * Schedules an early election after a probable split vote. The random delay is up to four times the duration of the failed election, so
+   * that one node can usually win before another one starts.
    */
   votesSplit(now: number): void {
     const spreadMs = Math.max(2 * this.#settings.heartbeatMs, 4 * (now - this.#campaignedAt));

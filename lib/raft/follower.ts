@@ -48,8 +48,8 @@ export function rejectStale(state: RaftState, message: Append | Snapshot, now: n
 }
 
 /**
- * Accepts a message. Replies when all matching entries are on disk. The reply to a heartbeat does not wait: it reports the entries that are already
- * on disk. Otherwise the leader would consider this node down while its disk is busy.
+ * Sends a success reply to the leader once the matching entries are on disk.
+ * Heartbeats are answered at once, with the last durable index, so that a busy disk does not make this node look dead.
  * @param index Index of the last entry that is the same in both logs.
  */
 function accept(

@@ -5,9 +5,11 @@
  * The follower puts a timestamp in each reply, and the leader echoes it in a later message. The lease starts at that timestamp, not when
  * the echo arrives. So network delays and process pauses cannot extend the lease.
  */
+
+/** A lease renewal from the leader that has not taken effect yet. */
 interface Confirmation {
   readonly startsAt: number;
-  /** Last entry of the leader when it sent the confirmation. The lease is valid only when the follower has applied this entry. */
+  /** The leader's last log index when it echoed the timestamp. The lease becomes valid once the follower has applied this entry. */
   readonly index: number;
   readonly term: number;
 }

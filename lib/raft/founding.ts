@@ -1,15 +1,14 @@
 /**
- * Decides when a node without data may vote. If its disk was replaced, the node has forgotten its votes and entries, and its vote could elect a
- * leader without some committed entries. So it starts as a learner: it copies the log, but does not vote, and its replies do not count. There are two
- * ways to become a voter:
+ * Decides when a node with an empty disk may vote. After a disk replacement, a node has forgotten its votes and entries, so it could help
+ * elect a leader that lacks committed entries. It therefore starts as a learner, which copies the log but neither votes nor counts toward a
+ * majority. A learner becomes a voter in one of two ways:
  *
- * - In a new cluster, all other voters answer that they have no entries. Then nothing was ever committed. The learner also takes over the highest
- *   term of all answers and does not vote in it, because it may have voted in that term before its disk was replaced.
- * - Otherwise the leader appends an entry after the first reply of this learner. It promotes the learner when the learner has this entry, and a
- *   majority without the learner has committed it. From then on, only nodes with this entry can be elected. A candidate that got a vote of this node
- *   before its disk was replaced does not have the entry.
+ * - New cluster: all other voters report an empty log, so nothing was ever committed. The learner adopts the highest reported term. It does
+ *   not vote in that term, because it may have done so before the disk was replaced.
+ * - Existing cluster: the leader appends a no-op entry, and promotes the learner once the entry is committed and the learner has it.
+ *   Candidates that this node voted for before the disk was replaced lack this entry, so they can no longer win.
  *
- * This assumes that messages of an earlier process do not arrive after those of a later one. The connections between nodes ensure this.
+ * Messages from before a node's restart must not arrive after its newer messages. The connections between nodes guarantee this.
  */
 import type { RaftState } from "./state.ts";
 import type { Message, NodeId } from "./types.ts";
@@ -17,7 +16,7 @@ import type { Message, NodeId } from "./types.ts";
 type Answer = Extract<Message, { readonly granted: boolean }>;
 
 export class Founding {
-  /** Voters that have answered this process that they have no entries. */
+  /** Voters that have reported an empty log since this node started. */
   readonly #empty = new Set<NodeId>();
 
   /**

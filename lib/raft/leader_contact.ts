@@ -1,6 +1,6 @@
 /**
- * Tracks how long this node must refuse to vote. By acknowledging a leader's message, the node supports that leader's lease, and must not
- * help elect another leader until the lease ends: after `voteRefusalMs`, or earlier if the holder proves that it no longer leads.
+ * Tracks how long this node must refuse to vote, to protect the leader's lease. After a message from the leader, the node refuses votes for
+ * `voteRefusalMs`, or until it learns that this leader has stepped down.
  */
 import type { NodeId } from "./types.ts";
 
@@ -20,7 +20,9 @@ export class LeaderContact {
     this.#leaseHolders = new Set(others);
   }
 
-  /** Call this when the node starts. It may have acknowledged a heartbeat just before, so that another node still has a lease. */
+  /**
+   * Call this at startup. Starts a period of refusing votes, because this node may have renewed a leader's lease just before it restarted.
+   */
   started(now: number): void {
     this.#at = now;
   }
@@ -34,8 +36,8 @@ export class LeaderContact {
   }
 
   /**
-   * Records that `node` holds no lease, because it leads neither the current term nor an earlier one. A vote request or pre-vote for a
-   * later term proves this, even if delayed. Returns true if `node` was the last possible lease holder.
+   * Records that `node` is not a leader and therefore holds no lease, for example because it has asked for votes in a later term.
+   * Returns true if `node` was the last possible lease holder.
    */
   doesNotLead(node: NodeId): boolean {
     return this.#leaseHolders.delete(node) && this.#leaseHolders.size === 0;

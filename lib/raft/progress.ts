@@ -20,7 +20,10 @@ export class Progress {
    * new leader does not resign before its followers can reply.
    */
   contactAt: number;
-  /** Time at which a reply last arrived. Initially the time of the election, because an earlier leader may have given the follower a lease. */
+  /**
+   * Arrival time of the follower's latest reply. Initially the election time, because the follower may still hold a read lease from the
+   * previous leader.
+   */
   heardAt: number;
   /** The follower's timestamp in its latest reply, or 0. The leader echoes it to renew the follower's read lease. */
   repliedAt = 0;
@@ -30,7 +33,8 @@ export class Progress {
   /** Random id that the follower uses while it is a learner, or 0 if it is a voter. Learners do not count toward a majority. */
   learner = 0;
   /**
-   * Index of the no-op entry that promotes this learner to voter, once it is committed and the learner has it. Null until it is appended.
+   * Index of the no-op entry that the leader has appended for this learner, or null. The learner becomes a voter once that entry is
+   * committed and in the learner's log.
    */
   votesFrom: number | null = null;
   /** Highest commit index that was sent to the follower. Heartbeats send the commit index again, in case the message was lost. */
@@ -78,8 +82,8 @@ export class Progress {
   }
 
   /**
-   * Records that the follower has become a learner or a voter. A node that starts with an empty disk is a learner, so its progress is reset.
-   * @param learner random number that identifies such a start, or 0 for a voter.
+   * Records whether the follower is a learner or a voter. Resets the progress of a learner, because it has started with an empty disk.
+   * @param learner the learner's random id, or 0 for a voter.
    * @param next index of the first entry to send to a new learner.
    */
   learns(learner: number, next: number): void {

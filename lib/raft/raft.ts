@@ -72,8 +72,8 @@ export class Raft {
     return this.#state.commit;
   }
   /**
-   * Commit index in the first message from the current leader. After its start, a follower is up to date once it has applied the log up to this
-   * index. Null if this node is the leader or knows no leader.
+   * Commit index in the first message from the current leader. A restarted follower has caught up once it has applied this index.
+   * Null if this node is the leader or knows no leader.
    */
   get leaderCommit(): number | null {
     return this.#leaderCommit;
@@ -98,9 +98,9 @@ export class Raft {
   }
 
   /**
-   * End of this leader's lease, in monotonic ms. Until then, this node can answer reads from its applied state. Compare it with the current
-   * time right before a reply is sent. The lease starts when a heartbeat is sent that a majority then acknowledges. Infinity for a single
-   * voter, -Infinity without a lease.
+   * Monotonic time in ms until which this leader may answer reads from its applied state. Check it right before sending a reply.
+   * The lease runs from the send time of the latest heartbeat that a majority has acknowledged.
+   * The value is Infinity in a cluster with one voter, and -Infinity if this node has no lease.
    */
   get leaseUntil(): number {
     // No lease before an entry of this term is applied: until then, committed entries of earlier leaders may be missing in the applied
@@ -182,7 +182,7 @@ export class Raft {
     else this.#preCampaign(now);
   }
 
-  /** Schedules an election for soon after the end of all leases. Before that, this node must not even vote for itself. */
+  /** Schedules an election for shortly after the previous leader's lease expires. This node must not vote earlier, even for itself. */
   #electSoon(now: number): void {
     if (this.#replication === null && this.#role !== "candidate") this.#election.soonAfter(Math.max(now, this.#leaderContact.endsAt));
   }

@@ -10,7 +10,7 @@ export class ReadyBuilder {
   #send: Message[] = [];
   #sendOncePersisted: Message[] = [];
   #snapshot: { readonly meta: SnapshotMeta; readonly data: Uint8Array } | null = null;
-  /** The last `Ready` that contained nothing but a wake-up time. It is returned again if the time is still the same, to avoid allocations. */
+  /** Cached `Ready` that has no work, only a wake-up time. Reused while that time is unchanged, to avoid allocations. */
   #quiet = quietUntil(null);
 
   send(message: Message): void {

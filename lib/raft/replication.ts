@@ -25,8 +25,8 @@ export class Replication {
   readonly #values: number[] = [];
 
   /**
-   * @param now monotonic time of the election in milliseconds. Until a follower replies, this counts as the time of its last reply.
-   * @param deposed leader of the previous term, if known. Unlike the other followers, it cannot still hold a read lease.
+   * @param now monotonic time of the election in milliseconds. Used as the initial time of each follower's last reply.
+   * @param deposed leader of the previous term, if known. It is the only follower that certainly holds no read lease.
    */
   constructor(state: RaftState, now: number, deposed: NodeId | null) {
     this.#state = state;
@@ -42,17 +42,14 @@ export class Replication {
   }
 
   /**
-   * Returns the send time of the latest heartbeat that a majority has acknowledged. Infinity for a single voter, -Infinity if there is no
-   * such heartbeat.
+   * Returns the send time of the latest heartbeat that a majority has acknowledged, or -Infinity if there is none.
+   * Returns Infinity if this node is the only voter.
    */
   get ackedSentAt(): number {
     return this.#reached(Infinity, ackedSentAt);
   }
 
-  /**
-   * Returns the follower that should become the next leader: the one with the most entries on its disk among those that respond. Undefined if none
-   * responds.
-   */
+  /** Chooses the next leader: the responsive voter with the most durable entries. Returns undefined if no voter has replied recently. */
   successor(now: number): NodeId | undefined {
     const respondedAfter = now - SILENT_HEARTBEATS * this.#state.settings.heartbeatMs;
     let best: Progress | undefined;

@@ -5,17 +5,14 @@ export interface RaftSettings {
   readonly heartbeatMs: number;
   /** Duration of the leader's lease. The lease starts when the leader sends a heartbeat that a majority acknowledges. */
   readonly leaseMs: number;
-  /**
-   * Time after a leader's message during which a follower does not vote for another leader. If the leader's process ends, the next election starts after
-   * this time.
-   */
+  /** How long a follower refuses to vote after a message from the leader. This protects the leader's lease. */
   readonly voteRefusalMs: number;
   /** Minimum and maximum time without a leader's message before an election. A leader without replies from a majority resigns after the minimum. */
   readonly electionMinMs: number;
   readonly electionMaxMs: number;
   /**
-   * Time between the start of a node and its first pre-vote. If all voters have been restarted, these pre-votes show that none of them leads, and the
-   * next election need not wait for the end of a lease.
+   * Delay between the start of a node and its first pre-vote. A pre-vote shows that its sender holds no lease, so after a restart of all
+   * voters, the election need not wait for a lease to expire.
    */
   readonly firstElectionMs: number;
   /** Limits for one append message. A single entry may exceed the byte limit. */
@@ -26,8 +23,8 @@ export interface RaftSettings {
 }
 
 /**
- * The default settings. The event loop may be blocked for up to 50 ms, so the times for elections are at least ten times as long. The lease is shorter,
- * because little depends on it: without a lease, the leader confirms with an additional entry that it still leads.
+ * The default settings. Election timeouts are at least ten times the longest expected event-loop pause (50 ms). The lease can be shorter,
+ * because an expired lease is cheap: the leader then confirms its leadership by committing an extra entry.
  */
 export const defaultRaftSettings: RaftSettings = {
   heartbeatMs: 100,

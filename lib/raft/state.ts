@@ -59,7 +59,7 @@ export class RaftState {
   #truncatedInTerm = 0;
   /** Latest term that is on disk. Messages with a newer term wait until that term is on disk. */
   #durableTerm: number;
-  /** Term, vote and commit index that the driver has last received for writing. Unchanged values are not written again. */
+  /** The term last handed to the driver for writing. This field and the next ones avoid rewriting an unchanged hard state. */
   #emittedTerm: number;
   #emittedVote: NodeId | null;
   #emittedCommit: number;

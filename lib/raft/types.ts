@@ -38,9 +38,9 @@ export interface Ready {
     readonly hardState: HardState | null;
     readonly entries: readonly Entry[];
     /**
-     * Identifies this write. Null if there is nothing to write. Once `persist` and `snapshot` are durable, the driver passes the mark back
-     * to `step` in a `persisted` input. It passes the marks in order. `term` is the node's term at the time of this step. `index` is the
-     * last written entry, or 0 if only the hard state is written.
+     * Identifies this write, or is null if there is nothing to write. Once `persist` and `snapshot` are durable, the driver returns the
+     * mark in a `persisted` input. Marks must be returned in order. `term` is the node's current term. `index` is that of the last written
+     * entry, or 0 if only the hard state is written.
      */
     readonly mark: { readonly term: number; readonly index: number } | null;
   };
@@ -75,7 +75,7 @@ export interface RaftStatus {
     /** Index of the last entry that the follower has certainly applied. */
     readonly applied: number;
     readonly contactAt: number;
-    /** Time at which a reply last arrived. The follower can have a lease that started then. */
+    /** Arrival time of the follower's latest reply. Any read lease of the follower started no later than this. */
     readonly heardAt: number;
     readonly caughtUpAt: number;
   }[];
@@ -101,8 +101,8 @@ export type Input =
    */
   | { readonly kind: "resign"; readonly now: number }
   /**
-   * Reports that the process of `node` has probably ended. If `node` was the leader, an election starts soon after its lease expires.
-   * `hasEnded` means that the process has certainly ended, so the election need not wait for the lease.
+   * Reports that `node` seems to be down. If it was the leader, an election starts soon after its lease expires.
+   * If `hasEnded` is true, its process is known to have exited, so the election does not wait for the lease.
    */
   | { readonly kind: "peerDown"; readonly node: NodeId; readonly hasEnded: boolean; readonly now: number }
   /** Reports that a write is durable. `term` and `index` are those of its `Ready.persist.mark`. */
@@ -121,7 +121,7 @@ export type Message =
     readonly kind: "preVote" | "vote";
     readonly lastIndex: number;
     readonly lastTerm: number;
-    /** Whether the previous leader has given up its lease for this candidate. Voters then need not wait for the end of the lease. */
+    /** Whether this election is a leadership transfer. The old leader has then given up its lease, so voters may vote at once. */
     readonly isTransfer?: boolean;
   })
   /** Sent by a leader that gives up leadership. The receiver starts an election at once. */
@@ -143,8 +143,8 @@ export type Message =
     /** Id of a learner that becomes a voter with this message. */
     readonly promotes?: number;
     /**
-     * Grants the follower a read lease from this time on: an echo of `repliedAt` in its latest reply. Absent while the leader has no lease
-     * itself, or if more entries follow.
+     * Start time of a read lease that the leader grants to the follower. Copied from `repliedAt` in the follower's latest reply.
+     * Present only if the leader holds a lease itself and this message reaches the end of its log.
      */
     readonly leaseFrom?: number;
   })
@@ -163,7 +163,7 @@ export type Message =
     readonly sentAt: number;
     /** Random id that the sender uses while it is a learner. Learners do not count toward a majority. Absent for a voter. */
     readonly learner?: number;
-    /** Commit index that the sender knows. The sender has applied the entries up to this index if they are on its disk. */
+    /** The follower's commit index. The leader uses it to work out which entries the follower has applied. */
     readonly commit?: number;
     /** The follower's timestamp, which the leader echoes in `leaseFrom` to grant a read lease. See `follower_lease.ts`. */
     readonly repliedAt?: number;

@@ -9,7 +9,7 @@ import type { Entry, SnapshotMeta } from "./types.ts";
 const FORMAT = 1;
 
 export class Voters {
-  /** Voters after each membership change that the log contains, ascending. The first item has the voters from before these changes. */
+  /** History of the voter set, oldest first: the initial voters, then one item for each membership change in the log. */
   #history: { readonly index: number; readonly voters: readonly NodeId[] }[];
 
   constructor(initial: readonly NodeId[], snapshot: SnapshotMeta | null, entries: readonly Entry[]) {

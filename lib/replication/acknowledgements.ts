@@ -15,7 +15,7 @@ interface Wait {
   readonly tag: number;
 }
 
-/** Completed items stay in the array until there are this many. Removing them one by one would be slow. */
+/** Number of completed waits at which they are all removed from the queue's array. Removing them one by one would be slow. */
 const COMPACT_AT = 1024;
 
 export class Acknowledgements {

@@ -36,9 +36,8 @@ export class Deletions {
   }
 
   /**
-   * Call this at the start of each leader epoch.
-   * @param logStart log start of this node. Clients know that the records below it are deleted, so only followers that have deleted them, too, may
-   * become leader.
+   * Resets the tracking at the start of a leader epoch.
+   * @param logStart this node's log start offset. Followers must delete their records below it before they can join the ISR.
    */
   restart(logStart: number): void {
     this.#logStarts.clear();
@@ -52,7 +51,7 @@ export class Deletions {
     this.check();
   }
 
-  /** Returns whether a follower has deleted all records that clients know to be deleted. Only then may it join the in-sync replicas. */
+  /** Returns whether a follower has carried out every deletion that was confirmed to clients. Only then may it join the ISR. */
   hasAll(follower: NodeId): boolean {
     return this.#hasDeleted(follower, this.#completeTo);
   }

@@ -24,15 +24,9 @@ const log = logOf("replication");
 export class FollowerLog {
   readonly #io: Io;
   readonly #log: PartitionLog;
-  /**
-   * Whether the log is being truncated or restarted. A restart deletes all records and continues at a later offset. Nothing can be appended
-   * meanwhile.
-   */
+  /** Whether the log is being truncated, or emptied to restart at a later offset. Appends are refused meanwhile. */
   #isChanging = false;
-  /**
-   * Whether the last truncation or restart of the log has failed. The leader learns this from the response to its next request, which resets this
-   * value.
-   */
+  /** Whether the last attempt to truncate or empty the log failed. Cleared once the failure has been reported to the leader. */
   #hasFailed = false;
   readonly #onChanged: () => void;
   /** Pending deletion of records at the beginning of the log. Null if there is none. */
@@ -66,8 +60,8 @@ export class FollowerLog {
   }
 
   /**
-   * Appends those of the leader's records that this log does not have. With the result `copied`, both logs are equal up to `endOffset`, but the last
-   * records may not be durable yet.
+   * Appends the leader's records, skipping those that this log already has. The result `copied` means that both logs match up to
+   * `endOffset`. The new records may not be durable yet.
    */
   copy(leader: LeaderRecords, lease: Lease): CopyResult {
     if (this.#isChanging) return BUSY;
@@ -123,8 +117,8 @@ export class FollowerLog {
   }
 
   /**
-   * Returns whether this log already has the leader's batch: the same offset with the same leader epoch means the same batch. Below the log
-   * start, epochs are unknown. A batch there counts as present unless its epoch is newer than that of the log's first record.
+   * Returns whether this log already has the leader's batch, by comparing the leader epochs at the batch's offset.
+   * A batch below the log start cannot be compared. It counts as present if its epoch is at most that of the log's first record.
    */
   #has(records: Uint8Array, at: number): boolean {
     const { logStartOffset } = this.#log;
@@ -180,7 +174,7 @@ export class FollowerLog {
   }
 }
 
-/** Returns whether all checksums are correct. The checksums of TCP miss some errors, and this copy may become the only one. */
+/** Returns whether all batches are complete and have valid CRCs. TCP's own checksum misses some transmission errors. */
 function areIntact(records: Uint8Array): boolean {
   let at = 0;
   for (let size; (size = wholeBatchAt(records, at)) > 0; at += size) if (!hasValidCrc(records, at)) return false;

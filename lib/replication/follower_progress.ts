@@ -19,10 +19,10 @@ export class FollowerProgress {
    * one.
    */
   isMatched = false;
-  /** Counter that `restart` increments, so that responses to requests from before the restart can be ignored. */
+  /** Number of `restart` calls so far. Each request is tagged with it, so that responses from before a restart can be ignored. */
   #round = 0;
   #inFlight = 0;
-  /** Offset that the follower must reach to reset its lag time: the leader's log end at the time `#behindSince`. */
+  /** The leader's log end at the time `#behindSince`. When the follower reaches this offset, its lag time is reset. */
   #target = 0;
   #behindSince = Infinity;
 
@@ -47,8 +47,8 @@ export class FollowerProgress {
 
   /**
    * Handles the follower's response for this partition. Ignores it and returns false if the request was sent before the latest `restart`.
-   * @param epochEnd returns the end offset of the leader's latest epoch that is not after the given one.
-   * @param sentLogStart log start of the leader in the request.
+   * @param epochEnd returns the offset at which a given epoch ends in the leader's log.
+   * @param sentLogStart the log start offset that the leader sent in the request.
    */
   received(
     round: number,
@@ -71,8 +71,8 @@ export class FollowerProgress {
   }
 
   /**
-   * Returns whether the leader must send its high watermark even without new records. Always true while some records are uncommitted: this
-   * node may have been replaced as leader, and the follower's response would reveal that.
+   * Returns whether the leader must send its high watermark even without new records. Always true while there are uncommitted records, so
+   * that a deposed leader learns of the new epoch from the follower's response.
    */
   needsHighWatermark({ highWatermark, logEndOffset }: { readonly highWatermark: number; readonly logEndOffset: number }): boolean {
     if (highWatermark < logEndOffset) this.sentHighWatermark = -1;
@@ -95,8 +95,8 @@ export class FollowerProgress {
   }
 
   /**
-   * Returns the follower's lag time, for comparison with `replica.lag.time.max.ms`. When the follower falls behind, the leader's log
-   * end becomes its target. The time starts again whenever the follower reaches its target, even if the log has grown meanwhile.
+   * Returns how long the follower has been lagging, for comparison with `replica.lag.time.max.ms`. The timer restarts whenever the follower
+   * reaches the offset that was the leader's log end when the timer last started.
    */
   behindMs(now: number, leaderEnd: number): number {
     if (this.isMatched && this.durableEnd >= leaderEnd) this.#behindSince = Infinity;

@@ -61,7 +61,7 @@ export class FollowerSender {
   readonly #followed = new Map<LocalPartition, Followed>();
   /** Partitions that may have something to send, in the order in which they were added. */
   readonly #ready = new Set<Followed>();
-  /** Partitions that must read records from the segments, but have to wait, because the maximum number of them (`olderReads`) is already reading. */
+  /** Partitions that wait for their turn to read from the segment files. At most `olderReads` partitions read at a time. */
   readonly #waitingToRead = new Set<Followed>();
   readonly #events: SenderEvents;
   #inFlightBytes = 0;
@@ -140,7 +140,7 @@ export class FollowerSender {
     this.#add(followed);
   }
 
-  /** Schedules sending the new high watermarks, unless records carry them first. Followers need them for retention and for failover. */
+  /** Sends the new high watermarks after a delay, unless a request with records has delivered them by then. */
   committed(): void {
     if (this.#isSharingHighWatermarks) return;
     this.#isSharingHighWatermarks = true;
@@ -337,7 +337,7 @@ export class FollowerSender {
     });
   }
 
-  /** Continues each partition after the last record that the follower has confirmed, because requests may have been lost with the connection. */
+  /** Handles a lost connection: discards the requests in flight and rewinds each partition, so that unconfirmed records are resent. */
   #lost(): void {
     this.#inFlightBytes = this.#inFlightRequests = this.#olderInFlight = 0;
     for (const followed of this.#followed.values()) {
@@ -362,7 +362,7 @@ export class FollowerSender {
     });
   }
 
-  /** Reports a slow follower again after `readLeaseMs`. Until then it must stay in the ISR: as a former leader, it may serve reads. */
+  /** Postpones reporting a slow follower by `readLeaseMs`: it may be the previous leader and still serve reads under its lease. */
   #awaitLeaseEnd(): void {
     if (this.#isAwaitingLeaseEnd) return;
     this.#isAwaitingLeaseEnd = true;

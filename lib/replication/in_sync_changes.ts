@@ -33,7 +33,7 @@ export class InSyncChanges {
    * followers at that time.
    */
   readonly #due = new Set<LocalPartition>();
-  /** Partitions whose last command got no response. The controller may have accepted it, or may still do so. Another command follows, to find out. */
+  /** Partitions whose last ISR change got no response from the controller. They are submitted again until the outcome is known. */
   readonly #uncertain = new WeakSet<LocalPartition>();
   #isRequesting = false;
   #isScheduled = false;

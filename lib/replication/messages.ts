@@ -18,7 +18,7 @@ export const Replicate = api(
         topicId: uuid,
         partition: int32,
         leaderEpoch: int32,
-        /** Offset after the last record that the follower should already have. `records` begin here, or after a gap that compaction has left. */
+        /** The follower's expected log end offset. `records` start at this offset, or later if compaction has left a gap. */
         startOffset: int64,
         /** Leader epoch of the record before `startOffset`, or -1 if the leader's log begins there. */
         previousEpoch: int32,
@@ -48,10 +48,9 @@ export const Replicate = api(
 /**
  * Results of a request for one partition:
  * - `copied`: the follower has all records of the leader below `endOffset` on its disk.
- * - `differs`: the logs differ before `startOffset`. `epoch` is the latest leader epoch in the follower's log that is not after `previousEpoch`, and
- * ends at `endOffset`.
- * - `busy`: the follower truncates its log, has too much to write, or does not know the partition or the leader epoch yet. The leader tries again
- * soon.
+ * - `differs`: the logs diverge before `startOffset`. `epoch` is the follower's largest leader epoch up to `previousEpoch`, and `endOffset`
+ *   is the end of that epoch.
+ * - `busy`: the follower is truncating, is overloaded, or does not know the partition or the leader epoch yet. The leader retries soon.
  * - `outdated`: the partition has a newer leader.
  * - `failed`: the follower cannot write to its log.
  */

@@ -1,6 +1,6 @@
 /**
- * Detects that this node receives metadata too late, or not at all: another node knows a later leader epoch of a partition. The clients of this node
- * must then use other nodes, because this one would send them to outdated leaders.
+ * Detects that this node's metadata is stale: another node has reported a later leader epoch, and the metadata does not catch up.
+ * Clients must then use other nodes, because this one would direct them to former leaders.
  */
 import type { Io, Timer } from "../io/mod.ts";
 import type { LocalPartition } from "./partition.ts";
@@ -28,7 +28,7 @@ export class OutdatedMetadata {
     if (!this.#isOutdated) this.#timer ??= this.#io.timers.after(OUTDATED_MS, () => this.#check());
   }
 
-  /** Call this after each change of the partition's metadata, which may have reached the later leader epoch. */
+  /** Call this after each change of the partition's metadata. Stops tracking the partition if its leader epoch has caught up. */
   updated(partition: LocalPartition): void {
     const later = this.#later.get(partition);
     if (later !== undefined && partition.leaderEpoch >= later.leaderEpoch) this.removed(partition);

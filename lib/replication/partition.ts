@@ -47,7 +47,7 @@ export class LocalPartition implements Partition {
   #image: PartitionImage;
   /** Metadata update that is deferred until the running truncation ends, so that this node cannot become leader in the middle of it. */
   #nextImage: PartitionImage | null = null;
-  /** Log end at the start of the current leader epoch. All records that were committed before are below it. */
+  /** Log end offset at the start of the current leader epoch. All records committed in earlier epochs are below this offset. */
   #epochStart = 0;
   readonly #readableBytes = new ReadableBytes();
   #settings: TopicConfig;
@@ -273,7 +273,7 @@ export class LocalPartition implements Partition {
     this.#listener?.updated(this);
   }
 
-  /** Calls `done` when copied records are durable and those below `logStart` deleted, or with an error if the outcome is unknown. */
+  /** Calls `done` once this follower has synced up to `endOffset` and deleted the records below `logStart`, or with an error. */
   whenCopied(endOffset: number, logStart: number, done: (error: Error | null) => void): void {
     this.#followerLog.complete(endOffset, logStart, done);
   }
@@ -299,13 +299,13 @@ export class LocalPartition implements Partition {
     this.#step({ kind: "followerLost", follower });
   }
 
-  /** Returns whether a follower has every committed record and no deleted one, so that it can join the in-sync replicas. */
+  /** Returns whether a follower may join the ISR: it has all committed records and has carried out all confirmed deletions. */
   hasCommitted(follower: NodeId): boolean {
     const end = this.#state.followerEnd(follower);
     return end !== null && end >= Math.max(this.highWatermark, this.#epochStart) && this.#deletions.hasAll(follower);
   }
 
-  /** Makes the high watermark wait for the replicas in `isr`, too. Call this before asking the controller for these in-sync replicas. */
+  /** Call this before proposing `isr` to the controller. The high watermark then waits for the proposed replicas as well. */
   inSyncRequested(isr: readonly NodeId[]): void {
     this.#step({ kind: "inSyncRequested", isr });
   }

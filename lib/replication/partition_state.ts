@@ -60,9 +60,8 @@ export class PartitionState {
   /** The in-sync replicas without this node. */
   #inSyncFollowers: readonly NodeId[] = [];
   /**
-   * Whether the metadata lists eligible leader replicas (KIP-966). They may become leader although they are not in sync, so nothing may be committed
-   * as long as there are any. Comparing the ISR with `min.insync.replicas` is not enough, because this node and the controller can have different
-   * settings files.
+   * Whether the partition has eligible leader replicas (KIP-966). While it has any, the high watermark must not advance, because they can
+   * become leader without being in sync. Checking `min.insync.replicas` alone is not enough: the controller may use a different value.
    */
   #hasEligibleReplicas = false;
   #replicaCount = 0;
@@ -75,10 +74,7 @@ export class PartitionState {
   readonly #followerEnds = new Map<NodeId, number>();
   /** Followers that the high watermark waits for: the in-sync ones, and those that this leader has asked the controller to add. */
   #counted: readonly NodeId[] = [];
-  /**
-   * Durable ends of the followers in `#counted`, in the same order. 0 until the follower reports its end. The high watermark cannot advance before
-   * that.
-   */
+  /** Durable end offset of each follower in `#counted`, in the same order. 0 for a follower that has not reported yet. */
   readonly #countedEnds: number[] = [];
   #highWatermark: number;
 
@@ -164,8 +160,8 @@ export class PartitionState {
   }
 
   /**
-   * Returns an error if the client knows another leader epoch than this node, or if this node is not the leader; otherwise null. For -1,
-   * the epochs are not compared.
+   * Returns an error if the client's leader epoch differs from this node's, or if this node is not the leader. Otherwise returns null.
+   * Pass -1 to skip the epoch check.
    */
   checkEpoch(currentLeaderEpoch: number): KafkaErrorName | null {
     if (currentLeaderEpoch >= 0) {
@@ -220,10 +216,7 @@ export class PartitionState {
     return wasLeader ? DEPOSED : NOTHING;
   }
 
-  /**
-   * Advances the high watermark if all in-sync replicas have more records. Only the leader does this, because only the leader knows the
-   * logs of all replicas.
-   */
+  /** Advances the high watermark to the smallest durable end offset of the in-sync replicas. Does nothing on a follower. */
   #commit(): PartitionChange {
     // For `min.insync.replicas`, count only replicas in the ISR, not those that the leader has asked to add. Otherwise the controller could elect a
     // leader without the committed records.

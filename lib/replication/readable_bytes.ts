@@ -18,7 +18,7 @@ export class ReadableBytes {
     this.#belowLastStableOffset.appended(end, byteLength);
   }
 
-  /** Removes appends that a truncation has removed from the log. */
+  /** Forgets the appends beyond `end`, after the log was truncated to that offset. */
   truncated(end: number): void {
     this.#belowHighWatermark.truncated(end);
     this.#belowLastStableOffset.truncated(end);
@@ -30,14 +30,14 @@ export class ReadableBytes {
   }
 }
 
-/** Elements that are already counted stay in the array until there are this many. Removing them one by one would be slow. */
+/** Number of counted elements at which they are all removed from `#appends`. Removing them one by one would be slow. */
 const COMPACT_AT = 1024;
-/** Maximum length of the array. If a long transaction needs more, pairs of appends are merged. */
+/** Maximum length of `#appends`, which grows during a long transaction. At this length, adjacent appends are merged. */
 const ITEMS_MAX = 8192;
 
 /** Counts the appended bytes below an offset, for example the high watermark. The offset only advances. */
 class BytesBelow {
-  /** Appends above the offset, in offset order: the end offset and the byte length of each append alternate. */
+  /** Appends that wait to be counted, in offset order. Each takes two elements: its end offset and its size in bytes. */
   #appends: number[] = [];
   /** Elements before this index are already counted in `total`. */
   #head = 0;

@@ -8,7 +8,7 @@ import type { LocalPartition } from "./partition.ts";
 
 type PartitionById = (topicId: Uuid, partition: number) => LocalPartition | null;
 
-/** Maximum size of unused buffers. Enough for the requests that wait for a sync while one leader sends at full speed. */
+/** Maximum total size of the idle buffers kept for reuse. Large enough for one leader that sends at full speed. */
 const IDLE_BYTES_MAX = 16 << 20;
 const BUSY: CopyResult = { result: "busy", endOffset: -1, epoch: -1 };
 

@@ -113,7 +113,7 @@ export class ReplicaSet implements Partitions {
 
   /**
    * Opens, updates and removes partitions of a topic, so that this node hosts exactly those that the metadata assigns to it.
-   * @param isRestart true while the node starts. It then may not lead in the current leader epochs, because it may have led in them before the restart.
+   * @param isRestart true at startup. A restarted node needs a new leader epoch before it may lead a partition again.
    */
   #sync(topic: TopicImage, isRestart = false): void {
     const { nodeId, settingsOf } = this.#dependencies;

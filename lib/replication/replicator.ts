@@ -14,10 +14,7 @@ export class Replicator implements ReplicationListener {
   readonly #inSync: InSyncChanges;
   readonly #lags = new FollowerLags();
   readonly #outdated: OutdatedMetadata;
-  /**
-   * Called with true when the metadata of this node becomes outdated, because it does not arrive although other nodes have it. Called with false when
-   * it is current again.
-   */
+  /** Called with true when this node's metadata has fallen behind that of other nodes, and with false when it has caught up. */
   onOutdated: (isOutdated: boolean) => void = () => {};
 
   /** Create the replicator before `network.start`. */

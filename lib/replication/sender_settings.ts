@@ -9,9 +9,8 @@ export interface SenderSettings {
   /** Maximum number of partitions in one request. Also the maximum number of partitions that one event-loop turn checks for new records. */
   readonly requestPartitions: number;
   /**
-   * Maximum number of partitions whose records are read from the segments at the same time. A partition counts until the follower has written the
-   * records, and needs up to `requestBytes` of memory. The limit also leaves most of the connection to new records, so that producers need not wait
-   * while a follower catches up.
+   * Maximum number of partitions that catch up from the segment files at the same time. Each needs up to `requestBytes` of memory until the
+   * follower has written the records. The limit also keeps catch-up traffic from delaying new records.
    */
   readonly olderReads: number;
   /** Delay before the records of a partition are sent again to a follower that was busy. */

@@ -11,7 +11,7 @@ import type { PartitionLog } from "../storage/types.ts";
 export interface TransactionJoin {
   readonly producerId: number;
   readonly producerEpoch: number;
-  /** False after the end of the transaction. */
+  /** Whether the producer may still write the batch. Becomes false when the transaction ends. */
   readonly isValid: boolean;
 }
 
@@ -21,7 +21,7 @@ interface Join extends TransactionJoin {
 
 type Batch = Pick<BatchHeader, "producerId" | "producerEpoch" | "baseSequence">;
 
-/** Maximum number of producers for which a postponed batch is stored. If there are more, the oldest entry is removed. */
+/** Maximum number of producers in `#postponed`, which tracks rejected batches that must be retried. The oldest is evicted first. */
 const POSTPONED_MAX = 1_000;
 
 export class TransactionJoins {
@@ -73,8 +73,8 @@ export class TransactionJoins {
   }
 
   /**
-   * Call this when a transaction marker is appended. Invalidates the producer's pending `TransactionJoin`s, so that batches still waiting
-   * for the coordinator are rejected. With `isNewEpoch`, joins with the marker's epoch stay valid: they belong to the next transaction.
+   * Call this when a transaction marker is appended. Invalidates the producer's pending joins, so that late batches of the ended
+   * transaction are rejected. If the marker bumps the epoch (`isNewEpoch`), joins with the new epoch stay valid.
    */
   ended({ producerId, producerEpoch, isNewEpoch }: Pick<TransactionMarker, "producerId" | "producerEpoch" | "isNewEpoch">): void {
     this.#postponed.delete(producerId);

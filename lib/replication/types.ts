@@ -31,7 +31,7 @@ export interface AppendOptions {
 export type AppendResult =
   | {
     readonly ok: true;
-    /** First offset of the batch. -1 if the log already had the records, and no longer knows their offsets. */
+    /** First offset of the batch. -1 for a duplicate whose original offset is no longer known. */
     readonly baseOffset: number;
     readonly lastOffset: number;
     /** Timestamp that the broker gave the records. -1 unless `message.timestamp.type` is LogAppendTime. */
@@ -96,15 +96,15 @@ export interface Partition {
   isInTransaction(producerId: number, producerEpoch: number): boolean;
   readonly joins: TransactionJoins;
   /**
-   * Appends the marker that ends a transaction in this partition. If the log already has the marker, returns the last offset of the log, which is after the
-   * marker.
+   * Appends the marker that ends a transaction in this partition. For a duplicate marker, appends nothing and returns the log's last
+   * offset, so that the caller can still wait for the acknowledgement.
    */
   endTransaction(marker: TransactionMarker): AppendResult;
   /** Returns whether the record is synced to this node's disk (for `acks` 1) or below the high watermark (for `acks` -1). */
   isAcknowledged(lastOffset: number, acks: 1 | -1): boolean;
   /**
-   * Calls `waiter` once: without an error when the append is acknowledged, possibly before this function returns. With an error when this node no
-   * longer leads the partition, or at the deadline. After REQUEST_TIMED_OUT, the outcome is unknown.
+   * Calls `waiter` exactly once when the append is acknowledged, possibly before this function returns. Passes an error instead if this
+   * node loses leadership or the deadline passes. After REQUEST_TIMED_OUT, the outcome is unknown.
    */
   whenAcknowledged(lastOffset: number, acks: 1 | -1, deadline: Deadline, waiter: AcknowledgementWaiter, tag: number): void;
   /** Reads records from `fetchOffset` on. @throws {OffsetOutOfRange} @throws {CorruptLog} */
@@ -122,8 +122,8 @@ export interface Partition {
   /** Calls `changed` when the high watermark, last stable offset or log start changes, and when the partition closes. */
   subscribe(changed: () => void): { cancel(): void };
   /**
-   * Returns an error if a request has another leader epoch (KIP-320; -1 skips this check), if this broker is not the leader, or if the log is
-   * offline.
+   * Returns an error if the request's leader epoch is not the current one (KIP-320), this broker is not the leader, or the log is offline.
+   * Pass -1 to skip the epoch check.
    */
   checkEpoch(currentLeaderEpoch: number): KafkaErrorName | null;
   epochEnd(leaderEpoch: number): EpochEnd;

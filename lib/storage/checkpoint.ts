@@ -86,18 +86,16 @@ export class Checkpoint {
     return this.#replayWork > this.#dependencies.settings.recoveryWalBytesMax;
   }
   /**
-   * Bytes by which the WAL since the last checkpoint exceeds `recoveryWalBytesMax`. They count toward the size limit of the commit queue,
-   * so that appends are eventually rejected even if they do not wait for checkpoints.
+   * Bytes by which the WAL since the last checkpoint exceeds `recoveryWalBytesMax`. The excess counts toward the size limit of the commit
+   * queue, so that appends are rejected if checkpoints fall far behind.
    */
   get excessBytes(): number {
     return Math.max(0, this.#unsavedBytes - this.#dependencies.settings.recoveryWalBytesMax);
   }
 
   /**
-   * Whether the WAL is so long that a starting node must write a checkpoint before it serves clients. The WAL can grow that long because
-   * Raft's appends never wait for checkpoints.
-   *
-   * Normally the node serves clients at once and only delays their appends, because a supervisor could keep killing a slow start.
+   * Whether the WAL is so far over its limit that a starting node must write a checkpoint before it serves clients. This can happen because
+   * Raft's appends never wait for checkpoints. A small excess does not delay the start, because a supervisor might kill a slow start.
    */
   get delaysStart(): boolean {
     return this.#replayWork > START_FACTOR * this.#dependencies.settings.recoveryWalBytesMax;
@@ -170,7 +168,7 @@ export class Checkpoint {
     await this.#write(true);
   }
 
-  /** After a start that had nothing to replay: writes a checkpoint that refers to the new WAL file. */
+  /** Writes a checkpoint that points to the new WAL file. Used at startup when there was nothing to replay. */
   async writeStart(wal: WalPosition): Promise<void> {
     const dumps = Array.from(this.#dependencies.logs(), (log) => {
       const dump = JSON.stringify(log.dump());
@@ -180,7 +178,7 @@ export class Checkpoint {
     await this.#save(wal, false, dumps);
   }
 
-  /** Stores the checkpoint that recovery has used, and the end of the replayed WAL. `confirm` writes both to the checkpoint file. */
+  /** Remembers the checkpoint that recovery started from and the end of the replayed WAL, so that `confirm` can write them later. */
   restore(manifest: Manifest, end: WalPosition): void {
     // Look up the logs now: a log that is deleted and created again before `confirm` must not get the old state.
     const logs = manifest.logs.map(({ topicId, partition }) => this.#dependencies.find(topicId, partition));
@@ -194,7 +192,7 @@ export class Checkpoint {
     if (this.#bytes > 0) this.#plan();
   }
 
-  /** Adds the end of the replayed WAL to the checkpoint file, so that the next start can detect missing WAL frames. Only the first call does this. */
+  /** Records in the checkpoint file where the replayed WAL ends, so that the next start can detect lost WAL frames. Runs only once. */
   confirm(): Promise<void> {
     return this.#confirmed ??= this.#confirm().catch((error: unknown) => this.#dependencies.failed(error));
   }

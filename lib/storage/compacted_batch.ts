@@ -65,7 +65,7 @@ export function withRecords(
   return batch;
 }
 
-/** Returns a batch without records and without a producer. It has the same offsets as the batch at `at`, so that no gap remains in the log. */
+/** Returns an empty placeholder batch that covers the same offsets as the batch at `at`. The placeholder has no producer id. */
 export function fillerFor(bytes: Uint8Array, at: number, header: BatchHeader): Uint8Array {
   const batch = withRecords(bytes, at, header, []);
   setAttributes(batch, 0, TRANSACTIONAL | CONTROL | DELETE_HORIZON);

@@ -1,8 +1,8 @@
 /**
  * Decides which records survive the compaction of a log. Sources: KIP-58, KIP-534 (delete horizon), KIP-98 (transactions).
  *
- * Records of aborted transactions are removed. The marker of a transaction stays until all its records are gone, and `delete.retention.ms` longer, so
- * that no consumer reads records without their marker.
+ * Records of aborted transactions are removed. A transaction marker is removed `delete.retention.ms` after the last record of its
+ * transaction, so that a consumer that has read the records also sees the marker.
  */
 import {
   baseOffsetOf,
@@ -47,7 +47,7 @@ export function recordsOf(bytes: Uint8Array, at: number, { decompressedBytesMax 
 export class AbortedBatches {
   /** Aborted transactions with records in this segment, ordered by first offset. */
   readonly #transactions: readonly AbortedEntry[];
-  /** For each producer id: offset of the abort marker of its last aborted transaction that began before the current batch. */
+  /** Maps each producer id to the offset of the abort marker of its latest aborted transaction seen so far. */
   readonly #markers = new Map<number, number>();
   #next = 0;
 

@@ -100,8 +100,8 @@ async function lockDirectory(io: Io, directory: string, deadline: Deadline): Pro
 }
 
 /**
- * Syncs the parent directory, so that a new data directory survives a power loss. Does nothing if this process cannot read the parent: it then cannot
- * have created the data directory in it.
+ * Syncs the parent directory, so that a new data directory survives a power loss. Ignores EACCES: if this process cannot read the parent,
+ * the data directory is assumed to have existed before.
  */
 async function syncParent(io: Io, directory: string, deadline: Deadline): Promise<void> {
   const parent = directory.replace(/\/+$/, "").replace(/[^/]*$/, "");
@@ -159,8 +159,8 @@ function check(
 }
 
 /**
- * Refuses to start with other voters than before. The nodes could otherwise elect two leaders, or overwrite the data of this node with that of an
- * empty one.
+ * Throws if the configured voters differ from those stored in the data directory. With changed voters, the cluster could elect two leaders,
+ * or an empty node could overwrite this node's data.
  */
 function checkVoters(found: readonly number[], directory: string, voters: readonly number[]): void {
   if (found.length === voters.length && found.every((id) => voters.includes(id))) return;

@@ -11,8 +11,8 @@ interface Open {
 
 const FILE_MS = 30_000;
 /**
- * Share of the process's file descriptors that this cache may use (HAZARDS X1). `OTHER_FILES` are reserved first, for the runtime, the WAL
- * and other files.
+ * Share of the process's file descriptors that this cache may use (HAZARDS X1), after subtracting `OTHER_FILES` for the runtime and the
+ * WAL.
  */
 const FILES_SHARE = 0.2;
 const OTHER_FILES = 40;
@@ -110,10 +110,7 @@ export class FileCache {
     if (open.users === 0) this.#close(open);
   }
 
-  /**
-   * Closes a file in the background. An error is only logged, because the data was synced before. If the file could not be opened, there is
-   * nothing to close.
-   */
+  /** Closes a file in the background. Only logs an error, because durability depends on syncs and not on closing. */
   #close(open: Open): void {
     const closing = open.opening.then(
       (file) => file.close(this.#deadline("segment.close")),

@@ -10,7 +10,10 @@ export interface NewDirectory {
   takeFresh(): boolean;
 }
 
-/** Makes new directories of these logs durable. @throws any disk error. In that case, write no state that refers to their files. */
+/**
+ * Makes the newly created directories of these logs durable.
+ * @throws any disk error. The caller must then not persist any state that refers to files in these directories.
+ */
 export async function syncFreshDirectories(
   io: Io,
   topicsDirectory: string,

@@ -1,7 +1,7 @@
 /**
- * Lets the batches of large group commits bypass the WAL. Normally each batch is written twice, to the WAL and later to its segment, which
- * limits throughput. A large commit writes and syncs its batches directly in the segments. The WAL gets only the new state of each log,
- * which recovery prefers to the state in the checkpoint.
+ * Lets large group commits bypass the WAL. Normally each batch is written twice, to the WAL and later to its segment, which limits
+ * throughput. A large commit writes its batches directly to the segments and syncs them. It then writes only each log's new metadata to the
+ * WAL. During recovery, this metadata overrides the checkpoint.
  *
  * If the node crashes before the commit completes, recovery removes the commit's batches from the segments.
  */
@@ -26,8 +26,8 @@ export class LargeCommits {
   }
 
   /**
-   * Moves the batches of a large commit to their segments. Leaves them in the commit if that is not possible. Returns null if the commit is not large.
-   * The promise rejects with `StorageFenced` if a sync fails.
+   * Writes the batches of a large commit directly to their segments. If that is not possible, the batches go to the WAL as usual.
+   * Returns null if the commit does not qualify. The promise rejects with `StorageFenced` if a sync fails.
    */
   writeAhead(group: GroupCommit): Promise<void> | null {
     const parts = group.largeParts(this.#bytesMin);

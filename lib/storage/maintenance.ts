@@ -8,10 +8,7 @@ import type { StoredLog } from "./log/partition_log.ts";
 import { retentionStart } from "./retention.ts";
 import type { StorageSettings } from "./settings.ts";
 
-/**
- * The wall clock and the monotonic clock must advance by the same time between two maintenance runs. If they differ by more than this, the wall clock
- * has jumped (HAZARDS C1).
- */
+/** Threshold for detecting a jump of the wall clock (HAZARDS C1): the largest accepted drift from the monotonic clock between two runs. */
 const JUMP_MS = 60_000;
 /** Number of runs after a clock jump that delete at most one segment per log. This limits the data loss until an operator corrects the clock. */
 const CAREFUL_RUNS = 12;
@@ -20,7 +17,7 @@ export interface MaintenanceDependencies {
   readonly io: Io;
   readonly settings: StorageSettings;
   logs(): Iterable<StoredLog>;
-  /** Writes a checkpoint of all durable data that includes the current segments of the given logs. Resolves to false if this failed. */
+  /** Writes a checkpoint, and includes the given logs even if they have no new records. Resolves to false on failure. */
   checkpoint(logs: readonly StoredLog[]): Promise<boolean>;
   failed(error: unknown): void;
 }

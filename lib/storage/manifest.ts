@@ -18,8 +18,8 @@ export interface Manifest {
    */
   readonly sequence?: number;
   /**
-   * Index of the last committed Raft entry in Raft's snapshot or state file. The node refuses to start if these files end earlier, because
-   * the WAL may no longer have the missing entries.
+   * Index of the last committed Raft entry that is saved outside the WAL, in Raft's snapshot or state file. The node refuses to start if
+   * these files do not reach this index.
    */
   readonly raftIndex?: number;
   readonly logs: readonly LogDump[];

@@ -54,7 +54,7 @@ export class NodeStorage implements Storage {
   readonly #logDependencies: LogDependencies & { readonly pool: BufferPool };
   readonly #healthListeners: ((health: StorageHealth) => void)[];
   #wal: Wal | null = null;
-  /** Generation numbers of the WAL files in use, oldest first. New files are added by the next checkpoint. */
+  /** Generation numbers of the WAL files in use, oldest first. Updated at each checkpoint, so the newest files may be missing. */
   #generations: number[] = [];
   #worksInBackground = false;
   #closing = false;
@@ -153,7 +153,10 @@ export class NodeStorage implements Storage {
     };
   }
 
-  /** Memory usage of the buffers for reads and copied appends. No buffer may be in use when storage is closed and all reads are released. */
+  /**
+   * Statistics of the buffer pool for reads and copied appends. A buffer still in use after storage is closed and all reads are released
+   * has leaked.
+   */
   get buffers(): BufferPoolStats {
     return this.#logDependencies.pool.stats;
   }

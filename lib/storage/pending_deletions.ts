@@ -1,8 +1,8 @@
 /**
- * Removes the files of deleted logs and segments from the disk after `file.delete.delay.ms`. Until then they are kept under another name. If the node stops
- * earlier or a removal fails, the next start removes them.
+ * Removes the files of deleted logs and segments after `file.delete.delay.ms`. Until then they are kept under another name. If the node
+ * stops earlier or a removal fails, the next start removes them.
  *
- * A replica may return while its old log is being deleted. The new log has the same directory, so it waits until the old files are gone.
+ * A partition can be reassigned to this node while its old log is being deleted. The new log then waits until the directory is free.
  */
 import { type Io, IoFailed, type Timer } from "../io/mod.ts";
 import { StorageFenced } from "./errors.ts";
@@ -79,8 +79,8 @@ export class PendingDeletions {
   }
 
   /**
-   * Renames the directory of a deleted log, and removes it after the topic's `file.delete.delay.ms`. @param sequence makes the new name unique: the
-   * number of the next WAL frame.
+   * Renames the directory of a deleted log, and removes it after the topic's `file.delete.delay.ms`.
+   * @param sequence number of the next WAL frame, used to make the new name unique.
    */
   async rename({ store, segments, settings }: StoredLog, sequence: number): Promise<void> {
     const { directory } = store;
@@ -147,8 +147,8 @@ export class PendingDeletions {
   }
 
   /**
-   * Called if a directory could not be removed. Allows new logs to use it.
-   * @throws `error` if the outcome is unknown, for example after a timeout: the system may still remove the directory, with the files of a new log.
+   * Handles a failed removal of a directory: lets new logs use the directory again.
+   * @throws `error` if the removal may still happen, for example after a timeout. It could then delete the files of a new log.
    */
   #stillUsable(directory: string, error: unknown): void {
     if (!(error instanceof IoFailed)) throw error;

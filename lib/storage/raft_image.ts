@@ -20,8 +20,8 @@ export class RaftImage {
   snapshotIndex = 0;
   snapshotTerm = 0;
   /**
-   * Whether the log contains the snapshot's last entry. If not, the snapshot came from another node, and the log has uncommitted entries that
-   * conflict with it. These are discarded.
+   * False if the stored log conflicts with the snapshot's last entry, which can happen with a snapshot from the leader.
+   * While this is false, `take` discards the entries after the snapshot.
    */
   agrees = true;
 

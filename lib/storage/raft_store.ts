@@ -23,7 +23,9 @@ export interface Snapshot {
 
 type WalRecorder = (write: (group: GroupCommit) => void, becameDurable: () => void) => Promise<void>;
 
-/** Raft's storage. Also keeps the durable entries in memory, for checkpoints. Raft has the same objects, so this needs little memory. */
+/**
+ * Raft's storage. Also keeps the durable entries in memory for checkpoints. The entry objects are shared with the Raft core, not copied.
+ */
 export class StoredRaft implements RaftStore {
   readonly #io: Io;
   readonly #directory: string;
@@ -33,7 +35,7 @@ export class StoredRaft implements RaftStore {
   /** State after all writes that Raft has requested. Some of them may not be durable yet. */
   #given = this.#durable;
   #snapshot: Snapshot | null = null;
-  /** Whether the next write must restart the Raft log at the snapshot, to discard WAL entries that conflict with the snapshot. */
+  /** Whether the WAL has entries that conflict with the snapshot. If so, the next write adds a placeholder that makes replay drop them. */
   #restarts = false;
   #recovered: RaftStore["recovered"] | null = null;
   /** Whether anything has changed since the last `save`. */
@@ -102,8 +104,8 @@ export class StoredRaft implements RaftStore {
 
   /**
    * Loads the snapshot and the state file. `replay` then adds later entries from the WAL.
-   * @param atLeast index of the last entry that must exist according to the checkpoint. If it is missing, recovery fails: without it, the
-   * node would have forgotten topics whose records are still on the disk.
+   * @param atLeast last Raft index that the checkpoint requires. Loading fails if the files end earlier, because the node would otherwise
+   * forget topics whose records are still on disk.
    * @param isClean whether the node stopped cleanly.
    * @throws {CorruptLog}
    */
@@ -135,8 +137,8 @@ export class StoredRaft implements RaftStore {
   }
 
   /**
-   * Checks the state after the replay.
-   * @throws {CorruptLog} if committed entries are missing. Files were then lost, because a commit index is never written before its entries.
+   * Checks after the WAL replay that the Raft log reaches the stored commit index.
+   * @throws {CorruptLog} if the log ends earlier, which means that files were lost.
    */
   checkCommitted(): void {
     const { hardState, lastIndex } = this.#durable;

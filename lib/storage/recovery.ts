@@ -34,7 +34,7 @@ export interface RecoveryDependencies {
 }
 
 export interface Recovered {
-  /** The WAL file to which the node will append. Its next frame belongs at the position `at`. */
+  /** The WAL file to which the node will append, starting at position `at`. */
   readonly file: WalFile;
   readonly at: WalPosition;
   readonly replayedFrames: number;
@@ -64,7 +64,7 @@ export async function recover(dependencies: RecoveryDependencies, manifest: Mani
   let rest: WalPosition | null = null;
   let end = from;
   let last: FrameHeader | null = null;
-  /** For each generation with frames: sequence number after the last one. */
+  /** Maps each non-empty WAL file, by generation number, to the sequence number after its last frame. */
   const ends = new Map<number, number>();
   let replayedFrames = 0;
   let replayedBytes = 0;
@@ -139,8 +139,8 @@ async function makeDurable(dependencies: RecoveryDependencies, header: FrameHead
 }
 
 /**
- * Returns whether the node stopped cleanly, so that the WAL need not be read. After a clean stop, the next start creates a new WAL file. A WAL file
- * that is newer than the checkpoint therefore means that the checkpoint was restored from a backup, and the WAL must be read.
+ * Returns whether the node stopped cleanly, so that the WAL need not be read. Returns false if a WAL file is newer than the checkpoint,
+ * even if the checkpoint is marked clean: the checkpoint may have been restored from a backup.
  */
 const isCleanStop = (manifest: Manifest | null, generations: readonly number[]): boolean =>
   manifest?.clean === true && generations.every((generation) => generation <= manifest.wal.generation);
@@ -165,7 +165,10 @@ async function startOf({ io, files }: RecoveryDependencies, generation: number):
   }
 }
 
-/** The latest state of each log in the WAL. It replaces the state in the checkpoint and all earlier WAL entries of the log (`large_commits.ts`). */
+/**
+ * Collects the latest state that a large commit has written to the WAL for each log (`large_commits.ts`). This state supersedes the
+ * checkpoint and the log's earlier WAL entries.
+ */
 class LogStates {
   readonly #latest = new Map<string, { readonly state: Uint8Array; readonly sequence: number }>();
 

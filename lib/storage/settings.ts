@@ -9,7 +9,7 @@ export interface StorageSettings {
   readonly nodeId: number;
   /** Null if the cluster id is not known yet. The data directory is then accepted with any cluster id. */
   readonly clusterId: Uuid | null;
-  /** Ids of all nodes of the cluster. Null accepts any data directory. */
+  /** Ids of all nodes of the cluster, which must match those stored in the data directory. Null skips this check. */
   readonly voters: readonly number[] | null;
 
   /** Size of a preallocated WAL file. A larger group commit makes its file larger. */
@@ -26,8 +26,8 @@ export interface StorageSettings {
    */
   readonly largeCommitBytes: number;
   /**
-   * Maximum size of the record batches that wait for a group commit. Durable records in memory above `tailBytesLimit` also count as waiting. If the
-   * limit is reached, further appends fail with `Overloaded`.
+   * Maximum bytes of batches that wait for a group commit. At this limit, appends fail with `Overloaded`.
+   * If the durable records in memory exceed `tailBytesLimit`, the excess also counts toward this limit.
    */
   readonly queueBytesMax: number;
   /** Additional queue space for records that the broker itself writes, such as committed offsets. */
@@ -55,8 +55,8 @@ export interface StorageSettings {
   /** Maximum size of the WAL that a restart would replay. Above it, appends wait for the next checkpoint. Limits the time of recovery. */
   readonly recoveryWalBytesMax: number;
   /**
-   * Each append counts as this many bytes more when the WAL is compared with `recoveryWalBytesMax`. Small batches take longer to replay than their
-   * size suggests: a million of them would take seconds.
+   * Fixed replay cost of one append, in bytes. Added to the WAL size when that is compared with `recoveryWalBytesMax`, because many small
+   * appends take longer to replay than a few large ones.
    */
   readonly replayAppendBytes: number;
   /**
@@ -126,10 +126,7 @@ export const DEFAULT_STORAGE_SETTINGS: Omit<StorageSettings, "nodeId"> = {
   log() {},
 };
 
-/**
- * Settings for an in-memory disk. To save memory, no files are preallocated, and old WAL files are removed sooner, because the segments contain the
- * same records.
- */
+/** Settings for an in-memory disk. They save memory by not preallocating WAL files and by removing old ones sooner. */
 export const MEMORY_STORAGE_SETTINGS: Partial<StorageSettings> = {
   walFileBytes: 4 * MIB,
   walPreallocate: false,
@@ -141,7 +138,7 @@ export const MEMORY_STORAGE_SETTINGS: Partial<StorageSettings> = {
   minFreeBytes: 32 * MIB,
 };
 
-/** Kafka's defaults. Recovered logs use them until `configure` is called. */
+/** Settings of a recovered log until `configure` is called: Kafka's defaults, but with unlimited retention. */
 export const DEFAULT_LOG_SETTINGS: LogSettings = {
   segmentBytes: 1024 * MIB,
   segmentMs: 604_800_000,

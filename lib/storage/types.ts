@@ -59,8 +59,8 @@ export interface ActiveProducer {
 export type SequenceCheck =
   | { readonly kind: "append" }
   /**
-   * The batch is already in the log. The broker writes nothing, and sends the same response as before if this is one of the producer's last five
-   * batches. For an older batch, `baseOffset` is -1, and `lastOffset` is an offset after the batch.
+   * The batch is already in the log, so nothing is written. For one of the producer's last five batches, the offsets are the original ones.
+   * For an older batch, `baseOffset` is -1 and `lastOffset` is only an upper bound.
    */
   | { readonly kind: "duplicate"; readonly baseOffset: number; readonly lastOffset: number; readonly timestamp: Int64 }
   | {
@@ -69,7 +69,7 @@ export type SequenceCheck =
   };
 
 export type MarkerCheck =
-  /** The marker must be appended. `transaction` has the offsets for an abort marker, or is null if no transaction is open. */
+  /** The marker must be appended. `transaction` holds the offsets to store in an abort marker, or is null if no transaction is open. */
   | { readonly kind: "append"; readonly transaction: AbortedOffsets | null }
   /** The log already has this marker. */
   | { readonly kind: "duplicate" }
@@ -96,8 +96,8 @@ export interface PartitionLog extends TopicIdPartition {
   /** All records below this offset are durable. */
   readonly durableEndOffset: number;
   /**
-   * End of the committed records, which no change of the leader can remove. Only these are deleted or compacted, because a new leader may replace
-   * later records. Stored with each checkpoint, so that a restarted node continues with almost the same value.
+   * End offset of the committed records. Retention and compaction stay below it, because a new leader may replace later records.
+   * Saved in each checkpoint, so it can be slightly behind after a restart.
    */
   readonly highWatermark: number;
   /** Latest leader epoch of the records, -1 if there is none. */
@@ -133,8 +133,9 @@ export interface PartitionLog extends TopicIdPartition {
     internal?: boolean,
   ): { readonly baseOffset: number; readonly lastOffset: number };
   /**
-   * Appends batches that the partition's leader has appended to its log. Keeps their offsets and epochs. They must follow this log, but may leave gaps. If
-   * this log is empty, the first batch may begin before the log start, because the leader's log may start in the middle of a batch.
+   * Appends batches replicated from the leader, keeping their offsets and epochs. They must start at or after the log end, and may have
+   * gaps. Exception: in an empty log, the first batch may begin below the log start, because the leader's log may start in the middle of a
+   * batch.
    * @throws the same errors as `append`.
    */
   appendCopy(bytes: Uint8Array, lease: Lease, nowWallMs: number): void;
@@ -167,7 +168,7 @@ export interface PartitionLog extends TopicIdPartition {
    * First offset of the oldest transaction that is open, or whose marker is not committed. `logEndOffset` if there is none. Limits the last stable offset.
    */
   readonly firstUnstableOffset: number;
-  /** Reports that all records below `offset` are committed. `highWatermark` includes them as soon as they are durable. Lower offsets have no effect. */
+  /** Raises the high watermark to `offset`, or as far as the records are durable. The rest follows as they are synced. Never lowers it. */
   advanceHighWatermark(offset: number): void;
   /**
    * Deletes all records below `offset` (DeleteRecords, retention). The new log start is durable when this resolves.
@@ -175,8 +176,9 @@ export interface PartitionLog extends TopicIdPartition {
    */
   advanceLogStart(offset: number, deadline: Deadline): Promise<void>;
   /**
-   * Deletes all records from `offset` on. A follower calls this for records that the leader does not have. Only after an unclean election, `offset` can be
-   * below the high watermark, or even below the log start: then the log is empty and starts at `offset`. The change is durable when this resolves.
+   * Deletes all records from `offset` on, and resolves when the change is durable. Followers use it to drop records that the leader lacks.
+   * After an unclean election, `offset` may be below the high watermark. If it is also below the log start, the log restarts empty at
+   * `offset`.
    */
   truncateTo(offset: number, deadline: Deadline): Promise<void>;
   /**

@@ -22,23 +22,19 @@ export interface WritebackHost {
 
 /** Maximum number of concurrent writes. There are few, because each write occupies a thread of the shared pool. */
 const WRITES_MAX = 2;
-/**
- * Maximum size of a single write, unless memory is nearly full. Such a write takes 0.1 ms, and a commit on the same CPU core waits that
- * long.
- */
+/** Maximum size of a single write, unless memory is nearly full. Kept small so that a write delays a commit by only about 0.1 ms. */
 const SMALL_WRITE_BYTES = 128 * 1024;
 const RETRY_MS = 1000;
 /**
- * A flush that is not urgent pauses after each `BUSY_MS` of writing, for `PAUSE_FACTOR` times as long. Otherwise group commits would wait
- * for the disk and for the CPU while megabytes are written at once. After `PAUSES_MS` it continues without pauses, because new records may
- * arrive faster than a flush with pauses can write them.
+ * How long a non-urgent flush writes before it pauses, so that group commits get the disk and the CPU. Each pause is `PAUSE_FACTOR` times
+ * as long as the writing. After `PAUSES_MS`, the flush stops pausing, so that it keeps up with new records.
  */
 const BUSY_MS = 1;
 const PAUSE_FACTOR = 3;
 const PAUSES_MS = 1_000;
 /**
- * Segments are also synced while they are written, at most once per `SYNC_MS`, and only after `SYNC_BYTES_MIN`. Otherwise a checkpoint would sync many
- * megabytes at once, and group commits would wait for the disk meanwhile. A flush with pauses writes several megabytes in `SYNC_MS`, so it syncs more often.
+ * Minimum interval between background syncs of segments that have at least `SYNC_BYTES_MIN` unsynced. These syncs keep a checkpoint from
+ * syncing many megabytes at once, which would stall group commits. The interval does not apply during a non-urgent flush.
  */
 const SYNC_MS = 50;
 const SYNC_BYTES_MIN = 512 * 1024;
@@ -54,8 +50,8 @@ export class Writeback {
   #bytes = 0;
   #heldBytes = 0;
   /**
-   * Memory for replayed records, in addition to `tailBytesLimit`. Without it, appends after a start would wait until thousands of segments are
-   * written.
+   * Extra memory allowance for records replayed from the WAL, on top of `tailBytesLimit`. Without it, the first appends after a restart
+   * would wait until thousands of segments are written.
    */
   #replayedBytes: number;
   #isRecovering = true;
@@ -126,10 +122,7 @@ export class Writeback {
     this.#notifyWaiters();
   }
 
-  /**
-   * Writes batches to the segments while there is enough to write. Called after every commit. Writes no more than necessary, so that the
-   * writes are spread evenly between the commits.
-   */
+  /** Starts segment writes if enough data is waiting. Called after every commit, so that the writes are spread evenly between commits. */
   look(): void {
     if (this.#retry !== null || this.#broken !== null) return;
     while (this.#writing.size < this.#writesMax) {
@@ -232,7 +225,7 @@ export class Writeback {
     if (this.#writing.size === 0) this.#ended?.();
   }
 
-  /** Ends the flush of a log if all batches are written that were durable when the flush started. */
+  /** Marks a log as flushed once it has written all batches that were durable when the flush started. */
   #checkFlushed(log: StoredLog): void {
     const end = this.#toFlush.get(log) ?? 0;
     if (!log.hasUnwritten || log.isClosed || log.writtenEnd >= end) this.#toFlush.delete(log);

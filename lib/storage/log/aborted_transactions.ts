@@ -11,8 +11,8 @@ export interface AbortedEntry extends AbortedTransaction {
   /** Offset of the marker that ends the transaction. */
   readonly lastOffset: number;
   /**
-   * Last stable offset right after the abort. No transaction that ends later has records below this offset, so a search for aborted records
-   * below it can stop at this entry.
+   * Last stable offset right after the abort. All transactions that end later start at or above this offset, which lets a search stop
+   * early.
    */
   readonly stableOffset: number;
 }
@@ -34,7 +34,7 @@ export function abortedBy(bytes: Uint8Array, at: number): AbortedEntry | null {
   };
 }
 
-/** Encodes entries for the file. Each has the version 0, the producer id and three offsets. */
+/** Encodes entries in the `.txnindex` format: version (0), producer id, first offset, last offset and last stable offset. */
 export function encodeAborted(entries: readonly AbortedEntry[]): Uint8Array {
   const bytes = new Uint8Array(entries.length * ABORTED_ENTRY_BYTES);
   for (const [index, { producerId, firstOffset, lastOffset, stableOffset }] of entries.entries()) {

@@ -5,7 +5,7 @@
 import { baseOffsetOf, BATCH_HEADER_BYTES, batchSize, lastOffsetOf, leaderEpochOf } from "../../protocol/records/mod.ts";
 import type { EpochHistory } from "./epochs.ts";
 
-/** Limits for every batch of a segment, taken from memory and not from the segment's file. */
+/** The offset range and leader epochs that the batches of a segment must match. Taken from the log's in-memory state. */
 export interface SegmentBounds {
   readonly base: number;
   /** Offset at which the segment ends (exclusive). For the active segment, this is the log end. */

@@ -32,8 +32,8 @@ export class EpochHistory {
   }
 
   /**
-   * Returns the latest epoch of this log that is not after `epoch`, and its end offset. Followers and consumers compare this offset with
-   * their own log, to find where the two differ. The last epoch ends at the log end.
+   * Returns the largest epoch in this log that is at most `epoch`, with its end offset. The current epoch ends at the log end.
+   * Followers and consumers use the result to find where their log diverges from this one.
    */
   end(epoch: number, logEndOffset: number): EpochEnd {
     if (epoch < 0) return { leaderEpoch: -1, endOffset: -1 };
@@ -52,8 +52,8 @@ export class EpochHistory {
   }
 
   /**
-   * Returns pairs of epoch and first offset for the records from `logStart` to `end`. For an empty log, this includes the latest epoch, because
-   * followers still ask where that epoch ends.
+   * Returns `[epoch, start offset]` pairs for the records from `logStart` to `end`. Keeps the latest epoch even if the log is empty,
+   * because followers may still ask for its end offset.
    */
   dump(logStart: number, end: number): [number, number][] {
     return this.#entries.filter(({ start }) => start < end || start <= logStart).map(({ epoch, start }) => [epoch, start]);

@@ -18,8 +18,8 @@ export interface LoadedIndex {
 }
 
 /**
- * A segment's aborted transactions in the checkpoint: `[entry count of the .txnindex file, its checksum, ...unwritten entries]`. Each
- * unwritten entry takes four numbers.
+ * Checkpoint form of a segment's aborted transactions: the entry count and checksum of the `.txnindex` file, followed by four numbers for
+ * each entry that is not in the file yet.
  */
 export type AbortedDump = readonly number[];
 
@@ -29,9 +29,9 @@ export interface NewEntries extends LoadedIndex {
   readonly version: number;
 }
 
-/** Position of an indexed batch in the segment file. Readers check that the batch at this position ends at the offset `relativeOffset`. */
+/** An entry of the offset index: the last offset of a batch and the batch's position in the segment file. */
 export interface IndexEntry {
-  /** Last offset of the batch, relative to the segment's base offset. -1 for the segment's first batch, whose last offset is unknown. */
+  /** Last offset of the batch, relative to the segment's base offset. -1 in the default entry for the start of the segment. */
   readonly relativeOffset: number;
   readonly position: number;
 }
@@ -48,11 +48,11 @@ const NO_BYTES = new Uint8Array(0);
 const EMPTY: LoadedIndex = { offsets: NO_BYTES, times: NO_BYTES, aborted: NO_BYTES };
 
 export class SegmentIndex {
-  /** Number of entries in the files. */
+  /** Number of entries in the offset index file. The next two fields count those of the other two index files. */
   offsetCount = 0;
   timeCount = 0;
   abortedCount = 0;
-  /** Expected checksums of the files. -1 if unknown, because an older version wrote the checkpoint. */
+  /** Expected checksum of the offset index file. -1 if the checkpoint comes from an older Barnabas version that did not store it. */
   offsetsCrc = 0;
   timesCrc = 0;
   abortedCrc = 0;
@@ -61,10 +61,7 @@ export class SegmentIndex {
   /** Offset entries that are not in the file yet. Relative offset and position alternate. */
   #newOffsets: number[] = [];
   #newTimes: TimeEntry[] = [];
-  /**
-   * Aborted transactions that are not in the file yet. Unlike the offset and time entries, they must never be lost: consumers would read aborted
-   * records.
-   */
+  /** Aborted transactions that are not in the `.txnindex` file yet. Losing one would let consumers read aborted records. */
   #newAborted: AbortedEntry[] = [];
   #lastTimestamp: Int64 = -1;
   #version = 0;
@@ -164,7 +161,8 @@ export class SegmentIndex {
   }
 
   /**
-   * Returns the new entries in file format. Leaves out entries after `writtenBytes`, because their batches are not in the segment's file yet.
+   * Encodes the new entries for the index files. Includes only entries for batches that are already in the segment file.
+   * @param writtenBytes size of the segment file.
    * @param sizeBytes size of the segment, including the part that is only in memory and in the WAL.
    */
   take(writtenBytes: number, sizeBytes: number): NewEntries {
@@ -210,8 +208,8 @@ export class SegmentIndex {
   }
 
   /**
-   * Truncates the index: removes the entries of all batches that end at or after `relativeOffset`. The index must be loaded. Abort markers
-   * from the returned position on are dropped from the index too, so the caller must scan the segment from there and add them again.
+   * Removes the entries of all batches that end at or after `relativeOffset`. The index must be loaded.
+   * The caller must then rescan the segment from the returned position, to restore the aborted transactions in that part.
    * @returns the file position of the last batch that is still indexed, and the largest indexed timestamp with its relative offset (-1 if
    * there is none).
    */

@@ -21,8 +21,8 @@ export interface IndexDependencies {
 
 const FILE_MS = 30_000;
 /**
- * If the active segment has fewer new index entries than this, they are not written to its index files, and a restart loses them. Readers then scan
- * up to 512 KiB more of the log, because there is one entry per 4 KiB.
+ * Minimum number of new entries before the active segment's index files are written. If a restart loses the unwritten entries, readers scan
+ * at most 512 KiB more of the log (one entry per 4 KiB).
  */
 const INDEX_ENTRIES_MIN = 128;
 

@@ -9,7 +9,9 @@ import type { LogState } from "./log_state.ts";
 import type { StoredLog } from "./partition_log.ts";
 
 export class LogAppends {
-  /** Whether the latest batches came from the partition's leader. Consumers read them there, so this node need not cache them. */
+  /**
+   * Whether the latest append was replicated from the leader. If so, large commits bypass the page cache: consumers read from the leader.
+   */
   isFollowing = false;
   readonly #dependencies: LogDependencies;
   readonly #log: StoredLog;
@@ -64,9 +66,9 @@ export class LogAppends {
   }
 
   /**
-   * Appends the batches of a WAL entry again during recovery. Skips those that are already in the segments.
-   * @param baseOffset log end when the batches were appended for the first time.
-   * @param isKept whether `bytes` stays valid after this call, so that they need not be copied.
+   * Replays the batches of a WAL entry during recovery. Skips batches that are already in the segments.
+   * @param baseOffset the log end offset at the time of the original append.
+   * @param isKept true if `bytes` stays valid after this call and need not be copied.
    */
   replay(bytes: Uint8Array, baseOffset: number, isKept: boolean): void {
     let start = 0;
@@ -91,8 +93,8 @@ export class LogAppends {
   }
 
   /**
-   * Returns the start of the offset range that these batches will cover: normally the log end, so that the range includes any gap before
-   * the first batch. In an empty log, the range can start earlier, because the log start may lie inside the first batch.
+   * Returns the offset at which an append of these batches starts. This is the log end, even if a gap precedes the first batch.
+   * Exception: if the log is empty and the first batch begins below the log start, returns the base offset of that batch.
    */
   #firstOf(bytes: Uint8Array): number {
     const { start, end } = this.#state;
@@ -100,8 +102,8 @@ export class LogAppends {
   }
 
   /**
-   * Returns the offset after the last batch. If there are gaps between the batches, records this in `sparseTo`, because readers would otherwise
-   * report damage.
+   * Returns the offset after the last batch. If the offsets have gaps, advances `sparseTo`, so that readers do not mistake the gaps for
+   * corruption.
    */
   #endOf(bytes: Uint8Array): number {
     let end = this.#firstOf(bytes);
@@ -120,9 +122,9 @@ export class LogAppends {
   }
 
   /**
-   * Adds batches to the tail and to the state of the log. Large batches stay in the caller's buffer, small ones are copied. Returns the bytes that
-   * the tail refers to.
-   * @param isKept whether `bytes` stays valid without a lease.
+   * Adds batches to the log's in-memory tail and updates the log's state. Copies small batches, and keeps large ones in the caller's
+   * buffer. Returns the stored bytes.
+   * @param isKept true if `bytes` stays valid after this call and need not be copied.
    */
   #addToTail(bytes: Uint8Array, lease: Lease | null, baseOffset: number, end: number, nowMs: number, isKept = false): Uint8Array {
     const { segment, position } = this.#state.add(bytes, baseOffset, end, nowMs);

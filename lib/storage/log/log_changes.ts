@@ -29,7 +29,8 @@ export class LogChanges {
   }
 
   /**
-   * Whether a change is queued or running. A change may be waiting for a group commit, so a commit that waited for this log could deadlock.
+   * Whether a change is queued or running. Group commits must not wait for this log meanwhile: the change may itself be waiting for a
+   * commit.
    */
   get isChanging(): boolean {
     return this.#running > 0;
@@ -75,8 +76,9 @@ export class LogChanges {
   }
 
   /**
-   * Replaces segments with their compacted version. Returns false if a segment of `replaced` no longer exists, or if the log was truncated since the
-   * caller read `truncations`.
+   * Replaces segments with their compacted version. Returns false if one of them is gone, or if the log was truncated during the
+   * compaction.
+   * @param truncations the log's truncation counter at the start of the compaction.
    */
   swap(replaced: readonly Segment[], segment: Segment, cleanedTo: number, truncations: number): Promise<boolean> {
     return this.#inTurn(async () => {
@@ -141,8 +143,8 @@ export class LogChanges {
   }
 
   /**
-   * Writes the change to the WAL. When it is durable, runs `work`. If a checkpoint is written meanwhile, it includes the change, so that a restart
-   * can complete it.
+   * Writes the change to the WAL, then runs `work` once the entry is durable. Checkpoints taken during `work` include the change, so that
+   * recovery can complete it.
    */
   async #change(change: LogChange, work: () => Promise<void>): Promise<void> {
     await this.#dependencies.record((group) => group.entries.change(this.#log.walId, change), () => {

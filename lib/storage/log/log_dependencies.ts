@@ -18,7 +18,7 @@ export interface LogDependencies extends StoreDependencies {
    * start in between.
    */
   record(write: (group: GroupCommit) => void, becameDurable?: () => void): Promise<void>;
-  /** Call this for bytes that are durable in the WAL, but not in their segment file yet. @param held whether they occupy a network buffer. */
+  /** Reports bytes that are durable in the WAL but not yet in their segment file. @param held whether they occupy a network buffer. */
   unwritten(log: StoredLog, byteLength: number, held: boolean): void;
   /** Call this when bytes that were passed to `unwritten` are in their segment file, or were discarded. */
   written(byteLength: number, held: boolean): void;

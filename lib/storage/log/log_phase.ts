@@ -1,7 +1,10 @@
 /**
- * The phase of a log, which decides what is possible. All refusals are in this file.
- * A log is `recovering` while the node replays the WAL, and then `serving`. It is `truncating` while records are removed from its end: an append
- * would then get a wrong offset. An `offline` log keeps its files, but refuses everything until the next start. A `closed` log never opens again.
+ * The lifecycle phase of a log, and the checks for which operations each phase allows:
+ * - `recovering`: the node is replaying the WAL.
+ * - `serving`: normal operation.
+ * - `truncating`: appends are refused, because they would get wrong offsets.
+ * - `offline`: the log keeps its files, but refuses all operations until the node restarts.
+ * - `closed`: the log never opens again.
  */
 import { Closed } from "../../io/mod.ts";
 import type { TopicIdPartition } from "../../protocol/ids.ts";
@@ -19,7 +22,7 @@ export class LogPhase {
   readonly #onOffline: (reason: string) => void;
   #current: "recovering" | "serving" | "truncating" | "offline" | "closed" = "serving";
   #offlineReason: string | null = null;
-  /** Set during recovery if records are missing from the log. They may turn out to be deleted. */
+  /** Records found missing during recovery, or null. A later WAL entry may show that they were deleted on purpose. */
   #missing: MissingRecords | null = null;
 
   /** @param onOffline called once, when the log goes offline. */
@@ -80,14 +83,14 @@ export class LogPhase {
     this.#missing = { reason: this.#missing?.reason ?? reason, end: Math.max(this.#missing?.end ?? 0, end) };
   }
 
-  /** Call this when recovery repeats a truncation to `offset`. If records after `offset` were missing, the truncation had removed them. */
+  /** Call this when recovery replays a truncation to `offset`. Clears the report of missing records if the truncation explains them. */
   truncated(offset: number): void {
     if (this.#missing !== null && offset < this.#missing.end) this.#missing = null;
   }
 
   /**
    * Ends recovery, and takes the log offline if records at or after `logStart` are missing.
-   * @returns false if records are missing only below `logStart`, so that they were deleted on purpose. True in all other cases.
+   * @returns false only if records were reported missing and all of them lie below `logStart`, which is harmless.
    */
   endRecovery(logStart: number): boolean {
     if (this.#current !== "recovering") return true;

@@ -1,6 +1,6 @@
 /**
- * Reads a log and searches it by timestamp. New batches come from memory, older ones from the segment files. Takes the log offline if a file is
- * missing, and changes nothing else. Source of the timestamp searches: KIP-734.
+ * Reads a log and searches it by timestamp (KIP-734). New batches come from memory, older ones from the segment files.
+ * Takes the log offline if a file is missing.
  */
 import { type Deadline, IoFailed } from "../../io/mod.ts";
 import type { Int64 } from "../../protocol/mod.ts";
@@ -149,8 +149,8 @@ export class LogReads {
   }
 
   /**
-   * Reads batches from a segment's file. Returns null if the file has no batch from `from` on, and "again" if the segment was deleted or replaced
-   * during the read.
+   * Reads batches from a segment file, starting at offset `from`. Returns null if the file ends before that offset.
+   * Returns "again" if the segment was deleted or replaced during the read, so that the caller retries.
    */
   async #readSegment(
     segment: Segment,
@@ -179,7 +179,7 @@ export class LogReads {
     return "again";
   }
 
-  /** Throws an error for missing records in a part of the log that was never compacted. The disk has lost data there. @throws {CorruptLog} */
+  /** Reports an offset gap that compaction cannot explain, which means that the disk has lost records. @throws {CorruptLog} always. */
   #throwGap(segment: Segment, from: number, next: number): never {
     const path = this.#log.store.path(segment, ".log");
     const error = new CorruptLog(

@@ -15,10 +15,7 @@ export class LogRepair {
   readonly #log: LogState;
   /** Includes the log in the next checkpoint. */
   readonly #changed: () => void;
-  /**
-   * The segment whose file `trimToCheckpoint` still has to check and truncate: the last one in the checkpoint. `dump` is its state in the
-   * checkpoint. Null if there is nothing left to check.
-   */
+  /** The last segment in the checkpoint, with its checkpointed state. Null once `trimToCheckpoint` has checked and truncated its file. */
   #unchecked: { readonly segment: Segment; readonly dump: SegmentDump } | null = null;
 
   constructor(log: LogState, changed: () => void) {
@@ -124,9 +121,9 @@ export class LogRepair {
   }
 
   /**
-   * Returns where the log will end after a truncation to `offset`. This is lower than `offset` if that offset is in a gap or in the middle of a
-   * batch. The result is stored in the WAL, because recovery may not be able to calculate it: a later change may have deleted the file.
-   * @throws {CorruptLog} if the log is damaged there. The log is then offline.
+   * Returns the log end offset that a truncation to `offset` would leave. The result is lower than `offset` if that lies in a gap or inside
+   * a batch. The caller stores the result in the WAL, because the segment file may be gone by the time of a recovery.
+   * @throws {CorruptLog} if the segment is damaged. The log is then offline.
    */
   async endBefore(offset: number): Promise<number> {
     const log = this.#log;
@@ -196,8 +193,8 @@ export class LogRepair {
   }
 
   /**
-   * Truncates the last segment during recovery. A crash may have interrupted an earlier truncation of the file or the writes after it, so this reads
-   * and verifies the whole file.
+   * Truncates the last segment during recovery. Reads and verifies the whole file, because the crash may have left it partly truncated or
+   * partly rewritten.
    */
   async #shortenAndVerify(segment: Segment, offset: number): Promise<void> {
     const { store } = this.#log;
@@ -216,8 +213,8 @@ export class LogRepair {
   }
 
   /**
-   * Visits the batches from the position `from` on that end before `offset`. Returns the position after them. Takes the log offline at a damaged batch:
-   * truncating the file there could remove valid records.
+   * Scans a segment from file position `from` and visits each batch that ends before `offset`. Returns the position where the scan stopped.
+   * Takes the log offline if it finds a damaged batch, because truncating there could remove valid records.
    */
   async #scanTo(
     segment: Segment,
@@ -237,8 +234,8 @@ export class LogRepair {
   }
 
   /**
-   * Replays a truncation to `offset` when the segment's file is missing, by starting a new segment at `offset`. Usually a later WAL entry
-   * shows that the missing records were deleted on purpose. If none does, `endRecovery` takes the log offline.
+   * Replays a truncation of a segment whose file is missing: starts a new segment at `offset`. `endRecovery` takes the log offline unless a
+   * later WAL entry shows that the missing records were deleted on purpose.
    */
   #continueWithout(segment: Segment, offset: number): void {
     const log = this.#log;
@@ -299,7 +296,7 @@ export class LogRepair {
     }
   }
 
-  /** Restores the producer states of the truncated log. Usually reads only the records that are not committed. */
+  /** Rebuilds the producer states after a truncation. Usually needs to read only the records above the high watermark. */
   async #rebuildProducers(): Promise<void> {
     const log = this.#log;
     const { isRecovering } = log.phase;

@@ -82,13 +82,13 @@ export class LogState {
   /** End offset up to which compaction has processed the log. */
   cleanedTo = 0;
   /**
-   * Before this offset, gaps between offsets are the result of compaction, and not a sign of damage. Can be higher than `cleanedTo`, for example on a
-   * follower whose leader has compacted its log.
+   * Offset below which the log may have gaps from compaction. Exceeds `cleanedTo` on a follower that has copied compacted records from its
+   * leader, for example.
    */
   sparseTo = 0;
   /**
-   * End offset up to which the log was rebuilt from its segments without a checkpoint. Gaps before this offset are a sign of damage, unless the topic
-   * is compacted.
+   * End offset of the records that recovery rebuilt from the segment files because the checkpoint was missing. Gaps below this offset are
+   * accepted only if the topic is compacted.
    */
   rebuiltTo = 0;
   /** Change that is in the WAL but not complete. There is at most one, because changes run one at a time. */
@@ -128,8 +128,8 @@ export class LogState {
   }
 
   /**
-   * Whether the result of `dump` is small enough for a large commit to write it to the WAL in place of the batches (`large_commits.ts`).
-   * The size is estimated from the number of segments and producers.
+   * Whether the log has few enough segments and producers for commits that bypass the WAL (`large_commits.ts`). Each such commit writes the
+   * whole result of `dump` to the WAL.
    */
   get isDumpSmall(): boolean {
     return this.segments.length + 4 * this.producers.size <= 400;
@@ -323,9 +323,9 @@ export class LogState {
   }
 
   /**
-   * Splits a segment whose file is incomplete. Those of its records that are still in memory move to a new segment.
+   * Splits a segment whose file is too short: the records that are still in memory move to a new segment.
    * @param dump state of the segment without the moved records.
-   * @returns the old segment without the moved records.
+   * @returns the shortened old segment.
    */
   splitSegment(segment: Segment, dump: SegmentDump): Segment {
     const rest = Segment.restore(dump);
@@ -360,7 +360,7 @@ export class LogState {
     return { segment: active, position };
   }
 
-  /** Updates the states of the producers with the batch at `at`. @param durableEnd offset up to which a crash cannot remove batches. */
+  /** Applies the batch at `at` to the state of its producer. @param durableEnd end offset of the durable records. */
   applyToProducers(bytes: Uint8Array, at: number, durableEnd = this.durableEnd): void {
     const header = readBatchHeader(bytes, at);
     this.producers.apply(header, isControl(header) ? readEndTransactionMarker(bytes, at) : null, durableEnd);

@@ -307,7 +307,7 @@ export class StoredLog implements PartitionLog, Participant {
     return this.inTurn(() => this.#tailWriter.writeAll());
   }
 
-  /** Writes durable batches that are still in memory to the segment files: at most `bytesMax`, or one larger append. */
+  /** Writes up to `bytesMax` of durable batches from memory to the segment files. A single larger append is written whole. */
   async flushSome(bytesMax: number): Promise<void> {
     await this.inTurn(() => this.#tailWriter.writeSome(bytesMax));
   }
@@ -320,9 +320,9 @@ export class StoredLog implements PartitionLog, Participant {
   }
 
   /**
-   * Appends the batches of a WAL entry again during recovery. Skips those that are already in the segments.
-   * @param baseOffset log end when the batches were appended for the first time.
-   * @param isKept whether `bytes` stays valid after this call, so that they need not be copied.
+   * Replays the batches of a WAL entry during recovery. Skips batches that are already in the segments.
+   * @param baseOffset the log end offset at the time of the original append.
+   * @param isKept true if `bytes` stays valid after this call and need not be copied.
    */
   replayAppend(bytes: Uint8Array, baseOffset: number, isKept: boolean): void {
     this.#appends.replay(bytes, baseOffset, isKept);
@@ -348,8 +348,8 @@ export class StoredLog implements PartitionLog, Participant {
   }
 
   /**
-   * Replaces segments with their compacted version. The swap file of `segment` must be complete and synced. Returns false if a segment of `replaced`
-   * no longer exists, or if the log was truncated since the caller read `truncations`. After a crash, recovery completes the replacement.
+   * Replaces the `replaced` segments with the compacted `segment`, whose file must be complete and synced. After a crash, recovery
+   * completes the swap. Returns false if an old segment is gone, or if the log's truncation counter no longer equals `truncations`.
    */
   swap(replaced: readonly Segment[], segment: Segment, cleanedTo: number, truncations: number): Promise<boolean> {
     return this.#changes.swap(replaced, segment, cleanedTo, truncations);

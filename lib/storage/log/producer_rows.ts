@@ -13,14 +13,12 @@ interface KeptBatch {
 }
 
 export interface Producer {
-  /** Offset of the latest rollback point (`EarlierStates`) for which this producer was saved. Prevents saving it twice. */
+  /** Offset of the latest `EarlierStates` snapshot that holds a copy of this producer. Prevents copying the producer twice. */
   rememberedAt?: number;
   epoch: number;
   /** Offset at which this producer epoch first appears in the log. Not stored in checkpoints: after a restart, this is -1. */
   epochStart: number;
-  /**
-   * The producer's state in its previous epoch. Kept until the batch at `epochStart` is durable, because checkpoints need it until then.
-   */
+  /** The producer's state in its previous epoch. Checkpoints use it until the first batch of the new epoch is durable. */
   previous?: Producer | undefined;
   /** The latest batches of `epoch`, oldest first: the last `BATCHES_KEPT` durable ones, and all that are not durable yet. */
   batches: KeptBatch[];
@@ -35,7 +33,10 @@ export interface Producer {
   firstSequence?: number | undefined;
 }
 
-/** A rollback point for log truncation: the producer states at `offset`. Contains only producers that have changed since. */
+/**
+ * A snapshot of the producer states at `offset`, to which a log truncation can roll back. Contains only the producers that have changed
+ * since that offset.
+ */
 export interface EarlierStates {
   offset: number;
   /** Each producer with its state at `offset`, or null if it had none. If a producer appears several times, only its first entry counts. */
@@ -45,8 +46,8 @@ export interface EarlierStates {
 /** A producer in the checkpoint: id, epoch, last timestamp, coordinator epoch, transaction start, then five numbers for each batch. */
 export type ProducerDump = readonly [number, number, JsonInt64, number, number, ...JsonInt64[]];
 /**
- * A rollback point (`EarlierStates`) in the checkpoint: its offset, then one row for each producer that has changed since. A row has the
- * producer's state at that offset, or only its id if the producer was still unknown.
+ * Checkpoint form of `EarlierStates`: the offset, followed by one array per producer. The array holds the producer's state at that offset,
+ * or only its id if the producer did not exist yet.
  */
 export type CommittedProducers = readonly [offset: number, ...(ProducerDump | readonly [number])[]];
 type BatchDump = readonly [number, number, number, number, JsonInt64];
@@ -60,7 +61,7 @@ export function startEpoch(producer: Producer, epoch: number, epochStart: number
   producer.firstSequence = undefined;
 }
 
-/** Drops history that is no longer needed: durable batches except the last `BATCHES_KEPT`, and epochs before the latest durable one. */
+/** Trims a producer's history. Keeps the last `BATCHES_KEPT` durable batches, the latest durable epoch, and everything newer. */
 export function forgetOld(producer: Producer, durableEnd: number): void {
   const { batches } = producer;
   while (batches.length > BATCHES_KEPT && batches[BATCHES_KEPT]!.lastOffset < durableEnd) batches.shift();

@@ -24,16 +24,13 @@ const SEQUENCE_MAX = 2 ** 31 - 1;
 /** An ended transaction in the checkpoint: producer id, first offset of the transaction, offset of its marker. */
 export type EndedDump = readonly [number, number, number];
 export interface LatestBatch {
-  /**
-   * Last offset of the producer's latest batch. -1 if the producer has not written records in its current epoch. The epoch is then only in its latest
-   * transaction marker.
-   */
+  /** Last offset of the producer's latest batch. -1 if the producer's current epoch has only a transaction marker and no records. */
   readonly lastOffset: number;
   /** Timestamp of the latest batch or marker. */
   readonly timestamp: Int64;
 }
 
-/** Producer states at the target offset of a truncation. Derived from memory without reading the log, so they may be incomplete. */
+/** The producer states as they will be after a truncation. Computed from memory without reading the log, so they may be incomplete. */
 export interface StatesAt {
   /** First offsets of the open transactions, by producer id. */
   readonly open: ReadonlyMap<number, number>;
@@ -54,8 +51,8 @@ export class ProducerStates {
   readonly #producers = new Map<number, Producer>();
   readonly #transactions = new UndecidedTransactions<Producer>();
   /**
-   * Two rollback points, so that a truncation can restore the producer states without reading the whole log. `#committed` is at or below
-   * the high watermark. `#next` is newer, and replaces `#committed` when the high watermark reaches it.
+   * Snapshot of the producer states at or below the high watermark. A truncation rolls back to a snapshot instead of rereading the whole
+   * log. The newer snapshot `#next` replaces this one when the high watermark reaches its offset.
    */
   #committed: EarlierStates = { offset: 0, producers: [] };
   #next: EarlierStates = { offset: 0, producers: [] };
@@ -69,10 +66,8 @@ export class ProducerStates {
   }
 
   /**
-   * Checks the epoch and sequence number of a batch. Batches with committed offsets from the group coordinator have the sequence number -1, which is
-   * not checked.
-   * @param isNewEpoch whether the producer gets a new epoch for each transaction (KIP-890). The first batch of each transaction then has the sequence
-   * number 0.
+   * Checks the epoch and sequence number of a batch. Skips the sequence check for -1, which the group coordinator uses for offset commits.
+   * @param isNewEpoch whether the producer gets a new epoch for each transaction (KIP-890), so that each one starts at sequence 0.
    */
   check(batch: BatchHeader, isNewEpoch = false): SequenceCheck {
     const producer = this.#producers.get(batch.producerId);
@@ -236,8 +231,8 @@ export class ProducerStates {
   }
 
   /**
-   * Call this when the high watermark or the log end has changed. Removes earlier states that are no longer needed, because committed records are
-   * never truncated.
+   * Call this when the high watermark or the log end has changed. Drops outdated snapshots of the producer states: committed records are
+   * never truncated, so no rollback needs them.
    */
   committed(highWatermark: number, logEnd: number): void {
     this.#transactions.committed(highWatermark);
@@ -274,8 +269,8 @@ export class ProducerStates {
   }
 
   /**
-   * Completes the producer states after a truncation, using the result of `statesAt`. Replaying the log is not enough if some of the
-   * batches were in deleted segments.
+   * Repairs the producer states after a truncation, using the result of `statesAt`. Needed when old segments have been deleted, because
+   * replaying the remaining log then gives incomplete states.
    */
   correct({ open, ended, producers }: StatesAt): void {
     this.#transactions.correctStarts(ended);
@@ -338,7 +333,7 @@ export class ProducerStates {
     if (producer.transactionStart >= 0) this.#transactions.begin(id, producer.transactionStart);
   }
 
-  /** Before a producer changes for the first time since `#next.offset`, adds a copy of its state to `#next`. */
+  /** Copies a producer's state into the snapshot `#next`, unless it is already there. Call this before changing the producer. */
   #remember(id: number, producer: Producer | undefined): void {
     const { offset, producers } = this.#next;
     if (producer === undefined) return void producers.push([id, null]);

@@ -25,7 +25,7 @@ export class Segment {
   size = 0;
   /** Number of bytes that are in the segment's file. */
   written = 0;
-  /** File position up to which large commits have written batches directly, bypassing the WAL. `written` catches up later. */
+  /** File position up to which large commits have written batches directly, bypassing the WAL. Can be greater than `written`. */
   aheadEnd = 0;
   /** Number of bytes of the file that are synced to disk. At most `max(written, aheadEnd)`. */
   synced = 0;
@@ -65,8 +65,8 @@ export class Segment {
   }
 
   /**
-   * Returns whether the next batch needs a new segment. The batch ends at `lastOffset` and has `byteLength` bytes. The age of a segment is the time
-   * between the timestamps of its records. If it were measured with the clock, each batch of old records would get its own segment.
+   * Returns whether the log must roll to a new segment before it appends the given batch. Segment age is measured with record timestamps
+   * and not with the clock. Otherwise each batch of old records would get its own segment.
    */
   isFullFor(byteLength: number, lastOffset: number, settings: LogSettings, timestamp: Int64): boolean {
     return this.size > 0 && (
@@ -148,7 +148,7 @@ export class Segment {
     this.#cursors.set(offset, position);
   }
 
-  /** @param end leaves out aborted transactions whose marker is at or after this offset. */
+  /** Returns the segment's state for the checkpoint. Includes only aborted transactions whose marker is below `end`. */
   dump(end = Infinity): SegmentDump {
     const { index } = this;
     const { offsetCount, timeCount, offsetsCrc, timesCrc } = index;

@@ -24,8 +24,8 @@ export class SegmentReader {
   }
 
   /**
-   * Reads whole batches of this segment, starting with the one that contains `from`. Returns null if all batches of the segment end before `from`.
-   * @throws {CorruptLog} if the offsets of a batch do not fit the batch before it, `bounds` or the index, or if its checksum is wrong.
+   * Reads whole batches of this segment, starting with the one that contains `from`. Returns null if the segment ends before `from`.
+   * @throws {CorruptLog} if a batch has a wrong checksum, or if its offsets contradict the previous batch, `bounds` or the index.
    */
   async read(
     segment: Segment,

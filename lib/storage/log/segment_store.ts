@@ -26,7 +26,7 @@ export interface StoreDependencies extends IndexDependencies {
 
 const FILE_MS = 30_000;
 const SCAN_BYTES = 1024 * 1024;
-/** After damage, at most this many bytes are searched for valid batches. */
+/** Maximum number of bytes after a damaged batch that are searched for valid batches. */
 const TORN_BYTES_MAX = 16 * 1024 * 1024;
 const SWAP_SUFFIX = ".swap";
 const SUFFIXES = [".log", ".index", ".timeindex", ".txnindex"] as const;
@@ -112,8 +112,8 @@ export class SegmentStore {
   }
 
   /**
-   * Marks the file names as not synced. Used at a start without a checkpoint: the previous process may have been killed before it synced the
-   * directory.
+   * Marks the log's directory as needing a sync. Used when the node starts without a checkpoint, because the previous process may have been
+   * killed before it synced the directory.
    */
   foundWithoutCheckpoint(): void {
     this.#namesDirty = true;
@@ -208,8 +208,8 @@ export class SegmentStore {
   }
 
   /**
-   * Looks for valid batches after an invalid one at `from`. Returns the end offset of the last valid batch, or -1 if there is none. A valid batch
-   * means that the segment is damaged at `from`. Without one, the last write to the segment was incomplete.
+   * Searches for valid batches after the invalid one at `from`, to tell corruption from a torn final write.
+   * Returns the end offset of the last valid batch (corruption), or -1 if there is none (torn write).
    */
   async endAfterDamage(segment: Segment, from: number, to: number): Promise<number> {
     let end = -1;

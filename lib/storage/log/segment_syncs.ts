@@ -1,6 +1,6 @@
 /**
- * Runs the syncs of all segments one after the other, so that a group commit never waits behind two of them. After a failed sync, all later ones
- * fail, too. Otherwise the next sync could report success although data was lost (HAZARDS W1), and a checkpoint would release the WAL.
+ * Runs segment syncs one at a time, so that a group commit competes with at most one of them for the disk.
+ * Once a sync has failed, all later ones fail too: a later fsync could report success although data was lost (HAZARDS W1).
  */
 export class SegmentSyncs {
   #last: Promise<void> = Promise.resolve();

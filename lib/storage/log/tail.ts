@@ -71,7 +71,8 @@ export class Tail {
   }
 
   /**
-   * Returns the oldest entries below `end` that can be written to one segment together, up to `bytesMax`. The first entry may be larger than that.
+   * Returns the entries for the next write: the oldest ones below `end` that belong to the same segment.
+   * Stops at `bytesMax` or `countMax`, but includes the first entry even if it exceeds `bytesMax`.
    */
   next(end: number, bytesMax: number, countMax: number): TailEntry[] {
     const run: TailEntry[] = [];
@@ -108,8 +109,8 @@ export class Tail {
   }
 
   /**
-   * Returns whole batches up to `end` (exclusive) and `maxBytes`, starting with the one that contains `from`, which must be at least `start`. With
-   * `atLeastOne`, the first batch may be larger than `maxBytes`.
+   * Returns whole batches, starting with the one that contains `from`, up to `end` (exclusive) and `maxBytes`.
+   * `from` must be at least `start`. With `atLeastOne`, the first batch may exceed `maxBytes`.
    */
   read(from: number, end: number, maxBytes: number, atLeastOne: boolean): LogRead {
     const chunks: Uint8Array[] = [];

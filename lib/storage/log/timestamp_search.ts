@@ -27,10 +27,7 @@ export interface BatchSource {
 export interface SearchRange {
   /** First offset to scan. */
   readonly from: number;
-  /**
-   * Records before this offset are not returned. Can be lower than `from`: the scan begins with the batch that contains `from`, and earlier records
-   * of this batch may match.
-   */
+  /** Lowest offset that the search may return. Can be below `from`, because the scan reads the whole batch that contains `from`. */
   readonly least: number;
   /** End of the range, exclusive. */
   readonly end: number;
@@ -71,8 +68,8 @@ export async function largestTimestamp(
 }
 
 /**
- * Returns the timestamps and offsets of a batch's records. The broker stores compressed batches without reading their records, so decoding may
- * fail. Such a batch counts as one record with its first offset and largest timestamp, so that a search by time does not skip the batch.
+ * Returns the timestamps and offsets of a batch's records. If the batch cannot be decoded, returns one entry with its base offset and
+ * largest timestamp, so that a search by time does not skip the batch.
  */
 function recordsOf(bytes: Uint8Array, at: number, { decompressedBytesMax }: SearchRange): readonly TimestampOffset[] {
   const leaderEpoch = leaderEpochOf(bytes, at);

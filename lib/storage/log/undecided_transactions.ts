@@ -7,20 +7,20 @@ export interface EndedTransaction<State> {
   readonly firstOffset: number;
   /** Offset of the marker that ends the transaction. */
   readonly lastOffset: number;
-  /** State of the producer before the marker, for checkpoints written before the marker is durable. Null if it was durable already. */
+  /** The producer's state before the marker. Checkpoints use it until the marker is durable. Null if the marker was already durable. */
   readonly before: State | null;
 }
 
 /**
- * Limits the memory for ended transactions when a long part of the log is replayed. Beyond this count, each further transaction is merged
- * with the previous one, provided that both markers are durable.
+ * Limit on the number of tracked ended transactions, which bounds memory during a long replay. Above the limit, consecutive transactions
+ * with durable markers are merged into one entry.
  */
 const ENDED_MAX = 10_000;
 
 export class UndecidedTransactions<State> {
   /** First offset of each open transaction, by producer id. Sorted by offset if `#isSorted`. */
   #open = new Map<number, number>();
-  /** Transactions begin in the order of their offsets, so the map is sorted unless earlier producer states were restored. */
+  /** Whether `#open` is sorted by offset. It normally is, but restoring earlier producer states can break the order. */
   #isSorted = true;
   /** Largest first offset of all transactions so far. */
   #newest = 0;
@@ -51,8 +51,8 @@ export class UndecidedTransactions<State> {
   }
 
   /**
-   * Returns the first offset of each transaction that was open at `offset`, by producer id. Misses transactions whose marker has been
-   * committed since, because they are no longer tracked.
+   * Returns the first offset of each transaction that was open at `offset`, by producer id. Omits transactions whose marker is now below
+   * the high watermark, because they are no longer tracked.
    */
   openAt(offset: number): ReadonlyMap<number, number> {
     const open = new Map<number, number>();

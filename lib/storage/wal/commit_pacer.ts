@@ -49,7 +49,7 @@ export class CommitPacer {
     return true;
   }
 
-  /** Call this after each commit. @param appends 0 for a large commit, which needs no spacing. */
+  /** Call this after each commit to adjust the interval. @param appends number of appends in the commit, or 0 if it bypassed the WAL. */
   ended(startedAt: number, now: number, appends: number, byteLength: number): void {
     this.#intervalMs *= 0.5 ** ((now - this.#endedAt) / HALVED_AFTER_MS);
     if (this.#intervalMs < FIRST_INTERVAL_MS / 2) this.#intervalMs = 0;

@@ -42,10 +42,7 @@ export type WalEntry =
 /** Encoded topic id and partition of a log. */
 export type LogIdBytes = Uint8Array;
 
-/**
- * Returns a checksum of the first fields of all batches, including each batch's own checksum. Together with the batches' checksums, it covers every
- * byte.
- */
+/** Returns one checksum over the first `BATCH_PREFIX_BYTES` of every batch. The batches' own CRCs do not cover these bytes. */
 export function headersCrcOf(bytes: Uint8Array): number {
   let crc = 0;
   for (let at = 0, size; (size = wholeBatchAt(bytes, at)) > 0; at += size) crc = crc32c(bytes, at, at + BATCH_PREFIX_BYTES, crc);

@@ -39,7 +39,7 @@ export class WalFiles {
   #gaveUp = false;
   #closed = false;
   #usedShare = 0;
-  /** The file that `makeReady` prepares, or null. `failure` resolves when that has ended: to its error, or to null. */
+  /** The next WAL file, which `makeReady` prepares, or null. `failure` resolves to null on success, and otherwise to the error. */
   #next: { readonly path: string; readonly failure: Promise<unknown> } | null = null;
   /** Continues to fill the spare file. Null unless the filling is paused. */
   #continueFilling: (() => void) | null = null;
@@ -76,8 +76,8 @@ export class WalFiles {
   }
 
   /**
-   * Turns a spare file into the next WAL file in advance, so that no group commit has to wait for this. Syncing the new file name can take
-   * 60 ms, because the file system then also writes the new data of other files.
+   * Renames a spare file to become the next WAL file. This is done in advance because the directory sync can take 60 ms, which would delay
+   * a group commit.
    */
   makeReady(generation: number): void {
     if (this.#next !== null || this.#spares.length === 0 || this.#closed) return;
@@ -182,7 +182,7 @@ export class WalFiles {
     });
   }
 
-  /** Turns the file of the next generation into a spare file again. */
+  /** Undoes `makeReady`: turns the unused next WAL file back into a spare file. */
   async #returnNext(): Promise<void> {
     const next = this.#next;
     this.#next = null;
@@ -210,7 +210,8 @@ export class WalFiles {
   }
 
   /**
-   * Pauses while the spare file is filled far enough ahead of the current file. @param filledShare how much of the spare file is filled, from 0 to 1.
+   * Pauses writing zeros to the spare file until more of the current WAL file is used (see `FILL_AHEAD`).
+   * @param filledShare how much of the spare file is filled, from 0 to 1.
    */
   async #pauseFilling(filledShare: number): Promise<void> {
     while (!this.#closed && filledShare > FILL_AHEAD * this.#usedShare) {

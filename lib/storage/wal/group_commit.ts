@@ -8,7 +8,7 @@ export interface Participant {
   readonly walId: LogIdBytes;
   /** The group commit with this log's latest append. Set only by `GroupCommit`. */
   groupCommit: GroupCommit | null;
-  /** Index of this log among the participants of the group commit in `groupCommit`. */
+  /** Index of this log in the participant list of `groupCommit`. */
   groupCommitSlot: number;
   /** Called when all records below `end` are durable. */
   committed(end: number): void;
@@ -22,8 +22,8 @@ export interface Participant {
   /** Writes the batches below `end` to the segment, without a sync. Returns false if that is not possible. */
   writeAhead(end: number): Promise<boolean>;
   /**
-   * Syncs all segment files of the log and their directory. This must include earlier records, because after a large commit, recovery skips
-   * the log's earlier WAL entries.
+   * Syncs all segment files of the log and their directory. Older records must be synced too, because recovery skips the log's WAL entries
+   * from before a commit that bypassed the WAL.
    */
   syncAhead(): Promise<void>;
   readonly store: NewDirectory;
@@ -38,10 +38,7 @@ export class GroupCommit {
   readonly #ends: number[] = [];
   readonly #callbacks: ((error: Error | null) => void)[] = [];
   readonly #chunks: Uint8Array[] = [];
-  /**
-   * Buffer of the current chunk, which extends from `#runStart` to `#runEnd`. Batches that are adjacent in memory are merged into one
-   * chunk.
-   */
+  /** Buffer of the current run of batches that are adjacent in memory. The run, from `#runStart` to `#runEnd`, is written as one chunk. */
   #runBuffer: ArrayBufferLike | null = null;
   #runStart = 0;
   #runEnd = 0;
@@ -49,7 +46,7 @@ export class GroupCommit {
   #appends = 0;
   /** Size of the entries that `append` has added. */
   #appendsBytes = 0;
-  /** Byte position in the entries at which those merged in by `absorb` begin. Null if `absorb` was not called. */
+  /** Byte position in `#entries` of the first entry that `absorb` took over from another commit. Null if there is none. */
   #absorbedFrom: number | null = null;
   /** Whether the batches are in the segments, so that the WAL does not need them. */
   #isWrittenAhead = false;
@@ -63,8 +60,8 @@ export class GroupCommit {
     return this.#entries.length === 0;
   }
   /**
-   * Whether a caller waits for an entry of this commit. If so, the commit runs even if memory is full, because the caller may be blocking
-   * the writes that would free memory.
+   * Whether this commit has entries with a completion callback. Such a commit runs even if memory is full, because the waiting caller may
+   * be blocking the segment writes that would free memory.
    */
   get isAwaited(): boolean {
     return this.#callbacks.length > 0;
@@ -134,7 +131,10 @@ export class GroupCommit {
     return this.#participants.map((log, at) => ({ log, end: this.#ends[at]! }));
   }
 
-  /** Replaces the batches by the states of their logs, in the order of `largeParts`. Call this when the batches are durable in the segments. */
+  /**
+   * Replaces the append entries with one state entry per log. Call this once the batches are durable in the segments.
+   * @param states the state of each log, in the order of `largeParts`.
+   */
   replaceBatches(states: readonly string[]): void {
     const entries = new EntryBuffer(FRAME_HEADER_BYTES);
     for (const [at, state] of states.entries()) entries.logState(this.#participants[at]!.walId, new TextEncoder().encode(state));

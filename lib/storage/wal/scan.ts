@@ -19,7 +19,7 @@ import {
 
 export interface ScannedFrame {
   readonly header: FrameHeader;
-  /** Valid until the visitor's promise resolves. With `isKept`, stays valid after that. */
+  /** The frame's encoded entries. Unless `isKept` is true, the bytes are valid only until the visitor's promise resolves. */
   readonly entries: Uint8Array;
   readonly batches: Uint8Array;
   readonly isKept: boolean;
@@ -83,8 +83,8 @@ export async function scanWal(
 }
 
 /**
- * Visits the frames from `from` on again, which `scanWal` has checked. @param ends for each generation with frames: sequence number after the last one.
- * An incomplete frame may follow in the same file.
+ * Visits frames that `scanWal` has already checked, starting at `from`.
+ * @param ends maps each file's generation to the sequence number after its last valid frame.
  */
 export async function rescanWal(
   source: ScanSource,
@@ -109,7 +109,7 @@ export async function rescanWal(
 
 /**
  * Visits the frames of one file.
- * @param checkedTo sequence number at which to stop. The frames before it are not checked again. If null, all frames are checked and visited.
+ * @param checkedTo null on the first pass, which verifies every frame. On a rescan, the sequence number at which to stop.
  */
 async function scanFile(
   source: ScanSource,

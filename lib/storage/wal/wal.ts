@@ -28,13 +28,14 @@ export interface WalHost {
   /** Returns whether a commit may start now. After false, the implementation calls `wal.wake()` as soon as commits may start again. */
   mayCommit(): boolean;
   /**
-   * Returns by how many bytes segment writes and checkpoints have fallen behind their limits. These bytes count toward the size limit of
-   * the commit queue.
+   * Returns the backlog of segment writes and checkpoints beyond their limits, in bytes. It counts toward the commit queue's size limit.
    */
   excessBytes(): number;
   /** Writes the batches of a large commit to their segments, so that the WAL does not need them. Returns null if the commit is not large. */
   writeAhead(group: GroupCommit): Promise<void> | null;
-  /** Returns whether appends are refused because the disk is nearly full. Producers then need not wait: they get the error at once. */
+  /**
+   * Returns whether appends are refused because the disk is nearly full. Producers are then not paused, so that they get the error at once.
+   */
   refusesAppends(): boolean;
   /** Called after every commit and its callbacks. @param writtenAhead bytes that the commit has written to segments. */
   committed(bytes: number, appends: number, writtenAhead: number): void;
@@ -47,14 +48,18 @@ export interface WalHost {
 
 /** Exit code `EX_SOFTWARE` of `sysexits.h`: the supervisor should restart the node. */
 const EXIT_FENCED = 70;
-/** The WAL switches to preallocated files once its file has grown to this size. A node that writes less never fills 64 MiB with zeros. */
+/**
+ * Size at which the WAL switches from a growing file to preallocated files. This spares a nearly idle node from writing 64 MiB of zeros.
+ */
 const PREPARE_FROM_BYTES = 1024 * 1024;
-/** The next WAL file is opened when the current one is this full. Not earlier, because recovery would have to read the whole next file. */
+/**
+ * Fill level of the current WAL file at which the next file is set up. It is high because recovery must scan the next file once it exists.
+ */
 const READY_FROM_SHARE = 15 / 16;
 
 /**
- * Producers are paused when the commit queue is fuller than `PAUSE_SHARE`, and resumed at `RESUME_SHARE`. With the default settings, both
- * thresholds match those for request memory, so the queue does not pause producers of large batches any earlier.
+ * Fill levels of the commit queue at which producers are paused (`PAUSE_SHARE`) and resumed (`RESUME_SHARE`).
+ * With default settings, they match the thresholds at which the broker's request memory limit pauses and resumes producers.
  */
 const PAUSE_SHARE = 3 / 4;
 const RESUME_SHARE = 1 / 2;
@@ -219,10 +224,7 @@ export class Wal {
     return group;
   }
 
-  /**
-   * Bytes that count toward the size limit of the queue. Includes `excessBytes`, because some commits run even when memory is full, so the
-   * queued bytes alone would not bound memory.
-   */
+  /** Bytes that count toward the size limit of the queue: the queued batches, plus the backlog of segment writes and checkpoints. */
   get #waitingBytes(): number {
     return this.#queuedBytes + this.#host.excessBytes();
   }
@@ -326,8 +328,8 @@ export class Wal {
   }
 
   /**
-   * Fills the next file with zeros in the background, at the speed at which the current file fills up. If the current file was not preallocated, each
-   * commit is slow because the file grows, so the next file is prepared as fast as possible.
+   * Preallocates the next WAL file in the background, keeping pace with the current file. Runs at full speed if the current file is not
+   * preallocated, because commits to a growing file are slow.
    */
   #prepareFile(): void {
     const { preallocatedBytes, generation } = this.#file;

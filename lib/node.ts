@@ -116,7 +116,7 @@ export class RunningNode {
   get controller(): NodeController {
     return this.#parts.controller;
   }
-  /** Current use and counters of the Kafka listeners and their connections. */
+  /** Statistics of the Kafka listeners and their connections. */
   get traffic(): KafkaServerStats {
     return this.#parts.server.stats;
   }
@@ -330,7 +330,7 @@ function refuseOtherCluster(controller: NodeController, wanted: Uuid | null, dir
   );
 }
 
-/** Returns the problems of the topics that a node creates at startup. Called before the node opens any file. */
+/** Validates the topics to create at startup, and returns one message per problem. Called before the node opens any file. */
 export function bootTopicProblems(topics: readonly BootTopic[], settings: BrokerSettings): readonly string[] {
   return topics.flatMap(({ name, partitions, configs }) => {
     const limit = settings.maxPartitionsPerTopic;

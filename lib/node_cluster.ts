@@ -1,4 +1,4 @@
-/** Connects the modules of a node to the other nodes of its cluster. Not used by a single node. */
+/** Connects the modules of a node to the other nodes of its cluster. Not used in single-node mode. */
 import { IncomingRequests, type KafkaServer, OutgoingRequests } from "./broker/mod.ts";
 import type { BrokerSettings, ClusterAddresses } from "./config/mod.ts";
 import {
@@ -35,9 +35,9 @@ export interface ClusterLinks {
   readonly incoming: IncomingRequests;
   /** Sends requests of this node's clients to other nodes. */
   readonly outgoing: OutgoingRequests;
-  /** Sets the controller, which is created after the connections. */
+  /** Sets the controller. It cannot be passed in earlier, because it is created after this object. */
   setController(controller: NodeController): void;
-  /** Whether this node and those that it can reach are a majority. */
+  /** Returns whether this node can reach a majority of the cluster, counting itself. */
   hasMajority(): boolean;
   /** Returns a message that explains what startup is waiting for, for example a leader election. */
   waitsFor(): string;
@@ -116,7 +116,7 @@ export function clusterLinks(
   };
 }
 
-/** Reasons for `KafkaServer.refuseClients`. */
+/** Reason that is passed to `KafkaServer.refuseClients` while the disk is stalled. */
 export const DISK_STALLED = "the disk does not respond, and other brokers have taken over";
 const OUTDATED = "this broker cannot reach the controller, so its metadata is outdated";
 const ISOLATED = "this broker is cut off from the other nodes";

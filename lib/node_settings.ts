@@ -45,8 +45,8 @@ export function controllerSettings(
 /** Limit of the memory for requests if `queued.max.request.bytes` is -1 (unlimited). */
 const DEFAULT_REQUEST_BYTES = 24 << 20;
 /**
- * Maximum share of the request memory that records may hold until they are flushed to segment files. Must stay below the threshold at which
- * paused connections resume. Otherwise these records alone could keep all connections paused until the next checkpoint.
+ * Maximum share of the request memory for records that are not yet flushed to segment files. It must be below the level at which paused
+ * connections resume reading. Otherwise unflushed records could keep all connections paused until the next checkpoint.
  */
 const TAIL_SHARE = 1 / 6;
 

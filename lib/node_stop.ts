@@ -30,11 +30,11 @@ export interface NodeParts {
   readonly readiness: Readiness;
 }
 
-/** Maximum time until other nodes have taken over the partitions of this one. */
+/** Maximum time to wait for other nodes to take over this node's partitions. */
 const LEAVE_MS = 2_000;
 /** Maximum time to wait until the other replicas have all records of the partitions that this node leads. */
 const ACKNOWLEDGE_MS = 100;
-/** Maximum time that the handover waits for client connections to become idle and close. The rest are closed later in the shutdown. */
+/** Maximum time to wait for client connections to close after leadership was handed over. Any that remain are closed later. */
 const RELEASE_MS = 100;
 /** Share of the shutdown timeout for draining connections. The rest is for the final disk writes. */
 const DRAIN_SHARE = 0.5;

@@ -21,7 +21,7 @@ export interface NewTopic {
 
 export type ConfigResource =
   | { readonly type: "topic" | "group"; readonly name: string }
-  | { readonly type: "broker"; /** Node id. Default: the settings for all brokers. */ readonly name?: string };
+  | { readonly type: "broker"; /** Node id. Omit it to select the cluster-wide defaults. */ readonly name?: string };
 
 export interface ConfigEntry {
   readonly name: string;
@@ -150,7 +150,7 @@ export interface AdminApi extends AsyncDisposable {
   ): Promise<ReadonlyMap<string, Outcome<void>>>;
   /** Deletes all records before `offset` (-1: the high watermark). Returns the new log start offsets. */
   deleteRecords(before: readonly (TopicPartition & { readonly offset: number })[]): Promise<readonly PartitionOutcome<number>[]>;
-  /** Returns the offset of each position, or null for a timestamp later than all records. */
+  /** Looks up the offset of each position, such as the log end or a timestamp. The offset is null if a timestamp is after all records. */
   listOffsets(at: readonly (TopicPartition & { readonly position: Position })[]): Promise<readonly PartitionOutcome<number | null>[]>;
   describeConfigs(resources: readonly ConfigResource[]): Promise<readonly Outcome<readonly ConfigEntry[]>[]>;
   alterConfigs(
@@ -171,7 +171,10 @@ export interface AdminApi extends AsyncDisposable {
   removeGroupMembers(group: string, members: readonly { readonly memberId?: string; readonly groupInstanceId?: string }[]): Promise<
     readonly Outcome<void>[]
   >;
-  /** With `fenced`, the nodes include fenced brokers, which do not respond or cannot serve. Older clusters do not report them. */
+  /**
+   * Returns the cluster id, the controller and the brokers.
+   * @param options `fenced` also lists fenced brokers, if the cluster supports this.
+   */
   describeCluster(options?: { readonly fenced?: boolean }): Promise<
     {
       readonly clusterId: string | null;
@@ -180,9 +183,10 @@ export interface AdminApi extends AsyncDisposable {
     }
   >;
   /**
-   * Makes the preferred replicas the leaders. With `isUnclean`, elects any available replica of partitions without a leader: acknowledged
-   * records may be lost.
-   * @param partitions null for all partitions that need an election. The result then omits all other partitions.
+   * Elects the preferred replica as the leader of each partition.
+   * @param partitions the partitions, or null for all that need an election.
+   * @param options `isUnclean` runs an unclean election instead: any live replica can take over a partition that has no leader.
+   * Acknowledged records may then be lost.
    */
   electLeaders(
     partitions: readonly TopicPartition[] | null,

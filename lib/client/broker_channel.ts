@@ -36,7 +36,7 @@ export class BrokerChannel implements ConnectionOwner {
   readonly #settings: ClientSettings;
   readonly #address: () => Address | null;
   readonly #label: string;
-  /** True on channels for fetches and joins, because the broker may delay these responses on purpose. */
+  /** Whether responses may take longer than `requestTimeoutMs`. True for fetches and group joins, which wait at the broker by design. */
   readonly #allowsLateReplies: boolean;
   readonly #queued = new Set<AnyCall>();
   #connection: Connection | null = null;
@@ -162,8 +162,8 @@ export class BrokerChannel implements ConnectionOwner {
   }
 
   /**
-   * Limits the wait for a response to `requestTimeoutMs`, even if the request's deadline is later. Channels for fetches and joins have no
-   * such limit, because the broker may delay these responses on purpose.
+   * Shortens the timeout of a sent request to `requestTimeoutMs` if its deadline is later. Does not apply to fetches and group joins, which
+   * wait at the broker by design.
    */
   #watchReply(call: AnyCall, now: number): void {
     if (call.isSettled || this.#allowsLateReplies || call.deadline.at <= now + this.#settings.requestTimeoutMs) return;
@@ -188,9 +188,8 @@ export class BrokerChannel implements ConnectionOwner {
   }
 
   /**
-   * Closes the connection if a timed-out request stays unanswered: responses arrive in order, so a missing one blocks all later ones. The
-   * broker gets `requestTimeoutMs` from the time of sending, even if the caller's timeout was shorter. Connections for fetches and joins
-   * are closed at once.
+   * Closes the connection if a timed-out request is still unanswered `requestTimeoutMs` after it was sent. Responses arrive in order, so a
+   * missing one blocks all later ones. A connection for fetches or group joins is closed without this grace period.
    */
   #closeIfStuck(call: AnyCall): void {
     const connection = this.#connection;

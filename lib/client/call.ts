@@ -17,7 +17,7 @@ export interface AnyCall {
   /** Monotonic time when the request was sent, -1 before that. */
   sentAt: number;
   readonly isSettled: boolean;
-  /** Sends the request on `connection`. Fails the call if the request cannot be encoded or no common version exists. */
+  /** Sends the request on `connection`. Fails the call if encoding fails, or if client and broker have no API version in common. */
   sendOn(connection: Connection, name: string, clientId: string, nowMs: number): void;
   fail(error: Error): void;
 }

@@ -18,7 +18,7 @@ const FENCED: ReadonlySet<KafkaErrorName> = new Set(["PRODUCER_FENCED", "FENCED_
 
 /** An error with one of Kafka's error names. */
 export class KafkaError extends Error {
-  /** Node.js prints this name. Without it, the bundled npm package shows "KafkaError2". */
+  /** Class name that Node.js prints for this error. Set explicitly, because the bundler renames the class to "KafkaError2". */
   static override readonly name: string = "KafkaError";
   override readonly name = "KafkaError";
   readonly error: KafkaErrorName;

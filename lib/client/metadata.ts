@@ -17,11 +17,11 @@ type TopicResults = ReadonlyMap<string, TopicView | KafkaError>;
 
 interface CachedTopic {
   view: TopicView;
-  /** Monotonic time at which the metadata arrived. -Infinity forces a reload. */
+  /** Monotonic time at which the metadata arrived. Set to -Infinity to force a reload. */
   loadedAt: number;
 }
 
-/** Pending topic lookups. The cache has two of these objects: one for lookups that may create missing topics, one for all others. */
+/** Topic lookups that are queued or in flight. Lookups that may auto-create topics are tracked separately from the others. */
 interface TopicLookups {
   /** Topics of the next metadata request, which is sent at the end of this event-loop turn. */
   next: { readonly names: Set<string>; readonly results: Promise<TopicResults> } | null;

@@ -32,7 +32,7 @@ class Pool implements Cluster {
   readonly #metadata: MetadataCache;
   readonly #coordinators: Coordinators;
   readonly #bootstrap: readonly Address[];
-  /** Channels by node id and type: `3/default`. Bootstrap servers have their index instead of a node id: `bootstrap 0/default`. */
+  /** Channels by node id and channel type, for example `3/default`. The key for the first bootstrap server is `bootstrap 0/default`. */
   readonly #channels = new Map<string, BrokerChannel>();
   readonly #pauses = new Set<(error: KafkaError) => void>();
   readonly #retryClock: RetryClock;

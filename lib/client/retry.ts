@@ -33,8 +33,8 @@ export interface RetryClock {
 }
 
 /**
- * Calls `attempt` until it succeeds. Throws the last error if that is not retriable or no time is left for another attempt. If the last
- * attempt merely ran into the deadline, throws the previous error instead, which shows the real cause.
+ * Calls `attempt` until it succeeds. Throws if the error is not retriable or no time is left for another attempt. If the deadline cuts the
+ * last attempt short, throws the error of the attempt before it, which is more informative than a timeout.
  */
 export async function retry<T>(clock: RetryClock, backoff: Backoff, deadline: Deadline, attempt: () => Promise<T>): Promise<T> {
   let previous: KafkaError | null = null;

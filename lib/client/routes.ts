@@ -1,6 +1,6 @@
 /**
- * Sends requests to the coordinator of a group or to the controller. If another node has taken over this role, looks it up and retries.
- * `attempt` sends the request and throws the error of the response.
+ * Sends requests to a coordinator or to the controller. If the role has moved to another node, finds that node and retries. Callers pass an
+ * `attempt` function, which must throw if the response contains an error.
  */
 import type { Deadline } from "../io/mod.ts";
 import { KafkaError } from "./errors.ts";

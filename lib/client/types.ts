@@ -66,8 +66,8 @@ export interface CallOptions {
   readonly minVersion?: number;
   readonly maxVersion?: number;
   /**
-   * Type of connection. Fetches and joins may wait at the broker, so they use separate connections, where only `deadline` limits the wait.
-   * On the default connection, `requestTimeoutMs` applies too.
+   * Connection to use. Fetches and group joins can wait at the broker for a long time, so they have their own connections.
+   * `requestTimeoutMs` applies only to the default connection.
    */
   readonly channel?: "default" | "fetch" | "group";
 }
@@ -142,9 +142,8 @@ export interface ProducerOptions extends ClientOptions {
   /** Compression of record batches. Default `"none"`. */
   readonly compression?: CompressionType;
   /**
-   * Time that a batch waits for more records before it is sent. If not set, a batch for an idle broker is sent at once, and a small batch
-   * (up to 16 KiB) for a busy broker waits up to 5 ms. With or without this option, no batch is sent while its broker has `inFlightMax`
-   * unanswered requests.
+   * Time that a batch waits for more records before it is sent. By default, a batch waits only if it is small (up to 16 KiB) and its broker
+   * has unanswered requests, and then for at most 5 ms.
    */
   readonly lingerMs?: number;
   /** Maximum size of a batch in bytes. A full batch is sent at once. Default 262 144. */
@@ -162,7 +161,7 @@ export interface ProducerOptions extends ClientOptions {
   readonly transactionalId?: string;
   /** The broker aborts a transaction that is open for longer than this. Default 60 000. */
   readonly transactionTimeoutMs?: number;
-  /** Chooses a record's partition. Default: by key hash, as in Java. Records without a key share a partition until its batch is sent. */
+  /** Chooses a record's partition. Default: by key hash, as in Java. Records without a key fill a batch for one partition at a time. */
   readonly partitioner?: (record: OutgoingRecord, partitions: number) => number;
 }
 
@@ -198,7 +197,8 @@ export interface Transaction {
 }
 
 /**
- * A consumer group, and the member whose offsets are committed. Without a member, the coordinator does not check who owns the partitions.
+ * Identifies a consumer group and, optionally, the member that commits offsets. If the member is given, the coordinator rejects commits
+ * from an outdated generation.
  */
 export interface GroupMetadata {
   readonly groupId: string;
@@ -211,7 +211,7 @@ export interface GroupMetadata {
 
 export interface IncomingRecord extends TopicPartition {
   readonly offset: number;
-  /** Milliseconds since 1970. Values beyond 2^53 are a `bigint`. They occur if a producer uses nanoseconds. */
+  /** Milliseconds since 1970. A `bigint` if the value exceeds 2^53, which happens if a producer wrote nanoseconds by mistake. */
   readonly timestamp: Int64;
   readonly timestampType: "create" | "log-append";
   readonly key: Uint8Array | null;
@@ -237,8 +237,8 @@ export interface ConsumerOptions extends ClientOptions {
   /** Assignors, the preferred one first. All members must have one in common. Default `["range", "cooperative-sticky"]`, as in Java. */
   readonly assignors?: readonly Assignor[];
   /**
-   * Time without heartbeats after which the group removes the member. Default 45 000. Only for classic groups: otherwise the broker sets
-   * it.
+   * Time without heartbeats after which the group removes the member. Default 45 000. Applies only to classic groups. With the `"consumer"`
+   * protocol, the broker sets this timeout.
    */
   readonly sessionTimeoutMs?: number;
   /** Interval between two heartbeats. Default 3 000. Only for classic groups. */

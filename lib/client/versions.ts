@@ -1,6 +1,6 @@
 /**
- * Negotiates API versions. Sends ApiVersions in the newest version first. If the broker does not support this version, its response lists
- * the supported versions. Source: KIP-35, KIP-511.
+ * Negotiates API versions. Sends the newest version of the ApiVersions request first, and falls back to an older one if the broker rejects
+ * it. Source: KIP-35, KIP-511.
  */
 import { type AnyApi, ApiVersions, decodeResponse, errorCode, Reader, readResponseHeader } from "../protocol/mod.ts";
 import { failureOf } from "./errors.ts";

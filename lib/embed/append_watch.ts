@@ -1,6 +1,6 @@
 /**
- * Detects new records in all partitions, including those of topics that are created later. Reports one range of offsets for each
- * partition, however many batches were appended, so memory use does not depend on the load.
+ * Detects new records in all partitions, including those of topics that are created later. Merges the appends to a partition into one
+ * offset range, so that memory use does not grow with the load.
  */
 import type { Services } from "../broker/services.ts";
 import type { Controller } from "../controller/types.ts";

@@ -16,7 +16,7 @@ export interface TopicEvent {
   readonly partitions: number;
 }
 
-/** Records that became readable since the previous event. Several batches can share an event. */
+/** A range of records that became readable in a partition since the previous event. The range can span several batches. */
 export interface AppendedEvent {
   readonly topic: string;
   readonly partition: number;
@@ -142,7 +142,7 @@ export class Events {
     };
   }
 
-  /** Calls `changed` after any change of topics, records (including internal topics) or groups. The listeners of the event run first. */
+  /** Calls `changed` after any change of topics, records (including internal topics) or groups. Listeners added with `on` run first. */
   onAny(changed: () => void): Subscription {
     if (this.#isClosed) throw new Closed("broker");
     this.#onAny.add(changed);

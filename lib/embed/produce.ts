@@ -16,7 +16,7 @@ export interface FixtureRecord {
   readonly key?: Payload;
   readonly value: Payload;
   readonly headers?: Readonly<Record<string, Payload>>;
-  /** Default: chosen by the key, as in Kafka's clients. Records without a key in the same call go to the same partition. */
+  /** Partition to write to. Default: by key hash, as in Kafka's clients. All keyless records of one call go to the same partition. */
   readonly partition?: number;
   /** Milliseconds since 1970. Default: now. */
   readonly timestamp?: Int64;

@@ -6,7 +6,7 @@ import type { Partition } from "../replication/types.ts";
 import { RequestRefused, WaitTimeoutError } from "./errors.ts";
 import { unknownTopic } from "./topics.ts";
 
-/** Types of keys and values for each `decode` option. `json` parses values only. */
+/** Types of keys and values for each `decode` option. With `json`, values are parsed and keys remain strings. */
 export interface Decoded {
   readonly text: { readonly key: string | null; readonly value: string | null };
   readonly json: { readonly key: string | null; readonly value: unknown };
@@ -17,9 +17,9 @@ export type SeenRecord<As extends keyof Decoded = "text"> = Decoded[As] & {
   readonly topic: string;
   readonly partition: number;
   readonly offset: number;
-  /** Milliseconds since 1970. A `bigint` beyond 2^53. */
+  /** Milliseconds since 1970. A `bigint` if the value exceeds 2^53. */
   readonly timestamp: Int64;
-  /** Values as text, or as bytes if `decode` is `"bytes"`. If a name occurs twice, the last value counts. */
+  /** Headers by name. Values are strings, or bytes if `decode` is `"bytes"`. If a name occurs twice, the last value wins. */
   readonly headers: Readonly<Record<string, (As extends "bytes" ? Uint8Array : string) | null>>;
 };
 

@@ -1,10 +1,10 @@
 /**
- * Pooled byte buffers with reference counts. Code that needs the bytes of a request after the current call must `retain` the lease, and
- * `release` it once.
+ * Pooled byte buffers with reference counts. To keep pooled bytes beyond the current call, call `retain` on their `Lease`, and `release`
+ * when done.
  */
 import { invariant } from "./errors.ts";
 
-/** A reference-counted claim on pooled bytes. Views of the bytes are valid until the last release. */
+/** A reference-counted handle to bytes from a buffer pool. The bytes stay valid until the last reference is released. */
 export interface Lease {
   retain(): void;
   /** The last release returns the buffer to its pool. @throws {InvariantBroken} if released more often than retained. */
@@ -19,22 +19,22 @@ export function releaseAll(leases: readonly Lease[] | null): void {
 }
 
 /**
- * Maximum size of a piece that shares a buffer (slab) with other pieces. Larger pieces get a buffer of their own, with a power of two as
- * its size.
+ * Maximum size of a slab: a pooled buffer that is shared by many small allocations. A larger allocation gets its own buffer, rounded up to
+ * a power of two.
  */
 export const SLAB_BYTES = 1024 * 1024;
 /** Size of a pool's first slab. Each further slab is twice as large, so a pool that is little used stays small. */
 const FIRST_SLAB_BYTES = 16 * 1024;
 
 export interface BufferPoolStats {
-  /** Total size of the buffers that contain at least one piece in use. */
+  /** Total size of the buffers that are at least partly in use. */
   readonly usedBytes: number;
   /** Total size of the unused buffers that are kept for reuse. */
   readonly idleBytes: number;
   readonly leases: number;
 }
 
-/** A piece of a pooled buffer. The caller of `take` must release the piece once. */
+/** A range of bytes that `BufferPool.take` has allocated. The caller must release it once. */
 export interface Piece extends Lease {
   readonly bytes: Uint8Array;
   /** Sets a function to call after the last release. It receives the length of the piece in bytes. */
@@ -42,19 +42,19 @@ export interface Piece extends Lease {
 }
 
 /**
- * Reuses buffers, because the kernel takes long to provide new memory. Keeps at most `idleBytesMax` unused bytes and leaves the rest to
- * the garbage collector. Does not limit leased bytes: `ByteBudget` does.
+ * A pool of reusable buffers, which avoids the cost of getting fresh memory from the kernel. Keeps at most `idleBytesMax` bytes of unused
+ * buffers. The bytes in use are limited elsewhere, by `ByteBudget`.
  */
 export class BufferPool {
   readonly #idleBytesMax: number;
-  /** Unused buffers by size (a power of two), least recently used size first. */
+  /** Unused buffers, grouped by size (a power of two). The size that was requested least recently comes first. */
   readonly #idle = new Map<number, Uint8Array[]>();
   #idleBytes = 0;
   #usedBytes = 0;
   #leases = 0;
   /**
-   * Buffer (slab) from which the pool cuts small pieces. The pool itself counts as one of its `claims`, so that the slab stays allocated
-   * while no piece is in use.
+   * The shared buffer (slab) that serves new small allocations. The pool holds its own reference to this slab, so that it is kept even when
+   * none of its bytes are in use.
    */
   #current: Slab | null = null;
   /** Size of the next slab. */
@@ -64,7 +64,7 @@ export class BufferPool {
     this.#idleBytesMax = idleBytesMax;
   }
 
-  /** Returns a piece of exactly `length` bytes. It may contain old data. Release it once. */
+  /** Allocates exactly `length` bytes, which may contain old data. The caller must release the result once. */
   take(length: number): Piece {
     this.#leases++;
     if (length > SLAB_BYTES) return new LeasedPiece(this, this.#newSlab(2 ** Math.ceil(Math.log2(length))), 0, length);
@@ -93,7 +93,7 @@ export class BufferPool {
     this.unclaim(slab);
   }
 
-  /** Removes one claim on the slab. After the last one, keeps the buffer for reuse if there is room. @internal */
+  /** Decrements the slab's reference count. At 0, keeps its buffer for reuse if the pool has room. @internal */
   unclaim(slab: Slab): void {
     if (--slab.claims > 0) return;
     const { bytes } = slab;
@@ -126,9 +126,9 @@ export class BufferPool {
 
 interface Slab {
   readonly bytes: Uint8Array;
-  /** Position of the first byte that is not part of a piece yet. */
+  /** Offset in the slab at which the next allocation starts. */
   cut: number;
-  /** Number of pieces in use, plus one while the pool cuts from this slab. At 0 the slab returns to the pool. */
+  /** Reference count: one per allocation in use, plus one while this is the pool's current slab. At 0 the slab returns to the pool. */
   claims: number;
 }
 

@@ -1,14 +1,11 @@
 /**
- * Limits the memory of requests over all connections (HAZARDS X2). Above the soft limit, connections stop reading and wait in a queue.
- * Above the hard limit, no bytes are accepted. This module only counts: it does not touch sockets or buffers.
+ * Limits the memory that requests use across all connections (HAZARDS X2). Above the soft limit, connections stop reading and wait in a
+ * queue. Above the hard limit, new bytes are rejected. This module only counts: it does not touch sockets or buffers.
  *
- * There are two kinds of bytes. *Held* bytes belong to complete frames and are released when their requests are done. *Partial* bytes
- * belong to frames that are still arriving, and are released only if the client continues to send. Two rules keep partial frames from
- * blocking the broker:
- * - If few bytes are held, the first connection in the queue may complete its frame despite the limit. Only one connection at a time may
- *   do so.
- * - Partial bytes pause only connections with a partial frame, and can use only a share of the hard limit. Clients that send complete
- *   frames are not affected.
+ * *Held* bytes belong to complete request frames and are released when the request is done. *Partial* bytes belong to frames that are still
+ * arriving, so a slow client can occupy them for a long time. Two rules keep partial frames from blocking the broker:
+ * - If partial bytes are what keeps the queue waiting, one connection at a time may exceed the soft limit to complete its frame.
+ * - Partial bytes may use only half of the hard limit, and they pause only connections that are in the middle of a frame.
  */
 import { invariant } from "./errors.ts";
 
@@ -19,8 +16,8 @@ export interface ByteBudgetLimits {
   /** Soft limit: connections stop reading while more request bytes than this are in memory. */
   readonly softBytes: number;
   /**
-   * Paused connections resume reading when only this many request bytes are in memory. Lower than `softBytes`, so that they do not pause
-   * again at once.
+   * Paused connections resume reading when the request bytes in memory drop to this level. It is lower than `softBytes`, so that they do
+   * not pause again at once.
    */
   readonly resumeBytes: number;
   /** Hard limit for request bytes in memory. `take` returns false if more bytes would exceed it. */
@@ -37,7 +34,7 @@ export interface ByteBudgetStats {
   readonly heldBytes: number;
   readonly partialBytes: number;
   readonly waiting: number;
-  /** Totals since the start: how often connections were paused, and how often bytes were rejected at the hard limit. */
+  /** Number of times that a connection was paused. `refusals` counts the rejections at the hard limit. */
   readonly pauses: number;
   readonly refusals: number;
 }

@@ -14,9 +14,9 @@ export const newScratch = (): Uint8Array => new Uint8Array(SCRATCH_BYTES);
 export class ChunkQueue {
   readonly #socket: Socket;
   #scratch: Uint8Array | null;
-  /** Chunks to send, starting at `#head`. `#sent` bytes of the chunk at `#head` have been sent. */
+  /** Chunks to send. `#head` is the index of the first unsent chunk, and `#sent` is the number of its bytes that are already sent. */
   #chunks: Uint8Array[] = [];
-  /** Leases to release when the chunk at the same index has been sent. */
+  /** For each chunk, the pooled buffers to release once that chunk has been sent. Has the same indexes as `#chunks`. */
   #leases: (readonly Lease[] | null)[] = [];
   #head = 0;
   #sent = 0;
@@ -35,14 +35,14 @@ export class ChunkQueue {
   get unsentBytes(): number {
     return this.#unsentBytes;
   }
-  /** True while the socket accepts no more bytes. Call `onDrain` when it does again. */
+  /** Whether the socket's send buffer is full. The owner must call `onDrain` when the socket is writable again. */
   get isBlocked(): boolean {
     return this.#isBlocked;
   }
 
   /**
-   * Adds chunks, without sending them yet. They must not change until the leases are released: after the last chunk was sent, or after
-   * `close`.
+   * Queues chunks without sending them. The caller must not change the chunks until they are sent or the queue is closed. At that point the
+   * queue releases `leases`, the references to their pooled buffers.
    */
   push(chunks: readonly Uint8Array[], leases: readonly Lease[] | null): void {
     if (chunks.length === 0) return releaseAll(leases);
@@ -75,7 +75,7 @@ export class ChunkQueue {
     return this.flush();
   }
 
-  /** Drops all chunks and releases their leases. */
+  /** Drops all unsent chunks and releases their pooled buffers. */
   close(): void {
     const leases = this.#leases.slice(this.#head);
     this.#chunks = [];

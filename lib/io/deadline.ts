@@ -1,7 +1,8 @@
 /**
- * Deadlines for all I/O calls. A deadline is an absolute monotonic time and the name of the operation. The inner operations of a request
- * have the same deadline or an earlier one. A passed deadline does not cancel the operation, so the outcome is unknown. One coarse timer
- * serves all deadlines of a node.
+ * Deadlines for all I/O calls. A deadline consists of a monotonic time and the name of the operation. Nested operations inherit the
+ * deadline or use an earlier one. An operation is not cancelled when its deadline passes, so its outcome is then unknown.
+ *
+ * One coarse timer serves all deadlines of a node.
  */
 import { DeadlineExceeded } from "./errors.ts";
 import type { Clock, Timers } from "./io.ts";
@@ -28,8 +29,8 @@ export interface Deadlines {
   /** Returns a deadline `budgetMs` from now. */
   in(op: string, budgetMs: number): Deadline;
   /**
-   * Settles like `work`, or rejects with `DeadlineExceeded` if the deadline passes first. The outcome is then unknown. `onLate` receives
-   * the result if `work` settles later. `onLate` may only release resources and update counters.
+   * Returns the result of `work`, or rejects with `DeadlineExceeded` if the deadline passes first. `work` keeps running in that case.
+   * @param onLate receives the result if it arrives after the deadline. May only release resources and update counters.
    */
   guard<T>(deadline: Deadline, target: string, work: Promise<T>, onLate?: (late: Late<T>) => void): Promise<T>;
   /**
@@ -42,8 +43,8 @@ export interface Deadlines {
   /** Returns metrics for each operation name: how many operations exceeded their deadline, and how much of their time limit they used. */
   stats(): readonly DeadlineStats[];
   /**
-   * Lets a closed broker be garbage collected: from now on, the system timer stops whenever no deadline is pending. A running timer would
-   * keep the broker in memory. Deadlines still work after this call.
+   * Makes the system timer stop whenever no deadline is pending. Call this when the broker closes, because a running timer would keep the
+   * broker from being garbage collected. Deadlines still work afterwards.
    */
   rest(): void;
 }
@@ -59,9 +60,9 @@ export type Late<T> = { readonly ok: T } | { readonly failed: unknown };
 export interface DeadlineStats {
   readonly op: string;
   readonly exceeded: number;
-  /** Number of operations that used at most 1 %, 10 %, 50 % and 100 % of their time limit. The last element counts all operations. */
+  /** Cumulative histogram: the number of operations that used at most 1 %, 10 %, 50 % and 100 % of their time limit, then the total. */
   readonly usedShare: readonly [number, number, number, number, number];
-  /** Share of the time limit that each operation used (from 0 to 1), added up over all operations. An expired operation counts as 1. */
+  /** Sum for the `usedShare` histogram: each operation adds the fraction of its time limit that it used, or 1 if it timed out. */
   readonly shareSum: number;
 }
 
@@ -69,8 +70,8 @@ export interface DeadlineStats {
 export const SHARE_BOUNDS: readonly number[] = [0.01, 0.1, 0.5, 1];
 
 /**
- * Maximum number of operation names with their own metrics. Others share `OTHER_OPS`. Names are constants, so this limit should never be
- * reached.
+ * Maximum number of operation names that get their own metrics. Further names are counted together under `OTHER_OPS`. Only a safeguard: the
+ * code uses a fixed set of names.
  */
 const OPS_MAX = 256;
 export const OTHER_OPS = "other";

@@ -59,8 +59,11 @@ export interface Random {
 
 export interface OpenOptions {
   /**
-   * `read`: open an existing file. `write`: open an existing file for reading and writing. `create`: same, but create a missing file.
-   * `exclusive`: create a file that must not exist.
+   * How to open the file:
+   * - `read`: an existing file, for reading.
+   * - `write`: an existing file, for reading and writing.
+   * - `create`: like `write`, but creates the file if it is missing.
+   * - `exclusive`: creates the file, and fails if it exists.
    */
   readonly mode: "read" | "write" | "create" | "exclusive";
   /** Makes each write durable before it returns (O_DSYNC). A separate sync is then not needed. */
@@ -69,8 +72,8 @@ export interface OpenOptions {
 
 export interface WriteOptions {
   /**
-   * Keeps the data out of the page cache if the machine can. For large writes that are synced at once and not read soon. No other write to the file may
-   * run at the same time. The data still needs a sync.
+   * Whether to bypass the page cache (direct I/O) where the system supports it. Meant for large writes that will not be read soon. The
+   * write still needs a sync, and must not run concurrently with another write to the file.
    */
   readonly bypassCache: boolean;
 }
@@ -161,7 +164,9 @@ export interface Listener {
 export interface Net {
   /** Maximum number of open sockets, if the system reports it. Files share the same limit. */
   readonly socketsMax?: number;
-  /** Addresses of this machine's routers, if the system reports them. In a container, connections from the host come from one of them. */
+  /**
+   * Addresses of this machine's default gateways, if known. Inside a container, connections from the host appear to come from a gateway.
+   */
   readonly gateways?: readonly string[];
   /**
    * Accepts connections on an address. Port 0 chooses a free port. @throws {IoFailed} with code `EADDRINUSE`, `EACCES` or `EADDRNOTAVAIL`.

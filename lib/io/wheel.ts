@@ -7,8 +7,8 @@ import type { Clock, Timer, Timers } from "./io.ts";
 /** Precision of all deadlines of a node. */
 export const TICK_MS = 10;
 /**
- * Slots per level. The three levels cover 2.56 s, 11 minutes and 46 hours. Timers beyond that wait in the last slot and are then placed
- * again.
+ * Slots per level. The three levels cover 2.56 s, 11 minutes and 46 hours. A timer that is further away is parked in the last slot and
+ * rescheduled from there.
  */
 const SLOTS = 256;
 const SPANS = [1, SLOTS, SLOTS * SLOTS] as const;
@@ -70,10 +70,7 @@ export class Wheel {
     if (this.#isResting) this.#disarm();
   }
 
-  /**
-   * From now on, cancels the system timer whenever the wheel is empty. Otherwise the system timer would keep the wheel in memory until it
-   * fires.
-   */
+  /** Makes the wheel cancel its system timer whenever no timers are pending, so that an unused wheel can be garbage collected. */
   rest(): void {
     this.#isResting = true;
     this.#disarm();

@@ -3,8 +3,8 @@ import type { Deadline, Io } from "../../io/mod.ts";
 import type { Cluster } from "../types.ts";
 
 /**
- * Fraction of the client's remaining time that is sent to the broker as `timeoutMs`. It is below 1, so that the broker's timeout error
- * arrives before the client gives up.
+ * Fraction of the call's remaining time that a request sends as its `timeoutMs`. The broker then times out before the client does, so that
+ * the client still receives the broker's error.
  */
 const BROKER_SHARE = 0.9;
 

@@ -11,7 +11,7 @@ import { outcomeOf } from "./outcomes.ts";
 const PREFERRED = 0;
 const UNCLEAN = 1;
 
-/** @param partitions null for all partitions that need an election. */
+/** Asks the controller to elect leaders for `partitions`. If `partitions` is null, covers every partition that needs an election. */
 export async function electLeaders(
   admin: AdminContext,
   partitions: readonly TopicPartition[] | null,

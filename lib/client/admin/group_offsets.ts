@@ -1,6 +1,6 @@
 /**
- * Reads and changes the committed offsets of groups. Uses the API versions with topic names instead of ids, so that offsets of deleted
- * topics can be changed too.
+ * Reads and changes the committed offsets of groups. Identifies topics by name instead of id, so that the offsets of a deleted topic can
+ * still be changed.
  */
 import { OffsetCommit, OffsetDelete, OffsetFetch, ZERO_UUID } from "../../protocol/mod.ts";
 import { exactOffset, expectNoError, failureOf } from "../errors.ts";

@@ -15,7 +15,7 @@ export function outcomeOf<T>(code: number, action: string, detail: string | null
 /** Decides whether to retry after a retriable error. `tries` is the number of attempts so far. */
 export type Again = (error: KafkaError, tries: number) => boolean;
 
-/** Maximum number of attempts after an "unknown topic" error. The topic may be new, and the broker may not know it yet. */
+/** Maximum number of attempts for an item that fails with "unknown topic". A broker may need a moment to learn of a new topic. */
 const UNKNOWN_TRIES_MAX = 3;
 
 export const retryIfRetriable: Again = ({ error, retriable }, tries) =>

@@ -39,8 +39,8 @@ export async function deleteRecords(
 type OffsetLookup = TopicPartition & { readonly position: Position };
 
 /**
- * Returns the offset of each position. Sends parallel requests for several positions in one partition, because a request can contain each
- * partition only once.
+ * Looks up the offset of each position, such as the log end or a timestamp. A ListOffsets request can name a partition only once, so
+ * several lookups in the same partition go into separate requests.
  */
 export async function listOffsets(admin: AdminContext, at: readonly OffsetLookup[]): Promise<readonly PartitionOutcome<number | null>[]> {
   const seen = new Map<string, number>();

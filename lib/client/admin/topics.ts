@@ -11,8 +11,8 @@ import type { AdminContext } from "./context.ts";
 import { type Again, byName, eachOutcome, failedWith, noAnswer, outcomeOf, succeeded } from "./outcomes.ts";
 
 /**
- * Returns whether to retry a failed topic change. After these errors a retry is safe: either the change did not happen, or the retry fails
- * with a clear error such as "topic already exists".
+ * Returns whether to retry a failed topic change. A retry is safe after the errors below: if the first attempt did take effect, the retry
+ * fails with a clear error such as "topic already exists".
  */
 const changeAgain: Again = ({ error }) =>
   error === "NOT_CONTROLLER" || error === "THROTTLING_QUOTA_EXCEEDED" || error === "NETWORK_EXCEPTION";
@@ -110,7 +110,7 @@ export async function describeTopics(admin: AdminContext, names: readonly string
   return byName(names, outcomes);
 }
 
-/** Waits until the metadata contains all topics with leaders, and `isVisible` accepts each topic. Waits `timeoutMs` at most. */
+/** Waits up to `timeoutMs` until each topic is in the metadata, has a leader for every partition, and satisfies `isVisible`. */
 function waitUntilVisible(admin: AdminContext, names: readonly string[], isVisible: (view: TopicView) => boolean, timeoutMs: number) {
   const deadline = admin.within(admin.deadline("find topics"), timeoutMs);
   return eachOutcome(admin.cluster, deadline, names, async (pending) =>

@@ -142,7 +142,7 @@ export async function findHangingTransactions(
   });
 }
 
-/** Asks the transaction coordinators which partitions are in each producer's transaction. Returns partition keys by producer id. */
+/** Returns the partitions of each producer's open transaction, as the transaction coordinators report them. Keyed by producer id. */
 async function knownTransactions(admin: AdminContext, producerIds: readonly number[]): Promise<ReadonlyMap<number, ReadonlySet<string>>> {
   const ids = (await listTransactions(admin, { producerIds })).map(({ transactionalId }) => transactionalId);
   const known = new Map<number, ReadonlySet<string>>();

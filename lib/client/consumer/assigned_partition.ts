@@ -1,8 +1,8 @@
 /**
  * State of one assigned partition: read position, buffered records and the offset to commit.
  *
- * Three offsets, in ascending order:
- * - `committable`: the offset to commit. All earlier records are processed: the application has received them and then read again.
+ * Tracks three offsets, in ascending order:
+ * - `committable`: the offset to commit. The application has finished processing all earlier records.
  * - `position`: the next record to return.
  * - `fetchOffset`: the next record to fetch, after all buffered ones.
  */
@@ -23,7 +23,7 @@ export class AssignedPartition implements TopicPartition {
   readonly topic: string;
   readonly partition: number;
   readonly key: string;
-  /** Where to start reading, such as `"earliest"`, while its offset still has to be looked up. Null once the offset is known. */
+  /** Target of a pending seek, such as `"earliest"`. Null once its offset has been looked up. */
   seekTarget: "committed" | Position | null = "committed";
   /** Incremented by every seek. Responses to earlier requests are then ignored. */
   seekCount = 0;

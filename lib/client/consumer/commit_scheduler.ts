@@ -40,14 +40,14 @@ export class CommitScheduler {
   }
 
   /**
-   * Commits the offsets of all processed records. Includes offsets that are already committed, because committed offsets expire.
+   * Commits the offsets of all processed records. Commits unchanged offsets again, so that they do not expire at the broker.
    * @throws {KafkaError}
    */
   async commitAll(deadline: Deadline): Promise<void> {
     await this.commit(this.#processedOffsets(this.#context.assignment().partitions.values(), true), deadline);
   }
 
-  /** Returns the offsets of all processed records, and the member that owns their partitions. @throws {KafkaError} */
+  /** Returns the offsets of all processed records and this consumer's group membership, for use in a transaction. @throws {KafkaError} */
   offsetsForTransaction(): { readonly group: GroupMetadata; readonly offsets: readonly OffsetRow[] } {
     const { settings } = this.#context;
     const member = this.#context.member();

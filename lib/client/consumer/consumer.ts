@@ -1,9 +1,11 @@
 /**
- * Reads records, alone or as a member of a group. Combines the other parts: `Membership` and `Assignment` (which partitions),
- * `PositionResolver` (where to start), `Fetcher` (loads records), `RecordQueue` (returns them) and `CommitScheduler`.
+ * The consumer: reads records, alone or as a member of a group. Delivery is at least once: a record counts as processed only when the
+ * application reads again or calls `commit`.
  *
- * Callbacks, errors and revocations happen only inside a read (`poll` or the iterator): between two reads the consumer keeps its
- * partitions. Delivery is at least once: records count as processed only after the next read or `commit`.
+ * A "read" is a call of `poll` or one step of the iterator. Rebalance callbacks run, and background errors are thrown, only during a read.
+ *
+ * Its parts: `Membership` and `Assignment` decide which partitions to read, `PositionResolver` finds where to start, `Fetcher` loads
+ * records, `RecordQueue` returns them, and `CommitScheduler` commits offsets.
  */
 import type { Deadline, Io } from "../../io/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
@@ -34,9 +36,7 @@ import { RecordQueue } from "./record_queue.ts";
 import { type ConsumerSettings, consumerSettings, expectTopics, expectWaitTime } from "./settings.ts";
 import { TopicWatch } from "./topic_watch.ts";
 
-/**
- * After returning buffered records for this time, the consumer yields to the event loop, so that heartbeats and responses are processed.
- */
+/** Longest time that the consumer returns buffered records without yielding to the event loop. Yielding lets heartbeats run. */
 const YIELD_AFTER_MS = 20;
 
 export class Consumer implements ConsumerApi {

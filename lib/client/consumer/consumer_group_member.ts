@@ -35,7 +35,7 @@ type TopicPartitions = NonNullable<Response["assignment"]>["topicPartitions"];
 
 export class ConsumerGroupMember implements Membership {
   readonly session = new ConsumerGroupSession();
-  /** Always false: in groups with this protocol, the coordinator watches the topics. */
+  /** Always false: with the KIP-848 protocol, the coordinator watches for missing topics, so the member does not have to. */
   readonly hasMissingTopics = false;
   readonly #context: GroupMemberContext;
   readonly #coordinator: GroupCoordinator;
@@ -46,7 +46,9 @@ export class ConsumerGroupMember implements Membership {
   #timer: Timer | null = null;
   /** Time of the next regular heartbeat. */
   #nextAt = -Infinity;
-  /** True after a heartbeat was sent. The coordinator may then know this member, so the member must tell the coordinator when it leaves. */
+  /**
+   * Whether the coordinator may have registered this member, which is possible once a heartbeat was sent. If so, leaving needs a request.
+   */
   #mayBeMember = false;
   /** Monotonic time at which joining first failed because another member has the same instance id. Null if no such attempt has failed. */
   #unreleasedSince: number | null = null;
@@ -154,8 +156,8 @@ export class ConsumerGroupMember implements Membership {
   }
 
   /**
-   * Returns whether to try to join again while another member has the same instance id. If that member has crashed, the id is free when its
-   * session has expired.
+   * Returns whether to keep trying to join while another member holds the same instance id. That member may have crashed, in which case the
+   * id becomes free when its session expires.
    */
   #mayStillWait(): boolean {
     const { io, settings: { sessionTimeoutMs, groupInstanceId }, groupId } = this.#context;
@@ -168,7 +170,7 @@ export class ConsumerGroupMember implements Membership {
     return now - this.#unreleasedSince < 2 * sessionTimeoutMs;
   }
 
-  /** Replaces the topic ids in an assignment by names, and passes it to the session. Returns false if some names are not known yet. */
+  /** Translates the topic ids of an assignment to names and passes the result to the session. Returns false if a name is still unknown. */
   async #resolve({ membership, partitions }: { readonly membership: number; readonly partitions: TopicPartitions }): Promise<boolean> {
     const { io, cluster, settings } = this.#context;
     const { topics } = this.session;

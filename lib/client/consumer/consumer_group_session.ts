@@ -1,9 +1,9 @@
 /**
- * State machine of a member in a group with the consumer protocol. The coordinator assigns the partitions, and may change them with every
- * heartbeat. Pure: `ConsumerGroupMember` sends the heartbeats.
+ * State machine of a member in a group with the consumer protocol (KIP-848). The coordinator assigns the partitions, and may change them
+ * with every heartbeat. Does no I/O: `ConsumerGroupMember` sends the heartbeats.
  *
- * As in classic groups, the application's callbacks run only while it waits for records. Heartbeats continue meanwhile, and their results
- * apply afterwards. Source: KIP-848.
+ * The application's rebalance callbacks run only while it waits for records. An assignment that arrives while a callback is running is
+ * applied after that callback.
  */
 import type { KafkaErrorName } from "../../protocol/mod.ts";
 import type { PartitionsByTopic } from "./assignors/types.ts";
@@ -14,8 +14,8 @@ import { without } from "./partitions.ts";
 /** Content of a heartbeat. A field is null if it has not changed since the last heartbeat. */
 export interface HeartbeatContent {
   /**
-   * Counter that increases each time the member leaves or is removed from the group. If the counter has changed when the response arrives,
-   * the response is ignored.
+   * Identifies the membership that this heartbeat belongs to. The number increases each time the member leaves or is removed from the
+   * group, so that late responses can be ignored.
    */
   readonly membership: number;
   /** Epoch of the member, or 0 to join the group. */
@@ -25,8 +25,8 @@ export interface HeartbeatContent {
 }
 
 /**
- * State of the member. `lost` means that the member waits to join or rejoin the group: the application's next read first runs the callbacks
- * for any lost partitions.
+ * State of the member. In `lost`, the member has to join or rejoin the group. It joins during the application's next read, after `onLost`
+ * has run for the partitions that it owned.
  */
 type Phase = "left" | "lost" | "member" | "failed";
 
@@ -38,18 +38,18 @@ export class ConsumerGroupSession implements MemberSession {
   #epoch = 0;
   #membership = 0;
   #version = 0;
-  /** Partitions that the application owns. Compared by identity: assigning a new object makes the next heartbeat report them. */
+  /** Partitions that the application owns. The next heartbeat reports them whenever this field is set to a new object. */
   #owned: PartitionsByTopic = NOTHING;
-  /** Partitions that the application should have, or null if nothing has to change. */
+  /** New assignment that still has to be applied, or null if there is none. */
   #target: PartitionsByTopic | null = null;
-  /** Value of `#target` whose callbacks are running, or null. */
+  /** Assignment whose rebalance callbacks are running now, or null. */
   #applying: PartitionsByTopic | null = null;
   #hasAssignment = false;
-  /** Subscription and owned partitions that the coordinator has confirmed. Null if it may not have received the last heartbeat. */
+  /** Subscription and owned partitions that the coordinator has acknowledged. Null if unknown, for example after a lost heartbeat. */
   #confirmed: { readonly topics: readonly string[]; readonly owned: PartitionsByTopic } | null = null;
   #failure: { readonly error: KafkaErrorName; readonly why: string | null } = { error: "NONE", why: null };
 
-  /** Counter that `leave` increments. `applied` and `revoked` use it to ignore callbacks that started before the member left. */
+  /** Number of `leave` calls so far. Used to ignore the completion of a rebalance callback that started before the member left. */
   get version(): number {
     return this.#version;
   }
@@ -87,7 +87,7 @@ export class ConsumerGroupSession implements MemberSession {
     if (!isMember) this.#phase = "lost";
   }
 
-  /** Returns the content of the next heartbeat. Null if the member must not send any. */
+  /** Returns the content of the next heartbeat, or null if the member is not in the group and not joining it. */
   heartbeat(): HeartbeatContent | null {
     if (this.#phase !== "member") return null;
     const { topics, owned } = this.#confirmed ?? {};

@@ -73,7 +73,10 @@ export class FetchSession {
     return this.#partitions.get(`${this.#byTopicId ? topicId : topic}/${partition}`);
   }
 
-  /** Called after a successful response. @param sessionId 0 if the broker keeps no session. Each request then contains all partitions. */
+  /**
+   * Advances the session after a successful response.
+   * @param sessionId the id in the response. If it is 0, the broker keeps no session, and the next request lists all partitions again.
+   */
   answered(sessionId: number): void {
     this.#id = sessionId;
     this.#epoch = sessionId === 0 ? 0 : this.#epoch === EPOCH_MAX ? 1 : this.#epoch + 1;

@@ -1,7 +1,8 @@
 /**
  * Record batches of one partition from one fetch response. Batches are checked and decoded one at a time, when their records are needed.
- * Skips control batches and aborted transactions. Keys and values are not copied. A record that the application keeps therefore keeps the
- * whole response or decompressed batch in memory.
+ * Skips control batches and aborted transactions.
+ *
+ * Keys and values are views into the response or the decompressed batch. Holding on to one record keeps that whole buffer in memory.
  */
 import type { Deadline, Io } from "../../io/mod.ts";
 import {

@@ -1,11 +1,11 @@
 /**
- * Fetches records for the assigned partitions. Each broker has one fetch request in flight, which covers all its partitions in an
- * incremental session.
+ * Fetches records for the assigned partitions. Keeps one fetch request in flight per broker, using an incremental fetch session.
  *
- * A broker gets the next request when each of its partitions has less than `partitionBytes` buffered. Otherwise the request would have to
- * omit full partitions. It could then wait at the broker for a long time, and delay new records of the omitted partitions. All buffers
- * together are limited by `bufferBytes`. Only a single large batch can exceed this limit, because brokers always return at least one whole
- * batch (KIP-74).
+ * Fetching from a broker pauses while any of its partitions has `partitionBytes` or more buffered. Fetching only the other partitions would
+ * be worse: that request could wait at the broker for a long time and delay the next fetch of the omitted partition.
+ *
+ * `bufferBytes` limits all buffers together. A large batch can exceed the limit, because brokers always return at least one whole batch
+ * (KIP-74).
  */
 import type { Io, Timer } from "../../io/mod.ts";
 import { AbortedTransactions, errorName, Fetch, type Infer, type KafkaErrorName, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";

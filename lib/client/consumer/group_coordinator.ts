@@ -1,4 +1,4 @@
-/** Sends requests to the coordinator of a group, and turns failures into error codes that the sessions handle. */
+/** Sends requests to the coordinator of a group. Returns recoverable failures as error names, for the member's state machine to handle. */
 import type { Deadline } from "../../io/mod.ts";
 import type { KafkaErrorName } from "../../protocol/mod.ts";
 import { KafkaError } from "../errors.ts";
@@ -7,7 +7,7 @@ import type { GroupMemberContext } from "./membership.ts";
 
 export class GroupCoordinator {
   readonly #context: GroupMemberContext;
-  /** Set when the member closes. From then on, `ask` throws all errors, because the session no longer handles them. */
+  /** Whether the member has closed. If so, `ask` throws every error instead of returning its name. */
   isClosed = false;
 
   constructor(context: GroupMemberContext) {
@@ -15,7 +15,8 @@ export class GroupCoordinator {
   }
 
   /**
-   * Sends a request to the coordinator. Returns the response, or the name of an error that the session handles, for example with a retry.
+   * Sends a request to the coordinator and returns the response. After a retriable error or GROUP_AUTHORIZATION_FAILED, returns the name of
+   * the error instead.
    * @throws all other errors.
    */
   async ask<T extends object>(deadline: Deadline, send: (node: number) => Promise<T>): Promise<T | KafkaErrorName> {
@@ -30,7 +31,7 @@ export class GroupCoordinator {
     }
   }
 
-  /** Looks for the coordinator again if the error means that it has moved. */
+  /** Removes the coordinator from the cache if the error suggests that it has moved. The next request looks it up again. */
   forgetAfter(error: KafkaErrorName): void {
     if (isTransient(error) && error !== "COORDINATOR_LOAD_IN_PROGRESS") {
       this.#context.cluster.forgetCoordinator("group", this.#context.groupId);

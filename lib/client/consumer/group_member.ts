@@ -61,7 +61,7 @@ export class GroupMember implements Membership {
     this.#loop.kick();
   }
 
-  /** Restarts the background work of this member after an error that was thrown to the application. */
+  /** Restarts the member's background loop if an error has stopped it. */
   resume(): void {
     this.#loop.resume();
   }
@@ -72,9 +72,10 @@ export class GroupMember implements Membership {
   }
 
   /**
-   * Handles the error code of an offset commit. Returns whether to retry the commit, or null if the caller must decide. A commit that
-   * failed because of a rebalance is retried only if the rebalance is over or can finish in the background. Rebalance callbacks cannot run
-   * while the application waits for the commit.
+   * Handles the error code of an offset commit. Returns whether to retry the commit, or null if the error is unrelated to a rebalance.
+   *
+   * Retries only if the rebalance is over or can finish in the background. A rebalance that needs a callback cannot finish while the
+   * application waits for the commit.
    */
   onCommitError(error: KafkaErrorName, committer: Committer): boolean | null {
     const isNewer = committer.generation !== this.session.generation && this.session.generation >= 0;
@@ -179,8 +180,8 @@ export class GroupMember implements Membership {
   }
 
   /**
-   * Loads the partition counts if the coordinator tells this group leader to skip the assignment (KIP-814). `checkTopics` compares them
-   * with later counts to decide whether to rebalance.
+   * Records the current partition counts, so that `checkTopics` can detect later changes. Needed only when this member is the group leader
+   * and the JoinGroup response tells it to skip the assignment (KIP-814).
    */
   #watchTopicsAfterJoin(reply: Infer<typeof JoinGroup.response>): void {
     this.#assignedCounts = null;

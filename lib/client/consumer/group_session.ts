@@ -1,10 +1,11 @@
 /**
- * State machine of a member in a classic consumer group. `next` returns the next action, and methods such as `joined` report its result.
- * Pure: `GroupMember` sends the requests and runs the timers.
+ * State machine of a member in a classic consumer group. `next` returns the next action, and the caller reports the result through methods
+ * such as `joined`. Does no I/O: `GroupMember` sends the requests and runs the timers.
  *
  * The application's callbacks (actions `revoke` and `apply`) run only while the application waits for records, so they never interrupt the
- * processing of a record. All other steps run in the background. Source: Kafka's consumer group protocol, KIP-394 (member id first),
- * KIP-345 (static members), KIP-429 (cooperative), KIP-814.
+ * processing of a record. All other steps run in the background.
+ *
+ * Source: Kafka's consumer group protocol, KIP-394 (member id first), KIP-345 (static members), KIP-429 (cooperative), KIP-814.
  */
 import type { KafkaErrorName } from "../../protocol/mod.ts";
 import type { AssignorMember, Claims, GroupAssignment, PartitionsByTopic } from "./assignors/types.ts";
@@ -26,7 +27,7 @@ export type GroupAction =
   }
   /** Group leader only: compute the assignment, then call `assigned`. */
   | { readonly do: "assign"; readonly protocol: string; readonly members: readonly AssignorMember[] }
-  /** Send SyncGroup, then call `synced`. `assignment` is null unless this member is the leader and has a new one. */
+  /** Send SyncGroup, then call `synced`. `assignment` is set only if this member is the leader and has computed a new assignment. */
   | { readonly do: "sync"; readonly assignment: GroupAssignment | null }
   /** Wait for the application's next read. Then run the callbacks for the new assignment, and call `applied`. */
   | { readonly do: "apply"; readonly revoked: PartitionsByTopic; readonly added: PartitionsByTopic }
@@ -49,8 +50,8 @@ type Phase = "left" | "revoke" | "join" | "assign" | "sync" | "apply" | "stable"
 
 const NOTHING: PartitionsByTopic = new Map();
 /**
- * Number of heartbeats after which the group leader starts the second rebalance of a cooperative assignment. That rebalance gives revoked
- * partitions to their new owners. This is a fallback: normally the old owner starts it.
+ * A cooperative assignment moves a partition in two rebalances: the first revokes it, and the second assigns it. If the old owner does not
+ * start the second one, the group leader starts it after this many heartbeats.
  */
 const HEARTBEATS_BEFORE_REBALANCE = 3;
 
@@ -71,10 +72,10 @@ export class GroupSession implements MemberSession {
   #previous: Claims = { owned: NOTHING, generation: -1 };
   #target: PartitionsByTopic = NOTHING;
   #reason = "";
-  /** Generation in which this member gave up partitions that the next rebalance must assign to other members; -1 if none. */
+  /** Generation in which this member last gave up partitions, or -1. Another rebalance must follow to assign them to other members. */
   #revokedInGeneration = -1;
   /**
-   * Group leader only: number of heartbeats after which this member starts the second rebalance of a cooperative assignment. 0 if no second
+   * Group leader only: heartbeats left until it starts another rebalance to assign the partitions that members gave up. 0 if no such
    * rebalance is needed.
    */
   #heartbeatsUntilRebalance = 0;
@@ -110,11 +111,11 @@ export class GroupSession implements MemberSession {
   get needsHeartbeat(): boolean {
     return this.#generation >= 0 && (this.#phase === "stable" || this.#phase === "apply" || this.#phase === "revoke");
   }
-  /** Whether a rebalance is in progress that does not wait for a callback of the application. */
+  /** Whether the member is in the JoinGroup, assignment or SyncGroup step of a rebalance. These steps run in the background. */
   get isRejoining(): boolean {
     return this.#phase === "join" || this.#phase === "assign" || this.#phase === "sync";
   }
-  /** Whether a callback or an error waits for the next read. */
+  /** Whether the session needs the application to read, in order to run a rebalance callback or to throw an error. */
   get needsRead(): boolean {
     return this.#phase === "revoke" || this.#phase === "apply" || this.#phase === "failed";
   }
@@ -165,7 +166,7 @@ export class GroupSession implements MemberSession {
 
   /**
    * Handles the response to JoinGroup.
-   * @param joined null after an error, except for MEMBER_ID_REQUIRED, where only the member id is set.
+   * @param joined the content of the response, or null after an error. With MEMBER_ID_REQUIRED, it is set and carries the new member id.
    */
   joined(version: number, error: KafkaErrorName, joined: Joined | null): void {
     if (version !== this.#version || this.#phase !== "join") return;
@@ -225,8 +226,8 @@ export class GroupSession implements MemberSession {
   }
 
   /**
-   * Handles the error code of a heartbeat or commit that was sent as `memberId` in `generation`. Ignores membership errors while this
-   * member joins: the coordinator may already be in the next generation, and the join response shows whether the membership is valid.
+   * Handles the error code of a heartbeat or commit that was sent as `memberId` in `generation`. During a join, ignores UNKNOWN_MEMBER_ID
+   * and ILLEGAL_GENERATION, because the join response will show whether the membership is still valid.
    */
   onResponse(error: KafkaErrorName, memberId: string, generation: number): void {
     if (memberId !== this.#memberId || generation !== this.#generation) return;
@@ -238,8 +239,8 @@ export class GroupSession implements MemberSession {
   }
 
   /**
-   * Counts down the heartbeats until the group leader starts the second rebalance of a cooperative assignment. Normally the member that
-   * gave up partitions starts that rebalance (KIP-429), but a static member forgets to do so if it restarts in between (KIP-345).
+   * Counts a heartbeat, and starts a rebalance when `#heartbeatsUntilRebalance` reaches 0. This is a fallback: a member that gives up
+   * partitions should start the next rebalance itself (KIP-429), but a static member that restarts in between does not (KIP-345).
    */
   #countHeartbeat(): void {
     if (this.#heartbeatsUntilRebalance === 0 || this.#phase !== "stable" || --this.#heartbeatsUntilRebalance > 0) return;
@@ -285,7 +286,9 @@ export class GroupSession implements MemberSession {
     this.#pendingRebalance = null;
   }
 
-  /** Starts a rebalance. Joins at once if no callback needs to run, because the whole group waits for this member. */
+  /**
+   * Starts a rebalance. If no callback has to run first, joins at once instead of making the group wait for the application's next read.
+   */
   #startRebalance(reason: string): void {
     if (this.#phase === "failed") this.#owned = NOTHING;
     this.#reason = reason;

@@ -14,9 +14,9 @@ export interface GroupMemberContext {
   readonly cluster: Cluster;
   readonly settings: ConsumerSettings;
   readonly groupId: string;
-  /** Shows whether the application still reads. `reads` counts all reads, and `isReading` is true during a read. */
+  /** Returns the number of reads that the application has made, and whether one is in progress. Used to detect that it stopped reading. */
   progress(): { readonly reads: number; readonly isReading: boolean };
-  /** Called when a callback or an error waits for the next read. */
+  /** Called when the application must read, so that a rebalance callback can run or an error can be thrown. */
   onChange(): void;
   onError(error: unknown): void;
 }
@@ -33,9 +33,9 @@ export interface Membership {
   checkTopics(deadline: Deadline): Promise<void>;
   /** Runs the session's next action. Called after each state change of the session. */
   kick(): void;
-  /** Restarts the background work of this member after an error that was thrown to the application. */
+  /** Restarts the member's background loop if an error has stopped it. */
   resume(): void;
-  /** Handles the error code of a commit. Returns whether to retry the commit, or null if the caller must decide. */
+  /** Handles the error code of a commit. Returns whether to retry the commit, or null to leave that decision to the caller. */
   onCommitError(error: KafkaErrorName, committer: Committer): boolean | null;
   /** Leaves the group. The member joins again when `start` is called. */
   leave(deadline: Deadline): Promise<void>;
@@ -43,9 +43,9 @@ export interface Membership {
   close(deadline: Deadline): Promise<void>;
 }
 
-/** The part of a session that the consumer handles inside a read: callbacks and errors. */
+/** The part of a group member's state machine that the consumer uses to run rebalance callbacks and to throw errors. */
 export interface MemberSession {
-  /** Whether a callback or an error waits for the next read. */
+  /** Whether the session needs the application to read, in order to run a rebalance callback or to throw an error. */
   readonly needsRead: boolean;
   readonly version: number;
   next(): GroupAction;

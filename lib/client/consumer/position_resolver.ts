@@ -28,7 +28,7 @@ export interface PositionResolverContext {
   assigned(): Iterable<AssignedPartition>;
   /** Called if a topic was deleted and created again. */
   onNewTopic(): void;
-  /** Called after each round of lookups, even if some have failed. */
+  /** Called after each pass over the partitions, even if a lookup has failed and will be retried. */
   onFound(): void;
   /** Called with an error that the next read must throw. */
   onError(error: unknown): void;
@@ -38,8 +38,8 @@ export class PositionResolver {
   readonly #context: PositionResolverContext;
   readonly #loop: Loop;
   /**
-   * Partitions that have no valid position and wait for the application to call `seek`. Each maps to its `seekCount` at the time of the
-   * error, so a higher count shows that `seek` was called.
+   * Partitions that have no valid position and wait for the application to call `seek`. The value is the partition's `seekCount` when it
+   * lost its position.
    */
   readonly #awaitingSeek = new Map<AssignedPartition, number>();
 
@@ -84,7 +84,7 @@ export class PositionResolver {
     return this.#awaitingSeek.get(partition) === partition.seekCount;
   }
 
-  /** Retries failed lookups. Each read calls this method, so that the application gets the error again if nothing has changed. */
+  /** Retries the lookups that ended with an error. Called by each read, so that a persistent error is thrown again. */
   retryBlocked(): void {
     this.#loop.resume();
     if (this.#awaitingSeek.size === 0) return;
@@ -236,7 +236,7 @@ export class PositionResolver {
     this.reset(partition, `its log was truncated to offset ${endOffset}, below the position ${partition.position}`);
   }
 
-  /** Handles an error for one partition. Returns false, so that the lookup is retried. */
+  /** Handles a lookup error for one partition. Throws if the error is not retriable. Otherwise returns false, which requests a retry. */
   #onPartitionError(partition: AssignedPartition, error: KafkaErrorName, action: string): boolean {
     const failure = failureOf(error, `${action} "${partition.topic}-${partition.partition}"`);
     if (!failure.retriable) throw failure;

@@ -17,9 +17,7 @@ export interface RecordQueueContext {
 export class RecordQueue {
   readonly #context: RecordQueueContext;
   #current: AssignedPartition | null = null;
-  /**
-   * Partition of the last record that `pop` returned, until that record is marked as processed. `#unprocessed` does the same for `takeAll`.
-   */
+  /** Partition of the last record that `pop` returned. Null once that record is marked as processed. */
   #lastPartition: AssignedPartition | null = null;
   readonly #unprocessed = new Set<AssignedPartition>();
 
@@ -56,7 +54,7 @@ export class RecordQueue {
     return record;
   }
 
-  /** Returns all buffered records of partitions that are not paused, at most about `bufferBytes`. @throws {KafkaError} */
+  /** Returns the buffered records of all partitions that are not paused. Stops once it has taken `bufferBytes`. @throws {KafkaError} */
   async takeAll(): Promise<readonly IncomingRecord[]> {
     const records: IncomingRecord[] = [];
     let bytes = 0;

@@ -97,7 +97,7 @@ export function consumerSettings(options: ConsumerOptions, client: ClientSetting
 }
 
 /**
- * Checks the argument of `subscribe`. In JavaScript, a single string would otherwise subscribe to one topic for each letter.
+ * Checks that the argument of `subscribe` is an array or a pattern. A plain string would otherwise be read as one topic per letter.
  * @throws {KafkaError} `INVALID_CONFIG`
  */
 export function expectTopics(topics: readonly string[] | RegExp): void {

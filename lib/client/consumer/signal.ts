@@ -1,11 +1,10 @@
-/** Waiting primitives of the consumer: `Signal` wakes waiting calls, and `Loop` runs background work when there is some. */
+/** Concurrency helpers of the consumer: `Signal` wakes waiting calls, and `Loop` runs background work on demand. */
 import type { Deadline, Io } from "../../io/mod.ts";
 import { backoffMs } from "../retry.ts";
 import type { ClientSettings } from "../options.ts";
 
 /**
- * Wakes all current waiters, like a condition variable. A notification without waiters is lost: check the condition and call `wait` in the
- * same synchronous step.
+ * A condition variable. A notification wakes only the current waiters, so check the condition and call `wait` with no `await` in between.
  */
 export class Signal {
   readonly #waiting = new Set<() => void>();
@@ -30,8 +29,8 @@ export class Signal {
 }
 
 /**
- * Runs `step` repeatedly until it returns `"done"`. `kick` starts the loop, or makes it run once more. After a failed step it waits with
- * exponential backoff.
+ * A background loop that `kick` starts. Calls `step` until it returns `"done"`, with exponential backoff after a failed step. A `kick`
+ * while the loop is running causes one more step.
  */
 export class Loop {
   readonly #io: Io;

@@ -58,7 +58,7 @@ export class TopicWatch {
     this.#timer = this.#context.io.timers.after(delayMs, () => this.#loop.kick(), false);
   }
 
-  /** Restarts the regular checks after an error that was thrown to the application. */
+  /** Restarts the regular checks if an error has stopped them. */
   resume(): void {
     this.#loop.resume();
   }

@@ -26,7 +26,7 @@ import type { BufferPool, Piece } from "../../io/mod.ts";
 import { KafkaError } from "../errors.ts";
 import type { Bytes, OutgoingRecord, RecordMetadata } from "../types.ts";
 
-/** Callbacks for the results of records. `token` is the value that `append` received with the record. */
+/** Callbacks that receive the result of each record. `token` identifies the record: it is the number that was passed to `append`. */
 export interface Delivery {
   onDelivered(token: number, metadata: RecordMetadata): void;
   onFailed(token: number, error: KafkaError): void;
@@ -85,17 +85,19 @@ export class Batch {
   producerId = -1;
   producerEpoch = -1;
   sequence = -1;
-  /** True after the batch was sent with its current sequence number. It may then be in the log, even without a response. */
+  /** Whether an earlier attempt may have written the batch to the log, for example one that got no response. */
   mayBeWritten = false;
   /** Number of requests that contained the batch. */
   tries = 0;
   /** Reason why the last request failed, or null if none has failed. */
   lastFailure: string | null = null;
-  /** Number that defines the order of the partition's batches. */
+  /** Sort key that orders the batches of a partition. */
   ordinal = 0;
-  /** Gap between `ordinal` and the next batch's ordinal. A split halves it: batch 4 becomes 4 and 4.5, which both sort before batch 5. */
+  /** Distance from `ordinal` to the ordinal of the next batch. Halved by a split: batch 4 becomes batches 4 and 4.5. */
   ordinalWidth = 1;
-  /** True when all records have succeeded or failed. The batch may still be in flight: its sequence number then remains in use. */
+  /**
+   * Whether the results of all records have been reported. After a delivery timeout, this can be true while the batch is still in flight.
+   */
   isSettled = false;
   readonly #buffers: BufferPool;
   /** The pooled buffer that contains `#bytes`, or null after its release. */
@@ -111,13 +113,13 @@ export class Batch {
   halves: readonly Batch[] = [];
   #maxTimestamp: Int64 = -1;
   /**
-   * Bytes of keys, values and headers that this batch uses in the producer's buffer. 0 for the halves of a split batch, because the
-   * original batch still counts.
+   * Size of the keys, values and headers, which counts against the producer's `bufferBytes`. When a batch is split, the size stays with the
+   * original batch, and its halves have 0.
    */
   payloadBytes = 0;
-  /** The encoded batch, or null while records can be added. `identify` writes the producer id. */
+  /** The encoded batch. Null until `seal` is called. */
   #sealed: Uint8Array | null = null;
-  /** Whether `#sealed` contains its checksum. It is computed once, when the batch is sent. */
+  /** Whether the checksum in `#sealed` is up to date. The checksum is computed only when the batch is about to be sent. */
   #hasChecksum = false;
 
   constructor(topic: string, partition: number, bytesMax: number, deadlineAt: number, buffers: BufferPool) {

@@ -35,8 +35,8 @@ export class SingleDelivery implements Delivery {
 }
 
 /**
- * Collects the results of `sendAll`. When all records have a result, `result` resolves, or rejects with the first error. The token of a
- * record is its index in the list.
+ * Collects the results of `sendAll`. `result` settles when every record has succeeded or failed, and rejects with the first error if there
+ * was one. Records are identified by their index in the list.
  */
 export class ListDelivery implements Delivery {
   readonly result: Promise<readonly RecordMetadata[]>;

@@ -5,7 +5,7 @@ import { expectNoError } from "../errors.ts";
 import type { Cluster } from "../types.ts";
 import type { Identity } from "./partition_queue.ts";
 
-/** Required by the protocol, but without effect: this producer has no transactions. */
+/** Placeholder for the transaction timeout in InitProducerId. The broker ignores it for a producer without transactions. */
 const TRANSACTION_TIMEOUT_MS = 2_147_483_647;
 
 export class ProducerIdentity {

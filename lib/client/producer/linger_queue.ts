@@ -1,14 +1,13 @@
 /**
- * Decides how long open batches wait for more records. With `lingerMs`, each batch waits for that time. Without it, only small batches
- * wait, and only while their broker has unanswered requests: a single record is sent at once, and batches grow under load. This is Nagle's
- * algorithm (RFC 896) for batches. Uses one timer for all batches.
+ * Decides how long open batches wait for more records. If `lingerMs` is set, each batch waits that long. Otherwise a batch waits only while
+ * it is small and its broker has unanswered requests, as in Nagle's algorithm (RFC 896). Uses one timer for all batches.
  */
 import type { Io } from "../../io/mod.ts";
 import type { Batch } from "./batch.ts";
 import type { PartitionQueue } from "./partition_queue.ts";
 import type { Topic } from "./topic.ts";
 
-/** Size above which a batch stops waiting for more records if `lingerMs` is not set. Larger batches hardly save any work per record. */
+/** Size above which a batch stops waiting for more records if `lingerMs` is not set. Growing beyond this size gains little throughput. */
 const SMALL_BYTES_MAX = 16 * 1024;
 /** If `lingerMs` is not set: maximum time that a small batch waits while the broker has unanswered requests. */
 const BUSY_BROKER_MS_MAX = 5;

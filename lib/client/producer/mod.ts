@@ -32,9 +32,9 @@ export function openProducer(io: Io, options: ProducerOptions, cluster: Cluster 
 const CLOSED = new KafkaError("NETWORK_EXCEPTION", "Cannot send: the producer is closed", { retriable: false });
 const OUTSIDE = new KafkaError("INVALID_TXN_STATE", `Cannot send outside of a transaction: the producer has a "transactionalId"`);
 
-/** Time at which `send` or `sendAll` received a record. */
+/** Times that are fixed when `send` or `sendAll` receives a record: its default timestamp and its delivery deadline. */
 interface SendTime {
-  /** Timestamp for a record that has none. */
+  /** Default timestamp, used if the record has none of its own. */
   readonly timestamp: number;
   readonly deadlineAt: number;
 }

@@ -1,9 +1,9 @@
 /**
- * The batches of one partition in order (open, waiting, in flight) and their sequence numbers. Keeps this order after failures. A batch
- * that may be in the log never gets another sequence number. Pure: sends nothing and reads no clock. Source: KIP-98, KIP-360.
+ * The batches of one partition (open, waiting and in flight) and their sequence numbers. Keeps the batches in order across retries, and
+ * never renumbers a batch that may already be in the log. Does no I/O. Source: KIP-98, KIP-360.
  *
- * The broker keeps the state of an idempotent producer per partition. Therefore each queue has its own producer epoch. To restart its
- * sequence numbers, a queue raises only its own epoch. The broker then rejects late batches of the old epoch.
+ * Each queue has its own producer epoch, because the broker tracks idempotent producers per partition. A queue restarts its sequence
+ * numbers by raising that epoch, which also makes the broker reject late batches of the old epoch.
  */
 import type { Batch } from "./batch.ts";
 
@@ -16,10 +16,10 @@ export interface Identity {
 }
 
 /**
- * How to reset the sequence numbers. The reset happens when no batch is in flight and the first waiting batch is certainly not in the log.
- * - `renumber`: a batch was dropped that is certainly not in the log. Closes the gap in the sequence numbers.
- * - `epoch`: a dropped batch may be in the log. Starts a new epoch at sequence 0.
- * - `identity`: the broker rejected the producer id. Starts with a new one.
+ * How to repair the sequence numbers after a failure. The repair waits until no remaining batch is in flight or may already be in the log.
+ * - `renumber`: closes the gap in the sequence numbers. Used after dropping a batch that was never written.
+ * - `epoch`: starts a new epoch at sequence 0. Used after dropping a batch that may have been written.
+ * - `identity`: starts over with a new producer id. Used after the broker has rejected the old one.
  */
 type Reset = "none" | "renumber" | "epoch" | "identity";
 const STRENGTH: Readonly<Record<Reset, number>> = { none: 0, renumber: 1, epoch: 2, identity: 3 };
@@ -91,8 +91,8 @@ export class PartitionQueue {
   }
 
   /**
-   * Sets the producer id and epoch of the current transaction. If they are new, the sequence numbers start at 0. The queue is empty
-   * then, because a transaction waits for all its batches before it ends.
+   * Sets the producer id and epoch of the current transaction. If they have changed, restarts the sequence numbers at 0. This is safe
+   * because the previous transaction waited for all its batches.
    */
   adopt(identity: Identity): void {
     if (this.#identity === identity) return;
@@ -102,7 +102,7 @@ export class PartitionQueue {
     this.#reset = "none";
   }
 
-  /** Returns whether the partition needs a new producer id, because the broker rejected `current` or its epoch cannot be raised further. */
+  /** Returns whether the partition needs a new producer id: the broker has rejected the current one, or the epoch is at its maximum. */
   needsIdentity(current: Identity): boolean {
     if (this.#identity?.producerId !== current.producerId || !this.#canReset) return false;
     return this.#reset === "identity" || (this.#reset === "epoch" && this.#identity.producerEpoch >= EPOCH_MAX);
@@ -137,7 +137,7 @@ export class PartitionQueue {
     if (this.#hasCurrentIdentity(batch)) this.#requestReset(batch.mayBeWritten ? "epoch" : "renumber");
   }
 
-  /** Replaces a batch that is certainly not in the log by its two halves. The halves keep the sequence numbers of the batch. */
+  /** Replaces a rejected batch by its two halves, which take over its sequence numbers. The batch must not be in the log. */
   splitInto(batch: Batch, halves: readonly Batch[]): void {
     this.#removeInFlight(batch);
     let { sequence } = batch;
@@ -150,7 +150,7 @@ export class PartitionQueue {
     }
   }
 
-  /** Returns whether all earlier batches have succeeded or failed. The broker should then accept the sequence number of `batch`. */
+  /** Returns whether `batch` is next in sequence: no earlier batch is waiting or in flight, and no sequence reset is pending. */
   isFirst(batch: Batch): boolean {
     const isLater = ({ ordinal }: Batch) => ordinal >= batch.ordinal;
     return this.#reset === "none" && this.waiting.every(isLater) && this.inFlight.every(isLater);

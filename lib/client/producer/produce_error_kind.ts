@@ -37,8 +37,8 @@ export function produceErrorKind(error: KafkaErrorName, isIdempotent: boolean): 
 }
 
 /**
- * Errors that the broker may return although it has written the batch. A leader that is replaced while it waits for its followers answers
- * with NOT_LEADER_OR_FOLLOWER, and the next leader may have the batch.
+ * Errors after which the batch may still be in the log. For example, a leader can append the batch, lose its leadership, and then answer
+ * with NOT_LEADER_OR_FOLLOWER.
  */
 const MAY_BE_WRITTEN: ReadonlySet<KafkaErrorName> = new Set([
   "NOT_LEADER_OR_FOLLOWER",
@@ -48,12 +48,11 @@ const MAY_BE_WRITTEN: ReadonlySet<KafkaErrorName> = new Set([
   "UNKNOWN_SERVER_ERROR",
 ]);
 /**
- * Errors that show that the batch is not in the log, because every earlier attempt would have failed in the same way.
+ * Errors that prove that no attempt has written the batch, because every earlier attempt would have failed in the same way.
  *
- * INVALID_TIMESTAMP and INVALID_RECORD are left out: an earlier attempt may have succeeded before the broker's clock or the topic's
- * settings changed.
+ * INVALID_TIMESTAMP and INVALID_RECORD do not qualify: they depend on the broker's clock and the topic's settings, which can change.
  *
- * MESSAGE_TOO_LARGE depends on a setting too, but is included so that the batch can be split. As a result, a batch may be written twice if
+ * MESSAGE_TOO_LARGE also depends on a setting, but is listed so that the batch can be split and sent again. This can write records twice if
  * the size limit is lowered between two attempts.
  */
 const NEVER_WRITTEN: ReadonlySet<KafkaErrorName> = new Set([

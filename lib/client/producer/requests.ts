@@ -9,7 +9,7 @@ import type { TransactionVersion } from "./transaction_requests.ts";
 /** A batch in a request, with its topic and queue. */
 export interface OutgoingBatch {
   readonly topic: Topic;
-  /** The topic's id in the request. If the topic is deleted and created again, `topic` has another id when the response arrives. */
+  /** Topic id that was sent in the request. Stored separately, because `topic.id` changes if the topic is deleted and created again. */
   readonly topicId: Uuid;
   /** Epoch of the leader to which the batch is sent, or -1 if it is unknown. */
   readonly leaderEpoch: number;
@@ -68,7 +68,10 @@ export function rowsOf(batches: readonly OutgoingBatch[], { responses }: Produce
   );
 }
 
-/** Returns whether the broker has yet to learn that it is the new leader. Its response then has an older leader epoch than the client. */
+/**
+ * Returns whether the broker is a new leader that does not know of its election yet. This is the case if its response has an older leader
+ * epoch than the client's metadata.
+ */
 export const isNewLeader = ({ leaderEpoch }: OutgoingBatch, { currentLeader }: ProduceRow): boolean =>
   currentLeader.leaderEpoch >= 0 && currentLeader.leaderEpoch < leaderEpoch;
 

@@ -28,8 +28,8 @@ import type { Transactions } from "./transactions.ts";
 const REQUEST_BYTES_MAX = 1024 * 1024;
 
 /**
- * First backoff after a broker has rejected a batch because it does not know yet that it is the new leader. Grows with each attempt.
- * Usually the broker learns it within a millisecond.
+ * Initial backoff when a newly elected leader rejects a batch because it does not know of its election yet. Short, because the broker
+ * usually finds out within a millisecond.
  */
 const NEW_LEADER_MS = 5;
 
@@ -171,8 +171,8 @@ export class Sender {
   }
 
   /**
-   * Returns whether these queues have a valid producer id to send with. If not, requests a new id and resumes sending when it arrives. For
-   * a transactional producer, `Transactions.isReady` decides instead.
+   * Returns whether these queues have a valid producer id. If not, requests a new id and resumes sending when it arrives. A transactional
+   * producer delegates this check to `Transactions.isReady`.
    */
   #hasIdentity(queues: readonly (readonly [PartitionQueue, Topic])[]): boolean {
     if (this.#transactions !== null) return this.#transactions.isReady(queues.map(([queue]) => queue), () => this.#offerAgain());
@@ -272,9 +272,9 @@ export class Sender {
   }
 
   /**
-   * Pauses a queue after a failure, with a backoff that grows with each attempt. Meanwhile reloads the topic's metadata, and sends at once
-   * if there is a new leader (KIP-951).
-   * @param leaderEpoch epoch of the leader that did not accept the last batch.
+   * Pauses a queue after a failure, with exponential backoff, and refreshes the topic's metadata. Ends the pause early if the metadata
+   * shows a new leader (KIP-951).
+   * @param leaderEpoch epoch of the leader to which the failed batch was sent.
    */
   #pause(topic: Topic, queue: PartitionQueue, tries: number, leaderEpoch: number, isMetadataStale: boolean): void {
     const ms = backoffMs(tries, this.#cluster.options, this.#io.random("client").float());

@@ -6,7 +6,7 @@ import type { OutgoingRecord, ProducerOptions } from "../types.ts";
 type Defaulted = Omit<ProducerOptions, "partitioner" | "lingerMs" | "transactionalId" | keyof import("../types.ts").ClientOptions>;
 
 export interface ProducerSettings extends Required<Defaulted> {
-  /** Null if the option is not set. Then only small batches wait, and only while their broker has unanswered requests. */
+  /** Time that a batch waits for more records. Null if not set: a batch then waits only while it is small and its broker is busy. */
   readonly lingerMs: number | null;
   /** Null if the producer has no transactions. */
   readonly transactionalId: string | null;
@@ -14,8 +14,7 @@ export interface ProducerSettings extends Required<Defaulted> {
 }
 
 /**
- * Maximum number of requests in flight for idempotent producers. Brokers remember only the last 5 batches of a producer, and could write an
- * older batch twice (KIP-98).
+ * Maximum number of requests in flight for idempotent producers. Brokers detect duplicates only among a producer's last 5 batches (KIP-98).
  */
 const IDEMPOTENT_IN_FLIGHT_MAX = 5;
 

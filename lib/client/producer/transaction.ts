@@ -31,7 +31,7 @@ export interface TransactionContext {
   discard(error: KafkaError): Promise<void>;
 }
 
-/** Errors that only affect the current transaction. A new one may succeed. */
+/** Errors that abort only the current transaction. The producer can start a new one. */
 const SOLVED_BY_ABORT: ReadonlySet<KafkaErrorName> = new Set([
   "TRANSACTION_ABORTABLE",
   "OUT_OF_ORDER_SEQUENCE_NUMBER",
@@ -46,7 +46,7 @@ export class OpenTransaction implements Transaction, RecordOwner {
   readonly version: TransactionVersion;
   /** The first failure. After it, the transaction can only be aborted. */
   failure: KafkaError | null = null;
-  /** Whether the coordinator may know of this transaction. Otherwise no EndTxn request is needed. */
+  /** Whether a request of this transaction may have been sent. If not, the transaction can end without an EndTxn request. */
   hasStarted = false;
   readonly #context: TransactionContext;
   readonly #partitions = new Set<PartitionQueue>();
@@ -108,9 +108,10 @@ export class OpenTransaction implements Transaction, RecordOwner {
   }
 
   /**
-   * Returns whether batches can be sent to these partitions now. Always false after the transaction has failed. In protocol version 1, a
-   * partition must first be added to the transaction: this method then sends AddPartitionsToTxn, returns false, and calls `resume` when the
-   * request has finished.
+   * Returns whether batches can be sent to these partitions now. Always false after the transaction has failed.
+   *
+   * Version 1 of the transaction protocol requires adding each partition first. If one is missing, sends AddPartitionsToTxn, returns false,
+   * and calls `resume` when that request has finished.
    */
   isReady(queues: readonly PartitionQueue[], resume: () => void): boolean {
     if (this.failure !== null) return false;
@@ -134,8 +135,8 @@ export class OpenTransaction implements Transaction, RecordOwner {
   }
 
   /**
-   * Marks the transaction as failed, so that it can only be aborted. Returns the error for the application, without `isOutcomeUnknown`: the
-   * transaction is never committed, so it does not matter whether a record was written.
+   * Marks the transaction as failed, so that it can only be aborted. Returns the error to report to the application. That error never has
+   * `isOutcomeUnknown`, because the abort discards any record that was written.
    */
   fail(error: KafkaError): KafkaError {
     const retriable = error.retriable || SOLVED_BY_ABORT.has(error.error);

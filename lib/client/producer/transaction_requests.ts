@@ -1,6 +1,6 @@
 /**
  * Sends the requests of transactions to the transaction coordinator and the group coordinator, and retries them if the coordinator has
- * moved. Source: KIP-98, KIP-360 (epochs), KIP-447 (offsets of group members), KIP-890 (version 2).
+ * moved. Source: KIP-98, KIP-360 (epochs), KIP-447 (offsets of group members), KIP-890 (version 2 of the transaction protocol).
  */
 import type { Deadline } from "../../io/mod.ts";
 import {
@@ -24,9 +24,9 @@ import type { Identity } from "./partition_queue.ts";
  */
 export type TransactionVersion = 1 | 2;
 
-/** Last version of each API that clients may use in transactions of version 1. */
+/** Highest version of each API that a client may use with version 1 of the transaction protocol. */
 const VERSION_1_MAX = { addPartitions: 3, endTxn: 4, txnOffsetCommit: 4 };
-/** Errors of the coordinator for an old producer epoch. Older API versions return INVALID_PRODUCER_EPOCH. */
+/** Errors with which the coordinator rejects an old producer epoch. Which of the two it returns depends on the API version. */
 const FENCED: ReadonlySet<KafkaErrorName> = new Set(["PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"]);
 
 /** Errors after a rebalance. The consumer may commit its offsets again if it still owns the partitions. */
@@ -45,7 +45,7 @@ export class TransactionRequests {
     this.#timeoutMs = transactionTimeoutMs;
   }
 
-  /** Returns the newest version that the cluster supports. */
+  /** Returns the newest version of the transaction protocol that the cluster supports. */
   async version(deadline: Deadline): Promise<TransactionVersion> {
     const level = await atCoordinator(
       this.#cluster,
@@ -77,7 +77,7 @@ export class TransactionRequests {
     return { producerId, producerEpoch };
   }
 
-  /** Version 1 only: adds partitions to the transaction. */
+  /** Adds partitions to the transaction. Only version 1 of the transaction protocol needs this. */
   async addPartitions(identity: Identity, partitions: readonly TopicPartition[], deadline: Deadline): Promise<void> {
     const topics = [...Map.groupBy(partitions, ({ topic }) => topic)];
     await this.#send(`add partitions to a transaction of "${this.#id}"`, deadline, async (node) => {

@@ -1,6 +1,6 @@
 /**
- * Runs the transactions of a producer, one after another. Keeps the producer id and epoch, and resolves unknown outcomes before the next
- * transaction begins. Source: KIP-98, KIP-360, KIP-890.
+ * Runs the transactions of a producer, one after another, and keeps its producer id and epoch. If the outcome of a commit or abort is
+ * unknown, repeats that request before the next transaction begins. Source: KIP-98, KIP-360, KIP-890.
  */
 import type { Deadline } from "../../io/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
@@ -22,7 +22,7 @@ export class Transactions {
   /** Whether the next transaction needs a new epoch from the coordinator. */
   #needsEpoch = true;
   #current: OpenTransaction | null = null;
-  /** The previous transaction, if it is unknown whether it has ended. The next transaction first repeats its EndTxn request. */
+  /** The previous transaction, if its commit or abort has an unknown outcome. Its EndTxn request is resent before the next one starts. */
   #unresolved: { readonly transaction: OpenTransaction; readonly isCommit: boolean } | null = null;
   /** The EndTxn request in progress. */
   #ending: { readonly transaction: OpenTransaction; readonly result: Promise<void> } | null = null;
@@ -119,7 +119,7 @@ export class Transactions {
     }
   }
 
-  /** Aborts the transaction. Never throws: the application gets the reason for the abort instead. */
+  /** Aborts the transaction. Never throws, so that the application sees the error that caused the abort. */
   async #abort(transaction: OpenTransaction): Promise<void> {
     await transaction.stop();
     try {

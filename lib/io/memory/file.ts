@@ -81,8 +81,8 @@ export class MemoryFile {
   }
 
   /**
-   * Simulates a crash: reverts unsynced writes, newest first. Also adds this file's pages to the disk's used bytes, because the disk
-   * recounts them from zero after a crash.
+   * Simulates a crash: reverts unsynced writes, newest first. Also adds this file's pages back to the disk's usage counter, which the crash
+   * has reset to zero.
    */
   crash(): void {
     for (const page of this.#pages) if (page !== undefined) this.#capacity.usedBytes += PAGE_BYTES;
@@ -105,8 +105,8 @@ export class MemoryFile {
   }
 
   /**
-   * Makes a durable write survive a crash, by copying its bytes into the undo data of earlier unsynced writes. Otherwise rolling back those
-   * writes would overwrite it.
+   * Copies the bytes of a durable write into the undo data of earlier unsynced writes that overlap it. Otherwise a simulated crash would
+   * erase the durable write when it undoes the earlier ones.
    */
   #overrule(offset: number, length: number): void {
     for (const pending of this.#pending) {

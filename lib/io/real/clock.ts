@@ -7,10 +7,10 @@ export const realClock: Clock = {
   wall: () => Date.now(),
 };
 
-/** Maximum delay of `setTimeout`. With a longer delay, which some settings allow, it would fire at once. */
+/** Maximum delay that `setTimeout` supports. A longer delay would fire at once, so longer timers are split into several steps. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
-/** A value that never changes. `Atomics.waitAsync` on it always times out, which makes a timer with sub-millisecond precision. */
+/** Dummy value for timers with sub-millisecond precision. It never changes, so `Atomics.waitAsync` on it always waits for its timeout. */
 const UNCHANGED = new Int32Array(new SharedArrayBuffer(4));
 
 export const realTimers: Timers = {
@@ -38,7 +38,7 @@ export const realTimers: Timers = {
   },
 };
 
-/** Uses the system's generator for all purposes. Only the simulator needs separate sequences. */
+/** The system's random generator. All callers share it, unlike in the simulator, which has one sequence per purpose. */
 export const realRandom: Random = {
   float: () => Math.random(),
   bytes: (length) => (globalThis as unknown as { readonly crypto: Crypto }).crypto.getRandomValues(new Uint8Array(length)),

@@ -14,7 +14,7 @@ import { lockFile } from "./lock.ts";
 
 /** Maximum number of chunks per system call (IOV_MAX on Linux). */
 const CHUNKS_PER_CALL = 1024;
-/** Minimum size of a write that uses direct I/O. Smaller writes are not worth its four extra system calls. */
+/** Minimum size of a write that uses direct I/O. Direct I/O costs four extra system calls, which is too much for smaller writes. */
 const DIRECT_BYTES_MIN = 128 * 1024;
 
 const { O_RDONLY, O_RDWR, O_CREAT, O_EXCL, O_DSYNC, O_DIRECT } = fs.constants;
@@ -141,7 +141,7 @@ class RealFile implements DiskFile {
     return this.#deadlines.guard(deadline, this.path, work);
   }
 
-  /** Writes whole blocks with direct I/O. The bytes before the first block and after the last one go through the page cache. */
+  /** Writes the block-aligned middle of the data with direct I/O. The unaligned start and end go through the page cache. */
   async #writeUncached(chunks: readonly Uint8Array[], offset: number): Promise<void> {
     const start = Math.ceil(offset / BLOCK_BYTES) * BLOCK_BYTES;
     const end = Math.floor(chunks.reduce((sum, { length }) => sum + length, offset) / BLOCK_BYTES) * BLOCK_BYTES;

@@ -5,11 +5,14 @@
 import type { ProcessMeter } from "./process.ts";
 
 /**
- * Memory use is checked each time this many bytes have been read from sockets and files. The interval is in bytes instead of time, because
- * read buffers make up most of the garbage.
+ * Number of bytes read from sockets and files between two checks of memory use. Read buffers make up most of the garbage, so the interval
+ * is measured in bytes instead of time.
  */
 const LOOK_EVERY_BYTES = 4 * 1024 * 1024;
-/** Memory growth since the last early collection that triggers the next one. Prevents constant collections when most memory is in use. */
+/**
+ * Amount by which memory must grow after a forced collection before the next one runs. Prevents constant collections if live data alone
+ * exceeds the limit.
+ */
 const HEADROOM_BYTES = 24 * 1024 * 1024;
 
 export class GarbageRelief {

@@ -4,7 +4,7 @@ import type { Address, HttpHandler, Listener } from "../io.ts";
 import { isBun } from "./runtime.ts";
 
 export const IDLE_TIMEOUT_S = 60;
-/** Larger bodies get status 413 before they are read. The admin API has a lower limit with its own error message. */
+/** Maximum size of a request body. Larger ones get status 413 without being read. The admin API also enforces its own, lower limit. */
 export const BODY_BYTES_MAX = 1536 * 1024;
 
 export async function listenHttp(address: Address, serve: HttpHandler): Promise<Listener> {

@@ -24,8 +24,7 @@ export function listenWithNode(address: Address, serve: HttpHandler): Promise<Li
 }
 
 /**
- * Stops accepting connections. Open requests continue. Connections are closed when they are idle, because they would keep the process
- * running.
+ * Stops accepting connections and lets requests in progress finish. Closes each connection once it is idle, so that the process can exit.
  */
 function closeServer(server: Server): void {
   const timer = setInterval(() => server.closeIdleConnections(), 50);

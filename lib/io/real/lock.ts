@@ -54,7 +54,7 @@ function lockWithNode(path: string): () => void {
   });
 }
 
-/** Calls `lock` with the open file, and closes the file if it is not locked. Returns the function that releases the lock. */
+/** Locks the open file by calling `lock`, and returns a function that releases the lock. Closes the file and throws if locking fails. */
 function locked(path: string, fd: number, lock: (fd: number) => boolean): () => void {
   let isLocked = false;
   try {

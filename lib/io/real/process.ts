@@ -52,7 +52,7 @@ export interface HostProcess {
   onStopSignal(stop: (signal: string) => void): void;
   /** Calls `report` for each uncaught error. These are bugs. */
   onUncaught(report: (error: unknown) => void): void;
-  /** Starts a watch that ends the process if an operation takes longer than `afterMs`, even if the operation is an endless loop. */
+  /** Starts a watchdog that kills the process if an operation takes longer than `afterMs`. Also works if the main thread is stuck. */
   watchStall(afterMs: number): Promise<StallWatch>;
   exit(code: number): never;
 }

@@ -1,6 +1,6 @@
 /**
- * Exits the process if the main thread hangs, for example in an endless loop. A second thread checks the main thread. The second thread
- * counts its own checks instead of the time, so that a suspended machine does not look like a hung thread.
+ * Kills the process if the main thread hangs, for example in an endless loop. A watchdog thread checks for progress at intervals. It counts
+ * these checks instead of reading the clock, so that a suspended machine does not look like a hang.
  */
 import { Worker } from "node:worker_threads";
 
@@ -15,8 +15,12 @@ export interface StallWatch {
 const LOOKS = 20;
 const TEXT_BYTES = 400;
 /**
- * Indexes into the shared memory: number of started operations, whether an operation is running, and length of its message. The second
- * thread uses `WAITED_FOR` only to sleep: it waits with a timeout for a change of this value, which never comes.
+ * Indexes of the integers that the main thread shares with the watchdog thread:
+ * - `BEGUN`: number of operations started.
+ * - `RUNS`: 1 while an operation is running.
+ * - `LENGTH`: length of the message to print if it hangs.
+ * - `WAITED_FOR`: a dummy value on which the watchdog sleeps.
+ * `NUMBERS` is the count of these integers.
  */
 const [BEGUN, RUNS, LENGTH, WAITED_FOR, NUMBERS] = [0, 1, 2, 3, 4];
 

@@ -15,9 +15,7 @@ export interface Tcp {
 /** Interval of TCP keep-alive, which detects peers that disappeared without closing the connection (HAZARDS N1). */
 export const KEEP_ALIVE_MS = 60_000;
 
-/**
- * Returns whether the host is an IP address. Avoids the same function of `node:net`, because loading that module adds 10 ms to the start.
- */
+/** Returns whether the host is an IP address. Does not use `isIP` from `node:net`, because loading that module adds 10 ms to startup. */
 export const isIpAddress = (host: string): boolean => host.includes(":") || /^\d+(?:\.\d+){3}$/.test(host);
 
 /** Converts an IPv4 address in IPv6 notation (`::ffff:10.0.0.1`) to its usual form. */

@@ -4,11 +4,11 @@ import type { GarbageRelief } from "./garbage.ts";
 import { HostNames } from "./host_names.ts";
 import { type Accept, failed, isIpAddress, KEEP_ALIVE_MS, plainIp, type Tcp } from "./tcp.ts";
 
-/** Maximum number of addresses of a host name to which `dial` connects at the same time. Bun has the same limit. */
+/** Maximum number of IP addresses that `dial` tries in parallel for one host name. Bun uses the same limit. */
 const ATTEMPTS_MAX = 4;
 /**
- * Received chunks of at least this size are freed right after use, so that the next chunk can reuse the memory. Waiting for the garbage
- * collector would require fresh memory from the kernel, which is slow. Smaller chunks are not worth the call.
+ * Minimum size of a received chunk that is freed right after use, instead of by the garbage collector. The next chunk can then reuse the
+ * memory, which is faster than getting fresh memory from the kernel.
  */
 const FREED_BYTES_MIN = 16 * 1024;
 

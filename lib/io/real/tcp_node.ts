@@ -130,8 +130,8 @@ class NodeSocket implements Socket {
   }
 
   /**
-   * Closes the connection after the peer has closed its side. If the handler has paused the socket, waits until the handler resumes: it may
-   * still have to process requests that arrived before, for example Produce with acks=0.
+   * Closes the connection after the peer has closed its side. If the socket is paused, closing waits until it is resumed, so that requests
+   * that have already arrived are still processed (for example Produce with acks=0).
    */
   #onPeerEnd(): void {
     this.#hasPeerEnded = true;

@@ -2,8 +2,7 @@
  * The algorithm of both sticky assignors: keep existing assignments, assign free partitions, then balance the load by moving as few
  * partitions as possible.
  *
- * If several members claim a partition, the one with the latest generation owns it. If several claims have the latest generation, all of
- * them are ignored, because the assignor cannot know which claim is right (KIP-792).
+ * If several members claim a partition, the member with the latest generation keeps it. In a tie, the partition counts as free (KIP-792).
  */
 import { type AssignorMember, type Claims, inOrder, type PartitionsByTopic, subscribers } from "./types.ts";
 
@@ -28,7 +27,7 @@ export interface Balanced {
   readonly claimants: readonly string[];
 }
 
-/** Assigns every subscribed partition to one member. Returns them sorted by topic and partition. */
+/** Assigns every subscribed partition to one member. The result is sorted by topic and partition. */
 export function balance(
   members: readonly AssignorMember[],
   partitionCounts: ReadonlyMap<string, number>,
@@ -98,8 +97,8 @@ function take(slot: Slot, member: number, loads: number[]): void {
 }
 
 /**
- * Moves partitions from the most loaded members to the least loaded ones, until their partition counts differ by at most one or the
- * subscriptions allow no further move. The loop ends because each move lowers the sum of the squared counts.
+ * Moves partitions from the most loaded members to the least loaded ones. Stops when their partition counts differ by at most one, or when
+ * the subscriptions allow no further move.
  */
 function level(all: readonly Slot[], loads: number[]): void {
   // Move partitions without a previous owner first.

@@ -1,6 +1,6 @@
 /**
- * Range assignor: divides the partitions of each topic into ranges, one per subscriber. If the division leaves a remainder, the first
- * members get one partition more. Partitions with the same number in several topics go to the same member. Ignores racks.
+ * Range assignor: divides the partitions of each topic into consecutive ranges, one per subscriber. If the partitions do not divide evenly,
+ * the first members get one extra. Ignores racks.
  */
 import { Draft, inOrder, type PartitionAssignor, subscribers } from "./types.ts";
 

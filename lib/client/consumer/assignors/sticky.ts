@@ -7,8 +7,8 @@ import { balance, partitionsByTopic } from "./balance.ts";
 import { type AssignorMember, type Claims, Draft, type PartitionAssignor } from "./types.ts";
 
 /**
- * User data of a `sticky` member. Old clients send v0, without a generation. The data does not contain its version, so the decoder tries v1
- * and then v0.
+ * User data that a member sends for the `sticky` assignor. Version 1 adds the generation. The encoded data has no version field, so the
+ * decoder tries version 1 first and falls back to version 0.
  */
 const StickyUserData = message({
   name: "StickyUserData",
@@ -51,8 +51,8 @@ export const cooperativeSticky: PartitionAssignor = {
 };
 
 /**
- * Returns the partitions that a `sticky` member owned. Only the user data contains them, because eager members revoke all partitions before
- * they join.
+ * Returns the partitions that a `sticky` member owned before the rebalance. Reads them from the user data: the member revokes all
+ * partitions before it joins, so its subscription lists none.
  */
 function stickyClaims({ subscription: { userData } }: AssignorMember): Claims {
   const read = readUserData(userData, (reader) => decode(StickyUserData, 1, reader)) ??

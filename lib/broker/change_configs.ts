@@ -24,7 +24,7 @@ export interface ConfigResponse {
   readonly resourceName: string;
 }
 
-/** Changes the configs. Returns one response row per resource, in the order of `resources`. */
+/** Changes the configs. Returns one result per resource, in the order of `resources`. */
 export async function changeConfigs(
   { controller }: Services,
   resources: readonly ConfigResource[],

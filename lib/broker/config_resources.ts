@@ -1,7 +1,4 @@
-/**
- * Kafka's codes of the resource types that have configs. Broker loggers (8) are missing, because log levels cannot change while the broker
- * runs.
- */
+/** Kafka's numeric codes for config resource types. BROKER_LOGGER (8) is not supported, because log levels cannot change at runtime. */
 import type { ConfigResourceType } from "../state/mod.ts";
 
 const CODES: Readonly<Record<ConfigResourceType, number>> = { topic: 2, broker: 4, "client-metrics": 16, group: 32 };

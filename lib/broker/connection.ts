@@ -242,7 +242,10 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     this.#watchDrain();
   }
 
-  /** Resumes reading when the connection is below half of its limits. A higher threshold would pause and resume the socket too often. */
+  /**
+   * Resumes reading once pending requests and unsent bytes are both down to half of their limits. The margin keeps the socket from pausing
+   * and resuming too often.
+   */
   #continueIfRoom(): void {
     if (!this.#isPaused || this.#waitsForMemory || this.shouldStop()) return;
     const { requestsInFlightMax } = this.#shared.limits;

@@ -1,4 +1,4 @@
-/** The resources that all client connections use, and the state of a connection for the HTTP API. */
+/** Types for client connections: the resources that they share, and the per-connection state that the HTTP API reports. */
 import type { BufferPool, ByteBudget, Io } from "../io/mod.ts";
 import type { Connection } from "./connection.ts";
 import type { ConnectionInfo } from "./handler.ts";
@@ -26,7 +26,7 @@ export interface ConnectionState {
   readonly info: ConnectionInfo;
   /** Milliseconds since 1970. */
   readonly openedAtMs: number;
-  /** Milliseconds since the connection last received data or completed its requests. */
+  /** Milliseconds since the connection was last active: since it received data or answered its last pending request. */
   readonly idleMs: number;
   readonly receivedBytes: number;
   readonly sentBytes: number;

@@ -12,7 +12,7 @@ import { CorruptLog, DiskFull, OffsetOutOfRange, StorageFenced } from "../storag
 
 /** Kinds of errors that clients handle differently. */
 type Failure =
-  /** The request may have taken effect. The error code must not say that nothing was written. */
+  /** The request may have taken effect, so the error code must tell the client that the outcome is unknown. */
   | "unknownOutcome"
   /** The request had no effect. A retry may succeed soon. */
   | "overloaded"
@@ -45,7 +45,7 @@ const CODES: Readonly<Record<Failure, Row>> = {
   unexpected: row("REQUEST_TIMED_OUT", "UNKNOWN_SERVER_ERROR", "UNKNOWN_SERVER_ERROR", "UNKNOWN_SERVER_ERROR"),
 };
 
-/** Returns the Kafka error for an exception. @throws {InvariantBroken} if `error` is one. */
+/** Returns the Kafka error for an exception. Rethrows `InvariantBroken`, which must stop the node. */
 export function kafkaErrorOf(error: unknown, family: ApiFamily = "other"): KafkaErrorName {
   if (error instanceof InvariantBroken) throw error;
   if (error instanceof OffsetOutOfRange) return "OFFSET_OUT_OF_RANGE";

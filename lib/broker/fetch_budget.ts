@@ -1,9 +1,11 @@
 /**
- * Limits the fetched bytes in memory that have not been sent yet, over all connections. If the budget is used up, a fetch waits until other
- * replies have been sent, or returns no records after its timeout (HAZARDS X2).
+ * Limits the memory for fetched records that wait to be sent, over all connections. If this budget is used up, a fetch waits for memory,
+ * and returns no records if it times out (HAZARDS X2).
  *
- * A client that reads slowly keeps its part of the budget for a long time. To leave memory for other clients, each fetch gets at most half
- * of the free budget, and a client that has used its share gets nothing. An additional reserve is only for clients without unsent records.
+ * Three rules keep slow readers from starving other clients:
+ * - A fetch gets at most half of the free budget.
+ * - A client that has reached its own limit (`CLIENT_SHARE`) must wait.
+ * - Clients with no unsent records may use an extra reserve.
  */
 import type { Lease } from "../io/buffers.ts";
 import { invariant } from "../io/mod.ts";
@@ -12,8 +14,8 @@ import type { Deadline, Deadlines } from "../io/deadline.ts";
 /** Memory limit for fetched records that wait to be sent. The reserve (`RESERVE_SHARE`) comes on top. */
 export const FETCH_BUDGET_BYTES = 64 * 1024 * 1024;
 /**
- * Minimum number of bytes that the budget grants to a fetch, unless the fetch requests less. With smaller grants, many fetches would read
- * more than was granted, because the first batch is always read whole.
+ * Smallest amount of memory granted to a fetch, unless it requests less. A fetch always reads its first batch whole, so smaller grants
+ * would often be exceeded.
  */
 const GRANT_BYTES_MIN = 1024 * 1024;
 /** Share of the budget that one client can use. Above this, the client's fetches wait until its earlier replies have been sent. */
@@ -23,7 +25,7 @@ const CLIENT_SHARE = 1 / 8;
  * cannot starve them.
  */
 const RESERVE_SHARE = 1 / 2;
-/** Limit on how much one fetch may take from the reserve, as a share of the budget: 64 KiB by default. */
+/** Maximum memory that one fetch may take from the reserve, as a fraction of the whole budget (64 KiB by default). */
 const RESERVE_GRANT_SHARE = 1 / 1024;
 
 /** Identifies the client of a fetch. Can be any object, but must be the same one for all fetches of a connection. */
@@ -70,8 +72,8 @@ export class FetchBudget {
   }
 
   /**
-   * Waits for memory and returns the granted bytes, or 0 if the deadline passes first. Clients that have used their share do not block the
-   * others.
+   * Waits for memory. Returns the granted bytes, or 0 if the deadline passes first. Fetches are served in order, but a client that is at
+   * its own limit is skipped.
    */
   take(wanted: number, client: FetchClient, deadline: Deadline): Promise<number> {
     const now = this.tryTake(wanted, client);

@@ -22,7 +22,7 @@ export interface FetchCandidate {
 
 /** Result for one requested partition: records or an error. */
 export interface FetchRow extends FetchOutcome {
-  /** The partition and its leader epoch at the time of the read, to recheck leadership before responding. Null if the row has an error. */
+  /** The partition and its leader epoch at the time of the read, to recheck leadership before responding. Null after an error. */
   readonly led: Leadership | null;
   readonly lastStableOffset: number;
   readonly divergingEpoch: EpochEnd | null;
@@ -31,10 +31,10 @@ export interface FetchRow extends FetchOutcome {
 }
 
 export interface FetchResult {
-  /** One row per requested partition, in the order of the request. */
+  /** One result per requested partition, in request order. */
   readonly rows: FetchRow[];
   readonly byteLength: number;
-  /** Leases of the chunks in all rows. The owner of the result must release each lease once. */
+  /** References that keep the buffers of the fetched records allocated. The caller must release each one exactly once. */
   readonly leases: Lease[];
   /** True if the response must be sent without waiting for more records, because it contains an error or a diverging epoch. */
   readonly urgent: boolean;
@@ -59,8 +59,8 @@ export function errorRow(target: FetchTarget, error: KafkaErrorName): FetchRow {
 }
 
 /**
- * Builds the response rows that need no log read, because the partition has an error or no new records. The result has one entry per
- * candidate: its row, or null if the log must be read.
+ * Returns one entry per partition in `candidates`: null if its log must be read, or the final result if the partition has an error or no
+ * new records.
  */
 function rowsWithoutRecords(candidates: readonly FetchCandidate[], reader: Reader): (FetchRow | null)[] {
   return candidates.map(({ target, partition }) => {
@@ -87,7 +87,10 @@ export function emptyResult(candidates: readonly FetchCandidate[], reader: Reade
   return { rows, byteLength: 0, leases: [], urgent: rows.some(isUrgent) };
 }
 
-/** Reads records, up to `maxBytes` in total. The caller must release the leases. Failed reads become rows with errors. */
+/**
+ * Reads up to `maxBytes` of records in total. A failed read becomes an error for that partition. The caller must release the `leases` of
+ * the result.
+ */
 export async function readRecords(
   candidates: readonly FetchCandidate[],
   reader: Reader,

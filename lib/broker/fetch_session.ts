@@ -41,8 +41,8 @@ export interface SessionFetch {
   /** All partitions to read. Partitions that returned records recently come last. */
   readonly targets: readonly FetchTarget[];
   /**
-   * Compares the results with the last response of the session, and updates the session. Returns the rows that the new response must
-   * contain. Call it once, after the read.
+   * Updates the session with the results of the read. Returns the results that belong in the response: an incremental response omits
+   * unchanged partitions. Call it once per fetch.
    */
   complete<T extends FetchOutcome>(
     outcomes: readonly T[],
@@ -56,8 +56,8 @@ export interface FetchSessionLimits {
    */
   readonly slots: number;
   /**
-   * Time for which a session is safe from eviction. A session that has been idle for longer can be replaced by any new session. A session
-   * that has been in use for longer can be replaced by one with more partitions.
+   * Eviction threshold, used when the session cache is full. Any new session can evict a session that has been idle for this long. A new
+   * session with more partitions can also evict an active session of this age.
    */
   readonly evictionMs: number;
   /** Maximum number of partitions in a session. A larger session is deleted, and its client sends full fetch requests again. */

@@ -1,8 +1,8 @@
 /**
- * Splits received bytes into frames. Copies each frame once into a pooled buffer, because the chunk from the socket is valid only during the call.
+ * Splits received bytes into frames. Copies each frame into a pooled buffer, because the socket's buffer is valid only during the callback.
  *
- * If a frame arrives in several chunks, the whole buffer is allocated at once while memory is available. Otherwise the buffer grows with the
- * received bytes, so that a client cannot reserve memory by announcing a large frame (HAZARDS N3).
+ * Normally the buffer for the whole frame is allocated at once. When memory is short, the buffer grows as bytes arrive, so that a client
+ * cannot tie up memory just by announcing a large frame (HAZARDS N3).
  */
 import type { BufferPool, ByteBudget, ByteReader, Piece } from "../io/mod.ts";
 import { FRAME_PREFIX_BYTES, frameLength } from "../protocol/mod.ts";
@@ -39,11 +39,10 @@ export class FrameReader {
   /** Buffer that collects a frame's length prefix and API key if they are split across chunks. */
   readonly #head = new Uint8Array(HEAD_BYTES);
   /**
-   * Bytes received so far of the frame's length prefix and API key, from 0 to 6. Drops back to 4 when the API key moves into the frame's
-   * buffer, where `#filled` counts it.
+   * Number of bytes received of the frame's length prefix (4 bytes) and API key (2 bytes). Excludes the API key once `#filled` counts it.
    */
   #headFilled = 0;
-  /** Length and API key of the frame that is arriving; -1 and null between frames. */
+  /** Length of the frame that is arriving, or -1 between frames. */
   #length = -1;
   #apiKey: number | null = null;
   /** Buffer of the incomplete frame. Its size is at least `#filled` and at most `#length`. */
@@ -140,7 +139,7 @@ export class FrameReader {
     return at;
   }
 
-  /** Reads the length and looks ahead at the API key, which is part of the frame. Returns the position of the first unread byte. */
+  /** Reads the frame's length prefix and peeks at its API key. Returns the position of the first unread byte. */
   #readHead(chunk: Uint8Array, at: number): number {
     if (this.#headFilled === 0 && chunk.length - at >= HEAD_BYTES) {
       this.#length = frameLength(chunk, at, this.#bytesMax)!;

@@ -41,15 +41,15 @@ export interface RequestContext {
   /** The buffer of the request. `records` fields are views into this buffer: retain the lease to use them after the first `await`. */
   readonly lease: Lease;
   readonly services: Services;
-  /** Records of earlier `acks=0` requests. Later requests wait until these records are readable. */
+  /** Tracks this connection's `acks=0` appends, so that its later requests wait until those records are readable. */
   readonly unansweredAppends: UnansweredAppends;
-  /** Releases the lease when the response has been sent or the connection is closed. */
+  /** Keeps a buffer allocated until the response has been sent or the connection closes, then releases `lease`. */
   holdUntilSent(lease: Lease): void;
   /** True after the connection has closed. */
   readonly isGone: boolean;
   /**
-   * Calls `fire` once when a waiting request must respond early: when the connection closes, or when the node that has forwarded the request needs
-   * the response. Calls it at once if this has already happened.
+   * Calls `fire` once if a waiting request must respond early, because the connection has closed or the forwarding node needs the response
+   * now. If that is already the case, calls `fire` immediately.
    */
   whenGone(fire: () => void): { cancel(): void };
   /** Closes the connection. This is how a request without a response (acks=0) reports an error. */

@@ -4,15 +4,15 @@
  */
 
 export interface BrokerLimits {
-  /** Maximum size of a request. A larger one closes the connection before memory is reserved. */
+  /** Maximum size of a request in bytes. The broker closes a connection that announces a larger one, before reserving any memory. */
   readonly frameBytesMax: number;
-  /** Request bytes in memory, over all connections. Above this, the broker stops reading from sockets. */
+  /** Soft limit of request bytes in memory, over all connections. Above it, the broker stops reading from sockets. */
   readonly inFlightBytesSoft: number;
-  /** After a pause, the broker reads from sockets again when only this many request bytes are in memory. Lower than `inFlightBytesSoft`. */
+  /** The broker resumes reading from sockets when the request bytes in memory drop to this value. Lower than `inFlightBytesSoft`. */
   readonly inFlightBytesResume: number;
   /** Hard limit of request bytes in memory. A connection that would exceed this limit is closed. */
   readonly inFlightBytesHard: number;
-  /** Maximum size of the unused frame buffers that are kept for reuse. The garbage collector frees all others. */
+  /** Maximum total size of the unused request buffers that are kept for reuse. Buffers beyond this limit are garbage-collected. */
   readonly idleBufferBytesMax: number;
   /** Maximum number of requests in progress on one connection. Further requests are not read from the socket. */
   readonly requestsInFlightMax: number;
@@ -32,8 +32,8 @@ export interface BrokerLimits {
   readonly frameWindowMs: number;
   readonly frameBytesPerWindowMin: number;
   /**
-   * Interval in which a client must send at least `turnBytesMin` more bytes of an incomplete request, or be disconnected. Applies only
-   * while other connections wait for the memory of that request.
+   * Like `frameWindowMs`, but stricter, for a client whose incomplete request holds memory that other connections wait for. The client must
+   * send `turnBytesMin` bytes in each period of this length, or it is disconnected.
    */
   readonly turnMs: number;
   readonly turnBytesMin: number;

@@ -58,7 +58,8 @@ const SOCKET_SHARE = 0.7;
 const OTHER_FILES = 40;
 
 /**
- * Maximum of `inFlightBytesResume`, as a share of `inFlightBytesSoft`. If the values were equal, sockets would pause and resume too often.
+ * Upper bound for `inFlightBytesResume`, as a fraction of `inFlightBytesSoft`. The gap between the two limits keeps sockets from pausing
+ * and resuming too often.
  */
 const RESUME_SHARE_MAX = 0.9;
 
@@ -146,8 +147,8 @@ export class KafkaServer {
   }
 
   /**
-   * Closes all connections and refuses new ones until `acceptClients` is called with the same reason. Clients then use other brokers. Otherwise they would
-   * wait for responses that this broker cannot send, or get outdated metadata.
+   * Closes all connections and refuses new ones until `acceptClients` is called with the same reason. This makes clients switch to other
+   * brokers while this one cannot respond or has outdated metadata.
    */
   refuseClients(why: string): void {
     this.#refusals.add(why);

@@ -12,8 +12,8 @@ export const LATEST_TIERED = -5;
 export const EARLIEST_PENDING_UPLOAD = -6;
 
 /**
- * Returns null if no record matches. ListOffsets then returns offset -1 without an error, as in Kafka.
- * @param end first offset that the client cannot read.
+ * Returns the offset for a timestamp, or null if no record matches.
+ * @param end first offset that the client may not read. Records from this offset on never match.
  */
 export async function offsetAt(partition: Partition, timestamp: Int64, end: number, deadline: Deadline): Promise<TimestampOffset | null> {
   switch (timestamp) {

@@ -1,11 +1,13 @@
-/** Regular expressions of clients, in the syntax of RE2 like in Apache Kafka. They match in linear time, so that no client can block the broker. */
+/**
+ * A regular expression from a client, in RE2 syntax as in Apache Kafka. Matching takes linear time, so a client cannot block the broker.
+ */
 
 export interface Pattern {
   /** Returns whether the expression matches the whole text. */
   matches(text: string): boolean;
 }
 
-/** Returns "invalid" for a text that is not a regular expression. */
+/** Compiles a regular expression. Returns "invalid" on a syntax error. */
 export async function patternOf(text: string): Promise<Pattern | "invalid"> {
   // Loaded on first use, so that the broker starts faster.
   const { RE2JS, RE2JSSyntaxException } = await import("re2js");

@@ -18,7 +18,7 @@ export class ReplyWriter {
   readonly #queue: ChunkQueue;
   readonly #onProgress: () => void;
   readonly #total: UnsentTotal;
-  /** Head of the linked list of replies that cannot be sent yet, in request order. The head is not ready and holds back the rest. */
+  /** First entry in the linked list of pending replies, in request order. This reply is not ready yet, so all later ones must wait. */
   #first: Slot | null = null;
   #last: Slot | null = null;
   #open = 0;
@@ -29,8 +29,8 @@ export class ReplyWriter {
   sentBytes = 0;
 
   /**
-   * @param total unsent bytes of all connections. This writer adds its own.
-   * @param onProgress called when there are fewer unanswered requests or unsent bytes than before.
+   * @param total counter of unsent bytes that all connections share. This writer keeps its part up to date.
+   * @param onProgress called when the number of unanswered requests or unsent bytes drops.
    */
   constructor(socket: Socket, scratch: Uint8Array, total: UnsentTotal, onProgress: () => void) {
     this.#queue = new ChunkQueue(socket, scratch);

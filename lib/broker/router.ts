@@ -83,9 +83,9 @@ export class Router {
   }
 
   /**
-   * Returns whether the next request of a connection may start. A request starts when all earlier ones have been answered, and therefore
-   * sees their effects. The only exception: consecutive requests of one pipelined API (`Handler.isPipelined`) run at the same time.
-   * Requests that append records also wait for a slow disk.
+   * Returns whether the next request of a connection may start. Normally a request waits until all earlier ones have been answered, so that
+   * it sees their effects. Consecutive requests of one pipelined API (`Handler.isPipelined`) may overlap. Requests that append records also
+   * wait while the disk cannot keep up.
    */
   mayStart(apiKey: number, origin: Origin): boolean {
     const { replies, latestApiKey } = origin;

@@ -1,7 +1,7 @@
 /**
- * Remembers brokers that have stopped or failed a short time ago. Metadata responses still list them, although they no longer lead partitions. This
- * is for librdkafka 2: if a broker disappears from the metadata in the same response in which its partitions get new leaders, the client ignores
- * these leaders, and requests the metadata again only after 250 ms.
+ * Tracks brokers that have just stopped or failed, so that Metadata responses keep listing them briefly. This works around a delay in
+ * librdkafka 2: if one response both removes a broker and moves its partitions, the client ignores the new leaders and waits 250 ms before
+ * it requests metadata again.
  */
 import type { Controller } from "../controller/types.ts";
 import type { Clock } from "../io/io.ts";

@@ -21,7 +21,7 @@ export interface Joining {
   readonly isNewEpoch: boolean;
 }
 
-/** Versions of AddPartitionsToTxn for requests between brokers: v4 checks whether partitions are in the transaction, v5 adds them. */
+/** AddPartitionsToTxn version with which a broker only verifies that partitions are in a transaction. `ADD_VERSION` adds them. */
 const CHECK_VERSION = 4;
 const ADD_VERSION = 5;
 

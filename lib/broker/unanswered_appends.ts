@@ -1,7 +1,6 @@
 /**
- * Lets a client read its own `acks=0` writes: delays the connection's later requests until those records are readable. `Router.mayStart`
- * waits only for outstanding replies, and `acks=0` has none, so this class keeps a placeholder reply slot open. One slot covers all appends
- * of a group commit.
+ * Lets a client read its own `acks=0` writes, by delaying the connection's later requests until those records are readable. The router
+ * delays requests only while a reply is pending, so this class keeps a placeholder reply pending until then.
  */
 import type { Deadline } from "../io/deadline.ts";
 import type { AcknowledgementWaiter, Partition } from "../replication/types.ts";
@@ -32,8 +31,8 @@ export class UnansweredAppends implements AcknowledgementWaiter {
   }
 
   /**
-   * Called when the append in `#awaited` is durable, or at its deadline. Later requests of the connection can then start, unless another append is not
-   * durable yet.
+   * Called when the awaited append is durable or has timed out. Unblocks the connection's later requests, or goes on to wait for a newer
+   * append.
    */
   acknowledged(): void {
     const slot = this.#slot!;

@@ -1,11 +1,11 @@
 /**
- * Delays connections whose next request appends records, while the disk is slower than the producers. The request stays in the socket until the
- * commit queue is shorter. Producers then send more slowly and get no errors, and all other requests are served as usual.
+ * Applies backpressure to producers while the disk cannot keep up. The broker leaves their Produce requests unread in the socket until the
+ * disk's write queue has shrunk. Producers slow down without getting errors, and other connections are served as usual.
  */
 import type { Backpressure } from "../storage/types.ts";
 
 export interface WaitingProducer {
-  /** Called when the commit queue is short again. The producer's connection then continues to read requests. */
+  /** Called when the disk has caught up. The producer's connection then resumes reading requests. */
   onDiskReady(): void;
 }
 

@@ -12,15 +12,17 @@ export interface BrokerSessionsOptions {
   readonly io: Io;
   readonly raft: Raft;
   readonly image: () => MetadataImage;
-  /** Returns the time at which the process of a node has probably ended. Null if it seems to run. */
+  /**
+   * Returns the time at which a node closed all its connections, probably because its process ended. Null if the node seems to be running.
+   */
   readonly downSince: (node: NodeId) => number | null;
   /** Returns whether the process of a node has certainly ended. If so, fencing need not wait for its read lease to expire. */
   readonly hasEnded: (node: NodeId) => boolean;
   /** Fences brokers if this node is still the Raft leader. */
   readonly fence: (brokers: readonly BrokerInstance[]) => Promise<unknown>;
   /**
-   * Returns whether a Raft step is running. Fencing is postponed during a step, because its proposal would be delayed and the broker could
-   * renew its read lease meanwhile.
+   * Returns whether the Raft core is processing an input. Fencing is postponed until it is done: a proposal made now would be queued, and
+   * the broker could renew its read lease in the meantime.
    */
   readonly isStepping: () => boolean;
   /** Time without a response after which a broker is fenced. */
@@ -29,7 +31,7 @@ export interface BrokerSessionsOptions {
   readonly leaseMs: number;
 }
 
-/** Time until the next check if this node cannot fence brokers at the moment, or has just done so. */
+/** Delay before sessions are checked again, after fencing brokers or while this node has no Raft leader lease. */
 const RECHECK_MS = 100;
 
 const NEVER = { contactAt: -Infinity, heardAt: -Infinity };
@@ -78,7 +80,7 @@ export class BrokerSessions {
     else if (nextEnd < Infinity) this.#timer = io.timers.after(nextEnd - now, () => this.check());
   }
 
-  /** Starts a session when a broker registers or returns. */
+  /** Starts a session for a broker that has registered or was unfenced. Deletes the session of a fenced broker. */
   #update({ id, brokerEpoch, fenced }: BrokerImage, now: number): void {
     if (fenced) this.#sessions.delete(id);
     else if (this.#sessions.get(id)?.brokerEpoch !== brokerEpoch) this.#sessions.set(id, { brokerEpoch, startedAt: now });

@@ -19,14 +19,14 @@ export interface CommandRouterOptions {
   readonly appliedIndex: () => number;
 }
 
-/** Maximum time between two attempts. Usually a new leader or a new connection ends the wait. */
+/** Maximum delay before a failed command is retried. A new leader or a new connection usually triggers the retry sooner. */
 const RETRY_MS = 100;
 
 export class CommandRouter {
   readonly #options: CommandRouterOptions;
   /** Functions that check the conditions of pending `#until` calls. They run after each change. */
   readonly #waiting = new Set<() => void>();
-  /** Increases with each call of `changed`. A failed attempt is repeated as soon as this number has changed. */
+  /** Counts the calls of `changed`. A command that waits to be retried watches this counter, and retries as soon as it increases. */
   #changes = 0;
   #isClosed = false;
 
@@ -37,8 +37,8 @@ export class CommandRouter {
   /**
    * Executes a command. By default, resolves when the result is visible in this node's metadata.
    * @param isDryRun whether to only check the command (`validate_only`).
-   * @param untilVisible false skips the wait for this node to apply a remote leader's result. Use this if the local disk may hang.
-   * @throws {NotController} if this node is the only voter, stops, or reaches no leader before the deadline.
+   * @param untilVisible if false, resolves as soon as a remote leader has replied. Pass false if the local disk may hang.
+   * @throws {NotController} if no leader is reached before the deadline, if this node stops, or if it is the only voter and not the leader.
    * @throws {Overloaded}
    * @throws {DeadlineExceeded} The outcome is then unknown.
    */

@@ -1,10 +1,13 @@
-/** Validates configurations in the metadata with the node's settings, and applies the stored broker settings to the node. */
+/**
+ * Connects node settings and cluster metadata: builds the rules that validate metadata changes, and applies dynamic broker configs from the
+ * metadata to this node.
+ */
 import { type BrokerSettings, checkConfig, checkConfigs, checkGroupConfigs, listDefault, type NodeSettings } from "../config/mod.ts";
 import type { NodeId } from "../protocol/mod.ts";
 import type { MetadataRules } from "../state/mod.ts";
 import type { Controller } from "./types.ts";
 
-/** Internal topics have at least this many replicas if the cluster has as many brokers. */
+/** Minimum replication factor of internal topics. A cluster with fewer brokers has one replica on each broker. */
 const INTERNAL_REPLICATION_FACTOR = 3;
 
 /**

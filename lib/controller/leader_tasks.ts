@@ -1,4 +1,4 @@
-/** Changes that the Raft leader makes by itself: fences brokers that do not respond, and elects preferred leaders. */
+/** Background tasks of the Raft leader: fencing unresponsive brokers and electing preferred leaders. */
 import type { Io } from "../io/mod.ts";
 import type { Raft } from "../raft/mod.ts";
 import type { MetadataDelta, MetadataImage } from "../state/mod.ts";
@@ -14,8 +14,8 @@ export interface LeaderTasksOptions {
   readonly raft: Raft;
   readonly image: () => MetadataImage;
   /**
-   * Proposes changes while this node is the Raft leader. Changes are never forwarded to a new leader, because they are based on which
-   * brokers this node can reach.
+   * Proposes changes directly to the local Raft leader. They must not be forwarded to another leader, because they depend on which brokers
+   * this node can reach.
    */
   readonly proposals: Proposals;
   readonly peers: Peers | null;
@@ -55,7 +55,7 @@ export class LeaderTasks {
     this.#preferredLeaders.check(this.#image().topics.values());
   }
 
-  /** Checks what a change of the metadata may have affected: the sessions of brokers, and the leaders of the changed topics. */
+  /** Called after a metadata change. Rechecks the broker sessions if brokers changed, and the preferred leaders of the changed topics. */
   applied({ brokersChanged, topicsChanged }: MetadataDelta): void {
     if (brokersChanged) this.#sessions.check();
     if (topicsChanged.length > 0) this.#preferredLeaders.check(topicsChanged);

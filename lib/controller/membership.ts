@@ -24,7 +24,7 @@ export class Membership {
   readonly #onReplaced: () => void;
   #brokerEpoch: number | null = null;
   #isAvailable = true;
-  /** Whether the disk is full. This broker is then fenced only if all partitions accept writes without it. */
+  /** Whether the disk is full. If so, the controller fences this broker only if every partition stays writable without it. */
   #isFull = false;
   /**
    * Whether the controller has fenced this broker at the broker's own request. Tracked here because the local metadata is not updated while
@@ -78,8 +78,8 @@ export class Membership {
   }
 
   /**
-   * Whether the metadata has the wrong state of this broker: fenced although the broker is available, or the reverse. False if a newer process has
-   * registered under the same id.
+   * Whether this broker's fencing state must change: it is fenced but available, or unfenced but unavailable. Always false once a newer
+   * process has registered with the same id.
    */
   get #isWrong(): boolean {
     const image = this.#controller.image.brokers.get(this.#id);

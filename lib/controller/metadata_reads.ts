@@ -6,7 +6,10 @@ import { type Deadline, DeadlineExceeded, type Io, narrow, Overloaded } from "..
 import type { Raft } from "../raft/mod.ts";
 import { NotController } from "./errors.ts";
 
-/** Maximum time to wait for the leader. Without a leader, the node then answers from its own state: clients may still reach some partitions. */
+/**
+ * Maximum time to wait for the Raft leader. After that, the node answers from possibly stale metadata, which may still let clients reach
+ * their partitions.
+ */
 const CONFIRM_MS = 500;
 
 export class MetadataReads {
@@ -26,7 +29,7 @@ export class MetadataReads {
     this.#confirm = confirm;
   }
 
-  /** Resolves with true when this node's metadata is current, and with false if that is unknown after half a second. */
+  /** Resolves with true once this node's metadata is known to be up to date, or with false if that cannot be confirmed within 500 ms. */
   async current(deadline: Deadline): Promise<boolean> {
     this.total++;
     if (this.#raft.readableUntil > this.#io.clock.mono()) {

@@ -75,7 +75,7 @@ export class NodeController implements Controller, RaftHost {
   readonly #producerIds: ProducerIds;
   readonly #reads: MetadataReads;
   readonly readLease: ReadLease;
-  /** Progress of the start. Null before and after it. */
+  /** Tracks the controller's startup. Null except during startup. */
   #start: StartPhases | null = null;
   #isStarted = false;
   #state: MetadataState;
@@ -90,8 +90,8 @@ export class NodeController implements Controller, RaftHost {
   #leaderlessSince: number | null = null;
 
   /**
-   * Do not call this directly: `openController` also waits until the metadata is usable.
-   * @throws {UnreadableMetadata} If a newer version wrote the stored state.
+   * Use `openController` instead, which creates the controller and waits until the metadata is usable.
+   * @throws {UnreadableMetadata} if a newer version of the broker wrote the stored state.
    */
   constructor(io: Io, settings: ControllerSettings, store: RaftStore, peers: Peers | null, remote: RemoteCommands | null) {
     this.#io = io;
@@ -276,7 +276,7 @@ export class NodeController implements Controller, RaftHost {
     this.#driver.submit({ kind: "resign", now: this.#io.clock.mono() });
   }
 
-  /** Waits for the write in progress. Pending proposals fail with an unknown outcome. */
+  /** Stops the controller after the disk write in progress. Pending proposals fail with an unknown outcome. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
@@ -371,7 +371,7 @@ export class NodeController implements Controller, RaftHost {
     this.#commands.changed();
   }
 
-  /** Executes a command of another node. */
+  /** Executes a command that another node has sent to this one. */
   async #execute(command: MetadataCommand, isDryRun: boolean, deadline: Deadline): Promise<Executed<MetadataCommand["kind"]>> {
     try {
       const reply = await this.#proposals.propose(command, deadline, isDryRun);

@@ -11,9 +11,9 @@ export interface Peers {
   /** Registers the receiver of incoming messages. Messages from one peer arrive in order. */
   onMessage(receive: (message: Message) => void): void;
   /**
-   * Registers a function that is called when the operating system of another node has closed all connections to this node. This happens within
-   * milliseconds when its process ends, but not after a power loss. The node may also be alive, for example if a firewall reset the connections. The
-   * function is called again when it is certain that the process has ended.
+   * Registers a listener for nodes that have probably stopped. It is called when another node closes all its connections, which happens
+   * within milliseconds of a process exit, but not after a power loss. A firewall reset can cause a false alarm. The listener is called a
+   * second time when the exit is confirmed (`hasEnded`).
    */
   onPeerDown(listener: (node: NodeId) => void): void;
   /** Returns the time of the last `onPeerDown` for the node, or null if the node has connected again since. */

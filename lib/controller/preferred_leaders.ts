@@ -1,6 +1,6 @@
 /**
- * Elects the preferred leader of each partition, the first in its list of replicas, some time after this replica is in sync again. Otherwise one
- * broker would lead all partitions after a rolling restart. Only the Raft leader does this.
+ * Moves leadership back to each partition's preferred (first) replica, `delayMs` after that replica is in sync again. Without this, one
+ * broker would lead all partitions after a rolling restart. Runs only on the Raft leader.
  */
 import type { Io, Timer } from "../io/mod.ts";
 import type { Raft } from "../raft/mod.ts";

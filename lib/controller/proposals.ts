@@ -29,8 +29,8 @@ interface Waiting {
 }
 
 /**
- * Commands that wait until all active brokers have applied them. After these commands, clients may contact any broker at once: to use a new topic, or
- * to find the new leaders of a broker that stops.
+ * Commands that complete only after all active brokers have applied them. A client can then ask any broker at once for a new topic, or for
+ * the new leaders of a fenced broker's partitions.
  */
 const PROPAGATED: ReadonlySet<MetadataCommand["kind"]> = new Set(["createTopics", "createPartitions", "fenceBrokers"]);
 

@@ -1,6 +1,6 @@
 /**
- * Runs the Raft core and performs the writes and messages that each step requests (`Ready`). Only one write runs at a time. Data from steps during a
- * write is collected for the next write. If the outcome of a write is unknown, the node stops.
+ * Runs the Raft core. Each input is one step, whose result (`Ready`) lists the data to write and the messages to send. Only one disk write
+ * runs at a time, and data that arrives meanwhile goes into the next write. If the outcome of a write is unknown, the node stops.
  */
 import { invariant } from "../io/mod.ts";
 import type { Deadline } from "../io/deadline.ts";
@@ -253,7 +253,7 @@ export class RaftDriver {
     this.submit({ kind: "compacted", meta, data, now: this.#io.clock.mono() });
   }
 
-  /** Schedules the next tick. Keeps a timer that fires earlier, because the core ignores early ticks. */
+  /** Schedules a tick for `wakeAt`, unless an earlier tick is already scheduled. An early tick is harmless to the Raft core. */
   #arm(wakeAt: number | null): void {
     if (wakeAt === null || (this.#timer !== null && this.#timerAt <= wakeAt)) return;
     this.#timer?.cancel();

@@ -31,8 +31,9 @@ export class ReadLease {
   }
 
   /**
-   * Waits until the lease is valid. Returns false if this broker has had none for two seconds.
-   * @param isPointless ends the wait early when it returns true.
+   * Waits until the read lease is valid and returns true. Returns false at the deadline, or once the lease has been invalid for two
+   * seconds.
+   * @param isPointless returns true if the caller no longer needs to wait.
    */
   async confirmed(deadline: Deadline, isPointless: () => boolean): Promise<boolean> {
     if (this.isValid) return true;

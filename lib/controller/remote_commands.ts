@@ -38,7 +38,7 @@ export class RemoteCommands implements PurposeHandler {
   readonly #connections = new Map<NodeId, OutgoingConnection>();
   #executor: CommandExecutor | null = null;
 
-  /** @param network must not have been started yet. */
+  /** Sets up the connections that carry commands to and from the other nodes. Call this before `network.start`. */
   constructor(network: PeerNetwork) {
     this.#network = network;
     network.handle(PURPOSE, this);

@@ -8,7 +8,7 @@ export interface ControllerSettings {
   readonly nodeId: NodeId;
   /** Voters of a new cluster. An existing cluster has its voters in the Raft log. */
   readonly voters: readonly NodeId[];
-  /** Id of a new cluster. Null creates a random one. */
+  /** Id of a new cluster. If null, a random id is generated. */
   readonly clusterId: Uuid | null;
   readonly rules: MetadataRules;
   readonly raft: RaftSettings;
@@ -17,11 +17,13 @@ export interface ControllerSettings {
   readonly features: ReadonlyMap<string, number>;
   /** Number of producer ids reserved by one entry (KIP-730). Unused ids of a block are lost when the node stops. */
   readonly producerIdBlock: number;
-  /** Timeout for the start: election of a leader and first commit. Infinity waits for the other nodes of a cluster. */
+  /**
+   * Timeout for startup, which includes electing a leader and the first commit. Set it to Infinity to wait indefinitely for other nodes.
+   */
   readonly startMs: number;
   /** Time without a response after which a broker is fenced. */
   readonly sessionMs: number;
-  /** Time between the return of a preferred leader and its election. */
+  /** Delay before leadership moves back to a partition's preferred replica, once that replica is in sync again. */
   readonly preferredLeaderDelayMs: number;
 }
 

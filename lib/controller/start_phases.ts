@@ -1,6 +1,6 @@
 /**
- * The start of a node's metadata. A node can use the metadata when it has applied all entries that were committed before its start. Its stored commit
- * index may be outdated, so the node waits for the leader's commit index, and for an applied entry of the current term.
+ * Tracks a starting node until its metadata is usable, that is, until it has applied all entries committed before it started. The stored
+ * commit index may be outdated, so the node must reach the leader's commit index and apply an entry of the current term.
  */
 import type { Deadline, Io } from "../io/mod.ts";
 import { DeadlineExceeded } from "../io/mod.ts";
@@ -20,7 +20,7 @@ export interface StartOptions {
   readonly appliedTerm: () => number;
   /** Proposes the id of a new cluster. Called only on the leader. */
   readonly createCluster: (deadline: Deadline) => Promise<unknown>;
-  /** Time limit. Infinity waits for the other nodes of a cluster. */
+  /** Timeout for startup. Set it to Infinity to wait indefinitely for the other nodes. */
   readonly startMs: number;
 }
 

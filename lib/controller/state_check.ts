@@ -1,6 +1,7 @@
 /**
- * Compares the metadata of all nodes. After changes, the leader commits a request to check the state. Each node then calculates a checksum of its state
- * at exactly this entry, and reports it in an entry of its own. So all nodes see the same reports, and know which node differs from the majority.
+ * Detects nodes whose metadata has diverged. After changes, the leader commits a check request to the Raft log. Each node computes a
+ * checksum of its state at that entry, and commits the checksum to the log. All nodes thus see the same checksums, and agree on which node
+ * differs from the majority.
  */
 import type { Io, Timer } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
@@ -15,11 +16,11 @@ export interface StateCheckOptions {
   /** Commits a request to check the state, if this node is the Raft leader. */
   readonly request: () => void;
   readonly report: (index: number, checksum: number) => void;
-  /** Called on all nodes, after the same entry, if a node differs from the majority. */
+  /** Called if the checksum of `node` differs from the majority. Every node calls this at the same Raft index. */
   readonly differs: (node: NodeId) => void;
 }
 
-/** Time between a change and the check. Later changes are part of the same check. */
+/** Delay between a metadata change and the state check. One check covers all changes made during the delay. */
 const CHECK_AFTER_MS = 10_000;
 
 export class StateCheck {

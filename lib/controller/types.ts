@@ -22,9 +22,9 @@ export type { BrokerInstance, BrokerRegistration, ConfigChange, Election, InSync
 
 export interface NewTopic {
   readonly name: string;
-  /** -1 means the broker's default (`num.partitions`). */
+  /** Number of partitions, or -1 for the broker's default (`num.partitions`). */
   readonly partitions: number;
-  /** -1 means the broker's default. */
+  /** Number of replicas, or -1 for the broker's default. */
   readonly replicationFactor: number;
   /** Manual replica assignment. `partitions` and `replicationFactor` must then be -1. */
   readonly assignments: readonly { readonly partition: number; readonly replicas: readonly number[] }[];
@@ -46,10 +46,10 @@ export interface QuorumStatus {
 }
 
 export interface ControllerStats {
-  /** Total number of `Controller.current` calls. `readsUnderLease` counts those that resolved at once. */
+  /** Number of checks that the local metadata is up to date (calls of `Controller.current`). */
   readonly reads: number;
   readonly readsUnderLease: number;
-  /** Duration of the steps of the Raft driver. Each one blocks the event loop. */
+  /** Histogram of the time that Raft takes to process one input, in seconds. The event loop is blocked during this time. */
   readonly stepSeconds: HistogramCounts;
 }
 
@@ -57,8 +57,8 @@ export interface Controller {
   readonly stats: ControllerStats;
   readonly image: MetadataImage;
   /**
-   * Call this before answering a request from `image`. Resolves with true at once if this node has a Raft lease, otherwise after catching
-   * up with the Raft leader. Resolves with false if that does not succeed within half a second.
+   * Makes sure that `image` is up to date. Call this before answering a request from it. Resolves with true at once if this node holds a
+   * Raft lease, or else after catching up with the leader. Resolves with false if catching up takes more than 500 ms.
    */
   current(deadline: Deadline): Promise<boolean>;
   readonly readLease: Pick<ReadLease, "isValid" | "confirmed" | "suspend">;
@@ -84,7 +84,7 @@ export interface Controller {
   changeConfigs(changes: readonly ConfigChange[], validateOnly: boolean, deadline: Deadline): Promise<readonly Row<null>[]>;
   /** Registers this node with its endpoints and returns its broker epoch. Called once per start, before clients can connect. */
   registerBroker(broker: BrokerRegistration, deadline: Deadline): Promise<number>;
-  /** Takes all partitions from brokers that cannot serve them. Resolves when other brokers have taken over. */
+  /** Fences brokers that cannot serve their partitions. Resolves when other brokers have taken over as leaders. */
   fenceBrokers(brokers: readonly BrokerInstance[], deadline: Deadline, untilVisible?: boolean): Promise<void>;
   unfenceBroker(broker: BrokerInstance, deadline: Deadline): Promise<void>;
   /** Proposes new in-sync replicas for partitions that this node leads. Results have the order of `changes`. */

@@ -66,7 +66,7 @@ export class GroupShard implements Shard<Command, GroupAppend> {
   }
 }
 
-/** Returns the classic groups whose rebalance ends with these records. A record of generation 0 only creates a group. */
+/** Returns the classic groups whose rebalance ends with these records. Skips generation 0, which marks a new group and not a rebalance. */
 function rebalancedBy(records: readonly GroupRecord[]): readonly RebalancedGroup[] {
   let found: readonly RebalancedGroup[] = [];
   for (const record of records) {

@@ -15,7 +15,7 @@ export const TRANSACTIONS_TOPIC = "__transaction_state";
 /** Settings with which an internal topic is created. */
 export interface InternalTopicSettings {
   readonly partitions: number;
-  /** -1 means the broker's default. */
+  /** Number of replicas, or -1 for the broker's default. */
   readonly replicationFactor: number;
   readonly configs: readonly { readonly name: string; readonly value: string }[];
 }
@@ -25,7 +25,7 @@ export class InternalTopic {
   readonly #controller: Controller;
   readonly #settings: () => InternalTopicSettings;
   readonly #log: Log;
-  /** Part of a log message: what does not work while the topic is missing. */
+  /** Text that is logged if the topic cannot be created, for example "Transactions do not work". */
   readonly #consequence: string;
   #creating: Promise<KafkaErrorName> | null = null;
   /** Reason of the last logged failure. Clients retry often, so the same reason is logged once. */

@@ -3,7 +3,7 @@
  */
 import type { Random } from "../io/mod.ts";
 
-/** Longer prefixes are truncated, because the broker keeps the id as long as the member exists. */
+/** Maximum length of a member id's prefix. Longer prefixes are truncated to limit the memory per member. */
 const PREFIX_CHARS_MAX = 255;
 
 /** Returns `prefix-xxxxxxxx-xxxx-4xxx-yxxx-xxxxxxxxxxxx`. */

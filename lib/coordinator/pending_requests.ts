@@ -11,7 +11,7 @@ export const UNKNOWN_OUTCOME = "REQUEST_TIMED_OUT" satisfies KafkaErrorName;
 interface PendingRequest {
   readonly errorReply: (error: KafkaErrorName) => unknown;
   readonly timeoutError: KafkaErrorName;
-  /** The reply, if the request was answered synchronously during `open`. Most are, and so need neither a promise nor a timeout. */
+  /** The reply, if the request was answered synchronously during `open`. This common case needs no promise and no timer. */
   reply: unknown;
   /** Resolves the promise that `open` returned. Null until `open` has created that promise. */
   resolve: ((reply: unknown) => void) | null;
@@ -32,8 +32,9 @@ export class PendingRequests {
   }
 
   /**
-   * Calls `start` with a new request id. Returns the reply if `start` calls `answer` with this id, otherwise a promise.
-   * @param timeoutError error in the reply if the deadline passes first: `UNKNOWN_OUTCOME` for writes.
+   * Registers a request and calls `start` with its id. Returns the reply itself if `start` answers synchronously, otherwise a promise for
+   * it.
+   * @param timeoutError error to reply with if the deadline passes first. Pass `UNKNOWN_OUTCOME` for writes.
    */
   open<Reply>(
     deadline: Deadline,

@@ -8,7 +8,7 @@ import type { CoordinatorSettings } from "./types.ts";
 const MINUTE_MS = 60_000;
 /** Timeout for new members that wait for their first JoinGroup response. Kafka uses the same constant. */
 const NEW_MEMBER_JOIN_TIMEOUT_MS = 300_000;
-/** Replaces Kafka's default for `offsets.load.buffer.size` (5 MiB), because smaller reads block the event loop for a shorter time. */
+/** Read size while `__consumer_offsets` is loaded. Smaller than Kafka's 5 MiB, so that each read blocks the event loop for less time. */
 const LOAD_BUFFER_BYTES = 1024 * 1024;
 
 /** Maximum size of a batch in `__consumer_offsets`. The record of a group with 10,000 members has several MB. */
@@ -27,8 +27,8 @@ export const offsetsTopic = (settings: CoordinatorSettings): InternalTopicSettin
 });
 
 /**
- * Returns settings that always have the current values of the node's settings, so that changes apply at once.
- * @param overridesOf returns the settings that were set for one group.
+ * Returns a live view of the node's settings for the group coordinator, so that changes apply at once.
+ * @param overridesOf returns the configs that were set for one group.
  */
 export function coordinatorSettings(
   settings: BrokerSettings,
@@ -75,7 +75,7 @@ export function coordinatorSettings(
   };
 }
 
-/** Returns the broker-wide defaults for consumer groups. The fields are getters, because a heartbeat reads only a few of them. */
+/** Returns the broker-wide defaults for consumer groups. Each field is a getter, so a heartbeat looks up only the settings that it uses. */
 function consumerGroupSettings(settings: BrokerSettings): ConsumerGroupSettings {
   return {
     get sessionTimeoutMs() {
@@ -103,7 +103,7 @@ function consumerGroupSettings(settings: BrokerSettings): ConsumerGroupSettings 
   };
 }
 
-/** Returns the settings of a group with overrides. */
+/** Returns the settings of one group: the defaults with the group's overrides applied. */
 function overridden(
   byDefault: ConsumerGroupSettings,
   settings: BrokerSettings,

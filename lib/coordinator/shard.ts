@@ -1,14 +1,14 @@
 /**
- * A state machine whose records are stored in one partition of an internal topic. For example, one shard contains all groups of a
- * `__consumer_offsets` partition. `ShardHost` runs it.
+ * A shard is the part of a coordinator's state that one partition of an internal topic stores, for example all groups of one
+ * `__consumer_offsets` partition. Each shard is a state machine that `ShardHost` runs.
  */
 import type { KafkaErrorName } from "../protocol/errors.ts";
 import type { AppendResult, Partition } from "../replication/types.ts";
 import type { Now } from "../state/groups/mod.ts";
 
-/** Work that `ShardHost` must do after each call of the state machine, in this order. */
+/** Result of a call to the state machine. `ShardHost` appends the records, then sends the replies, then sets the timer. */
 export interface ShardEffects<Append> {
-  /** Records to append together. When they are durable, `ShardHost` calls `appended` with the append's `token`, in the order of the appends. */
+  /** Records to append together, or null. `ShardHost` reports the outcome of each append by calling `Shard.appended`, in log order. */
   readonly append: Append | null;
   readonly replies: readonly { readonly requestId: number; readonly reply: unknown }[];
   /** Monotonic time in milliseconds at which `tick` must be called at the latest. Null if no timer is running. */
@@ -17,14 +17,14 @@ export interface ShardEffects<Append> {
 
 export interface Shard<Command, Append extends { readonly token: number }> {
   step(command: Command, now: Now): ShardEffects<Append>;
-  /** Called when an append is durable, or when it has failed with `error` and can never appear in the log. */
+  /** Called when an append is durable (`error` is null) or has definitely failed. `token` is the id of the append. */
   appended(token: number, error: KafkaErrorName | null, now: Now): ShardEffects<Append>;
   tick(now: Now): ShardEffects<Append>;
   /** Called when all batches of the log were passed to `replay`. */
   loaded(now: Now): ShardEffects<Append>;
   /** Writes an append to the partition, and yields the result of each batch. `ShardHost` stops the iteration after the first error. */
   write(append: Append, partition: Partition, nowWallMs: number): Iterable<AppendResult>;
-  /** Called when an append is in the log, but may not be durable. Returns replies that can be sent already. */
+  /** Called after an append is written to the log, without waiting until it is durable. Returns the replies that can be sent now. */
   written?(append: Append): ShardEffects<Append>["replies"];
   /**
    * Applies batches from the log while the shard is loading. Returns the offset after the last batch, or -1 if there is none. @throws if a record is

@@ -13,8 +13,8 @@ import type { Shard, ShardEffects } from "./shard.ts";
 import type { Awaitable } from "./types.ts";
 
 /**
- * Timeout for the acknowledgement of an append. After a timeout, the shard waits again, because it must not apply later appends before the outcome is
- * known.
+ * Timeout of one wait for an append to be acknowledged. The wait is repeated after a timeout, because later appends cannot be applied until
+ * this outcome is known.
  */
 const ACKNOWLEDGE_BUDGET_MS = 30_000;
 const FATAL_EXIT_CODE = 70;
@@ -69,7 +69,7 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
     return this.#pending.size;
   }
 
-  /** Completes loading at once if the log is empty. Returns false otherwise. */
+  /** If the log is empty, marks the state as loaded and returns true. Otherwise does nothing and returns false. */
   loadIfEmpty(): boolean {
     if (this.partition.logEndOffset > this.partition.logStartOffset) return false;
     this.#loaded();
@@ -168,7 +168,10 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
     for (const { requestId, reply } of this.shard.written?.(append) ?? []) this.#pending.answer(requestId, reply);
   }
 
-  /** Applies the results of appends in log order. Waits only for the oldest append, because later ones are usually durable at the same time. */
+  /**
+   * Starts a loop that waits for each pending append in log order and passes its result to the state machine. Does nothing if the loop is
+   * already running.
+   */
   #drainSoon(): void {
     if (this.#isWaiting) return;
     this.#isWaiting = true;

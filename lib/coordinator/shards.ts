@@ -1,6 +1,6 @@
 /**
- * The shards of one coordinator on this node: one for each partition of its internal topic that this node leads. Opens and closes them when the
- * leadership changes.
+ * Manages a coordinator's shards on this node. A shard is the state machine for one partition of the coordinator's internal topic. It is
+ * opened when this node becomes the partition's leader, and closed when leadership is lost.
  */
 import type { Controller } from "../controller/types.ts";
 import type { Deadline, Io } from "../io/mod.ts";
@@ -38,9 +38,12 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
   readonly #toLoad: ShardHost<Command, Append, S>[] = [];
   readonly #retryAt = new Map<number, number>();
   readonly #watching: { cancel(): void };
-  /** For each partition without a shard: the timer or subscription that opens it later. A request for it may never come. */
+  /**
+   * Timers and subscriptions that will open a partition's shard later, by partition index. They ensure that the shard opens even if no
+   * client requests it.
+   */
   readonly #nextOpen = new Map<number, { cancel(): void }>();
-  /** Shards that count for `LOADS_MAX`. */
+  /** Shards that are reading their log, at most `LOADS_MAX`. A shard that has to wait for the high watermark is removed from this set. */
   readonly #loading = new Set<ShardHost<Command, Append, S>>();
   #isClosed = false;
 
@@ -91,8 +94,7 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
   }
 
   /**
-   * Returns the shard of a partition. Opens it if this node has become the partition's leader, and closes a shard whose partition was closed or
-   * replaced.
+   * Returns the shard of a partition, and opens it first if this node has become the leader. Closes an outdated shard of that partition.
    */
   #open(index: number): ShardHost<Command, Append, S> | KafkaErrorName {
     const { io, partitions, topic, create, opened } = this.#options;

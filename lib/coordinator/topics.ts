@@ -5,7 +5,7 @@ import type { Uuid } from "../protocol/ids.ts";
 import type { Topics } from "../state/groups/mod.ts";
 import type { MetadataDelta } from "../state/metadata/image.ts";
 
-/** Maximum number of cached regular expressions. A new one then replaces the oldest. */
+/** Maximum number of cached regular expressions. When the cache is full, the oldest entry is evicted. */
 const REGEXES_MAX = 1_000;
 
 type Matches = (topic: string) => boolean;
@@ -64,7 +64,10 @@ function compile(regex: string): Matches | null {
   }
 }
 
-/** Loads the package on first use, because few groups need it. Bun's compiler embeds it only if `require` is called directly. */
+/**
+ * Loads `re2js` on first use, because few groups subscribe by regular expression. Keep the literal `require` call: Bun's compiler needs it
+ * to bundle the package.
+ */
 function re2(): typeof import("re2js") {
   return (typeof require === "function" ? require("re2js") : createRequire(import.meta.url)("re2js")) as typeof import("re2js");
 }

@@ -96,7 +96,7 @@ export interface GroupStats {
   readonly rebalances: number;
 }
 
-/** A reply that is often available at once. Handlers then need neither a promise nor a timeout. */
+/** A reply or a promise for it. Most replies are available at once, and returning them directly saves a promise and a timer. */
 export type Awaitable<Reply> = Reply | Promise<Reply>;
 
 /** The group coordinator. Methods report errors in their results and reject only on internal failures. */
@@ -112,7 +112,7 @@ export interface GroupCoordinator {
   sync(request: CommandInput<SyncCommand>, deadline: Deadline): Awaitable<SyncReply>;
   heartbeat(request: CommandInput<HeartbeatCommand>, deadline: Deadline): Awaitable<HeartbeatReply>;
   leave(request: CommandInput<LeaveCommand>, deadline: Deadline): Awaitable<LeaveReply>;
-  /** Heartbeat of a member of a consumer group (KIP-848). With such heartbeats, members also join and leave the group. */
+  /** Handles a ConsumerGroupHeartbeat request, which members also use to join and leave the group (KIP-848). */
   consumerHeartbeat(request: CommandInput<ConsumerHeartbeatCommand>, deadline: Deadline): Awaitable<ConsumerHeartbeatReply>;
   /**
    * Commits offsets and waits until they are durable. Generation -1 means that the client is not a member: such commits are accepted only while the
@@ -120,8 +120,8 @@ export interface GroupCoordinator {
    */
   commit(request: CommandInput<CommitCommand>, deadline: Deadline): Awaitable<CommitReply>;
   /**
-   * Writes the marker of a transaction to a partition of `__consumer_offsets`. If the transaction was committed, its offsets take effect, otherwise
-   * they are dropped. Resolves with an error, or with NONE when the marker is committed.
+   * Writes a transaction marker to a partition of `__consumer_offsets`. A commit marker makes the transaction's offsets take effect, and an
+   * abort marker discards them. Resolves with NONE once the marker is replicated, or with an error.
    */
   endTransaction(partition: number, marker: TransactionMarker, deadline: Deadline): Promise<KafkaErrorName>;
   /**
@@ -140,9 +140,9 @@ export interface GroupCoordinator {
 
   /** Returns the groups of this node, or COORDINATOR_LOAD_IN_PROGRESS if some are still loading. */
   list(): { readonly error: KafkaErrorName; readonly groups: readonly ListedGroup[] };
-  /** Returns `group: null` with error NONE if there is no classic group with this id. */
+  /** Describes a classic group. If there is none with this id, returns `group: null` and error NONE. */
   describe(groupId: string): { readonly error: KafkaErrorName; readonly group: DescribedGroup | null };
-  /** Returns `group: null` with error NONE if there is no consumer group with this id. */
+  /** Describes a consumer group (KIP-848). If there is none with this id, returns `group: null` and error NONE. */
   describeConsumerGroup(groupId: string): { readonly error: KafkaErrorName; readonly group: DescribedConsumerGroup | null };
   /**
    * Checks a member that wants to read committed offsets. Returns an error if its member id or epoch is outdated. Returns NONE for classic groups.

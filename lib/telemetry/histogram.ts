@@ -6,7 +6,7 @@ export const LATENCY_BOUNDS: readonly number[] = [0.0005, 0.001, 0.0025, 0.005, 
 export interface HistogramCounts {
   /** Upper bounds of the buckets, in ascending order. */
   readonly bounds: readonly number[];
-  /** Number of values up to each bound. The additional last entry is the number of all values. */
+  /** Cumulative counts: entry `i` counts the values up to `bounds[i]`. One extra entry at the end holds the total count. */
   readonly cumulative: readonly number[];
   readonly sum: number;
 }

@@ -1,6 +1,6 @@
 /**
- * Collects the metrics of one scrape and writes them in Prometheus' text format. Modules keep plain numbers. These numbers become samples
- * only during a scrape. Accepts only the metrics and labels that contract.ts declares.
+ * Collects the metrics of one scrape and writes them in the Prometheus text format. Between scrapes, modules keep their metrics as plain
+ * numbers. Only the metrics and labels declared in contract.ts are accepted.
  */
 import { type Metric as PromMetric, Registry } from "prom-client";
 import type { Metric } from "./contract.ts";

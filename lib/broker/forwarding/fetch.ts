@@ -41,7 +41,10 @@ export async function forwardFetch(
 
 const EMPTY: FetchResponse = { errorCode: 0, responses: [] };
 
-/** Response for partitions whose leader has failed. The error makes the client reload its metadata. */
+/**
+ * Builds the response for a request that could not be completed on the leader. NOT_LEADER_OR_FOLLOWER makes the client refresh its
+ * metadata.
+ */
 const refuse = ({ topics }: FetchRequest): FetchResponse => ({ errorCode: 0, responses: errorTopics(topics, "NOT_LEADER_OR_FOLLOWER") });
 
 function topicsOf(targets: readonly FetchTarget[]): readonly TopicRequest[] {

@@ -20,7 +20,7 @@ export class IncomingRequests implements PurposeHandler {
   readonly #senders = new Map<IncomingConnection, Sender>();
   #router: Router | null = null;
 
-  /** @param network must not have been started yet. */
+  /** Registers the handler for forwarded requests. Call this before `network.start`. */
   constructor(network: PeerNetwork) {
     network.handle(PURPOSE, this);
   }
@@ -60,8 +60,8 @@ class Sender implements WaitingProducer {
   /** Forwarded requests by id. A request stays here until it has been answered and the memory of its response has been released. */
   readonly requests = new Map<number, ForwardedRequest>();
   /**
-   * Clients that have entries in `requests`, by connection id. All requests of a client share one `ConnectionInfo` object, because the
-   * fetch budget uses that object as the key for its per-client limit.
+   * Clients with requests in progress, by connection id. Each client keeps one `ConnectionInfo` object, because the per-client limit on
+   * fetch memory is keyed by that object.
    */
   readonly clients = new Map<number, { readonly info: ConnectionInfo; requests: number }>();
   /**
@@ -190,8 +190,8 @@ class ForwardedRequest implements Origin {
   onDiskReady(): void {}
 
   /**
-   * Reserves a reply slot. The response is sent when all slots of the request are settled. With acks=0 there is a second slot, which is settled when
-   * the records are readable.
+   * Registers a pending reply. The response goes to the forwarding node once no reply is pending. An acks=0 request registers a second,
+   * empty reply that stays pending until its records are readable.
    */
   #open(): ReplySlot {
     this.replies.unanswered++;

@@ -12,7 +12,7 @@ import {
   string,
 } from "../../protocol/mod.ts";
 
-/** Purpose of the connections, as sent in the handshake. */
+/** Name that identifies connections for forwarded client requests in the handshake between nodes. */
 export const PURPOSE = "clients";
 
 const FORWARD_KEY = 10_030;
@@ -51,7 +51,7 @@ export const Forward = api(
     versions,
     flexible: 0,
     fields: {
-      /** The response in Kafka's protocol, with its length and header. Null if the request has none (acks=0), or after a problem. */
+      /** The Kafka response, including its length and header. Null for acks=0, or if `problem` is set. */
       response: nullable(records),
       /**
        * True if the forwarding node must send `Release` when it is done with the response. Until then, the responding node counts the
@@ -68,7 +68,7 @@ export const Forward = api(
 export const Proceed = message({ name: "PeerProceed", apiKey: PROCEED_KEY, versions, flexible: 0, fields: { id: int32 } });
 
 /**
- * Tells the receiver that a response no longer counts for its memory limits, because the client has received it or has disconnected. This message has
- * no response.
+ * Tells the node that produced a response to stop counting it against its memory limits. Sent when the client has received the response or
+ * has disconnected. `Release` itself is not answered.
  */
 export const Release = message({ name: "PeerRelease", apiKey: RELEASE_KEY, versions, flexible: 0, fields: { id: int32 } });

@@ -24,14 +24,17 @@ export type ForwardedBy = Pick<RequestContext, "apiVersion" | "clientId" | "dead
 
 /** One node's part of a client request, in progress locally or on a remote node. The part can be the whole request. */
 export interface RunningPart {
-  /** Rejects if the outcome is unknown. */
+  /** The node's response. The promise rejects if it is unknown whether the request was executed. */
   readonly response: Promise<unknown>;
   /** Ends the wait of a delayed fetch, so that its response follows at once. */
   proceed(): void;
 }
 
 const ID_MAX = 0x7fffffff;
-/** API keys of requests that wait for other members of a group. They cannot respond early, so they fail when this node stops. */
+/**
+ * API keys of JoinGroup and SyncGroup. These requests wait for other group members and cannot be answered early, so they fail when this
+ * node stops.
+ */
 const GROUP_WAITS: ReadonlySet<number> = new Set([JoinGroup.key, SyncGroup.key]);
 
 export class OutgoingRequests {
@@ -44,7 +47,7 @@ export class OutgoingRequests {
   readonly #pending = new Set<() => void>();
   #nextId = 0;
 
-  /** @param network must not have been started yet. */
+  /** Sets up a connection to each other node. Call this before `network.start`. */
   constructor(network: PeerNetwork) {
     for (const voter of network.others) {
       this.#connections.set(voter.id, network.connectTo(voter, PURPOSE, { onOpen() {}, onWritable() {}, onClose() {} }));
@@ -95,7 +98,9 @@ export class OutgoingRequests {
     return { response: promise, proceed };
   }
 
-  /** Answers the clients that wait for records or for other members of their group. Called when this node stops. */
+  /**
+   * Ends the forwarded requests that are still waiting: Fetch responds at once, JoinGroup and SyncGroup fail. Called when this node stops.
+   */
   release(): void {
     for (const end of this.#pending) end();
   }
@@ -106,7 +111,7 @@ export class OutgoingRequests {
   }
 }
 
-/** Returns a lease that calls `released` after its last release. */
+/** Returns a reference counter that starts at 1 and calls `released` when it reaches 0. */
 function onRelease(released: () => void): Lease {
   let count = 1;
   return {

@@ -109,8 +109,8 @@ class PartContext implements RequestContext {
   }
 
   /**
-   * Registers `fire` to run when `proceed` ends a delayed fetch early. This also covers a client that disconnects, because `forwardFetch`
-   * then calls `proceed`.
+   * Calls `fire` when a delayed fetch must respond early, that is, when `proceed` is called. `forwardFetch` also calls `proceed` if the
+   * client disconnects.
    */
   whenGone(fire: () => void): { cancel(): void } {
     if (this.#isUrgent) fire();

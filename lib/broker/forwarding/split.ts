@@ -56,7 +56,7 @@ export interface TopicKey {
 export type AnyMessage = any;
 
 export interface Split {
-  /** Returns the request to send to each node. If only one node is concerned, it gets the original request. */
+  /** Splits a request into one request per node. Returns the original request if a single node can execute all of it. */
   split(request: AnyMessage, leaders: Leaders): ReadonlyMap<NodeId, AnyMessage>;
   /** Merges the responses to the parts of a request. Called only if there are at least two. */
   merge(responses: readonly AnyMessage[]): AnyMessage;
@@ -65,8 +65,8 @@ export interface Split {
 /** Names of the fields that contain topics and partitions. */
 interface PartitionFields {
   /**
-   * Field names in the request: the list of topics, a topic's list of partitions, and the index of a partition. The last is null if partitions are plain
-   * numbers.
+   * Names of three request fields: the topic list, each topic's partition list, and each partition's index. `index` is null if the
+   * partition list holds plain numbers.
    */
   readonly request: readonly [topics: string, partitions: string, index: string | null];
   /** Field names in the response: the list of topics, and a topic's list of partitions. */
@@ -123,8 +123,9 @@ function byPartition({ request: [topics, partitions, index], response }: Partiti
 }
 
 /**
- * Sends the request to all nodes. Used for APIs such as ListGroups, because each node knows only the groups and transactions that it coordinates.
- * @param results field of the response that lists them.
+ * Returns a `Split` that sends the request to all nodes. APIs such as ListGroups need this, because each node knows only the groups and
+ * transactions that it coordinates.
+ * @param results name of the response field whose lists are concatenated.
  */
 function everywhere(results: string): Split {
   return {
@@ -137,8 +138,8 @@ function everywhere(results: string): Split {
 }
 
 /**
- * Sends the request to the coordinator of a transactional id.
- * @param field field of the request with the transactional id. If it is null, any node can execute the request.
+ * Returns a `Split` that sends the request to its transaction coordinator. A request with a null transactional id runs on this node.
+ * @param field name of the request field that holds the transactional id.
  */
 function byTransaction(field: string): Split {
   return {
@@ -147,7 +148,7 @@ function byTransaction(field: string): Split {
   };
 }
 
-/** Merges the rows of the same topic from several responses, because some clients expect each topic only once. */
+/** Merges several responses into one with a single entry per topic, because some clients expect each topic only once. */
 function mergeTopics(responses: readonly AnyMessage[], topics: string, partitions: string): AnyMessage {
   const merged = new Map<string, AnyMessage>();
   for (const topic of responses.flatMap((response) => response[topics])) {
@@ -162,9 +163,9 @@ function mergeTopics(responses: readonly AnyMessage[], topics: string, partition
 }
 
 /**
- * Sends the request to the coordinators of its groups.
- * @param groups field that lists several groups. If there is no such field, or it is empty, the request is about the one group in `groupId`.
- * @param results field of the response that lists the groups.
+ * Returns a `Split` that routes each group in a request to its coordinator.
+ * @param groups name of the request field that lists the groups. If omitted, or if the list is empty, the request's `groupId` is used.
+ * @param results name of the response field that lists the results per group.
  */
 function byGroup(groups?: string, results?: string): Split {
   return {

@@ -1,8 +1,8 @@
 /**
  * AddPartitionsToTxn, versions 0-5: adds partitions to a transaction (KIP-98).
- * - Producers send versions 0-3 before their first batch for a partition. If a partition does not exist, nothing is added, and the others get
+ * - Producers send v0-3 before their first batch for a partition. If one partition does not exist, none is added, and the existing ones get
  *   OPERATION_NOT_ATTEMPTED.
- * - Leaders of partitions send versions 4 and 5 for several transactions, to check or to add partitions (KIP-890).
+ * - Partition leaders send v4-5 to verify or add partitions. One such request can cover several transactions (KIP-890).
  */
 import {
   AddPartitionsToTxn,

@@ -1,6 +1,8 @@
 /**
- * AlterConfigs, versions 0-2: replaces all configs of a resource (KIP-133). Configs that the request does not contain return to their defaults.
- * - A resource is changed only if all its configs are valid. A resource that occurs twice is an error. `validateOnly` changes nothing.
+ * AlterConfigs, versions 0-2: replaces all configs of a resource (KIP-133). Configs that the request does not contain return to their
+ * defaults.
+ * - A resource is changed only if all its configs are valid. A resource that occurs twice is an error. With `validateOnly`, the request is
+ *   only checked.
  */
 import { AlterConfigs, type AlterConfigsRequest, type AlterConfigsResponse } from "../../protocol/mod.ts";
 import { changeConfigs, refusedConfigs } from "../change_configs.ts";

@@ -4,7 +4,7 @@
  * - The response to an unsupported version is UNSUPPORTED_VERSION with the whole list, in version 0, so that the client can choose another
  *   version.
  * - Clients send the name and version of their software (v3). For an invalid name or version, the error is INVALID_REQUEST.
- * - Returns the supported levels of the features, and those of the cluster.
+ * - The response also lists the feature levels that this broker supports, and the cluster's finalized levels.
  * Source: KIP-35, KIP-511, KIP-584.
  */
 import { advertisedVersions, ApiVersions, type ApiVersionsRequest, type ApiVersionsResponse, errorCode } from "../../protocol/mod.ts";
@@ -19,7 +19,7 @@ const SOFTWARE_SINCE = 3;
 /** First version whose clients accept 0 as the minimum level of a feature (KIP-1022). */
 const LEVEL_0_SINCE = 4;
 
-/** @param handlers returns all handlers. It is a function because the list contains this handler, which does not exist yet. */
+/** Creates the ApiVersions handler. @param handlers returns all handlers. Called lazily, because the list includes this handler. */
 export function apiVersions(handlers: () => readonly AnyHandler[]): Handler<ApiVersionsRequest, ApiVersionsResponse> {
   let cached: ApiVersionsResponse["apiKeys"] | null = null;
   const supported = () =>

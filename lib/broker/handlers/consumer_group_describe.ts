@@ -18,7 +18,7 @@ import { handler, type RequestContext } from "../handler.ts";
 type GroupRow = ConsumerGroupDescribeResponse["groups"][number];
 type Member = DescribedConsumerGroup["members"][number];
 
-/** Values of `memberType`. */
+/** Value of `memberType` for a member that uses the classic protocol. */
 const CLASSIC_MEMBER = 0;
 const CONSUMER_MEMBER = 1;
 

@@ -1,7 +1,7 @@
 /**
  * ConsumerGroupHeartbeat, versions 0-1: members of consumer groups join, learn their partitions, and leave (KIP-848).
  * - The error is UNSUPPORTED_VERSION if an administrator has switched the feature `group.version` off.
- * - Epoch 0 joins, -1 leaves, and -2 lets a static member return later. Other epochs must be current.
+ * - A member sends epoch 0 to join, -1 to leave, or -2 to leave temporarily (static members). Otherwise it must send its current epoch.
  * - In v0, the broker creates the member id if the member has none.
  */
 import {
@@ -15,7 +15,7 @@ import { featureLevel } from "../../state/mod.ts";
 import { ASSIGNOR_NAMES, type ConsumerHeartbeatReply, isAssignorName, LEAVE, LEAVE_TEMPORARILY } from "../../state/groups/mod.ts";
 import { handler } from "../handler.ts";
 
-/** First version in which the member creates its id (KIP-1082). */
+/** First version of this API in which the client generates its own member id (KIP-1082). */
 const CLIENT_MEMBER_ID_SINCE = 1;
 
 export const consumerGroupHeartbeat = handler<ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse>({

@@ -1,6 +1,6 @@
 /**
  * CreateTopics, versions 2-7: creates topics in one metadata change per request. Responds when the topics are usable.
- * - A name that occurs twice gets one row with INVALID_REQUEST. `validateOnly` changes nothing.
+ * - A name that occurs twice gets a single INVALID_REQUEST result. With `validateOnly`, the request is only checked.
  * - If the number of partitions or replicas is -1, the broker uses its default (KIP-464). Responses contain these two numbers and all
  *   configs (v5, KIP-525), and the topic id (v7).
  */
@@ -51,7 +51,10 @@ const toCreate = ({ name, numPartitions, replicationFactor, assignments, configs
 
 type ConfigsOf = (topic: TopicImage) => ResponseRow["configs"];
 
-/** Returns a function that describes the settings of new topics. Most topics of a request have the same settings, so it describes them only once. */
+/**
+ * Returns a function that lists a new topic's configs for the response. The function caches its results, because most topics in a request
+ * have the same configs.
+ */
 function describeOnce({ nodeSettings }: RequestContext["services"]): ConfigsOf {
   const described = new Map<string, ResponseRow["configs"]>();
   return ({ configs }) => {

@@ -2,7 +2,7 @@
  * DeleteRecords, versions 0-2: deletes all records below an offset.
  * - Offset -1 means the high watermark. For offsets above the high watermark or below -1, the error is OFFSET_OUT_OF_RANGE. Offsets below
  *   the log start change nothing.
- * - If a partition occurs more than once, only its last row is executed and answered.
+ * - If a partition occurs more than once, only its last entry is executed and answered.
  * - The error is INVALID_TOPIC_EXCEPTION for internal topics, and POLICY_VIOLATION for topics that are only compacted.
  * - Responds when the new log start is durable. After `timeout_ms`, the error is REQUEST_TIMED_OUT, and the outcome is unknown.
  */

@@ -1,6 +1,6 @@
 /**
  * DeleteTopics, versions 1-6: deletes topics by name, or by id (v6, KIP-516), in one metadata change per request.
- * - The error is INVALID_REQUEST for a topic that occurs twice, for example once by name and once by id, and for a row with both.
+ * - The error is INVALID_REQUEST if an entry has both a name and an id, or if two entries refer to the same topic.
  * - Responds when the topics are deleted from the metadata. Their files are deleted in the background.
  */
 import {

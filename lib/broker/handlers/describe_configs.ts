@@ -3,7 +3,7 @@
  * - The broker name "" means the configs that were set for all brokers. For the id of another broker, the error is INVALID_REQUEST.
  * - If the request names configs, only those are returned (KIP-133). Synonyms and documentation are included only on request.
  * - For groups and client metrics subscriptions without configs of their own, returns the defaults.
- * Not supported: broker loggers, because log levels are set at start. They get the error of unknown resource types.
+ * Not supported: broker loggers, because log levels are fixed at startup. The error is INVALID_REQUEST.
  */
 import { CONFIG_SOURCE_CODES, CONFIG_TYPE_CODES, type ConfigRow } from "../../config/mod.ts";
 import {

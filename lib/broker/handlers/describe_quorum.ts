@@ -1,7 +1,7 @@
 /**
  * DescribeQuorum, versions 0-2: the state of the metadata's Raft group (KIP-595).
  * - Every broker answers with the state that the leader knows, because only the leader knows the progress of the followers.
- * - Only partition 0 of `__cluster_metadata` exists. As in Kafka, a request with any other partition gets an error in every row.
+ * - Only partition 0 of `__cluster_metadata` exists. As in Kafka, a request with any other partition gets an error for all its partitions.
  * - Offsets are Raft indexes. The log end offset is the index after the last entry.
  * - Directory ids (v2, KIP-853) are zero, because a node has only one directory.
  */

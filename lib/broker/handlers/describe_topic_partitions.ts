@@ -4,7 +4,7 @@
  *   start of the next page.
  * - The topic of the cursor must be one of the requested topics. If all topics were requested and the cursor's topic was deleted, the page
  *   starts with the next topic.
- * - As in Kafka, all operations are authorized on an unknown topic.
+ * - As in Kafka, the entry of an unknown topic lists all operations as authorized.
  * - A partition without a leader is no error, as in Kafka. Not supported: the last known eligible leader replicas.
  */
 import {

@@ -1,6 +1,6 @@
 /**
  * EndTxn, versions 0-5: commits or aborts a transaction (KIP-98).
- * - Responds when the decision is durable. The markers in the partitions follow, and the next transaction waits for them.
+ * - Responds when the decision is durable. The markers are written afterwards, and the producer's next transaction waits for them.
  * - Since v5, the producer gets a new epoch for its next transaction (KIP-890). A repeated request gets the same response.
  */
 import { EndTxn, type EndTxnRequest, type EndTxnResponse, errorCode } from "../../protocol/mod.ts";

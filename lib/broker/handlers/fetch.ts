@@ -31,7 +31,7 @@ import type { Services } from "../services.ts";
 
 /** Time limit for reading and sending, in addition to `max_wait_ms`. */
 const READ_MS = 30_000;
-/** Upper limit for `max_wait_ms`, which clients can set to 24 days. */
+/** Upper limit for `max_wait_ms`. Without it, a client could make a fetch wait for 24 days. */
 const WAIT_MS_MAX = 10 * 60_000;
 const READ_COMMITTED = 1;
 
@@ -71,7 +71,7 @@ export const fetch = handler<FetchRequest, FetchResponse>({
   },
 });
 
-/** Returns response rows with the error for each partition of the request. */
+/** Returns the topic list of a Fetch response in which every requested partition has `error`. */
 export function errorTopics(topics: FetchRequest["topics"], error: KafkaErrorName): FetchResponse["responses"] {
   return topics.map(({ topic, topicId, partitions }) => ({
     topic,
@@ -115,7 +115,10 @@ export function sessionRequest(request: FetchRequest, byId: boolean): SessionReq
 
 interface Resolved {
   readonly candidates: readonly FetchCandidate[];
-  /** Error rows of partitions that this node does not host. These errors do not end the wait for new records in other partitions. */
+  /**
+   * Error results for partitions that this node does not host. Despite these errors, the fetch still waits for records in its other
+   * partitions.
+   */
   readonly unknown: readonly FetchRow[];
 }
 
@@ -136,8 +139,8 @@ function resolve(fetch: SessionFetch, byId: boolean, services: Services): Resolv
 }
 
 /**
- * Returns the row for a topic or partition that does not exist. As in Kafka, its list of aborted transactions is empty. With all other
- * errors, the list is null.
+ * Returns the error result for a topic or partition that does not exist. To match Kafka, `abortedTransactions` is an empty list here,
+ * although it is null for other errors.
  */
 function unknownRow(target: FetchTarget, error: KafkaErrorName): FetchRow {
   return { ...errorRow(target, error), abortedTransactions: [] };
@@ -161,7 +164,7 @@ async function fetchRecords(request: FetchRequest, candidates: readonly FetchCan
   return read(candidates, reader, maxBytes, until, context);
 }
 
-/** Rechecks leadership after the read. Replaces a row with NOT_LEADER_OR_FOLLOWER if this broker may no longer lead its partition. */
+/** Rechecks leadership after the read. Partitions that this broker may no longer lead get NOT_LEADER_OR_FOLLOWER instead of records. */
 async function confirmed(rows: readonly FetchRow[], context: RequestContext): Promise<readonly FetchRow[]> {
   const isStillLed = await confirmLeadership(rows.flatMap(({ led }) => led ?? []), context);
   return rows.map((row) => row.led === null || isStillLed(row.led) ? row : errorRow(row.target, "NOT_LEADER_OR_FOLLOWER"));

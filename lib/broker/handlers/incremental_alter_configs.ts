@@ -1,6 +1,7 @@
 /**
  * IncrementalAlterConfigs, versions 0-1: sets and deletes single configs, and adds or removes values of lists (KIP-339).
- * - A resource is changed only if all its changes are valid. A resource that occurs twice is an error. `validateOnly` changes nothing.
+ * - A resource is changed only if all its changes are valid. A resource that occurs twice is an error. With `validateOnly`, the request is
+ *   only checked.
  * - Brokers accept only configs that can change while they run.
  */
 import { IncrementalAlterConfigs, type IncrementalAlterConfigsRequest, type IncrementalAlterConfigsResponse } from "../../protocol/mod.ts";

@@ -2,7 +2,7 @@
  * InitProducerId, versions 0-5: returns a producer id and epoch.
  * - Without a transactional id, each request gets a new producer id with epoch 0, even if it contains the old id and epoch (KIP-360).
  * - With a transactional id, older instances of the producer are fenced, and their transaction is aborted (KIP-98).
- * - A request with only one of producer id and epoch gets INVALID_REQUEST.
+ * - Producer id and epoch must be given together or not at all. Otherwise the error is INVALID_REQUEST.
  * - The transaction timeout must be positive and at most `transaction.max.timeout.ms`. It is ignored without a transactional id.
  */
 import {

@@ -1,7 +1,7 @@
 /**
  * ListConfigResources, versions 0-1: the resources that have configs (KIP-1142).
  * - v0 is ListClientMetricsResources and returns only client metrics subscriptions. In v1, an empty list of types means all.
- * - Contains all topics and brokers, but only those groups and client metrics subscriptions that have own configs. For unsupported types,
+ * - Lists all topics and brokers. Lists groups and client metrics subscriptions only if configs were set for them. For unsupported types,
  *   the error is UNSUPPORTED_VERSION, as in Kafka.
  */
 import { errorCode, ListConfigResources, type ListConfigResourcesRequest, type ListConfigResourcesResponse } from "../../protocol/mod.ts";

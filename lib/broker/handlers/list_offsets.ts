@@ -3,9 +3,10 @@
  * - Special timestamps: -1 is the end of the log (the last stable offset with `read_committed`), -2 the start, -3 the record with the
  *   largest timestamp (KIP-734), -4 the start on the local disk. -5 and -6 refer to tiered storage, which this broker does not have, and
  *   return offset -1 (KIP-1005, KIP-1023).
- * - A new leader returns OFFSET_NOT_AVAILABLE until it knows which records are committed (KIP-207). Otherwise the end of the log could go backwards.
- * - A partition that occurs twice gets one row with INVALID_REQUEST. If the version does not support a special timestamp, the error is
- *   UNSUPPORTED_VERSION.
+ * - A new leader returns OFFSET_NOT_AVAILABLE until it knows which records are committed (KIP-207). Otherwise the end of the log could go
+ *   backwards.
+ * - A partition that occurs twice gets a single INVALID_REQUEST result. If the request version is too old for a special timestamp, the
+ *   error is UNSUPPORTED_VERSION.
  */
 import {
   errorCode,

@@ -2,7 +2,7 @@
  * Metadata, versions 0-13: brokers with their endpoints for the client's listener, topics, and partition leaders.
  * - A request without a list of topics returns all topics. In v0, an empty list does the same. If a topic occurs twice in the request, the
  *   response contains it once.
- * - Topic ids since v12 (KIP-516). As in Kafka, v10 and v11 have the field but do not accept ids. If a request contains an id, its names
+ * - Topics can be requested by id since v12 (KIP-516). As in Kafka, v10 and v11 reject ids. If a request has both ids and names, the names
  *   are ignored.
  * - Creates missing topics if the client and `auto.create.topics.enable` allow it. The response already contains them.
  * - Logs a warning if the client cannot reach the advertised address (advertised_check.ts).
@@ -52,7 +52,7 @@ export const metadata = handler<MetadataRequest, MetadataResponse>({
 
 type TopicSelection = { readonly all: true } | { readonly names: readonly string[] } | { readonly ids: readonly Uuid[] };
 
-/** Returns the requested topics, or null if this version does not allow topic ids or null names. */
+/** Returns the requested topics. Returns null if the request is invalid: topic ids and null names are not allowed before v12. */
 function selectedTopics({ topics }: MetadataRequest, apiVersion: number): TopicSelection | null {
   if (topics === null || (apiVersion === 0 && topics.length === 0)) return { all: true };
   if (apiVersion < 12 && topics.some(({ name, topicId }) => name === null || topicId !== ZERO_UUID)) return null;
@@ -88,7 +88,7 @@ function response(
 
 /** The brokers as the client sees them. */
 interface Visible {
-  /** Ids of the brokers that the client can reach, directly or through its node. */
+  /** Ids of the brokers that the client can reach, directly or through a node that forwards its requests. */
   readonly reachable: ReadonlySet<number>;
   /** Id of the broker that appears as the leader of all partitions. Null if the client sees the actual leaders. */
   readonly only: number | null;

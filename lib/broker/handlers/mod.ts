@@ -1,7 +1,4 @@
-/**
- * The handlers of all supported Kafka APIs, in the order of their files. Files of unsupported features, such as `acls.ts`, contain several APIs.
- * ApiVersions advertises exactly these handlers.
- */
+/** The handlers of all Kafka APIs that this broker answers, ordered by file name. ApiVersions advertises exactly these APIs. */
 import type { AnyHandler } from "../handler.ts";
 import { acls } from "./acls.ts";
 import { addOffsetsToTxn } from "./add_offsets_to_txn.ts";

@@ -1,7 +1,7 @@
 /**
  * Requests about share groups and streams groups: ShareGroupDescribe, DescribeShareGroupOffsets, DeleteShareGroupOffsets (KIP-932) and
  * StreamsGroupDescribe (KIP-1071). This broker does not support such groups, so the response is always GROUP_ID_NOT_FOUND. Admin clients
- * then request the group as a group of another type.
+ * then try the APIs of other group types.
  * Not supported: heartbeats of these protocols, and AlterShareGroupOffsets, which creates a share group in Apache Kafka.
  */
 import {

@@ -2,7 +2,7 @@
  * OffsetCommit, versions 2-10: stores committed offsets of a group. Responds when they are durable.
  * - The error is UNKNOWN_TOPIC_OR_PARTITION for unknown topics and partitions, and UNKNOWN_TOPIC_ID for an unknown topic id (v10, KIP-848).
  * - If the member's group does not exist, the error is GROUP_ID_NOT_FOUND, or ILLEGAL_GENERATION before v9.
- * - In v2-4, a request can set how long the offsets are retained. If the whole group has an error, every row contains that error.
+ * - In v2-4, a request can set how long the offsets are retained. A group-level error is reported for every partition.
  */
 import {
   errorCode,
@@ -62,7 +62,10 @@ interface Resolved {
   readonly request: TopicRequest;
 }
 
-/** Returns the name and id of a topic, its existing partitions (`known`), and the error for all others (`missing`). */
+/**
+ * Looks up a requested topic. Returns its name and id, the requested partitions that exist (`known`), and the error for those that do not
+ * (`missing`).
+ */
 function resolve(topic: TopicRequest, { services, apiVersion }: RequestContext) {
   const byId = apiVersion >= TOPIC_IDS_SINCE;
   const { image } = services.controller;

@@ -2,7 +2,7 @@
  * OffsetDelete, version 0: deletes committed offsets of a group (KIP-496).
  * - The error is UNKNOWN_TOPIC_OR_PARTITION for unknown topics and partitions, and GROUP_SUBSCRIBED_TO_TOPIC for topics that the group
  *   consumes.
- * - If the whole group has an error, the top-level field contains it, and the response has no rows.
+ * - A group-level error is reported in the top-level error code, and the response then lists no topics.
  */
 import { errorCode, type KafkaErrorName, OffsetDelete, type OffsetDeleteRequest, type OffsetDeleteResponse } from "../../protocol/mod.ts";
 import { groupWriteError } from "../error_mapping.ts";

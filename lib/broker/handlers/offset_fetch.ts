@@ -1,9 +1,10 @@
 /**
- * OffsetFetch, versions 1-10: the committed offsets of groups.
- * - One group per request, several since v8. Null topics (v2) mean all topics. Topic ids since v10 (KIP-848).
- * - Without a committed offset, or for an unknown group, the offset is -1 without an error. With `requireStable` (v7), the response waits
- *   for pending commits, and offsets of open transactions get UNSTABLE_OFFSET_COMMIT (KIP-447).
- * - If the whole group has an error, the group's row contains it (v8), or the top-level field (v2-7), or every partition (v1).
+ * OffsetFetch, versions 1-10: returns the committed offsets of groups.
+ * - A request can name several groups since v8, and use topic ids since v10 (KIP-848). A null topic list (since v2) means all topics.
+ * - If there is no committed offset or the group is unknown, the response has offset -1 and no error.
+ * - With `requireStable` (since v7), the response waits for pending commits, and offsets of open transactions get UNSTABLE_OFFSET_COMMIT
+ *   (KIP-447).
+ * - A group-level error is reported for every partition in v1, in the top-level error code in v2-7, and per group since v8.
  */
 import type { Deadline } from "../../io/mod.ts";
 import { type FetchedOffset, type FetchedOffsets, OFFSETS_TOPIC } from "../../coordinator/mod.ts";

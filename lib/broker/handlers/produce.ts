@@ -183,7 +183,7 @@ async function replyLater(
   return reply(responses, leaders, context);
 }
 
-/** The rows of a request that wait for their acknowledgement. All rows share one promise. */
+/** The partition responses of one Produce request that still wait for their records to be acknowledged. They share one promise. */
 class PendingRows implements AcknowledgementWaiter {
   readonly #rows: Row[] = [];
   readonly #topics: Topic[] = [];
@@ -212,7 +212,7 @@ class PendingRows implements AcknowledgementWaiter {
     if (--this.#open === 0) this.#done.resolve();
   }
 
-  /** Waits for all rows. Returns the rows that failed because this node is no longer the leader. */
+  /** Waits until every partition is acknowledged or has failed. Returns those that failed because this node lost leadership. */
   async lostLeader(): Promise<readonly { readonly row: Row; readonly topic: Topic }[]> {
     await this.#done.promise;
     return this.#lostLeader;

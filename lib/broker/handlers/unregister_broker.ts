@@ -1,6 +1,6 @@
 /**
- * UnregisterBroker, version 0 (KIP-631): never removes a broker, because every broker is a voter in the fixed metadata quorum. Apache
- * Kafka, in contrast, would remove even a cluster's last broker.
+ * UnregisterBroker, version 0 (KIP-631). Unlike Apache Kafka, always refuses the request, because every broker is a voter in the fixed
+ * metadata quorum.
  */
 import { errorCode, UnregisterBroker } from "../../protocol/mod.ts";
 import { refused } from "../../state/mod.ts";

@@ -12,10 +12,13 @@ const LINES_MAX = 50;
 const log = logOf("controller");
 
 export class ConnectionLog {
-  /** Whether the node is starting. Failed attempts to connect are then not logged, because one message lists all nodes that cannot be reached. */
+  /**
+   * Whether the node is starting. Failed connection attempts are not logged during startup, because a separate message lists all
+   * unreachable nodes.
+   */
   isStarting = false;
   readonly #clock: Clock;
-  /** Log lines of the last minute, and how often each was suppressed since. */
+  /** Messages logged in the last minute, each with its time and the number of repeats suppressed since. */
   readonly #recent = new Map<string, { readonly at: number; suppressed: number }>();
 
   constructor(clock: Clock) {

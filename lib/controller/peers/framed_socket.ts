@@ -27,7 +27,7 @@ export interface FrameHandler {
   onWritable(): void;
   /**
    * Called once, when the connection has closed.
-   * @param why ends the sentence "Lost the connection: …".
+   * @param why the reason, for log messages.
    * @param byPeer true if the other node closed the connection. If its process dies, its operating system does this within milliseconds.
    */
   onClose(why: string, byPeer: boolean): void;
@@ -51,7 +51,7 @@ export class FramedSocket implements SocketHandler {
   /** Pooled buffer of the frame that is arriving. */
   #piece: Piece | null = null;
   #unsentFrames = 0;
-  /** Passed to the socket with each frame. The socket releases it when the frame has been sent. */
+  /** Counts down `#unsentFrames`: it is passed along with each frame, and released when that frame has been sent. */
   readonly #sentFrame: Lease = { retain() {}, release: () => void this.#unsentFrames-- };
   #isClosed = false;
   #timer: Timer | null = null;

@@ -28,8 +28,8 @@ export class Identity {
   readonly #local: LocalNode;
   readonly #voters: readonly NodeId[];
   /**
-   * Cluster id of the first connected node that belonged to a cluster. A new node, which has no cluster id yet, uses this one, so that it
-   * never connects to nodes of two clusters.
+   * Cluster id of the first peer that reported one. Until this node has its own cluster id, it presents this one in handshakes, so that it
+   * cannot connect to two different clusters.
    */
   #firstClusterId: string | null = null;
 

@@ -101,7 +101,7 @@ export class IncomingConnection implements FrameHandler {
   }
 
   /**
-   * Tells the other node why it was rejected. The other node then closes the connection: if this node closed it, the reason might get lost.
+   * Sends the reason for the rejection, and leaves it to the other node to close the connection. Closing it here could lose the message.
    */
   reject(own: Introduction, problem: string): void {
     this.socket.write(this.#encode(Hello, 0, this.#greetingId!, { ...own, problem }));

@@ -1,6 +1,6 @@
 /**
- * Messages between the nodes of a cluster. They have Kafka's framing and request headers, but API keys of our own, because Kafka's Raft
- * works differently. All messages except `Hello` have the version that both nodes agreed on in the handshake.
+ * Messages between the nodes of a cluster. They use Kafka's framing and request headers, but custom API keys, because this Raft
+ * implementation differs from Kafka's. All messages except `Hello` use the version negotiated in the handshake.
  */
 import {
   api,
@@ -111,7 +111,7 @@ export const SnapshotChunk = api(
     versions,
     flexible: 0,
     fields: {
-      /** Offset of the next part to send. After an interrupted transfer, this is where the receiver continues. */
+      /** Byte offset of the next snapshot part that the receiver expects. An interrupted transfer resumes here. */
       nextOffset: int64,
     },
   }),
@@ -200,14 +200,14 @@ export const Append = message({
     prevIndex: int64,
     prevTerm: int64,
     commit: int64,
-    /**
-     * Time of the sender's clock, in milliseconds with a fraction. The reply must repeat it exactly, because the sender compares it with
-     * its own times.
-     */
+    /** Send time on the leader's clock, in fractional milliseconds. The follower must echo it unchanged in its reply. */
     sentAt: float64,
     /** Id of a learner that becomes a voter with this message; 0 for none. */
     promotes: int64,
-    /** Start of the follower's lease: the `repliedAt` of its latest reply. 0 if the leader grants no lease. See `raft/types.ts`. */
+    /**
+     * Time from which the follower holds a read lease: an echo of `repliedAt` from its latest reply. 0 if the leader grants no lease. See
+     * `raft/types.ts`.
+     */
     leaseFrom: int64,
     /** Entries in order. Their indexes follow from `prevIndex`. */
     entries: array({ term: int64, kind: int8, data: bytes }),
@@ -226,7 +226,7 @@ export const AppendReply = message({
     index: int64,
     hintTerm: int64,
     sentAt: float64,
-    /** Id of the sender as a learner; 0 if it is a voter. */
+    /** Random id that the sender uses while it is a non-voting learner. 0 if the sender is a voter. */
     learner: int64,
     commit: int64,
     /** Time of this reply on the follower's clock, or 0 if absent. The leader echoes it as `leaseFrom` to grant a lease. */

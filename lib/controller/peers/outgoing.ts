@@ -75,7 +75,7 @@ export class OutgoingConnection implements FrameHandler {
   invalid = 0;
   /** Why the last attempt to connect has failed. Null while there is a connection, and before the first attempt ends. */
   problem: string | null = null;
-  /** False if the last attempt has shown that no program listens at the address. */
+  /** False if the last connection attempt showed that the other node is down, for example because the connection was refused. */
   isPeerRunning = true;
   #sentBefore = 0;
 
@@ -95,7 +95,7 @@ export class OutgoingConnection implements FrameHandler {
   get isWritable(): boolean {
     return this.isOpen && this.#socket!.isWritable;
   }
-  /** @throws {TypeError} if the connection is not open. */
+  /** Protocol version negotiated in the handshake. @throws {TypeError} if the connection is not open. */
   get version(): number {
     if (this.#version === null) throw new TypeError("Cannot use a connection before its handshake");
     return this.#version;
@@ -136,7 +136,7 @@ export class OutgoingConnection implements FrameHandler {
 
   /**
    * Sends a request. Calls `onResponse`, or `onLost` if the connection is lost before the response arrives: the outcome is then unknown.
-   * @param leases of record data in the draft. Released when the request has been sent.
+   * @param leases keep the buffers of the request's record data allocated. They are released when the request has been sent.
    * @throws {TypeError} if the connection is not open.
    */
   request<Draft, Response>(

@@ -8,7 +8,7 @@ import { encodeRaft, type RaftMessage } from "./raft_codec.ts";
 import { SendQueue } from "./send_queue.ts";
 import { SnapshotReceiver, SnapshotSender } from "./snapshot_transfer.ts";
 
-/** Purpose of the connections, as sent in the handshake. */
+/** Name that identifies Raft connections in the handshake between nodes. */
 export const PURPOSE = "raft";
 
 /** Counters of the connections with one node, since the start of the process. */
@@ -37,7 +37,7 @@ export class Peer {
    * connected since.
    */
   downSince: number | null = null;
-  /** Whether the process has certainly ended, because its machine then refused a new connection. */
+  /** Whether the other node's process has certainly ended: its connections closed, and its machine then refused a new one. */
   hasEnded = false;
   readonly #id: NodeId;
   readonly #context: PeerContext;

@@ -67,7 +67,7 @@ export class PeerNetwork {
     return address;
   }
 
-  /** Number of connections that this node has opened since the start. Grows only when connections fail. */
+  /** Number of connections that this node has opened since startup. Once all nodes are connected, it grows only through reconnects. */
   get connectionsCreated(): number {
     return this.#connections.reduce((sum, { created }) => sum + created, 0);
   }

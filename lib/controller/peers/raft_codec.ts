@@ -1,6 +1,6 @@
 /**
- * Encodes and decodes Raft messages, except snapshots (`snapshot_transfer.ts`). The decoder also checks the relations between the fields,
- * because the Raft core stops the node when it receives an impossible message.
+ * Encodes and decodes Raft messages, except snapshots (`snapshot_transfer.ts`). The decoder rejects messages with inconsistent fields,
+ * because such a message would make the Raft core stop the node.
  */
 import { decode, DecodeError, encodeRequest, type Message as Schema, type Reader, type Writer } from "../../protocol/mod.ts";
 import type { Entry, Message, NodeId } from "../../raft/types.ts";
@@ -8,7 +8,7 @@ import { Append, AppendReply, TimeoutNow, VoteReply, VoteRequest } from "./messa
 
 export type RaftMessage = Exclude<Message, { readonly kind: "snapshot" }>;
 
-/** Kinds of entries. Messages contain the index of the kind in this list. */
+/** Kinds of Raft log entries. On the wire, a kind is encoded as its index in this list. */
 const ENTRY_KINDS: readonly Entry["kind"][] = ["noop", "command", "membership"];
 
 /** Returns the message as a frame with length prefix and header. */

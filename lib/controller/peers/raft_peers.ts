@@ -17,7 +17,7 @@ export class RaftPeers implements Peers, PurposeHandler {
   readonly #onDown: ((node: NodeId) => void)[] = [];
   #receive: ((message: Message) => void) | null = null;
 
-  /** @param network must not have been started yet. */
+  /** Sets up the Raft connections to and from the other voters. Call this before `network.start`. */
   constructor(network: PeerNetwork) {
     this.network = network;
     network.handle(PURPOSE, this);

@@ -1,6 +1,6 @@
 /**
- * Raft messages that wait for a connection to one node. Raft repeats what is lost, so the queue is short, and drops messages that a later
- * one replaces.
+ * Queue of Raft messages that wait to be sent to one node. The queue is short and drops messages that a newer one makes obsolete. Dropping
+ * is safe, because Raft resends lost messages.
  */
 import type { RaftMessage } from "./raft_codec.ts";
 

@@ -4,27 +4,28 @@ export interface PeerSettings {
   /** Timeout for opening a connection. */
   readonly connectMs: number;
   /**
-   * Timeout for the handshake. Must be longer than two ping intervals: a node needs this time to decide whether two nodes have the same id.
+   * Timeout for the handshake. Must be longer than two ping intervals, because detecting a duplicate node id delays the handshake that
+   * long.
    */
   readonly helloMs: number;
   /**
-   * Interval between pings. Producers wait for up to three intervals until a follower that cannot be reached leaves the in-sync replicas. A short interval
-   * would cost CPU time on idle nodes, because each ping wakes both nodes.
+   * Interval between pings. A shorter interval costs more CPU on idle nodes. A longer one stalls producers for longer, because an
+   * unreachable follower leaves the ISR only after up to three intervals.
    */
   readonly pingMs: number;
   /** A connection is closed after this many pings in a row without any data from the other node. */
   readonly missedPingsMax: number;
-  /** Minimum and maximum time between two attempts to connect. The time doubles with each failed attempt. */
+  /** Initial delay between connection attempts. It doubles after each failure, up to `backoffMaxMs`. */
   readonly backoffMinMs: number;
   readonly backoffMaxMs: number;
   /**
-   * Failed attempts are logged only if there has been no connection for this time, because the nodes of a new cluster do not start at the
-   * same moment.
+   * Time without a connection after which failed connection attempts are logged. The delay avoids warnings while the nodes of a new cluster
+   * start one after another.
    */
   readonly logAfterMs: number;
   /** Maximum size of one message. */
   readonly messageBytesMax: number;
-  /** Limits of the messages that wait for a connection to a node. */
+  /** Maximum number of messages in the send queue for one node. */
   readonly queueMessagesMax: number;
   readonly queueBytesMax: number;
   /** Size of the parts in which a snapshot is sent. */

@@ -11,7 +11,7 @@ export type SnapshotMessage = Extract<Message, { readonly kind: "snapshot" }>;
 type Chunk = Infer<typeof SnapshotChunk.request>;
 
 interface Transfer {
-  /** The latest message for this snapshot. Raft repeats it until the follower has answered. */
+  /** The latest Raft message that asked to send this snapshot. Raft repeats the message until the follower answers. */
   message: SnapshotMessage;
   readonly checksum: number;
   offset: number;
@@ -21,7 +21,7 @@ export class SnapshotSender {
   readonly #connection: OutgoingConnection;
   readonly #chunkBytes: number;
   #transfer: Transfer | null = null;
-  /** Transfer with a part that was sent but not answered yet. Null if there is none. */
+  /** The transfer whose last sent part is not acknowledged yet, or null. */
   #waitsFor: Transfer | null = null;
 
   constructor(connection: OutgoingConnection, chunkBytes: number) {

@@ -5,7 +5,7 @@ import type { TransactionCoordinatorSettings } from "./types.ts";
 /** Read size while `__transaction_state` is loaded. Smaller than Kafka's 5 MiB, so that each read blocks the event loop for less time. */
 const LOAD_BUFFER_BYTES = 1024 * 1024;
 
-/** Returns settings that always have the current values of the node's settings, so that changes apply at once. */
+/** Returns a live view of the node's settings for the transaction coordinator, so that changes apply at once. */
 export function transactionSettings(settings: BrokerSettings): TransactionCoordinatorSettings {
   return {
     get transactionalIdExpirationMs() {

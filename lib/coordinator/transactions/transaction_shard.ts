@@ -27,7 +27,7 @@ export class TransactionShard implements Shard<TransactionsCommand, Transactions
   readonly #markers: MarkerSender;
   #isClosed = false;
 
-  /** @param isOnSameDisk returns whether this node has the only replicas of the given partitions and of the partition of this shard. */
+  /** @param isOnSameDisk returns true if the given partitions and this `__transaction_state` partition are all stored only on this node. */
   constructor(
     partition: Partition,
     settings: TransactionSettings,
@@ -76,9 +76,8 @@ export class TransactionShard implements Shard<TransactionsCommand, Transactions
   }
 
   /**
-   * Appends markers right after the PrepareCommit or PrepareAbort record, for transactions whose partitions are all on the same disk as
-   * this log. If all partitions accept them, the transaction completes in the same group commit. Returns the replies that need not wait for
-   * the disk.
+   * Fast path for transactions whose partitions are all on the same disk as this log: appends their markers right after the PrepareCommit
+   * or PrepareAbort record, so that one disk sync covers both. Returns the replies that can be sent before that sync.
    */
   written({ replies, markers }: TransactionsAppend): TransactionsEffects["replies"] {
     for (const marker of markers) {

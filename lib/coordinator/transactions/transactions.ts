@@ -20,7 +20,7 @@ import type { MarkerWriter } from "./marker_writer.ts";
 import { TransactionShard } from "./transaction_shard.ts";
 import type { RemoteMarkers, TransactionCoordinator, TransactionCoordinatorSettings, TransactionStats } from "./types.ts";
 
-/** If the producer's previous transaction has not ended after this time, the client gets an error and tries again. */
+/** Maximum time that a request waits for the producer's previous transaction to end. The client then gets an error and retries. */
 const WAIT_MS = 5_000;
 const CLEAN_UP_MS = 3_600_000;
 
@@ -135,7 +135,7 @@ export class Transactions implements TransactionCoordinator {
     };
   }
 
-  /** Returns whether this node has the only replicas of these partitions, and of the partition that stores the transaction. */
+  /** Returns true if the transaction's `__transaction_state` partition and all `others` are stored only on this node. */
   #areOnSameDisk({ partition }: Partition, others: TransactionPartitions): boolean {
     const { topics } = this.#controller.image;
     const isAlone = (topic: string, index: number): boolean => {

@@ -1,6 +1,6 @@
 /**
- * The HTTP application: health, metrics and version. Loads the API below `/v1` with its first request, because its schemas are large and
- * many nodes never use them.
+ * The HTTP application: health, metrics and version. The `/v1` API is loaded when its first request arrives, because its schemas are large
+ * and many nodes never use them.
  */
 import { Hono } from "hono";
 import { browserGuard } from "./guard.ts";

@@ -1,9 +1,8 @@
 /**
- * Protects the HTTP API from web pages of other origins. Such a page cannot read responses, but it can send requests. With a host name that
- * resolves to 127.0.0.1, the page could even read responses (DNS rebinding). See HAZARDS S3.
- * - On a loopback address, the `Host` header must be localhost or an IP address.
- * - On other addresses, browsers can only make changes if `Host` is an IP address, localhost or an advertised host.
- * - Changes from other origins are rejected. There are no CORS headers, and bodies must be application/json.
+ * Protects the HTTP API from malicious web pages: from cross-site request forgery and from DNS rebinding (HAZARDS S3).
+ * - If the server listens on a loopback address, the `Host` header must be localhost or an IP address.
+ * - Otherwise only write requests from browsers have their `Host` checked, and it may also be an advertised host.
+ * - Write requests from other origins are rejected. The server sends no CORS headers and accepts only application/json bodies.
  */
 import type { MiddlewareHandler } from "hono";
 import { isLoopback } from "../config/mod.ts";

@@ -1,4 +1,4 @@
-/** Calculates consumer lag. Asks the leaders for the ends of the partitions, because the coordinator may have no replica, or an outdated one. */
+/** Calculates consumer lag. End offsets come from the partition leaders, because the group coordinator may have no up-to-date replica. */
 import { LATEST, type Services } from "../broker/mod.ts";
 import type { PartitionLag } from "../coordinator/types.ts";
 import type { Deadline } from "../io/mod.ts";
@@ -7,7 +7,7 @@ import { leaderOffsets } from "./leaders.ts";
 
 export type Committed = Pick<PartitionLag, "topic" | "partition" | "committed">;
 
-/** Adds `endOffset` and `lag` to each row. Both are null if the leader does not report the end before the deadline. */
+/** Adds `endOffset` and `lag` to each committed offset. Both are null if the partition's leader does not respond before the deadline. */
 export async function withLag(services: Services, rows: readonly Committed[], deadline: Deadline): Promise<readonly PartitionLag[]> {
   const ends = await leaderOffsets(services, rows, LATEST, deadline);
   return rows.map((row, at) => {

@@ -17,7 +17,9 @@ export interface RemoteLeader {
   readonly requests: NodeRequests;
 }
 
-/** Returns a partition that this node leads. The error is NOT_LEADER_OR_FOLLOWER only if another node is the leader. */
+/**
+ * Returns the partition if this node leads it. Otherwise returns an error, which is NOT_LEADER_OR_FOLLOWER only if another node leads it.
+ */
 export function ledHere(services: Services, { topic, partition }: PartitionName): Row<Partition> {
   const led = ledPartition(services, topic, partition);
   if (led.ok) return led;
@@ -28,7 +30,7 @@ export function ledHere(services: Services, { topic, partition }: PartitionName)
   return leader === services.nodeId ? noLeader(led.message) : led;
 }
 
-/** Returns the partition if this node is its leader, and otherwise the leader, if there is a connection to that node. */
+/** Returns the local partition if this node leads it, or else the remote leader. Returns an error if no leader is reachable. */
 export function leaderOf(services: Services, { topic, partition }: PartitionName): Row<Partition | RemoteLeader> {
   const led = ledHere(services, { topic, partition });
   if (led.ok || led.error !== "NOT_LEADER_OR_FOLLOWER") return led;
@@ -39,8 +41,9 @@ export function leaderOf(services: Services, { topic, partition }: PartitionName
 }
 
 /**
- * Looks up a timestamp, `EARLIEST` or `LATEST` in partitions, with one request to each other leader. Returns one row per partition, in the
- * same order. The offset is -1 if no record matches. A leader that fails or misses the deadline affects only its own rows.
+ * Returns each partition's offset for `timestamp`, which may also be `EARLIEST` or `LATEST`. Results are in the order of `partitions`. The
+ * offset is -1 if no record matches. Sends one request to each remote leader. If that request fails, only the leader's partitions get an
+ * error.
  */
 export async function leaderOffsets(
   services: Services,

@@ -79,8 +79,8 @@ export async function openAdmin(io: Io, address: Address, deadline: Deadline, me
 }
 
 /**
- * Loads the libraries of all routes in advance. The simulator needs this: it does not wait for real I/O, so a module that is loaded during
- * a request would never arrive.
+ * Imports the code of all routes in advance. The simulator needs this, because it does not wait for real I/O: an import during a simulated
+ * request would never finish.
  */
 export async function loadAdmin(): Promise<void> {
   await Promise.all([import("./app.ts"), import("./v1/app.ts")]);

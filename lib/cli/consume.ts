@@ -79,7 +79,9 @@ interface Reading {
   readonly skipErrors: boolean;
   readonly isolation: "read_uncommitted" | "read_committed";
   readonly printer: Printer;
-  /** Keys of the partitions of which a received record is not written to the output. The function `read` updates them. */
+  /**
+   * Partitions ("topic/partition") with records that were received but not printed. The consumer's position must not be committed for them.
+   */
   readonly unprinted?: Set<string>;
 }
 
@@ -159,8 +161,8 @@ async function asMember(
 }
 
 /**
- * Returns whether the rebalance is complete and the consumer has its result. With the consumer protocol or a cooperative assignor, a new
- * member first gets an empty or partial assignment, until the other members have released its partitions.
+ * Returns whether the consumer has received its final assignment. With KIP-848 or a cooperative assignor, a new member's assignment is
+ * empty or partial until the other members have released the partitions.
  */
 async function hasFinalAssignment(
   admin: AdminApi,

@@ -29,6 +29,6 @@ export interface Context {
   readonly clients: Clients;
   /** Creates clients for another cluster or with another timeout. The caller must close them. */
   readonly clientsOf: (bootstrap: string, timeoutMs: number) => Clients;
-  /** Signal that is aborted at Ctrl-C or SIGTERM. For commands with `endsWhenInterrupted`. */
+  /** Aborted on Ctrl-C or SIGTERM. Commands that set `endsWhenInterrupted` watch this signal to stop cleanly. */
   readonly interrupted: AbortSignal;
 }

@@ -85,7 +85,7 @@ interface Declaration<F extends Flags, A extends Arguments> {
   readonly run: (context: Context, values: { readonly flags: FlagValues<F>; readonly args: ArgumentValues<A> }) => Promise<void>;
 }
 
-/** A command whose flags have no static types, so that all commands fit into one list. */
+/** A declared command with the types of its flags erased, so that different commands can be stored in one list. */
 export interface Command extends Omit<Declaration<Flags, Arguments>, "run"> {
   readonly run: (context: Context, values: CommandValues) => Promise<void>;
 }

@@ -59,7 +59,7 @@ function missingPermission(error: Error): string {
   return `${cause}. Run Barnabas with "deno run ${DENO_PERMISSIONS}"`;
 }
 
-/** Returns the message for an unreachable cluster. @param why the client's error message. A repeated address is removed from it. */
+/** Returns the message for an unreachable cluster. @param why the client's error message. */
 export function unreachable(bootstrap: string, why: string): string {
   const reason = why.replace(`Cannot connect to ${bootstrap}: `, "");
   return `Cannot reach a broker at "${bootstrap}": ${reason}. Set its address with --bootstrap or BARNABAS_BOOTSTRAP`;

@@ -1,4 +1,4 @@
-/** `barnabas health`: a readiness check for containers and scripts, over HTTP, or with --bootstrap over the Kafka protocol. */
+/** `barnabas health`: a readiness check for containers and scripts. Uses HTTP by default, or the Kafka protocol with --bootstrap. */
 import { parseAddress } from "../config/mod.ts";
 import { adminUrl } from "./admin_url.ts";
 import type { Context } from "./context.ts";

@@ -4,10 +4,7 @@
 export async function* untilInterrupted<T>(source: AsyncIterable<T>, signal: AbortSignal): AsyncIterable<T> {
   if (signal.aborted) return;
   const items = source[Symbol.asyncIterator]();
-  /**
-   * Resolves the promise that waits for the next item. Called on abort. Each item has its own promise, because racing all items against one
-   * shared abort promise would keep them all in memory.
-   */
+  /** Ends the current wait for an item when the signal aborts. A `Promise.race` with one long-lived abort promise would leak every item. */
   let waiting: ((next: null) => void) | null = null;
   const onAbort = () => waiting?.(null);
   signal.addEventListener("abort", onAbort, { once: true });

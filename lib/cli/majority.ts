@@ -26,7 +26,7 @@ export async function controllerState({ clients, clientsOf }: Context): Promise<
   }
 }
 
-/** Returns the message and exit code for the error of a command. Asks the cluster whether a missing majority may be the cause. */
+/** Returns the message and exit code for a failed command. Extends the message if the cluster turns out to have no active controller. */
 export async function diagnosed(context: Context, error: unknown): Promise<End> {
   const end = endOf(error, context.clients.bootstrap);
   const mayBeCause = isKafkaError(error) ? error.retriable : end.exitCode === ExitCode.failed;

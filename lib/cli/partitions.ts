@@ -45,9 +45,8 @@ export async function endsOf(admin: AdminApi, partitions: readonly TopicPartitio
 const offsetOf = (row: PartitionOutcome<number | null> | undefined): number | null => row?.ok ? row.value : null;
 
 /**
- * Returns the offset of a position in each partition, limited to the offsets that exist. For a time after the last record, returns the end
- * offset.
- * @param isolation selects the records that count for "the last N".
+ * Resolves `place` to an offset in each partition, clamped to the log's start and end. A time after the last record gives the end offset.
+ * @param isolation isolation level for counting records if `place` is "the last N records".
  * @throws {KafkaError} if a partition has no leader.
  */
 export async function offsetsAt(

@@ -11,7 +11,7 @@ export interface ProgressOptions {
   readonly isQuiet: boolean;
   /** Name of the activity, such as `Producing`. */
   readonly what: string;
-  /** Total amount of work, in the unit of the `done` argument of `step`; null if unknown. */
+  /** Total amount of work, for example in records or bytes; null if unknown. `step` reports progress in the same unit. */
   readonly total: number | null;
 }
 

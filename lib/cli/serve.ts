@@ -161,8 +161,8 @@ function warnOfSlowChecksums(): void {
 }
 
 /**
- * Returns whether to print Apache Kafka's startup lines, because test harnesses may wait for them. True if the settings come from a
- * properties file or `KAFKA_*` variables.
+ * Returns whether to print Apache Kafka's startup lines, which test harnesses for Kafka wait for. True if any setting comes from a
+ * properties file or a `KAFKA_*` variable.
  */
 const wantsKafkaLines = ({ loaded }: ServeSettings): boolean =>
   [...loaded.configured.values()].flat().some(({ source, where }) => source === "file" || where.startsWith("KAFKA_"));

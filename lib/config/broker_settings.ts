@@ -1,6 +1,6 @@
 /**
- * Broker settings, grouped as in the reference page. They have Apache Kafka's names, except those marked `own`. `kafka` describes
- * differences from Kafka's default or meaning.
+ * Declares the broker settings, grouped as in the reference page. The property `own` marks settings that Apache Kafka does not have. The
+ * property `kafka` describes how a setting differs from Kafka's.
  */
 import { INT64_MAX } from "../protocol/mod.ts";
 import { double, durationMs, flag, int, limit, list, long, positive, short, text, type Values } from "./declare.ts";

@@ -27,8 +27,8 @@ export function checkConfigs(type: ConfigResourceType, overrides: ReadonlyMap<st
 }
 
 /**
- * Returns the default of a list setting, or null for other types. The operations "append" and "subtract" change this default if there is no
- * override.
+ * Returns the default of a list setting, or null for other types. IncrementalAlterConfigs appends to or subtracts from this default if the
+ * setting has no override.
  */
 export function listDefault(type: ConfigResourceType, name: string): string | null {
   const setting = settingsOf(type).get(name);

@@ -4,8 +4,8 @@ import type { Uuid } from "../protocol/ids.ts";
 const LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 /**
- * Returns the value of "cluster.id" as a UUID, or null if it is invalid. Also accepts standard base64 and ids whose last letter has extra
- * bits, such as `MkU3OEVBNTcwNTJENDM2Qk` in many examples. These ids decode to the same 16 bytes.
+ * Returns the value of "cluster.id" as a UUID in canonical form, or null if it is invalid. Also accepts standard base64, and ignores the
+ * four unused bits of the last character: they are set in `MkU3OEVBNTcwNTJENDM2Qk`, an id that many examples use.
  */
 export function clusterIdOf(text: string): Uuid | null {
   const letters = text.replace(/=+$/, "").replaceAll("+", "-").replaceAll("/", "_");

@@ -1,6 +1,6 @@
 /**
- * Functions that declare settings of each type. The TypeScript type of a setting contains its name, so that the compiler knows the type of
- * each value.
+ * Functions that declare settings of each type. Each declaration keeps its name as a literal type, so that the compiler can look up a
+ * setting's value type by name.
  */
 import { type Int64, INT64_MAX } from "../protocol/mod.ts";
 import { type Setting, type SettingValue } from "./setting.ts";

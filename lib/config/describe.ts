@@ -1,4 +1,4 @@
-/** Rows of DescribeConfigs: value, source, other sources, type and documentation (KIP-226, KIP-569). */
+/** Builds the entries of a DescribeConfigs response: each setting's value, source, synonyms, type and documentation (KIP-226, KIP-569). */
 import type { ConfigResourceType } from "../state/metadata/image.ts";
 import { SETTINGS_OF } from "./names.ts";
 import type { ConfigSource, NodeSettings, SourcedValue } from "./node_settings.ts";
@@ -21,7 +21,7 @@ export interface ConfigRow {
 
 /**
  * Describes all settings of a resource.
- * @param overrides overrides of the resource. Ignored for brokers, because `settings` contains theirs.
+ * @param overrides values set on the resource. A broker's values are read from `settings` instead.
  */
 export function describeConfigs(
   type: ConfigResourceType,
@@ -59,8 +59,8 @@ interface ConfiguredRow {
 }
 
 /**
- * Returns whether a setting has its default value. A cluster-wide override that equals the default counts too, because Apache Kafka stores
- * such an override for `min.insync.replicas` by itself.
+ * Returns whether a setting has its default value. Also true for a cluster-wide override that equals the default, because Apache Kafka
+ * automatically creates one for `min.insync.replicas`.
  */
 export const isDefault = ({ value, source, synonyms }: ConfiguredRow): boolean =>
   source === "default" || source === "dynamic-default-broker" && value === synonyms.find((one) => one.source === "default")?.value;

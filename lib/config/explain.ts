@@ -112,7 +112,7 @@ function explainBroker(setting: Setting, config: NodeSettings, configured: Reado
   };
 }
 
-/** Describes settings for the same value in other units. The setting with the smallest unit has precedence. */
+/** Describes which variants of a setting in other units override it or serve as its fallback, such as `log.retention.ms` and `.hours`. */
 function otherUnits(name: string, topics: readonly Setting[], config: NodeSettings): readonly string[] {
   const chain = topics[0]?.synonyms?.map((one) => one.name) ?? [];
   const at = chain.indexOf(name);

@@ -1,11 +1,11 @@
 /**
- * Checks the settings of single consumer groups, and their defaults, against the limits that the broker settings define. Apache Kafka refuses the
+ * Checks per-group settings, and the broker's defaults for them, against the broker's minimum and maximum values. Apache Kafka rejects the
  * same values.
  */
 import type { BrokerSettings } from "./node_settings.ts";
 
 interface Range {
-  /** Setting of a single group. Its default is the broker setting with the prefix `group.`. */
+  /** Name of the per-group setting. The broker setting `group.<name>` provides its default. */
   readonly name: string;
   readonly byDefault: number;
   readonly min: number;

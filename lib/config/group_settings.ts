@@ -1,7 +1,7 @@
 /**
- * Settings of groups and of client metrics, as in Apache Kafka 4.3.1. Only those of consumer groups have an effect, because Barnabas
- * supports neither share groups nor streams groups, and does not receive metrics from clients. See
- * docs/decisions/13_groups_and_features.md. Sources: KIP-848, KIP-932, KIP-1071, KIP-714.
+ * Settings of groups and of client metrics, as in Apache Kafka 4.3.1. Only the consumer group settings have an effect: Barnabas does not
+ * support share groups, streams groups or client metrics. See docs/decisions/13_groups_and_features.md.
+ * Sources: KIP-848, KIP-932, KIP-1071, KIP-714.
  */
 import { flag, int, list, text } from "./declare.ts";
 import type { Synonym } from "./setting.ts";
@@ -10,8 +10,9 @@ import type { Synonym } from "./setting.ts";
 const consumer = (brokerName: string) => ({ synonyms: [{ name: brokerName, multiplier: 1 } satisfies Synonym] });
 
 /**
- * Returns a helper that marks settings as having no effect, with `noEffect` as the reason. The helper takes the name of the broker setting
- * that provides the default, if there is one.
+ * Returns a helper for declaring settings that have no effect.
+ * @param noEffect reason to show to users.
+ * @returns a function that takes the name of the broker setting that provides the default, if any.
  */
 const withoutEffect = (noEffect: string) => (brokerName?: string) => ({
   noEffect,

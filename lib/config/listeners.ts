@@ -13,9 +13,13 @@ export interface ListenerAddress {
 
 export interface Listener extends ListenerAddress {
   readonly securityProtocol: "PLAINTEXT";
-  /** Address that clients connect to. Null: the address on which the broker listens. Port 0: the port on which the broker listens. */
+  /**
+   * Address that clients are told to connect to, or null to advertise the listening address. If its port is 0, the listening port is used.
+   */
   readonly advertised: { readonly host: string; readonly port: number } | null;
-  /** Whether this node appears to the clients as the only broker, and forwards their requests. */
+  /**
+   * Whether this listener acts as a proxy: clients see this node as the only broker, and the node forwards their requests to the others.
+   */
   readonly isForwarding: boolean;
 }
 

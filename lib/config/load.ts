@@ -16,7 +16,7 @@ export interface Understood {
   readonly name: string;
   readonly value: string;
   readonly where: string;
-  /** Reason why the setting changes nothing: it has no effect, or it requests what Barnabas always does. */
+  /** Explanation for a setting that makes no difference, for example because Barnabas always behaves as the value requests. */
   readonly note?: string;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Common properties of settings that have no effect in Barnabas: reasons and bounds. Used for topic settings, and for the broker settings
- * that contain the defaults of these topic settings.
+ * Shared declarations for settings that Barnabas accepts but ignores: why each has no effect, and which values are valid. Topic settings
+ * and their broker-level defaults both use them.
  */
 
 export const SYNCED = { noEffect: "every batch is synced before it is acknowledged" };

@@ -1,6 +1,6 @@
 /**
- * The current settings of a broker. Precedence: changes for this broker, changes for all brokers, settings from the start (flags,
- * environment, file), defaults.
+ * The current settings of a broker. In order of precedence: dynamic overrides for this broker, dynamic overrides for all brokers, startup
+ * settings (flags, environment, file), defaults.
  */
 import type { Int64 } from "../protocol/mod.ts";
 import { type BrokerSettingName, brokerSettings, type BrokerValues } from "./broker_settings.ts";
@@ -87,7 +87,7 @@ export class NodeSettings {
     for (const [coarse, fine] of COARSER) if (this.sourced(fine)[0]!.source === "default") this.#takeCoarser(coarse, fine);
   }
 
-  /** If `coarse` is set, converts its value to milliseconds and uses it for `fine`: `log.retention.hours` for `log.retention.ms`. */
+  /** Derives the setting `fine` (such as `log.retention.ms`) from `coarse` (such as `log.retention.hours`), if `coarse` is configured. */
   #takeCoarser(coarse: string, fine: string): void {
     const [given] = this.sourced(coarse);
     if (!given || given.source === "default") return;
@@ -111,8 +111,8 @@ const COARSER = [
 ] as const;
 
 /**
- * DescribeConfigs reports the default of this setting with the source "dynamic-default-broker". Apache Kafka 4.3.1 does the same, because
- * it stores a value for all brokers when it creates a cluster (KIP-966).
+ * The one setting whose default DescribeConfigs reports as a cluster-wide override ("dynamic-default-broker"). This matches Apache Kafka
+ * 4.3.1, which stores such an override when it creates a cluster (KIP-966).
  */
 const CLUSTER_WIDE = "min.insync.replicas";
 

@@ -40,7 +40,7 @@ export function parseProperties(content: string): PropertiesText {
   return { lines: found, problems };
 }
 
-/** Returns whether the next line continues this one. This line then ends with an odd number of backslashes. */
+/** Returns whether a line ends with an odd number of backslashes, which means that it continues on the next line. */
 const isContinued = (line: string): boolean => (line.length - line.replace(/(?<!\\)\\+$/, "").length) % 2 === 1;
 
 const withoutIndent = (line: string): string => line.replace(/^[\t\f ]+/, "");

@@ -38,7 +38,7 @@ export interface Setting<T extends SettingValue = SettingValue> {
   /** Whether the setting can change while the broker runs. */
   readonly live?: boolean;
   readonly sensitive?: boolean;
-  /** Broker settings that apply if the topic has no value. The first one that is set counts. */
+  /** Broker settings that provide the value if the topic or group has none. The first one that is set wins. */
   readonly synonyms?: readonly Synonym[];
   /** Reason why the setting has no effect in Barnabas. The broker still checks, stores and shows the value, like Apache Kafka. */
   readonly noEffect?: string;
@@ -60,7 +60,7 @@ export interface Synonym {
   readonly multiplier: number;
 }
 
-/** Returns the milliseconds in the unit at the end of a setting's name, for example 60,000 for `.minutes`. 1 for other names. */
+/** Returns the factor that converts a setting's value to milliseconds: 3,600,000 for `*.hours`, 60,000 for `*.minutes`, otherwise 1. */
 export const unitMs = (name: string): number => name.endsWith(".hours") ? 3_600_000 : name.endsWith(".minutes") ? 60_000 : 1;
 
 const RANGES: Readonly<Partial<Record<ConfigType, readonly [Int64, Int64]>>> = {

@@ -1,6 +1,6 @@
 /**
- * Settings of Apache Kafka 4.3.1 that Barnabas does not support, with the reason. Most are ignored. The broker does not start if ignoring
- * a value would be dangerous: for example security settings, several data directories or several nodes.
+ * Settings of Apache Kafka 4.3.1 that Barnabas does not support, with the reason. Most are ignored. If ignoring a value would be dangerous,
+ * as with security settings, the broker refuses to start.
  */
 import { isLoopback, isWildcard, parseAddress } from "./listeners.ts";
 import { suggestion } from "./names.ts";
@@ -9,7 +9,7 @@ import { suggestion } from "./names.ts";
 export type Given = (name: string) => string | undefined;
 
 export type SettingSupport =
-  /** Barnabas always behaves as this value requests. */
+  /** Barnabas already behaves the way this value asks for. */
   | { readonly kind: "met" }
   /** The setting has no effect. */
   | { readonly kind: "ignored" }

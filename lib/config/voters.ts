@@ -56,8 +56,8 @@ export function parseCluster({ nodeId, controllerQuorumVoters: texts, peerListen
 }
 
 /**
- * Returns defaults that a cluster of this size needs to keep working when one of three nodes fails, or two of five. A single node has
- * Kafka's defaults.
+ * Returns the default replication factors and minimum ISR sizes for a cluster of this size. With them, three nodes tolerate one failure,
+ * and five nodes tolerate two. Empty for a single node, which keeps Kafka's defaults.
  */
 export function clusterDefaults(voters: number): ReadonlyMap<string, string> {
   if (voters < 2) return new Map();

@@ -35,7 +35,7 @@ export interface Cut {
   readonly frames: readonly Uint8Array[];
   /** Number of input bytes that the complete frames take, prefixes included. */
   readonly consumed: number;
-  /** Size of the next frame with its prefix. The caller's buffer needs at least this capacity. 4 if the frame's length is still unknown. */
+  /** Buffer capacity needed for the next, incomplete frame, including its length prefix. Equals 4 while the prefix itself is incomplete. */
   readonly needed: number;
 }
 

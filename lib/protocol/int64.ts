@@ -1,8 +1,8 @@
 /**
- * The type of 64-bit integers that may have any value, such as record timestamps. Values up to ±(2^53 − 1) are a `number`, larger ones a
- * `bigint`. Each value has exactly one form, so `<`, `>`, `===` and `Map` keys work. TypeScript rejects `+` and `-` on this type: use
- * `addInt64` and `subtractInt64`. Offsets, epochs, producer ids and sizes never exceed 2^53 and are plain numbers. See
- * docs/decisions/20_64_bit_integers.md.
+ * A full-range 64-bit integer, such as a record timestamp: a `number` up to ±(2^53 − 1), and a `bigint` beyond that.
+ *
+ * Each value has exactly one representation, so comparisons and `Map` keys work. For arithmetic, use `addInt64` and `subtractInt64`.
+ * Offsets, epochs, producer ids and sizes stay below 2^53 and use plain `number` instead. See docs/decisions/20_64_bit_integers.md.
  */
 export type Int64 = number | bigint;
 
@@ -18,7 +18,7 @@ export function toInt64(value: bigint): Int64 {
 export const isInt64 = (value: Int64): boolean =>
   typeof value === "bigint" ? BigInt.asIntN(64, value) === value : Number.isSafeInteger(value);
 
-/** Converts values beyond 2^53 to ±Infinity. For offsets, sizes and durations: valid ones are never that large. */
+/** Converts an `Int64` to a number. Values beyond ±2^53 become ±Infinity, which is safe for offsets, sizes and durations. */
 export const toNumberOrInfinity = (value: Int64): number => typeof value === "number" ? value : value > 0 ? Infinity : -Infinity;
 
 /** Returns the exact sum. It wraps around at 64 bits, as in Java. */

@@ -1,6 +1,6 @@
 /**
- * Collects the metrics for one scrape from all modules and gives them their public names. Visits each partition once. Settings limit the
- * number of rows.
+ * Collects the metrics of all modules for one scrape, under their Prometheus names. `metrics.topics.max` and `metrics.group.lag.max` limit
+ * the number of time series.
  */
 import { UNREADY_CODES } from "../../broker/mod.ts";
 import { SHARE_BOUNDS } from "../../io/mod.ts";

@@ -1,6 +1,6 @@
 /**
- * Measures the free space of the data directory for the metrics. Only one request to the disk is pending at a time, so that a hung disk
- * blocks only one thread and no scrape.
+ * Measures the free space of the data directory for the metrics. Concurrent scrapes share one query with a short timeout, so a hung disk
+ * does not block them.
  */
 import { DeadlineExceeded, type Deadlines, IoFailed } from "../../io/mod.ts";
 import type { Services } from "../../broker/mod.ts";

@@ -1,4 +1,4 @@
-/** Calculates the lag by topic of the groups that this node coordinates. No other node reports them. A setting limits the number of rows. */
+/** Calculates consumer lag per group and topic. Each node reports only the groups that it coordinates. */
 import type { Services } from "../../broker/mod.ts";
 import { type Committed, totalLag, withLag } from "../lag.ts";
 
@@ -8,12 +8,12 @@ export interface GroupLagRow {
   readonly lag: number;
 }
 
-/** Time limit for all rows, including the wait for other nodes. */
+/** Time limit for calculating all lags, including requests to other nodes. */
 const ANSWER_MS = 1_000;
 
 /**
- * Returns one row with the lag for each group and topic. `omitted` counts the rows and whole groups that were skipped because the row limit
- * or the time limit was reached, and the rows with a partition whose end is unknown. A sum without that partition would be too low.
+ * Returns the lag of each group on each topic. Skips a lag if a partition's end offset is unknown, or after `metrics.group.lag.max` or the
+ * time limit is reached. `omitted` counts the skipped lags; a group that is skipped entirely counts as one.
  */
 export async function groupLag(services: Services): Promise<{ readonly rows: readonly GroupLagRow[]; readonly omitted: number }> {
   const max = services.settings.metricsGroupLagMax;

@@ -1,8 +1,8 @@
 /**
- * Implements `Idempotency-Key`: a repeated write is not executed again, but gets the stored response. Responses are kept in memory, limited
- * by number, size and age. Source: the IETF draft "The Idempotency-Key HTTP Header Field".
- * - A different request with the same key gets status 422. A repeated request gets 409 while the first one is in progress.
- * - Rejected requests are not stored, so their key can be used again. Unknown outcomes (500, 504) are stored.
+ * Implements the `Idempotency-Key` header (IETF draft): a retried write request gets the stored response instead of running again.
+ * Responses are kept in memory, limited by number, size and age.
+ * - Reusing a key for a different request gives status 422. A retry gives 409 while the first attempt is still running.
+ * - Rejections are not stored, so the key can be used again. Responses with an unknown outcome (500, 504) are stored.
  */
 import type { MiddlewareHandler } from "hono";
 import type { Clock } from "../../io/mod.ts";

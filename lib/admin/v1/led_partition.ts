@@ -1,4 +1,4 @@
-/** The partition of an operation that only the leader can execute. */
+/** Looks up a partition for operations that must run on its leader. */
 import type { Services } from "../../broker/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import { ledHere, type PartitionName } from "../leaders.ts";

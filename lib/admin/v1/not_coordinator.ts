@@ -1,4 +1,4 @@
-/** The answer to requests about a group or transactional id that another node coordinates. */
+/** Creates the error for a request about a group or transactional id that another node coordinates. */
 import type { Services } from "../../broker/mod.ts";
 import type { KafkaErrorName } from "../../protocol/mod.ts";
 import { Refused } from "./status.ts";

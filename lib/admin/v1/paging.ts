@@ -1,6 +1,6 @@
 /**
- * Returns lists in pages, ordered by key. The cursor contains the last key of a page, so changes between two pages neither repeat nor
- * skip other rows.
+ * Paginates lists in key order. The cursor holds the last key of a page, so inserts and deletes between two requests do not cause other
+ * items to be repeated or skipped.
  */
 import { z } from "@hono/zod-openapi";
 import { Refused } from "./status.ts";

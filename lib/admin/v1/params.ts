@@ -39,7 +39,9 @@ export function field<T extends z.ZodType>(schema: T, description: string, examp
   return schema.openapi({ description, examples: [example] } as never);
 }
 
-/** Returns a schema that also accepts null. `schema` keeps its name, so the OpenAPI document describes it only once. */
+/**
+ * Returns a schema that also accepts null. Uses a union, so that the OpenAPI document refers to `schema` by name instead of repeating it.
+ */
 export function orNull<T extends z.ZodType>(schema: T, description: string): z.ZodUnion<readonly [T, z.ZodNull]> {
   return z.union([schema, z.null()]).openapi({ description });
 }

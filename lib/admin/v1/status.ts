@@ -92,7 +92,7 @@ export class Refused extends Error {
   }
 }
 
-/** Thrown by a route that only another node can execute, if Kafka has no error for the case. The message names that node. */
+/** Thrown if a request must be sent to another node and no Kafka error code fits. The message names the right node. */
 export class WrongNode extends Error {
   override readonly name = "WrongNode";
 }

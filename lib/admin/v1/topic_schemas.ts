@@ -103,7 +103,7 @@ export function partitionView(topic: string, image: PartitionImage, { controller
   };
 }
 
-/** @throws {Refused} if the topic does not exist. */
+/** Returns the topic with this name. @throws {Refused} if it does not exist. */
 export function topicNamed(name: string, { controller }: Services): TopicImage {
   const topic = controller.image.topics.get(name);
   if (topic !== undefined) return topic;
@@ -113,7 +113,7 @@ export function topicNamed(name: string, { controller }: Services): TopicImage {
   );
 }
 
-/** @throws {Refused} if the broker does not exist. */
+/** Returns the broker with this id. @throws {Refused} if it does not exist. */
 export function brokerWithId(id: number, { controller }: Services): BrokerImage {
   const { brokers } = controller.image;
   const broker = [...brokers.values()].find((one) => one.id === id);

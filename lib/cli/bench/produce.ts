@@ -1,6 +1,6 @@
 /**
- * `barnabas bench produce`: writes records at full speed or at a fixed rate. With a rate, latency is measured from the scheduled time of a
- * record.
+ * `barnabas bench produce`: writes records at full speed or at a fixed rate. With --rate, a record's latency is measured from the time at
+ * which it should have been sent.
  */
 import type { Io } from "../../io/mod.ts";
 import { command } from "../declare.ts";

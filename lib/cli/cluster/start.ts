@@ -112,12 +112,12 @@ async function removePidFile(io: Io, { path }: LocalNode): Promise<void> {
   }
 }
 
-/** Time after which a message says that the nodes are not ready yet. */
+/** Time to wait for the nodes before printing that they are not ready yet. */
 const SLOW_MS = 10_000;
-/** Number of log lines to show of a node that did not start. */
+/** Number of log lines to print if a node fails to start. */
 const LINES = 5;
 
-/** Says which node did not start, why, and what to do. */
+/** Returns the error message for a node that failed to start, with its last log lines and advice. */
 async function failureText(host: HostProcess, { node: { id, path }, child }: Running, data: string): Promise<string> {
   const how = await child.ended;
   const log = (await host.readText(`${path}.log`)).trim().split("\n").slice(-LINES).join("\n");

@@ -1,4 +1,4 @@
-/** `barnabas group delete` deletes groups, `barnabas group delete-offsets` only some of their committed offsets. */
+/** `barnabas group delete` deletes groups. `barnabas group delete-offsets` deletes selected committed offsets of a group. */
 import { confirm, listed } from "../confirm.ts";
 import { command } from "../declare.ts";
 import { UsageError } from "../exit.ts";

@@ -119,7 +119,10 @@ function fromHex(text: string): Uint8Array {
 
 const LINE_FEED = 10;
 
-/** Yields the complete lines of each chunk, without line breaks. The lines stay valid after the next chunk. */
+/**
+ * Splits the input into lines, and yields one array of lines per chunk. The lines have no line feeds and are copies that the caller may
+ * keep.
+ */
 async function* linesOf(source: AsyncIterable<Uint8Array>, name: string): AsyncIterable<readonly Uint8Array[]> {
   let started: Uint8Array[] = [];
   let startedBytes = 0;

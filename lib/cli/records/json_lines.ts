@@ -1,6 +1,6 @@
 /**
- * Records as lines of JSON. `produce --format json` accepts the output of `consume --format json`, and `--format kcat` that of `kcat -J`.
- * Data that is not UTF-8 is in `keyBase64` and `valueBase64`.
+ * Converts records to and from JSON lines. `produce` can read the output of `consume --format json` and of `kcat -J`. Keys and values that
+ * are not UTF-8 use the fields `keyBase64` and `valueBase64`.
  */
 import { type Int64, int64ToJson, parseInt64 } from "../../protocol/mod.ts";
 import type { IncomingRecord, OutgoingRecord } from "../../client/mod.ts";

@@ -15,13 +15,13 @@ interface Range extends TopicPartition {
   readonly end: number;
 }
 
-/** Limits of the number of offsets that one step reads from a partition. */
+/** Minimum and maximum number of offsets that the backward search reads from a partition at a time. */
 const STEP_MIN = 100;
 const STEP_MAX = 100_000;
-/** Timeout of one read. It is short, because a read that finds only markers takes this long. */
+/** Timeout of one read. Kept short, because a read that finds only transaction markers waits for the full timeout. */
 const WAIT_MS = 20;
 
-/** Returns the offset of the first of the last `count` records in each range, or the start of a range with fewer records. */
+/** Returns, for each range, the offset at which its last `count` records begin. Returns the range's start if it has fewer records. */
 export async function startsOfLast(
   context: Context,
   ranges: readonly Range[],

@@ -13,9 +13,7 @@ export class Printer {
   readonly #out: Output;
   readonly #write: RecordWriter;
   readonly #sink = new ByteSink();
-  /**
-   * Next offset of each partition whose output is still buffered. `flush` moves the entries to `#flushed`, where they wait to be committed.
-   */
+  /** Per partition: the offset to commit once the buffered output is written. `flush` moves the entries to `#flushed`. */
   readonly #waiting = new Map<string, Next>();
   readonly #flushed = new Map<string, Next>();
 

@@ -21,7 +21,7 @@ import { SimLine } from "./line.ts";
 import { commandFor, endlessText, type FailureReport, reportText, type TierReport, tierReport } from "./report.ts";
 import { simulationRequest, type TierLoaders, tiersNamed } from "./request.ts";
 
-/** Maximum number of failures to shrink. Failures with the same message usually have the same cause, so only the first one is shrunk. */
+/** Maximum number of failures to shrink. Duplicates of a failure are not shrunk and do not count. */
 const SHRUNK_MAX = 5;
 /** Time after which a run counts as an endless loop. Runs normally take seconds. */
 const ENDLESS_MS = 120_000;

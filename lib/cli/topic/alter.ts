@@ -1,4 +1,4 @@
-/** `barnabas topic alter` changes settings of topics, `barnabas topic add-partitions` the number of partitions. */
+/** `barnabas topic alter` changes the settings of topics. `barnabas topic add-partitions` increases their partition count. */
 import { changeConfigs } from "../config/change.ts";
 import { command } from "../declare.ts";
 import { UsageError } from "../exit.ts";

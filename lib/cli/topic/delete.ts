@@ -1,4 +1,4 @@
-/** `barnabas topic delete` deletes topics, `barnabas topic delete-records` only the oldest records of partitions. */
+/** `barnabas topic delete` deletes topics. `barnabas topic delete-records` deletes the oldest records of partitions. */
 import { confirm, listed } from "../confirm.ts";
 import { command } from "../declare.ts";
 import { CommandFailed, UsageError } from "../exit.ts";

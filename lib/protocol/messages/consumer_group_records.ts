@@ -78,7 +78,10 @@ export const ConsumerGroupMemberMetadataValue = message({
     subscribedTopicRegex: nullable(string),
     rebalanceTimeoutMs: optional(int32, -1),
     serverAssignor: nullable(string),
-    /** Null unless the member uses the classic protocol. Kafka reads a missing field as an empty struct, so null must be written. */
+    /**
+     * Set for members that use the classic protocol, otherwise null. Null is written explicitly, because Kafka reads an absent field as an
+     * empty struct.
+     */
     classicMemberMetadata: tagged(
       0,
       0,
@@ -120,7 +123,9 @@ export const ConsumerGroupCurrentMemberAssignmentKey = message({
   fields: memberKey,
 });
 
-/** `assignmentEpochs` has the epoch in which the member received each partition. Empty in records of older versions. */
+/**
+ * A member's partitions of one topic. `assignmentEpochs` lists the epoch in which each was assigned; older Kafka versions leave it empty.
+ */
 const ownedPartitions = { topicId: uuid, partitions: array(int32), assignmentEpochs: tagged(0, 0, nullable(array(int32)), []) };
 
 export const ConsumerGroupCurrentMemberAssignmentValue = message({

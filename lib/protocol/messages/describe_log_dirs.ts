@@ -24,7 +24,7 @@ export const DescribeLogDirsRequest = message({
   versions: [1, 5],
   flexible: 2,
   fields: {
-    /** Null requests all topics. */
+    /** Partitions to describe, or null for all. */
     topics: nullable(array({ topic: string, partitions: array(int32) })),
   },
 });

@@ -24,7 +24,7 @@ export const DescribeTopicPartitionsRequest = message({
   versions: [0, 0],
   flexible: 0,
   fields: {
-    /** An empty list requests all topics. */
+    /** Topics to describe, or empty for all. */
     topics: array({ name: string }),
     responsePartitionLimit: optional(int32, 2000),
     /** First partition of the requested page: `nextCursor` of the previous page, or null for the first page. */

@@ -12,7 +12,7 @@ export const InitProducerIdRequest = message({
   fields: {
     transactionalId: nullable(string),
     transactionTimeoutMs: int32,
-    /** -1 to request a new id. Otherwise the producer keeps this id and gets a higher epoch. */
+    /** The producer's current id if it requests an epoch bump, or -1 if it requests a new id. */
     producerId: since(3, anyInt64, -1),
     producerEpoch: since(3, int16, -1),
   },

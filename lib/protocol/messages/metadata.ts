@@ -10,10 +10,10 @@ export const MetadataRequest = message({
   versions: [0, 13],
   flexible: 9,
   fields: {
-    /** Null requests all topics. Version 0 has no null: there an empty list requests all topics. */
+    /** Topics to describe, or null for all. In version 0 of the request, an empty list means all. */
     topics: nullable(
       array({
-        /** Zero UUID to request the topic by `name`. */
+        /** Id of the topic, or the zero UUID if the topic is requested by `name`. */
         topicId: since(10, uuid),
         name: nullable(string, 10),
       }),

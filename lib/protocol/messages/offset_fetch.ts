@@ -36,7 +36,7 @@ export const OffsetFetchRequest = message({
         groupId: string,
         memberId: since(9, nullable(string), null),
         memberEpoch: since(9, int32, -1),
-        /** Null requests all committed offsets of the group. */
+        /** Topics to return offsets for, or null for all. */
         topics: nullable(array({ name: until(9, string), topicId: since(10, uuid), partitionIndexes: array(int32) })),
       }),
       [],

@@ -71,5 +71,5 @@ export const ProduceResponse = message({
 });
 export type ProduceResponse = Draft<typeof ProduceResponse>;
 
-/** ApiVersions lists versions 0 to 2 although the broker rejects them: without them librdkafka disables compression (KAFKA-18659). */
+/** The broker rejects Produce v0 to v2 but still advertises them, because librdkafka would otherwise disable compression (KAFKA-18659). */
 export const Produce = api("Produce", ProduceRequest, ProduceResponse, { advertisedMinVersion: 0 });

@@ -1,7 +1,6 @@
 /**
- * Kafka API that selects the SASL mechanism. It never uses the newer encoding of KIP-482, because clients call it
- * before they know which versions the broker supports.
- * Source: KIP-43, KIP-152.
+ * Kafka API that selects the SASL mechanism. It has no flexible versions (KIP-482), because clients call it before they know which versions
+ * the broker supports. Source: KIP-43, KIP-152.
  */
 import { api, array, type Draft, type Infer, int16, message, string } from "../schema/mod.ts";
 

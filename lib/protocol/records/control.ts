@@ -34,7 +34,7 @@ export interface EndTransactionMarker {
   readonly producerEpoch: number;
   readonly coordinatorEpoch: number;
   readonly timestamp: number;
-  /** Null if the transaction was committed, or has no records in this partition. */
+  /** Offsets of the aborted transaction. Null for a commit marker, and if the transaction wrote no records to this partition. */
   readonly aborted?: AbortedOffsets | null;
 }
 

@@ -1,8 +1,8 @@
 /**
  * CRC-32C (Castagnoli), the checksum of record batches and of the WAL. Short inputs use a lookup table, longer ones a native module.
- * Loading that module takes about 10 ms, a sixth of the startup time, so it is loaded only after 32 KiB of data were checksummed with the
- * table. If loading fails, for example because the temporary directory is read-only, the lookup table is used for all inputs, at a tenth of
- * the speed.
+ *
+ * The native module takes about 10 ms to load, so the first 32 KiB use the table too. If the module cannot be loaded, for example because
+ * the temporary directory is read-only, all inputs use the table, which is ten times slower.
  */
 import { createRequire } from "node:module";
 import { once } from "../once.ts";

@@ -48,10 +48,7 @@ export function inspectRecords(bytes: Uint8Array, start: number, header: BatchHe
   return { ...found, maxTimestamp: maxInt64(-1, addInt64(baseTimestamp, found.maxDelta)) };
 }
 
-/**
- * Record rules with timestamps relative to the batch's base timestamp. The differences are plain numbers even if the timestamps are
- * bigints.
- */
+/** `RecordRules` with the timestamp limits converted to deltas from the batch's base timestamp, so that the checks need no bigints. */
 interface DeltaRules {
   readonly keys: boolean;
   readonly baseTimestamp: Int64;
@@ -179,7 +176,7 @@ function inspectNear(bytes: Uint8Array, start: number, recordCount: number, rule
   return { maxDelta, keyless, badTimestamps, badRecords: badRecords ?? NO_BAD_RECORDS };
 }
 
-/** Returns `to - from`. Differences beyond 2^53 are rounded, which is exact enough to compare them with smaller ones. */
+/** Returns `to - from` as a number. Results beyond 2^53 are rounded, but still compare correctly with any safe integer. */
 const distance = (from: Int64, to: Int64): number =>
   typeof to === "number" && (typeof from === "number" || !Number.isFinite(to)) ? to - Number(from) : Number(BigInt(to) - BigInt(from));
 

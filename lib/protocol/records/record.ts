@@ -60,7 +60,7 @@ export function forEachRecord(
   }
 }
 
-/** Reads the length prefix of a field: negative for null. */
+/** Reads the length prefix of a field. A negative length means that the field is null. */
 function readLength(cursor: Cursor, limit: number, record: number): number {
   const length = readVarint(cursor);
   if (length > limit - cursor.at) throw new CorruptRecords(`Cannot read record ${record}: a field of ${length} bytes does not fit`);
@@ -75,7 +75,7 @@ function readBytes(cursor: Cursor, limit: number, record: number): Uint8Array | 
   return cursor.bytes.subarray(at, at + length);
 }
 
-/** @throws {CorruptRecords} */
+/** Decodes the headers of a record. @throws {CorruptRecords} */
 export function readHeaders(bytes: Uint8Array, record: RecordView): RecordHeader[] {
   const cursor: Cursor = { bytes, at: record.headersAt, end: record.end };
   const count = readVarint(cursor);

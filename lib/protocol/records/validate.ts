@@ -1,8 +1,9 @@
 /**
  * Validates a produced batch before it is appended to a log. Returns the same errors as Apache Kafka, with a list of the invalid records
- * (KIP-467). Decompresses a batch only if the topic's configuration requires it (HAZARDS N5). Otherwise it trusts the header of a
- * compressed batch, whereas Kafka counts the records.
- * `tests/protocol/records/produce_checks_test.ts` compares the results with those of Kafka 4.3.1 and lists the differences.
+ * (KIP-467).
+ *
+ * Unlike Kafka, the broker trusts the header of a compressed batch, and decompresses the records only if the topic's settings require it
+ * (HAZARDS N5). `tests/protocol/records/produce_checks_test.ts` lists all differences from Kafka 4.3.1.
  */
 import type { KafkaErrorName } from "../errors.ts";
 import { addInt64, type Int64, INT64_MAX, subtractInt64 } from "../int64.ts";
@@ -83,8 +84,8 @@ const refuse = (error: KafkaErrorName, message: string, recordErrors: readonly B
 });
 
 /**
- * Validates the records of one partition in a produce request. Changes the largest timestamp in the batch header, as Kafka does: to the
- * current time if the topic uses LogAppendTime, otherwise to the largest timestamp of the records.
+ * Validates the batch of one partition in a produce request. Like Kafka, also updates `maxTimestamp` in the batch header: to the current
+ * time if the topic uses LogAppendTime, otherwise to the largest record timestamp.
  */
 export function validateProduceBatch(bytes: Uint8Array, rules: BatchRules, context: BatchContext): BatchCheck {
   const malformed = checkEnvelope(bytes);
@@ -193,8 +194,8 @@ function recordRules(rules: BatchRules, nowMs: number): RecordRules {
 }
 
 /**
- * Returns whether the timestamp of every record must be checked. The header contains only the largest one, which cannot show whether
- * another record is too old.
+ * Returns whether each record's timestamp must be checked. This is needed if the topic limits the age of records, because the header has
+ * only the newest timestamp, or if that timestamp is too far in the future.
  */
 function wantsTimestampsRead({ maxTimestamp }: BatchHeader, rules: BatchRules, nowMs: number): boolean {
   return rules.timestampType === "CreateTime" &&

@@ -84,6 +84,6 @@ export function writeVarlong(bytes: Uint8Array, at: number, value: Int64): numbe
   return at;
 }
 
-/** Largest absolute value that is encoded without bigints. The zigzag form is twice as large and must be exact too. */
+/** Largest absolute value that can be encoded without bigints. Zigzag encoding doubles the value, and numbers are exact only up to 2^53. */
 const SMALL_MAX = 2 ** 52;
 const largeZigzag = (value: Int64): bigint => BigInt.asUintN(64, (BigInt(value) << 1n) ^ (BigInt(value) >> 63n));

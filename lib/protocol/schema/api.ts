@@ -18,7 +18,7 @@ export interface Api<Request, Response, RequestDraft = never, ResponseRead = unk
   readonly maxVersion: number;
   /** First version with compact lengths and tagged fields (KIP-482), null if there is none. */
   readonly flexibleSince: number | null;
-  /** Lowest version that ApiVersions lists, if it differs from `minVersion`. Produce lists unsupported versions, because librdkafka expects them. */
+  /** Lowest version to advertise in ApiVersions, if it differs from `minVersion`. Produce needs this for compatibility with librdkafka. */
   readonly advertisedMinVersion?: number;
 }
 

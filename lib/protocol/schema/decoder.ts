@@ -44,8 +44,8 @@ function readTags(layout: Layout, functions: string[]): string[] {
 
 /**
  * Returns source code that decodes a value and assigns it to the variable `target`.
- * @param isPresent source code that reads the null marker of a nullable struct. Tagged fields override it, because they mark null with 0
- * instead of -1.
+ * @param isPresent expression that reads a struct's null marker and is true if the struct follows. Tagged fields pass their own, because
+ * their null marker is 0 instead of -1.
  */
 function readValue(
   shape: Shape,

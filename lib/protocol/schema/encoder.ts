@@ -105,8 +105,8 @@ function structIsFallback(layout: Layout, functions: string[]): string {
 }
 
 /**
- * Throws if a tagged field contains record batches, which the writer cannot encode there. The writer keeps large batches outside its buffer
- * and remembers only their positions. Inserting the field's size prefix afterwards would make these positions wrong.
+ * Throws if a tagged field contains record batches. The writer inserts a tagged field's size after writing its value, which would
+ * invalidate the saved positions of batches that are sent without copying.
  */
 function refuseForeign(slot: Slot): void {
   const foreign = (shape: Shape): boolean =>

@@ -21,7 +21,10 @@ export interface Message<Read, Written = Read> {
   codec(version: number): Codec<Read, Written>;
 }
 
-/** Encoder and decoder of one version of a message. `read` and `write` are properties, because TypeScript checks the types of methods less strictly. */
+/**
+ * Encoder and decoder of one version of a message. `read` and `write` are declared as properties rather than methods to get stricter type
+ * checks.
+ */
 export interface Codec<Read, Written> {
   /** Message name and version for error messages, for example `ProduceRequest v9`. */
   readonly title: string;

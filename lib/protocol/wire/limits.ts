@@ -4,15 +4,15 @@ export const ARRAY_ELEMENTS_MAX = 1_000_000;
 /** Maximum number of elements in all arrays of a message. Nested arrays could otherwise take many times the memory of the message. */
 export const MESSAGE_ELEMENTS_MAX = 4_000_000;
 /**
- * Limit on the memory of a message's decoded arrays, as a multiple of the message's encoded size. Normal Kafka messages need a factor of at
- * most 12. A malicious message could reach 53.
+ * Maximum memory for a message's decoded arrays, in bytes per encoded byte. Real Kafka messages need at most 12. Without this limit, a
+ * malicious message could use 53.
  */
 export const MEMORY_PER_BYTE_MAX = 16;
 /** Fixed memory allowance for the decoded arrays of each message, in bytes. Added to the limit from `MEMORY_PER_BYTE_MAX`. */
 export const MEMORY_BYTES_FREE = 64 * 1024;
 /** Maximum number of tagged fields in a struct. */
 export const TAGGED_FIELDS_MAX = 10_000;
-/** Maximum length of a string in bytes. Compact strings could be longer, but Kafka rejects them too. */
+/** Maximum length of a string in bytes, as in Kafka. Also applies to compact strings, although their encoding allows more. */
 export const STRING_BYTES_MAX = 32_767;
 /** Maximum number of characters in an error message. */
 export const EXPLANATION_CHARS_MAX = 1_000;

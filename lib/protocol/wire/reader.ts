@@ -20,7 +20,7 @@ import { readUuid, UUID_BYTES } from "./uuid.ts";
 const TWO_32 = 4_294_967_296;
 const NULL = -1;
 
-/** Reads `bytes[start, end)` from start to end. The methods for strings and `bytes` return copies, those for `records` return views. */
+/** Reads `bytes[start, end)` sequentially. Strings and byte fields are returned as copies, record batches as views into `bytes`. */
 export class Reader {
   /** Name of the message that is being decoded, for the text of a `DecodeError`. Set by the message decoders. */
   context = "";
@@ -85,7 +85,7 @@ export class Reader {
     return this.int32() >>> 0;
   }
 
-  /** @throws {DecodeError} for a value beyond ±(2^53 - 1). */
+  /** Reads a 64-bit integer as a number. @throws {DecodeError} for a value beyond ±(2^53 - 1). */
   int64(): number {
     const value = this.anyInt64();
     return typeof value === "number" ? value : this.fail(`is ${value}, and this field supports integers up to ±(2^53 - 1)`);
@@ -186,7 +186,7 @@ export class Reader {
     return count === NULL ? this.fail("is null") : this.#counted(count, elementBytesMin, elementMemory);
   }
 
-  /** Returns -1 if the array is null. */
+  /** Reads an array length like `count`. Returns -1 if the array is null. */
   nullableCount(elementBytesMin: number, elementMemory = 0): number {
     const count = this.int32();
     return count === NULL ? NULL : this.#counted(count, elementBytesMin, elementMemory);
@@ -197,7 +197,7 @@ export class Reader {
     return count === NULL ? this.fail("is null") : this.#counted(count, elementBytesMin, elementMemory);
   }
 
-  /** Returns -1 if the array is null. */
+  /** Reads the length of a compact array. Returns -1 if the array is null. */
   compactNullableCount(elementBytesMin: number, elementMemory = 0): number {
     const count = this.uvarint() - 1;
     return count === NULL ? NULL : this.#counted(count, elementBytesMin, elementMemory);

@@ -272,7 +272,7 @@ export class Writer {
 
   /**
    * Starts the value of a tagged field. Pass the returned position to `endSized`, which inserts the size before the value. The value must
-   * not contain record data: data that is not copied would end up in the wrong place.
+   * not contain record batches, because the insertion would invalidate their saved positions.
    */
   beginSized(): number {
     const mark = this.#at - this.#start;

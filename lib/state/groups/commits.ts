@@ -114,9 +114,7 @@ export function deleteGroups(context: StepContext, command: DeleteGroupsCommand)
   });
 }
 
-/**
- * Runs `next` after all earlier appends have succeeded or failed. Used while a group is being deleted, because the deletion may still fail.
- */
+/** Runs `next` after all earlier appends have succeeded or failed. Used to wait for the outcome of a group deletion that is in progress. */
 function afterPendingAppends(context: StepContext, next: (later: StepContext) => void): void {
   context.append([], next);
 }

@@ -26,7 +26,10 @@ export class ClassicGroup {
   protocolType: string | null = null;
   protocolName: string | null = null;
   leader: string | null = null;
-  /** Delay of a group's first rebalance. `delayMs` is the current wait, which new members can extend by up to `remainingMs`. */
+  /**
+   * State of the initial rebalance delay, or null outside of it. `delayMs` is the current wait. If members join meanwhile, the wait is
+   * extended, by at most `remainingMs` in total.
+   */
   initialDelay: { readonly delayMs: number; readonly remainingMs: number; memberAdded: boolean } | null = null;
   readonly #members = new Map<string, Member>();
   readonly #static = new Map<string, string>();

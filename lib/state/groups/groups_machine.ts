@@ -1,7 +1,8 @@
 /**
- * The state machine for the groups of one `__consumer_offsets` partition. Each method takes a command or the time, and returns the records to append
- * and the replies to send. `coordinator/shard_host.ts` appends the records and calls `appended` when they are durable. Commands change the groups at
- * once, before their records are durable. Only offsets become visible later, when they are durable.
+ * The state machine for the groups of one `__consumer_offsets` partition. Each method takes a command or the time, and returns the records
+ * to append and the replies to send. `coordinator/shard_host.ts` appends the records and calls `appended` when they are durable.
+ *
+ * Membership changes take effect at once. Committed offsets become visible only when they are durable.
  */
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import { cleanUp, commit, deleteGroups, deleteObsoleteOffsets, deleteOffsets, deleteTopicOffsets, endTransaction } from "./commits.ts";
@@ -96,8 +97,8 @@ export class GroupsMachine {
   }
 
   /**
-   * Reports that an append is durable, or that it has failed with `error`. Report an error only if the records can never appear in the log.
-   * Until that is certain, do not call this method.
+   * Reports that an append is durable, or that it has failed with `error`. The caller may report a failure only when it is certain that the
+   * records will never appear in the log.
    */
   appended(token: number, error: KafkaErrorName | null, now: Now): Effects {
     const context = new StepContext(this.#state, now);

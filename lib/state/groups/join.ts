@@ -52,8 +52,10 @@ export function join(context: StepContext, command: JoinCommand): void {
 }
 
 /**
- * Returns whether `group.max.size` allows the member to join. During a rebalance, only members that have already rejoined count, so a group
- * shrinks after the limit is lowered. In an empty group, the limit applies to member ids that were issued but not used yet.
+ * Returns whether `group.max.size` allows the member to join. The limit applies to:
+ * - in an empty group, the member ids that were issued but not used yet;
+ * - during a rebalance, the members that have rejoined, so that a group shrinks after the limit is lowered;
+ * - otherwise, all members.
  */
 function canAccept(group: ClassicGroup, command: JoinCommand, maxSize: number): boolean {
   const member = group.member(command.memberId);

@@ -20,7 +20,7 @@ export interface Member {
   awaitingJoin: RequestId | null;
   /** Pending SyncGroup request, or null. The reply is sent when the assignment is durable. */
   awaitingSync: RequestId | null;
-  /** True until the first JoinGroup is answered. The session of a new member can expire even while its request is pending. */
+  /** True until the first JoinGroup is answered. Unlike other members, a new member can time out while its JoinGroup is pending. */
   isNew: boolean;
   readonly session: Expiry<TimerTarget>;
 }

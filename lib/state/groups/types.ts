@@ -21,9 +21,12 @@ export interface GroupSettings {
   readonly maxSessionTimeoutMs: number;
   /** Time that a new group waits for further members: `group.initial.rebalance.delay.ms`. */
   readonly initialRebalanceDelayMs: number;
-  /** Maximum number of members: `group.max.size`. Separately, also limits member ids that were issued but not used yet (KIP-394). */
+  /** Maximum number of members: `group.max.size`. The same limit applies to member ids that were issued but not used yet (KIP-394). */
   readonly maxSize: number;
-  /** Timeout of the first JoinGroup request of a new member. The member cannot send heartbeats before the reply. */
+  /**
+   * Time for which a new member may wait for its first JoinGroup reply. Replaces the session timeout, because the member cannot send
+   * heartbeats yet.
+   */
   readonly newMemberJoinTimeoutMs: number;
   /** Maximum length of the metadata of an offset, in UTF-16 units as in Kafka: `offset.metadata.max.bytes`. */
   readonly offsetMetadataMaxSize: number;
@@ -146,7 +149,7 @@ export interface CommitCommand extends MemberFence {
    * take effect at once.
    */
   readonly producer?: ProducerIdentity;
-  /** Selects the error for a missing group: GROUP_ID_NOT_FOUND for OffsetCommit v9 and later, otherwise ILLEGAL_GENERATION. */
+  /** True for OffsetCommit v9 and later: a missing group is reported as GROUP_ID_NOT_FOUND instead of ILLEGAL_GENERATION. */
   readonly knowsGroupIdNotFound: boolean;
   /** Retention time of the offsets, or -1 for the broker's default. Only OffsetCommit v2 to v4 can set a value. */
   readonly retentionMs: Int64;
@@ -322,9 +325,11 @@ export interface GroupAppend {
   readonly marker: TransactionMarker | null;
 }
 
-/** Work that the caller must do after a step, in the order of the fields. */
+/** Output of a step. The caller must handle the fields in the order in which they are declared. */
 export interface Effects {
-  /** Records to append, or null. When they are durable, call `appended` with `append.token`, in the order of the tokens. */
+  /**
+   * Records to append, or null. When they are durable, call `appended` with `append.token`. Report appends in the order of their tokens.
+   */
   readonly append: GroupAppend | null;
   readonly replies: readonly { readonly requestId: RequestId; readonly reply: Reply }[];
   /** Monotonic time in milliseconds by which the caller must call `tick`. Null if no timer is running. */

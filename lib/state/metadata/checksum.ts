@@ -6,10 +6,7 @@ import type { MetadataState } from "./state.ts";
 /** Hashes of topics and brokers. These objects never change, so each one is hashed only once. */
 const known = new WeakMap<TopicImage | BrokerImage, number>();
 const OVERRIDABLE: readonly ConfigResourceType[] = ["broker", "group", "client-metrics"];
-/**
- * Sums of hashes are taken modulo this number. A JavaScript number could not represent larger sums exactly, and the result would depend on the order
- * of the hashes.
- */
+/** Modulus for sums of hashes. It keeps each sum exact in a JavaScript number, so that the order of addition does not matter. */
 const MODULUS = 2 ** 52;
 
 /** Returns the same number for equal states. Fast if few topics have changed since the last call. */

@@ -1,15 +1,15 @@
 /**
- * Encodes metadata commands and their replies as JSON, to send them between a broker and the controller. The format has no version of its own: the nodes
- * have agreed on a protocol version before, and nothing is stored in this format.
+ * Encodes metadata commands and their replies as JSON, to send them between a broker and the controller. The encoding needs no version
+ * field: it is never stored, and nodes agree on a protocol version when they connect.
  */
 import type { MetadataCommand, MetadataReply } from "./commands.ts";
 
 export const encodeCommand = (command: MetadataCommand): Uint8Array => encode(command);
 export const encodeReply = (reply: MetadataReply): Uint8Array => encode(reply);
 
-/** @throws {SyntaxError} */
+/** Decodes a command. @throws {SyntaxError} if the bytes are not JSON. */
 export const decodeCommand = (bytes: Uint8Array): MetadataCommand => decode(bytes) as MetadataCommand;
-/** @throws {SyntaxError} */
+/** Decodes a reply. @throws {SyntaxError} if the bytes are not JSON. */
 export const decodeReply = (bytes: Uint8Array): MetadataReply => decode(bytes) as MetadataReply;
 
 /** JSON key for the entries of a `Map`, because JSON has no map type. No command or reply has a field of this name. */

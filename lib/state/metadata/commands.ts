@@ -62,7 +62,7 @@ export interface BrokerToRegister {
   readonly endpoints: readonly EndpointImage[];
 }
 
-/** A running instance of a broker. Commands for an older instance have no effect. */
+/** Identifies one run of a broker by its broker epoch. Commands with the epoch of an earlier run have no effect. */
 export interface BrokerInstance {
   readonly id: NodeId;
   readonly brokerEpoch: number;
@@ -92,14 +92,14 @@ export interface Election extends PartitionKey {
 export type MetadataCommand =
   | { readonly kind: "createCluster"; readonly clusterId: Uuid; readonly features: ReadonlyMap<string, number> }
   | { readonly kind: "registerBroker"; readonly broker: BrokerToRegister }
-  /** Takes all partitions from these brokers, because they do not respond, cannot write, or are stopping. */
+  /** Removes brokers from all ISRs and moves their leaderships, because they do not respond, cannot write, or are stopping. */
   | { readonly kind: "fenceBrokers"; readonly brokers: readonly BrokerInstance[] }
   | { readonly kind: "unfenceBroker"; readonly broker: BrokerInstance }
   | { readonly kind: "changeInSync"; readonly leader: NodeId; readonly changes: readonly InSyncChange[] }
   /**
-   * Makes the first replica of each partition the leader. With `isUnclean`, makes any available replica the leader of partitions without a leader,
-   * which may lose records. If `partitions` is null, all partitions that need an election get one.
-   * @param isRetry whether an earlier attempt may have succeeded. An election that is no longer needed is then no error.
+   * Elects leaders for `partitions`, or for all partitions that need an election if it is null. Normally elects the preferred replica. With
+   * `isUnclean`, a leaderless partition gets any available replica, which may lose records.
+   * @param isRetry whether an earlier attempt may have succeeded. If so, an unneeded election counts as a success.
    */
   | {
     readonly kind: "electLeaders";
@@ -108,9 +108,9 @@ export type MetadataCommand =
     readonly isRetry?: boolean;
   }
   | { readonly kind: "createTopics"; readonly topics: readonly TopicToCreate[] }
-  /** @param isRetry whether an earlier attempt may have succeeded. A missing topic is then no error. */
+  /** Deletes topics. `isRetry` means that an earlier attempt may have succeeded, so a missing topic counts as a success. */
   | { readonly kind: "deleteTopics"; readonly topics: readonly TopicKey[]; readonly isRetry?: boolean }
-  /** @param isRetry whether an earlier attempt may have succeeded. Partitions that already exist are then no error. */
+  /** Adds partitions. `isRetry` means that an earlier attempt may have succeeded, so existing partitions count as a success. */
   | { readonly kind: "createPartitions"; readonly requests: readonly PartitionsToAdd[]; readonly isRetry?: boolean }
   | { readonly kind: "changeConfigs"; readonly changes: readonly ConfigsToChange[] }
   | { readonly kind: "reserveProducerIds"; readonly count: number }

@@ -1,4 +1,4 @@
-/** Handles the start, the loss and the return of brokers. Moves the leadership of partitions accordingly (KIP-500, KIP-966). */
+/** Registers, fences and unfences brokers, and moves partition leadership accordingly (KIP-500, KIP-966). */
 import { type NodeId, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Decision } from "../machine.ts";
 import type { BrokerInstance, BrokerToRegister } from "./commands.ts";
@@ -10,9 +10,10 @@ import type { MetadataRules } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
 
 /**
- * Registers a starting broker under a new epoch, so that late requests from its previous process can be rejected. If the broker restarted
- * before it was fenced, other in-sync replicas take over as leaders, because it may have lost unsynced records. The broker stays in the
- * ISR, because it still has all committed records, unless its data directory has changed.
+ * Registers a starting broker under a new epoch, so that late requests from its previous process can be rejected.
+ *
+ * If the broker is still a leader, another replica takes over where possible, because the restart may have lost unsynced records. Committed
+ * records survive a restart, so the broker is removed from the ISR only if its data directory has changed.
  */
 export function registerBroker(
   state: MetadataState,
@@ -37,7 +38,7 @@ export function registerBroker(
   };
 }
 
-/** Takes leadership and ISR membership from brokers. Ignores brokers that have started again or are already fenced. */
+/** Fences brokers: removes them from all ISRs and elects new leaders. Ignores brokers that have restarted or are already fenced. */
 export function fenceBrokers(
   state: MetadataState,
   brokers: readonly BrokerInstance[],
@@ -58,7 +59,7 @@ export function fenceBrokers(
   return { records: [...records, ...changed], reply: null };
 }
 
-/** Unfences a broker. The broker becomes the leader of each partition that has no leader, if it has all committed records of that partition. */
+/** Unfences a broker, and elects it as the leader of each leaderless partition for which it has all committed records. */
 export function unfenceBroker(state: MetadataState, broker: BrokerInstance, rules: MetadataRules): Decision<MetadataRecord, null> {
   if (!isCurrent(state, broker) || isActive(state, broker.id)) return { records: [], reply: null };
   const isAvailable = (id: NodeId) => id === broker.id || isActive(state, id);
@@ -88,9 +89,8 @@ export function changePartitions(
 }
 
 /**
- * Returns records that clear the eligible leader replicas (ELR) of the selected topics when `min.insync.replicas` changes. With a lower
- * value, the leader could commit records that these replicas lack. A partition with an empty ISR keeps its ELR, because it cannot commit
- * anything.
+ * Returns records that clear the eligible leader replicas (ELR) of the selected topics. Called when `min.insync.replicas` changes, because
+ * a lower value lets the leader commit records that these replicas lack. Skips partitions with an empty ISR, which cannot commit.
  */
 export function withoutEligible(state: MetadataState, isConcerned: (topic: TopicImage) => boolean): MetadataRecord[] {
   return changePartitions(state, (partition, topic) => {

@@ -1,4 +1,4 @@
-/** Features of Apache Kafka that clients and tools know, with the levels that this version supports. Source: KIP-584, KIP-848, KIP-890. */
+/** Kafka's feature flags, such as `group.version`, and the levels that Barnabas supports. Source: KIP-584, KIP-848, KIP-890. */
 import type { MetadataImage } from "./image.ts";
 
 /** Highest supported level of each feature, which is also its default. Level 0 switches a feature off. */

@@ -15,9 +15,9 @@ export interface BrokerImage {
   readonly endpoints: readonly EndpointImage[];
   /** Increases each time the broker starts. Requests with an older epoch are rejected. */
   readonly brokerEpoch: number;
-  /** Identifies the data directory. A broker that returns with another one has lost its data. */
+  /** Id of the broker's data directory. If a broker registers again with a different id, it has lost its data. */
   readonly directoryId: Uuid;
-  /** Whether the broker cannot be reached, cannot write, or is stopping. It then leads no partition, and none of its replicas is in sync. */
+  /** True if the broker is unreachable, cannot write, or is stopping. A fenced broker leads no partition and is in no ISR. */
   readonly fenced: boolean;
 }
 
@@ -47,7 +47,7 @@ export interface TopicImage {
   readonly configs: ReadonlyMap<string, string>;
 }
 
-/** Types of resources with settings. The broker with the name `""` stands for the defaults of all brokers. */
+/** Types of resources with settings. A broker resource with an empty name holds the defaults for all brokers. */
 export type ConfigResourceType = "topic" | "broker" | "group" | "client-metrics";
 
 export interface MetadataImage {
@@ -57,7 +57,7 @@ export interface MetadataImage {
   readonly brokers: ReadonlyMap<NodeId, BrokerImage>;
   readonly topics: ReadonlyMap<string, TopicImage>;
   topicById(topicId: Uuid): TopicImage | null;
-  /** Ids of deleted topics. At startup, a broker deletes the logs of these topics. It keeps logs of topics that it does not know. */
+  /** Ids of deleted topics. A broker deletes a local log only if its topic is listed here, not merely because the topic is unknown. */
   readonly deletedTopics: ReadonlySet<Uuid>;
   /** Returns the overrides of a broker, a group or client metrics. For topics, use `TopicImage.configs`. */
   configs(type: ConfigResourceType, name: string): ReadonlyMap<string, string>;

@@ -18,8 +18,8 @@ export function withInSync(partition: PartitionImage, isr: readonly NodeId[], mi
 }
 
 /**
- * Removes a replica that has lost its data from the ISR and the eligible leader replicas, so that it cannot be elected. Bumps the partition
- * epoch even if the replica was in neither list. This invalidates any pending request of the leader to add it to the ISR.
+ * Removes a replica that has lost its data from the ISR and the eligible leader replicas, so that it cannot be elected. Always bumps the
+ * partition epoch, to invalidate any pending request from the leader to add the replica to the ISR.
  */
 export function forgetReplica(partition: PartitionImage, id: NodeId, minInSync: number): PartitionImage {
   const { replicas, isr, elr, partitionEpoch } = partition;
@@ -29,8 +29,8 @@ export function forgetReplica(partition: PartitionImage, id: NodeId, minInSync: 
 }
 
 /**
- * Elects a leader if the current one is no longer in sync. Prefers in-sync replicas over eligible ones, and within these the first in the list of
- * replicas. Without a candidate, the partition has no leader (-1).
+ * Elects a new leader unless the current one is active and in sync. Chooses the first active replica in the ISR, or else the first active
+ * eligible leader replica, in assignment order. Sets the leader to -1 if there is no candidate.
  */
 export function electLeader(partition: PartitionImage, isActive: IsActive, minInSync: number): PartitionImage {
   const { leader, replicas, isr, elr } = partition;
@@ -63,8 +63,8 @@ function withLeader(partition: PartitionImage, leader: number): PartitionImage {
 }
 
 /**
- * Returns the eligible leader replicas for a new ISR. While the ISR is smaller than `min.insync.replicas`, no record is committed. Replicas that
- * leave the ISR therefore have all committed records until the ISR is large enough again.
+ * Returns the eligible leader replicas for a new ISR: its former members, as long as the ISR is below `min.insync.replicas`. Nothing is
+ * committed during that time, so they still have all committed records.
  */
 function eligible({ replicas, isr: before, elr }: PartitionImage, isr: readonly NodeId[], minInSync: number): readonly NodeId[] {
   if (isr.length >= Math.min(minInSync, replicas.length)) return [];

@@ -19,7 +19,7 @@ export class MetadataState implements MetadataImage {
   #names = new Map<Uuid, string>();
   /** Ids of the most recently deleted topics, oldest first. */
   #deletedTopics = new Set<Uuid>();
-  /** Topics by metric name: the topic name with `_` for each `.`. Two topics cannot have the same metric name. */
+  /** Topic names, keyed by the name with each `.` replaced by `_`. Detects topics whose metric names would collide. */
   #folded = new Map<string, string>();
   /** Overrides of brokers, groups and client metrics by type and name. Contains no empty maps. */
   #configs = new Map<ConfigResourceType, Map<string, ReadonlyMap<string, string>>>();

@@ -14,7 +14,7 @@ import { type StoredTransaction, TRANSACTION_STATES, type TransactionRecord } fr
 
 const VALUE_VERSION = 1;
 
-/** @throws {EncodeError} If a string is too long. */
+/** Encodes a record. @throws {EncodeError} If a string is too long. */
 export function encodeTransactionRecord({ transactionalId, value }: TransactionRecord): RecordBytes {
   const writer = new Writer(256);
   writer.int16(TRANSACTION_KEY_TYPE);

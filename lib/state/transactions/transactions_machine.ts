@@ -1,14 +1,12 @@
 /**
- * The state machine for the transactional ids of one `__transaction_state` partition. Each method takes a command or the time, and returns the
- * records to append, the replies to send and the markers to write. `coordinator/shard_host.ts` appends the records and calls `appended` when they are
- * durable.
+ * The state machine for the transactional ids of one `__transaction_state` partition. Each method takes a command or the time, and returns
+ * the records to append, the replies to send and the markers to write. `coordinator/shard_host.ts` appends the records and calls `appended`
+ * when they are durable. Source: KIP-98, KIP-360, KIP-890.
  *
- * A command changes the state at once. Replies and markers wait until the records are durable. Exception: if this node has the only replicas of this
- * log and of all partitions of the transaction, some of them need not wait. The node writes everything to its disk in order, so a crash cannot lose
- * these records and keep later ones.
+ * A command changes the state at once, but replies and markers wait until its records are durable. If this log and the transaction's
+ * partitions exist only on this node, markers and AddPartitionsToTxn replies can skip the wait, because the node writes to disk in order.
  *
- * Commands for a transaction that is ending wait until it has ended, where Apache Kafka returns CONCURRENT_TRANSACTIONS. Source: KIP-98, KIP-360,
- * KIP-890.
+ * While a transaction is ending, new commands for it are queued. Apache Kafka rejects them with CONCURRENT_TRANSACTIONS.
  */
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { Now } from "../groups/types.ts";
@@ -242,7 +240,7 @@ export class TransactionsMachine {
     this.#writeMarkers(context, transaction);
   }
 
-  /** Writes the markers when the decision to end the transaction is durable, or at once if all partitions are on the same disk as this log. */
+  /** Writes the markers once the commit or abort decision is durable. Does not wait if all partitions are on the same disk as this log. */
   #writeMarkers(context: StepContext, transaction: Transaction): void {
     const { stored } = transaction;
     const isEarly = this.#isOnSameDisk(stored.partitions);

@@ -2,7 +2,7 @@
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { AddPartitionsCommand, EndCommand, InitCommand, StoredTransaction, TransactionPartitions } from "./types.ts";
 
-/** Largest epoch. Clients never get it, so that the coordinator can always fence a producer with a higher one. */
+/** Largest producer epoch. It is never given to a client, so that the coordinator can always fence a producer by bumping its epoch. */
 const EPOCH_MAX = 2 ** 15 - 1;
 const NO_PARTITIONS: TransactionPartitions = new Map();
 
@@ -81,7 +81,9 @@ export function missingFrom({ state, partitions }: StoredTransaction, wanted: Tr
   return missing;
 }
 
-/** Aborts the transaction of a producer that is fenced or too slow. The higher epoch rejects its late batches. */
+/**
+ * Aborts the transaction of a producer that is fenced or has timed out. Bumps the epoch, so that the producer's late batches are rejected.
+ */
 export function abandoned(current: StoredTransaction, nowMs: number): StoredTransaction {
   const producerEpoch = Math.min(EPOCH_MAX, current.producerEpoch + 1);
   return { ...current, state: "PrepareAbort", producerEpoch, updatedMs: nowMs, version: 2 };

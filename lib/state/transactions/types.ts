@@ -33,7 +33,7 @@ export interface StoredTransaction {
   /** Wall clock ms. -1 if the transaction has not started. */
   readonly startedMs: number;
   readonly updatedMs: number;
-  /** `transaction.version`. With 2, the markers have a higher epoch than the records. */
+  /** Level of the feature `transaction.version` that the transaction uses. At level 2, its markers have a higher epoch than its records. */
   readonly version: number;
 }
 
@@ -93,7 +93,7 @@ export interface TransactionReply {
   readonly missing?: TransactionPartitions;
 }
 
-/** Markers to write, because the end of a transaction is durable. The coordinator adds its epoch. */
+/** A request to write a transaction's commit or abort marker to its partitions. The caller adds the coordinator epoch. */
 export interface MarkersToWrite extends Omit<TransactionMarker, "coordinatorEpoch"> {
   readonly transactionalId: string;
   readonly partitions: TransactionPartitions;
@@ -102,17 +102,19 @@ export interface MarkersToWrite extends Omit<TransactionMarker, "coordinatorEpoc
 export interface TransactionsAppend {
   readonly token: number;
   readonly records: readonly TransactionRecord[];
-  /** Replies and markers that need not wait until the records are durable. Send them when the records are in the log. */
+  /** Replies to send as soon as the records are appended, before they are durable. The same applies to `markers`. */
   readonly replies: TransactionsEffects["replies"];
   readonly markers: readonly MarkersToWrite[];
 }
 
-/** Work that the caller must do after a step, in the order of the fields. */
+/** Output of a step. The caller must handle the fields in the order in which they are declared. */
 export interface TransactionsEffects {
-  /** Call `appended` with the token when this is durable, in the order of the tokens. */
+  /**
+   * Records to append, or null. When they are durable, call `appended` with `append.token`. Report appends in the order of their tokens.
+   */
   readonly append: TransactionsAppend | null;
   readonly replies: readonly { readonly requestId: number; readonly reply: TransactionReply }[];
-  /** Call `step` with `markersWritten` when all partitions have the marker. */
+  /** Markers to write. When all partitions have a marker, call `step` with a `markersWritten` command. */
   readonly markers: readonly MarkersToWrite[];
   /** Monotonic time in milliseconds by which the caller must call `tick`. Null if no timer is running. */
   readonly wakeAt: number | null;

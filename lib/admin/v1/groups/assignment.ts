@@ -1,6 +1,6 @@
 /**
- * Reads the assigned partitions from a member's assignment. Returns null if the assignment is not in the format of Kafka's consumer
- * protocol. Kafka Connect, for example, uses its own.
+ * Decodes the partitions in a group member's assignment. Supports only Kafka's consumer protocol, not other formats such as Kafka
+ * Connect's.
  */
 import { ConsumerProtocolAssignment, DecodeError, decodePart, Reader } from "../../../protocol/mod.ts";
 

@@ -65,7 +65,7 @@ function consumerGroupOf({ groups, controller }: Services, groupId: string): Sho
   return { groupId, state: group.state, protocolType: "consumer", protocol: group.assignor, members };
 }
 
-/** @throws {Refused} if the group does not exist. */
+/** Returns a group that must exist. @throws {Refused} if it does not. */
 export function groupNamed(services: Services, groupId: string): ShownGroup {
   const group = groupOf(services, groupId);
   if (group === null) throw new Refused("GROUP_ID_NOT_FOUND", `There is no group "${groupId}": list them at /v1/groups`);

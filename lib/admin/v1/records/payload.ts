@@ -1,6 +1,6 @@
 /**
- * Converts keys and values between bytes and JSON: as text, JSON, hex or base64. Bytes that do not fit the requested format are returned in
- * another format.
+ * Converts record keys and values between bytes and the formats of the HTTP API: text, JSON, hex and base64. Falls back to another format
+ * if the bytes are not valid in the requested one.
  */
 import { z } from "@hono/zod-openapi";
 import { field } from "../params.ts";
@@ -10,7 +10,7 @@ export type Format = typeof FORMATS[number];
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const loose = new TextDecoder("utf-8", { ignoreBOM: true });
-/** Finds numbers with 16 or more digits. They could lose digits as JSON numbers, which are doubles. */
+/** Matches 16 or more digits in a row. `JSON.parse` could round such a number, so the value is returned as text. */
 const LONG_NUMBER = /\d{16}/;
 
 export const Payload = z.object({
@@ -21,10 +21,10 @@ export const Payload = z.object({
 }).openapi("Payload");
 
 /**
- * Converts a record's key or value for a JSON response.
- * @param wanted format of the result. `auto` chooses JSON for objects and arrays, and otherwise text. JSON falls back to text if the bytes
- * cannot be returned as JSON. Both fall back to base64 if the bytes are not UTF-8.
- * @param bytesMax longer values are truncated, and never returned as JSON.
+ * Converts a record's key or value for an HTTP response.
+ * @param wanted format of the result. `auto` means JSON for objects and arrays, and text for the rest. Invalid JSON is returned as text,
+ * and invalid UTF-8 as base64.
+ * @param bytesMax size at which the value is truncated. A truncated value is never parsed as JSON.
  */
 export function toPayload(bytes: Uint8Array | null, wanted: Format | "auto", bytesMax: number): z.output<typeof Payload> | null {
   if (bytes === null) return null;

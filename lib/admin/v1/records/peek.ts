@@ -1,7 +1,4 @@
-/**
- * Reads some records of a partition, limited by number and size. Reads like a consumer, but commits no offsets
- * and does not wait.
- */
+/** Reads one page of records from a partition, limited by count and size. Commits no offsets and does not wait for new records. */
 import { type Deadline, type Io, narrow } from "../../../io/mod.ts";
 import {
   AbortedTransactions,
@@ -52,7 +49,7 @@ export interface Peeked {
   readonly nextOffset: number;
 }
 
-/** Maximum number of reads per request. Many batches in a row can be without records, for example after compaction. */
+/** Maximum number of log reads per request. Bounds the work if a long run of batches has no records to return, as after compaction. */
 const READS_MAX = 64;
 const READ_BYTES = 256 * 1024;
 /** Maximum size of a decompressed batch, because a small batch can decompress to a very large one (HAZARDS N5). */

@@ -1,6 +1,6 @@
 /**
- * Writes a few records to a topic. Chooses partitions like a Kafka producer, writes one batch per partition and waits for the
- * acknowledgement. Not meant for large amounts.
+ * Writes the records of an HTTP request to a topic. Chooses partitions like a Kafka producer, writes one batch per partition and waits for
+ * the acknowledgement. Not meant for bulk loads.
  */
 import type { Services } from "../../../broker/mod.ts";
 import { murmur2, partitionOfHash } from "../../../client/mod.ts";
@@ -36,8 +36,8 @@ export interface ProduceOptions {
 }
 
 /**
- * Writes the records and returns one row per record, in the same order.
- * @throws {Refused} if the partition of any record does not exist, before anything is written.
+ * Writes the records and returns one result per record, in the same order.
+ * @throws {Refused} if a record names a partition that does not exist. Nothing is written in that case.
  */
 export async function produceRecords(
   services: Services,

@@ -19,7 +19,7 @@ export type Written =
   | { readonly ok: true; readonly baseOffset: number; readonly logAppendTimeMs: Int64 }
   | { readonly ok: false; readonly error: KafkaErrorName; readonly message: string | null; readonly recordErrors?: readonly RecordError[] };
 
-/** Writes the batch and waits for the acknowledgement. If a failed batch may have been written, its error has the HTTP status 504. */
+/** Writes the batch and waits for the acknowledgement. If the outcome is unknown, returns an error that maps to HTTP status 504. */
 export async function writeBatch(services: Services, batch: Batch, deadline: Deadline): Promise<Written> {
   const { topic: { name: topic }, partition } = batch;
   const leader = leaderOf(services, { topic, partition });
@@ -72,7 +72,7 @@ async function forward(
   };
 }
 
-/** Returns the result for an error after the append. For example, a new leader may have the records or not. */
+/** Returns the result for a batch that was appended but not acknowledged. Its records may or may not survive a leader change. */
 const unknownOutcome = (error: KafkaErrorName): Written => ({
   ok: false,
   error: error === "REQUEST_TIMED_OUT" ? error : "NOT_ENOUGH_REPLICAS_AFTER_APPEND",

@@ -220,7 +220,7 @@ export function topicRoutes(api: Api, { services }: AdminContext): void {
   }
 }
 
-/** Returns the only row in the result of a request for one topic. */
+/** Returns the single result of a controller request for one topic. */
 function first<T>(rows: readonly T[]): T {
   const [row] = rows;
   invariant(row !== undefined, "the controller returns one row per request");

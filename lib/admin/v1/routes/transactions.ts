@@ -47,7 +47,7 @@ const Aborted = z.object({ transactionalId, result: text("What was done", "abort
 export function transactionRoutes(api: Api, { services }: AdminContext): void {
   const { transactions, controller } = services;
 
-  /** @throws {Refused} if this node does not coordinate the transactional id, or does not know it. */
+  /** Returns the state of a transactional id. @throws {Refused} if the id is unknown or another node coordinates it. */
   const stored = (id: string): StoredTransaction => {
     const { error, stored } = transactions.describe(id);
     if (stored !== null) return stored;

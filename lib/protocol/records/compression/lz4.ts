@@ -1,7 +1,9 @@
 /**
- * Compresses and decompresses LZ4 frames (v1.6.x) as Kafka uses them (KIP-57). This is our own code, because no npm package both limits the
- * output before it allocates memory and works inside a compiled executable (docs/dependencies.md). The decoder supports everything except
- * dictionaries. The encoder writes independent blocks of 64 KiB, as the Java client does.
+ * Compresses and decompresses LZ4 frames (v1.6.x) as Kafka uses them (KIP-57). The decoder supports everything except dictionaries. The
+ * encoder writes independent blocks of 64 KiB, as the Java client does.
+ *
+ * We need a decoder that limits its output before allocating and that works in a compiled executable. No npm package does both
+ * (docs/dependencies.md).
  */
 import { CorruptRecords } from "../errors.ts";
 import { BoundedOutput } from "./output.ts";
@@ -22,7 +24,7 @@ function uint32le(bytes: Uint8Array, at: number): number {
   return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
 }
 
-/** @throws {CorruptRecords} @throws {DecompressionLimitExceeded} */
+/** Decompresses LZ4 frame data. @throws {CorruptRecords} @throws {DecompressionLimitExceeded} */
 export function decompressLz4(bytes: Uint8Array, maxOutputBytes: number): Uint8Array {
   if (uint32le(bytes, 0) !== MAGIC) corrupt("the data does not start with an LZ4 frame header");
   const flags = bytes[4] ?? 0;

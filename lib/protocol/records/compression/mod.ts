@@ -1,7 +1,6 @@
 /**
- * Compression types of record batches. All decoders limit their output before they allocate memory (HAZARDS N5). gzip and zstd use
- * node:zlib, because Bun's own functions have no such limit. node:zlib is loaded on first use, because loading takes longer than the rest
- * of the startup.
+ * Compresses and decompresses record data. All decoders limit their output before they allocate memory (HAZARDS N5). gzip and zstd use
+ * node:zlib, because Bun's own functions cannot limit their output. node:zlib is slow to load, so it is loaded on first use.
  */
 import { createRequire } from "node:module";
 import { once } from "../../once.ts";

@@ -19,7 +19,7 @@ function isXerial(bytes: Uint8Array): boolean {
   return true;
 }
 
-/** Returns the uncompressed length that a block declares, and the position after this length, where the compressed data starts. */
+/** Reads the header of a block. Returns the declared uncompressed length, and the position at which the compressed data starts. */
 function declared(block: Uint8Array): { readonly length: number; readonly elementsAt: number } {
   let length = 0;
   for (let i = 0; i < 5; i++) {
@@ -70,8 +70,9 @@ function decompressBlock(block: Uint8Array, maxOutputBytes: number): Uint8Array 
 }
 
 /**
+ * Decompresses Snappy data, with or without xerial's framing.
  * @throws {CorruptRecords}
- * @throws {DecompressionLimitExceeded} before memory beyond the limit is allocated.
+ * @throws {DecompressionLimitExceeded} if the output would exceed `maxOutputBytes`. Checked before allocating.
  */
 export function decompressSnappy(bytes: Uint8Array, maxOutputBytes: number): Uint8Array {
   if (!isXerial(bytes)) return decompressBlock(bytes, maxOutputBytes);

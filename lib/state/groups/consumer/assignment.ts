@@ -6,8 +6,9 @@ import type { Uuid } from "../../../protocol/ids.ts";
 import { includesAny, NO_PARTITIONS, type OwnedPartitions, type PartitionList, type Partitions, samePartitions } from "./partitions.ts";
 
 /**
- * `unrevoked`: the member must give up partitions before it gets its next assignment. `unreleased`: the member waits for partitions that others still
- * own. The numbers are those in Kafka's records.
+ * States of a member, with their codes in Kafka's records.
+ * - `unrevoked`: the member must give up partitions before it gets its next assignment.
+ * - `unreleased`: the member waits for partitions that other members still own.
  */
 export const MEMBER_STATES = { stable: 1, unrevoked: 2, unreleased: 3 } as const;
 export type MemberState = keyof typeof MEMBER_STATES;
@@ -51,7 +52,7 @@ export function reconcile(current: MemberAssignment, input: ReconcileInput): Mem
   return approachTarget(current, input);
 }
 
-/** Returns whether the member still uses partitions that it must give up. True if the request does not list the member's partitions. */
+/** Returns whether the member may still own a partition that it must give up. Assumes that it does if the request omits its partitions. */
 function stillOwns(revoking: OwnedPartitions, { reported }: ReconcileInput): boolean {
   return revoking.size > 0 && (reported === null || includesAny(revoking, reported));
 }

@@ -4,7 +4,7 @@
  */
 import type { GroupRecord } from "../types.ts";
 
-/** Kinds of records in the order in which Kafka loads them: a member must exist before its assignment. Tombstones need the reverse order. */
+/** Record kinds in the order that Kafka's loader requires, for example a member before its assignment. Tombstones use the reverse order. */
 const ORDER = [
   "group",
   "consumerMember",

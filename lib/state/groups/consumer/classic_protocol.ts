@@ -32,8 +32,8 @@ export function readSubscription(metadata: Uint8Array, topics: Topics): ClassicS
 }
 
 /**
- * Decodes the partitions in a member's assignment. Returns null if the assignment has another format, or contains data of the assignor, which a
- * consumer group cannot store.
+ * Decodes the partitions in a classic member's assignment. Returns null if the assignment is not in the consumer protocol's format, or if
+ * it has `userData`, which a KIP-848 group cannot store.
  */
 export function readAssignment(assignment: Uint8Array, topics: Topics): PartitionList | null {
   if (assignment.length === 0) return [];
@@ -41,7 +41,7 @@ export function readAssignment(assignment: Uint8Array, topics: Topics): Partitio
   return value === undefined || (value.userData?.length ?? 0) > 0 ? null : withIds(value.assignedPartitions, topics);
 }
 
-/** Encodes an assignment in the version of the member's subscription. @param metadata contains the subscription. */
+/** Encodes an assignment for a classic member. @param metadata the member's JoinGroup metadata, which determines the format version. */
 export function writeAssignment(partitions: PartitionList, metadata: Uint8Array, topics: Topics): Uint8Array {
   const version = readSubscription(metadata, topics)?.version ?? 0;
   const assignedPartitions = partitions.flatMap(({ topicId, partitions }) => {

@@ -141,14 +141,14 @@ export class ConsumerGroup {
     this.changes.add("consumerRegex", regex);
   }
 
-  /** Requests a new target assignment by raising the group epoch. Does nothing if this has already happened since the last target assignment. */
+  /** Requests a new target assignment by bumping the group epoch. Does nothing if one is already pending. */
   requestTarget(): void {
     if (this.epoch > this.targetEpoch) return;
     this.epoch++;
     this.changes.add("consumerGroup");
   }
 
-  /** Marks all records as outdated, so that the next append contains the whole group. */
+  /** Marks all of the group's records as dirty, so that the next append writes the whole group. */
   changeAll(): void {
     this.changes.add("consumerGroup");
     this.changes.add("consumerTarget");
@@ -190,7 +190,9 @@ export class ConsumerGroup {
     }
   }
 
-  /** Applies a record while the log is loaded. Some of a member's records may be missing, because compaction removes older ones. */
+  /**
+   * Applies a record while the log is loaded. Tolerates gaps left by compaction, such as an assignment without an earlier member record.
+   */
   replay(record: ConsumerGroupRecord): void {
     switch (record.kind) {
       case "consumerGroup":

@@ -15,7 +15,7 @@ import { saveAndReply } from "./save.ts";
 import { leaveTemporarily, replaceStatic } from "./static_member.ts";
 import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatReply, LEAVE_TEMPORARILY } from "./types.ts";
 
-/** Heartbeat interval of members that wait for partitions or for the next target assignment. Apache Kafka uses the normal interval for them, too. */
+/** Shorter heartbeat interval for members that wait for partitions or for a new target assignment. Apache Kafka has no such interval. */
 const WAITING_INTERVAL_MS = 500;
 
 export function heartbeatRefused(error: KafkaErrorName, message: string | null = null): ConsumerHeartbeatReply {
@@ -63,7 +63,10 @@ function refuseHeartbeat(
   return { error: "FENCED_MEMBER_EPOCH", message };
 }
 
-/** Returns whether a request has a valid epoch. The previous epoch is valid too if the member may have missed the last reply. */
+/**
+ * Returns whether the member epoch in a heartbeat is valid. The previous epoch is also accepted, in case the last reply was lost, but only
+ * if all partitions that the member reports are still assigned to it.
+ */
 function isCurrent({ epoch, previousEpoch, assigned }: MemberAssignment, received: number, owned: PartitionList | null): boolean {
   return received === epoch || (received < epoch && received === previousEpoch && owned !== null && includesAll(assigned, owned));
 }

@@ -81,8 +81,8 @@ export function replaceEmpty(context: StepContext, group: ConsumerGroup): void {
 }
 
 /**
- * Tries to downgrade the group when the static member `old` restarts with the classic protocol. This requires that `old` was the last
- * member with the KIP-848 protocol. Returns true if the group is now a classic group, which the client must then join.
+ * Downgrades the group to a classic group if its last KIP-848 member, the static member `old`, restarts with the classic protocol. Returns
+ * true if the group was downgraded. The client must then join the classic group.
  */
 export function becomesClassic(context: StepContext, group: ConsumerGroup, old: ConsumerMember, profile: Profile, topics: Topics): boolean {
   const members = [...group.members];
@@ -96,7 +96,7 @@ export function becomesClassic(context: StepContext, group: ConsumerGroup, old: 
 
 /**
  * Turns the group into a classic group if only members of the classic protocol remain. Returns whether the group was converted.
- * @param topics pass the cluster's topics to let the members keep their partitions. Null starts a rebalance instead.
+ * @param topics the cluster's topics. If they are given, members keep their partitions. Otherwise the group rebalances.
  */
 export function downgradeIfClassic(context: StepContext, group: ConsumerGroup, topics: Topics | null = null): boolean {
   const { groupId, epoch } = group;

@@ -11,7 +11,7 @@ export interface Refusal {
   readonly message: string;
 }
 
-/** Returns the group. Creates it if the member joins, or converts a classic group. */
+/** Returns the consumer group for a heartbeat, or an error. For a joining member, creates a missing group or converts a classic one. */
 export function openGroup(
   context: StepContext,
   { groupId, memberEpoch, clusterTopics }: ConsumerHeartbeatCommand,

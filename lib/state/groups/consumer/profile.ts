@@ -15,7 +15,7 @@ export interface Profile {
   readonly classic: ClassicMember | null;
 }
 
-/** Profile of a new member. Also used while the log is loaded, if only the assignment of a member has been read. */
+/** Default profile for a new member. During loading, also the placeholder for a member whose assignment record is read first. */
 export const UNKNOWN_PROFILE: Profile = {
   instanceId: null,
   rackId: null,

@@ -1,7 +1,6 @@
 /**
- * Gives each subscriber of a topic a contiguous range of partitions. If several topics have the same number of partitions and the same subscribers,
- * each member receives the same range of all of them, so that it can join records with equal keys. Existing members keep their order, so that ranges
- * move as little as possible. Source: KIP-848.
+ * Gives each subscriber of a topic a contiguous range of partitions. Topics with the same partition count and subscribers are split
+ * identically, which stream joins require. Existing members keep their order, so that ranges move as little as possible. Source: KIP-848.
  */
 import type { Uuid } from "../../../protocol/ids.ts";
 import { type AssignorInput, type AssignorMember, subscribersByTopic } from "./assignor.ts";

@@ -170,8 +170,8 @@ function storedAssignment(stored: Infer<typeof ConsumerGroupCurrentMemberAssignm
 }
 
 /**
- * Converts a record's partition list to `OwnedPartitions`. Older Kafka versions store no assignment epochs. These default to 0, which lets
- * the owner commit offsets with any earlier member epoch.
+ * Converts a record's partition list to `OwnedPartitions`. Records from older Kafka versions have no assignment epochs, so epoch 0 is used.
+ * The owner can then commit offsets with any earlier member epoch.
  */
 function owned(list: Infer<typeof ConsumerGroupCurrentMemberAssignmentValue>["assignedPartitions"]): OwnedPartitions {
   return new Map(list.map(({ topicId, partitions, assignmentEpochs }): [Uuid, ReadonlyMap<number, number>] => [

@@ -1,4 +1,4 @@
-/** Writes the changes of a consumer group, and sends replies when everything that they depend on is durable. */
+/** Writes the changes of a consumer group to the log, and delays replies until those changes are durable. */
 import type { KafkaErrorName } from "../../../protocol/errors.ts";
 import type { AppendCallback, StepContext } from "../state.ts";
 import type { GroupRecord, Reply, RequestId } from "../types.ts";
@@ -24,7 +24,7 @@ export function appendFor(context: StepContext, group: ConsumerGroup, records: r
   });
 }
 
-/** Writes all changes of the group, then replies. The reply also waits for earlier changes, because it may contain them. */
+/** Writes the group's changes, and replies when they are durable. Also waits for earlier appends, because the reply may reflect them. */
 export function saveAndReply<R extends Reply>(
   context: StepContext,
   group: ConsumerGroup,

@@ -32,7 +32,7 @@ export function replaceStatic(context: StepContext, group: ConsumerGroup, old: C
   return member;
 }
 
-/** Returns the same partitions with assignment epoch 0, because assignment epochs must not exceed the member's next epoch. */
+/** Returns the partitions with their assignment epochs reset to 0, because a static member that rejoins starts again at member epoch 0. */
 function sinceEpochZero(assigned: OwnedPartitions): OwnedPartitions {
   return new Map(
     [...assigned].map(([topicId, partitions]) => [topicId, new Map([...partitions.keys()].map((partition) => [partition, 0]))]),

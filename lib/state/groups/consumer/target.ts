@@ -14,7 +14,7 @@ import { uniformAssignor } from "./uniform_assignor.ts";
 
 const ASSIGNORS: Readonly<Record<AssignorName, Assignor>> = { uniform: uniformAssignor, range: rangeAssignor };
 
-/** Finds out whether the subscribed topics have changed, and demands a new target assignment if so. */
+/** Requests a new target assignment if the subscribed topics have changed. */
 export function considerTopics(group: ConsumerGroup, topics: Topics, now: Now): void {
   resolveRegexes(group, topics, now);
   group.topicsVersion = topics.version;

@@ -11,7 +11,7 @@ import type { PartitionList, Partitions } from "./partitions.ts";
 
 /** The topics of the cluster at the time of a command. */
 export interface Topics {
-  /** Changes with every change of a topic. Groups look for changes only if the version differs. */
+  /** Version of the topic metadata. It changes whenever any topic changes, so a group can skip its checks while the version is the same. */
   readonly version: number;
   readonly byName: ReadonlyMap<string, { readonly topicId: Uuid; readonly partitions: { readonly length: number } }>;
   /** Returns null if the topic does not exist. */
@@ -38,13 +38,16 @@ export interface ConsumerGroupSettings {
   readonly migration: { readonly upgrade: boolean; readonly downgrade: boolean };
 }
 
-/** Joins a group (epoch 0), reports that the member is alive, or leaves the group. Null fields have not changed since the last request. */
+/**
+ * A ConsumerGroupHeartbeat request, with which a member joins, stays in or leaves a group. Null fields are unchanged since its last
+ * request.
+ */
 export interface ConsumerHeartbeatCommand {
   readonly kind: "consumerHeartbeat";
   readonly requestId: RequestId;
   readonly groupId: string;
   readonly memberId: string;
-  /** Epoch of the member, 0 to join, `LEAVE` or `LEAVE_TEMPORARILY`. */
+  /** The member's current epoch, or one of three special values: 0 to join, `LEAVE` or `LEAVE_TEMPORARILY`. */
   readonly memberEpoch: number;
   readonly instanceId: string | null;
   readonly rackId: string | null;

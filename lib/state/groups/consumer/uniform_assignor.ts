@@ -1,7 +1,7 @@
 /**
- * Distributes partitions evenly, and moves as few as possible. If all members subscribe to the same topics, their numbers of partitions
- * differ by at most 1. Otherwise, no single move of a partition could make the distribution more even. Source: KIP-848, KIP-54 (sticky
- * assignments).
+ * Distributes partitions evenly, and moves as few as possible. If all members subscribe to the same topics, their partition counts differ
+ * by at most 1. With different subscriptions, partitions are moved until no single move improves the balance.
+ * Source: KIP-848, KIP-54 (sticky assignments).
  */
 import type { Uuid } from "../../../protocol/ids.ts";
 import { type AssignorInput, type AssignorMember, subscribersByTopic } from "./assignor.ts";
@@ -46,8 +46,8 @@ class Distribution {
   /** Number of partitions of each member. */
   readonly #loads: number[];
   /**
-   * Each member's even share of the partitions, or null if the members subscribe to different topics. A member keeps its previous
-   * partitions only up to this share, so that no partition moves twice.
+   * Maximum number of its previous partitions that a member may keep: an even share of all partitions. Null if subscriptions differ between
+   * members.
    */
   quota: Quota | null = null;
 

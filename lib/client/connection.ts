@@ -75,6 +75,8 @@ export class Connection {
     if (opened === null) throw new KafkaError("NETWORK_EXCEPTION", `Cannot connect to ${name}: the socket did not open`);
     try {
       opened.#versions = await owner.io.deadlines.guard(deadline, name, negotiate((version) => opened.#requestVersions(version)));
+      // The owner does not know this connection yet, so it has ignored `onClosed`.
+      if (opened.#closed !== null) throw opened.#closed;
       return opened;
     } catch (error) {
       opened.close(new KafkaError("NETWORK_EXCEPTION", `Cannot negotiate API versions with ${name}`, { cause: error }));
@@ -151,6 +153,8 @@ export class Connection {
     const { clientId, softwareVersion } = this.#owner;
     const request = { clientSoftwareName: "barnabas", clientSoftwareVersion: softwareVersion };
     return new Promise((resolve, reject) => {
+      // A broker that refuses clients closes their connections before the first request.
+      if (this.#closed !== null) return reject(this.#closed);
       this.send(
         (correlationId, writer) => encodeRequest(ApiVersions, { apiVersion: version, correlationId, clientId }, request, writer),
         {

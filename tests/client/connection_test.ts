@@ -256,3 +256,28 @@ test("reconnecting to an unreachable node uses exponential backoff, shared by al
   }
   expect(counts).toEqual([1, 2, 3, 4]);
 });
+
+test("a connection that the broker closes before the first request fails without waiting for a timeout", async () => {
+  using broker = await ScriptedBroker.start();
+  const closedAtOnce: Io["net"]["dial"] = (address, open, deadline) =>
+    io.net.dial(address, (socket) => {
+      const handler = open(socket);
+      handler.onClose(null);
+      return handler;
+    }, deadline);
+  await using cluster = openCluster({ ...io, net: { ...io.net, dial: closedAtOnce } }, { bootstrapServers: broker.address });
+  expect((await failureOf(cluster.clusterId(soon()))).message).toContain("was closed");
+});
+
+test("a connection that closes right after its ApiVersions response is replaced by a new one", async () => {
+  const unexpectedResponse = Uint8Array.of(0, 0, 0, 8, 0, 0, 0, 99, 0, 0, 0, 0);
+  using broker = await ScriptedBroker.start((request, broker) =>
+    request.api === ApiVersions && broker.of(ApiVersions).length === 1
+      ? [Buffer.concat([...broker.reply(request, { errorCode: 0, apiKeys: served({}) }), unexpectedResponse])]
+      : undefined
+  );
+  await using cluster = open(broker);
+  const deadline = soon();
+  expect(await cluster.retry(deadline, () => cluster.clusterId(deadline))).toBe("scripted");
+  expect(broker.of(ApiVersions)).toHaveLength(2);
+});

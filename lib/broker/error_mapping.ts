@@ -49,16 +49,13 @@ const CODES: Readonly<Record<Failure, Row>> = {
 export function kafkaErrorOf(error: unknown, family: ApiFamily = "other"): KafkaErrorName {
   if (error instanceof InvariantBroken) throw error;
   if (error instanceof OffsetOutOfRange) return "OFFSET_OUT_OF_RANGE";
-  if (error instanceof NotController && !error.outcomeUnknown) return "NOT_CONTROLLER";
+  if (error instanceof NotController && !error.outcomeUnknown && family !== "coordinator") return "NOT_CONTROLLER";
   if (error instanceof RecordsNotDeletable) return "POLICY_VIOLATION";
   return CODES[failureOf(error)][family];
 }
 
-/**
- * API keys of OffsetCommit, OffsetFetch, FindCoordinator, the classic group APIs, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, TxnOffsetCommit, DeleteGroups
- * and OffsetDelete.
- */
-const COORDINATOR_KEYS: ReadonlySet<number> = new Set([8, 9, 10, 11, 12, 13, 14, 15, 16, 24, 25, 26, 28, 42, 47]);
+/** API keys of the requests that group coordinators and transaction coordinators answer, and of FindCoordinator. */
+const COORDINATOR_KEYS: ReadonlySet<number> = new Set([8, 9, 10, 11, 12, 13, 14, 15, 16, 22, 24, 25, 26, 28, 42, 47, 68, 69]);
 
 export function apiFamilyOf(apiKey: number): ApiFamily {
   if (apiKey === 0) return "produce";
@@ -69,6 +66,15 @@ export function apiFamilyOf(apiKey: number): ApiFamily {
 /** Replaces REQUEST_TIMED_OUT with an error that clients expect from a group coordinator. */
 export const groupWriteError = (error: KafkaErrorName): KafkaErrorName =>
   error === "REQUEST_TIMED_OUT" ? CODES.unknownOutcome.coordinator : error;
+
+/**
+ * Returns the Kafka error for a producer id that could not be reserved. Like Apache Kafka, answers COORDINATOR_LOAD_IN_PROGRESS, because older
+ * Java producers stop after other errors. Rethrows unexpected exceptions.
+ */
+export function producerIdError(error: unknown): KafkaErrorName {
+  if (isUnexpected(error)) throw error;
+  return "COORDINATOR_LOAD_IN_PROGRESS";
+}
 
 /** Returns true if an exception is probably a bug, not a known failure such as a timeout. The caller then logs the stack trace. */
 export function isUnexpected(error: unknown): boolean {

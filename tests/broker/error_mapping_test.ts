@@ -29,7 +29,7 @@ describe("kafkaErrorOf()", () => {
     [EXPECTED[5]!.name, EXPECTED[5], ["REQUEST_TIMED_OUT", "KAFKA_STORAGE_ERROR", "COORDINATOR_NOT_AVAILABLE", "REQUEST_TIMED_OUT"]],
     [EXPECTED[6]!.name, EXPECTED[6], ["KAFKA_STORAGE_ERROR", "CORRUPT_MESSAGE", "NOT_COORDINATOR", "CORRUPT_MESSAGE"]],
     [EXPECTED[7]!.name, EXPECTED[7], ["OFFSET_OUT_OF_RANGE", "OFFSET_OUT_OF_RANGE", "OFFSET_OUT_OF_RANGE", "OFFSET_OUT_OF_RANGE"]],
-    ["NotController, not done", EXPECTED[8], ["NOT_CONTROLLER", "NOT_CONTROLLER", "NOT_CONTROLLER", "NOT_CONTROLLER"]],
+    ["NotController, not done", EXPECTED[8], ["NOT_CONTROLLER", "NOT_CONTROLLER", "COORDINATOR_NOT_AVAILABLE", "NOT_CONTROLLER"]],
     // The change is in the log, so another leader may still commit it.
     [
       "NotController, unknown",
@@ -61,11 +61,14 @@ describe("kafkaErrorOf()", () => {
     expect(named.filter(([, family]) => family === "coordinator").map(([name]) => name).sort()).toEqual([
       "AddOffsetsToTxn",
       "AddPartitionsToTxn",
+      "ConsumerGroupDescribe",
+      "ConsumerGroupHeartbeat",
       "DeleteGroups",
       "DescribeGroups",
       "EndTxn",
       "FindCoordinator",
       "Heartbeat",
+      "InitProducerId",
       "JoinGroup",
       "LeaveGroup",
       "ListGroups",

@@ -12,6 +12,7 @@ import {
   type InitProducerIdResponse,
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
+import { producerIdError } from "../error_mapping.ts";
 import { handler } from "../handler.ts";
 import { fencedError } from "../transaction_errors.ts";
 
@@ -25,7 +26,10 @@ export const initProducerId = handler<InitProducerIdRequest, InitProducerIdRespo
     if ((producerId === -1) !== (producerEpoch === -1)) return refusal("INVALID_REQUEST");
     if (transactionalId === "") return refusal("INVALID_REQUEST");
     if (transactionalId === null) {
-      return { throttleTimeMs: 0, errorCode: 0, producerId: await services.controller.nextProducerId(deadline), producerEpoch: 0 };
+      return await services.controller.nextProducerId(deadline).then(
+        (id) => ({ throttleTimeMs: 0, errorCode: 0, producerId: id, producerEpoch: 0 }),
+        (error: unknown) => refusal(producerIdError(error)),
+      );
     }
     if (transactionTimeoutMs <= 0 || transactionTimeoutMs > services.settings.transactionMaxTimeoutMs) {
       return refusal("INVALID_TRANSACTION_TIMEOUT");

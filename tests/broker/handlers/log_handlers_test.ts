@@ -1,4 +1,4 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { deleteRecords } from "../../../lib/broker/handlers/delete_records.ts";
 import { describeLogDirs } from "../../../lib/broker/handlers/describe_log_dirs.ts";
 import { describeProducers } from "../../../lib/broker/handlers/describe_producers.ts";
@@ -16,6 +16,7 @@ import {
   type ListOffsetsResponse,
   type OffsetForLeaderEpochResponse,
 } from "../../../lib/protocol/mod.ts";
+import { NotController } from "../../../lib/controller/mod.ts";
 import type { LocalPartition } from "../../../lib/replication/mod.ts";
 import { metadataDelta, metadataImage, topicImage } from "../../replication/metadata.ts";
 import { batch, LOG_SETTINGS, partitionState, SETTINGS } from "../../replication/partition_setup.ts";
@@ -186,6 +187,12 @@ describe("InitProducerId", () => {
     const setup = broker();
     expect(await init({}, setup)).toEqual(["NONE", 1_000, 0]);
     expect(await init({ producerId: 1_000, producerEpoch: 3 }, setup)).toEqual(["NONE", 1_001, 0]);
+  });
+
+  test("lets the producer try again if the cluster has no controller to reserve ids", async () => {
+    const setup = broker();
+    spyOn(setup.context(5).services.controller, "nextProducerId").mockRejectedValue(new NotController(null, false));
+    expect(await init({}, setup)).toEqual(["COORDINATOR_LOAD_IN_PROGRESS", -1, -1]);
   });
 
   test.each<[string, Parameters<typeof init>[0], string]>([

@@ -4,6 +4,7 @@ import { DeadlineExceeded, type Disk, type DiskFile, IoFailed } from "../../lib/
 import type { Entry, NodeId } from "../../lib/raft/types.ts";
 import { DataDirectoryRefused, DiskFull, type NodeStorage, openStorage, StorageFenced, type StorageHealth } from "../../lib/storage/mod.ts";
 import type { Uuid } from "../../lib/protocol/mod.ts";
+import { guardedDisk } from "../support/guarded_disk.ts";
 import { faultyDisk } from "./faulty_disk.ts";
 import { append, batch, deadline, DIRECTORY, durable, id, logSettings, memory, readAll, SETTINGS, testIo } from "./setup.ts";
 
@@ -473,3 +474,24 @@ function withSync(
     },
   };
 }
+
+test("a disk that hangs while appends wait for segment writes changes the health to stalled", async () => {
+  let responds = Promise.resolve();
+  const io = testIo(guardedDisk(memory(), { change: (work) => responds.then(work), read: (work) => work() }));
+  // Without background work, no segment is written. So the first record fills the memory.
+  const storage = await openStorage(io, { ...SETTINGS, syncStalledMs: 20, tailBytesMax: 1, tailBytesLimit: 1 }, DIRECTORY);
+  const log = storage.createLog(id(1), SMALL);
+  append(log, batch("fills the memory"));
+  await durable(log);
+  const { promise, resolve: resume } = Promise.withResolvers<void>();
+  responds = promise;
+  append(log, batch("waits"));
+  const health = (wanted: string) => new Promise<void>((resolve) => storage.onHealth(({ state }) => state === wanted && resolve()));
+  await health("stalled");
+  resume();
+  await health("ok");
+  expect(log.durableEndOffset).toBe(1);
+  storage.beginBackgroundWork();
+  await durable(log);
+  await storage.close(LATER);
+});

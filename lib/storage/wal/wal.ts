@@ -3,15 +3,15 @@
  * commit runs at a time. Raft's entries always join the next commit, so that a long queue of records cannot delay consensus (principle 8 in
  * docs/architecture.md). After a failed or hung sync, the node is fenced: it never syncs again (HAZARDS W1, W2).
  */
-import { Closed, type Deadline, DeadlineExceeded, type Io, IoFailed, Overloaded, type TimerHandle } from "../../io/mod.ts";
+import { Closed, type Deadline, DeadlineExceeded, type Io, IoFailed, Overloaded } from "../../io/mod.ts";
 import { Histogram } from "../../telemetry/mod.ts";
 import { StorageFenced } from "../errors.ts";
-import type { StorageHealth } from "../types.ts";
 import { CommitPacer } from "./commit_pacer.ts";
 import type { EntryBuffer } from "./entry.ts";
 import { alignFrame, type WalPosition } from "./frame.ts";
 import type { WalFile, WalFiles } from "./file.ts";
 import { GroupCommit, type Participant } from "./group_commit.ts";
+import { StallDetector } from "./stall_detector.ts";
 
 export interface WalSettings {
   readonly nodeId: number;
@@ -84,12 +84,10 @@ export class Wal {
   #running = false;
   #scheduled = false;
   readonly #pacer: CommitPacer;
-  #commitStartedAt = 0;
+  readonly #stalls: StallDetector;
   /** Duration of each commit in seconds: write and sync. */
   readonly commitSeconds = new Histogram();
   #writtenBytes = 0;
-  #watch: TimerHandle | null = null;
-  #health: StorageHealth["state"] = "ok";
   #fenced: StorageFenced | null = null;
   #closing = false;
   #drained: (() => void) | null = null;
@@ -108,6 +106,7 @@ export class Wal {
     this.#at = at;
     this.#host = host;
     this.#pacer = new CommitPacer(io, () => this.#pump());
+    this.#stalls = new StallDetector(io, settings.syncStalledMs, { changed: () => host.healthChanged(), probe: () => this.#pump(true) });
   }
 
   /** Position at which the next frame will be written. */
@@ -128,11 +127,11 @@ export class Wal {
     return this.#fenced;
   }
   get state(): "ok" | "stalled" | "failed" {
-    return this.#fenced !== null ? "failed" : this.#health === "stalled" ? "stalled" : "ok";
+    return this.#fenced !== null ? "failed" : this.#stalls.isStalled ? "stalled" : "ok";
   }
   /** Milliseconds since the current commit began, or 0 if there is none. */
   get runningMs(): number {
-    return this.#running ? this.#io.clock.mono() - this.#commitStartedAt : 0;
+    return this.#stalls.runningMs;
   }
 
   onPause(listener: (paused: boolean) => void): void {
@@ -204,8 +203,7 @@ export class Wal {
   async close(): Promise<void> {
     this.#closing = true;
     if (this.#fenced === null && (this.#running || this.#waiting())) await new Promise<void>((resolve) => this.#drained = resolve);
-    this.#watch?.cancel();
-    this.#watch = null;
+    this.#stalls.close();
     await this.#files.stop();
     if (this.#fenced === null) await this.#files.close(this.#file);
   }
@@ -240,13 +238,19 @@ export class Wal {
     this.#io.timers.soon(this.#start);
   }
 
-  #pump(): void {
+  /** Starts the next commit if possible. @param isProbe whether to start an empty commit if the waiting appends may not be committed yet. */
+  #pump(isProbe = false): void {
     if (this.#running || this.#fenced !== null) return;
     if (!this.#waiting()) return this.#drained?.();
     // Commit Raft's entries even when memory is full. Also commit if a caller waits for a queued entry, because that caller may block the segment
     // writes that would free memory.
     const mayCommit = this.#host.mayCommit() || this.#queue.some(({ isAwaited }) => isAwaited);
-    if (this.#urgent.isEmpty && (!mayCommit || this.#pacer.isTooEarly())) return;
+    if (this.#urgent.isEmpty && mayCommit && this.#pacer.isTooEarly()) return;
+    if (this.#urgent.isEmpty && !mayCommit) {
+      if (this.#host.refusesAppends()) return; // A full disk can block commits for days. Probes would use up its last space.
+      if (!isProbe) return this.#stalls.commitsBlocked();
+      this.#io.coveragePoint("storage.wal.probed");
+    }
     const group = mayCommit ? this.#queue.shift() ?? this.#newGroup() : this.#newGroup();
     if (!this.#urgent.isEmpty) {
       group.absorb(this.#urgent);
@@ -254,30 +258,32 @@ export class Wal {
       this.#urgent = this.#newGroup();
     }
     this.#running = true;
-    this.#commitStartedAt = this.#io.clock.mono();
-    this.#watch ??= this.#io.deadlines.wake({ op: "wal.stall", at: this.#commitStartedAt + this.#settings.syncStalledMs }, this.#looked);
     void this.#commit(group);
   }
 
   async #commit(group: GroupCommit): Promise<void> {
+    const startedAt = this.#io.clock.mono();
+    this.#stalls.commitStarted(startedAt);
     let written: { readonly byteLength: number; readonly next: WalPosition };
     try {
       written = await this.#write(group);
     } catch (error) {
       this.#running = false;
+      this.#stalls.commitEnded();
       if (error instanceof IoFailed && error.code === "ENOSPC") return this.#retryLater(group);
       this.#queue.unshift(group);
       return this.fence(describe(error));
     }
     this.#running = false;
+    this.#stalls.commitEnded();
     const now = this.#io.clock.mono();
-    this.commitSeconds.observe((now - this.#commitStartedAt) / 1000);
+    this.commitSeconds.observe((now - startedAt) / 1000);
     const { byteLength, next } = written;
-    this.#pacer.ended(this.#commitStartedAt, now, group.appends, byteLength + group.writtenAheadBytes);
+    this.#pacer.ended(startedAt, now, group.appends, byteLength + group.writtenAheadBytes);
     this.#writtenBytes += byteLength;
     if (this.#fenced !== null) return;
     this.#queuedBytes -= group.batchesBytes;
-    if (this.#health === "stalled") this.#setHealth("ok");
+    this.#stalls.diskResponded();
     // Update the position together with the callbacks, without `await` in between. Otherwise a checkpoint could record a position that the logs have not
     // reached.
     this.#at = next;
@@ -364,21 +370,6 @@ export class Wal {
     this.#io.coveragePoint("storage.wal.no_space");
     this.#queue.unshift(group);
     this.#host.outOfSpace();
-  }
-
-  readonly #looked = (): void => {
-    this.#watch = null;
-    if (!this.#running) return;
-    const stalledAt = this.#commitStartedAt + this.#settings.syncStalledMs;
-    if (this.#io.clock.mono() >= stalledAt) return this.#setHealth("stalled");
-    this.#watch = this.#io.deadlines.wake({ op: "wal.stall", at: stalledAt }, this.#looked);
-  };
-
-  #setHealth(state: "ok" | "stalled"): void {
-    if (this.#health === state) return;
-    this.#health = state;
-    if (state === "stalled") this.#io.coveragePoint("storage.wal.stalled");
-    this.#host.healthChanged();
   }
 
   /** Pauses or resumes producers, depending on how full the queue is. Never pauses while appends are refused, so that they fail fast. */

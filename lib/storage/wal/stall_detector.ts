@@ -1,0 +1,84 @@
+/**
+ * Detects that the disk of the write-ahead log does not respond: a group commit takes longer than `wal.sync.stall.ms`.
+ *
+ * No commit runs while the WAL waits for segment writes or a checkpoint. To distinguish a busy disk from one that hangs, the detector then
+ * requests empty commits (probes).
+ */
+import type { Io, TimerHandle } from "../../io/mod.ts";
+
+export interface StallEvents {
+  /** Called when `isStalled` has changed. */
+  changed(): void;
+  /** Called when the WAL must start a commit, even an empty one. */
+  probe(): void;
+}
+
+export class StallDetector {
+  readonly #io: Pick<Io, "clock" | "deadlines" | "coveragePoint">;
+  readonly #stalledMs: number;
+  readonly #events: StallEvents;
+  /** Start of the running commit, in monotonic milliseconds. Null between commits. */
+  #startedAt: number | null = null;
+  #stallTimer: TimerHandle | null = null;
+  #probeTimer: TimerHandle | null = null;
+  #isStalled = false;
+
+  constructor(io: Pick<Io, "clock" | "deadlines" | "coveragePoint">, stalledMs: number, events: StallEvents) {
+    this.#io = io;
+    this.#stalledMs = stalledMs;
+    this.#events = events;
+  }
+
+  get isStalled(): boolean {
+    return this.#isStalled;
+  }
+  /** Milliseconds since the running commit began, or 0 if there is none. */
+  get runningMs(): number {
+    return this.#startedAt === null ? 0 : this.#io.clock.mono() - this.#startedAt;
+  }
+
+  commitStarted(now: number): void {
+    this.#startedAt = now;
+    this.#probeTimer?.cancel();
+    this.#probeTimer = null;
+    // Many commits share one timer. When it fires, it checks the commit that runs at that time.
+    this.#stallTimer ??= this.#io.deadlines.wake({ op: "wal.stall", at: now + this.#stalledMs }, this.#check);
+  }
+
+  commitEnded(): void {
+    this.#startedAt = null;
+  }
+
+  /** Ends a stall. Call this after a successful commit. */
+  diskResponded(): void {
+    this.#set(false);
+  }
+
+  /** Schedules a probe. Call this when appends wait, but their commit may not start. */
+  commitsBlocked(): void {
+    this.#probeTimer ??= this.#io.deadlines.wake(this.#io.deadlines.in("wal.probe", this.#stalledMs / 2), () => {
+      this.#probeTimer = null;
+      this.#events.probe();
+    });
+  }
+
+  close(): void {
+    this.#stallTimer?.cancel();
+    this.#probeTimer?.cancel();
+  }
+
+  readonly #check = (): void => {
+    this.#stallTimer = null;
+    if (this.#startedAt === null) return;
+    const stalledAt = this.#startedAt + this.#stalledMs;
+    if (this.#io.clock.mono() >= stalledAt) return this.#set(true);
+    this.#stallTimer = this.#io.deadlines.wake({ op: "wal.stall", at: stalledAt }, this.#check);
+  };
+
+  #set(isStalled: boolean): void {
+    if (this.#isStalled === isStalled) return;
+    this.#isStalled = isStalled;
+    if (isStalled) this.#io.coveragePoint("storage.wal.stalled");
+    this.#events.changed();
+  }
+}

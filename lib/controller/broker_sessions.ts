@@ -34,6 +34,12 @@ export interface BrokerSessionsOptions {
 /** Delay before sessions are checked again, after fencing brokers or while this node has no Raft leader lease. */
 const RECHECK_MS = 100;
 
+/**
+ * Time in which the previous Raft leader must reply to the new one. Shorter than a session, because the previous leader has usually been
+ * silent for a whole election timeout already.
+ */
+const PREVIOUS_LEADER_MS = 300;
+
 const NEVER = { contactAt: -Infinity, heardAt: -Infinity };
 
 const log = logOf("controller");
@@ -69,7 +75,9 @@ export class BrokerSessions {
       if (fenced || id === raft.id) continue;
       const { contactAt, heardAt } = followers.find((follower) => follower.id === id) ?? NEVER;
       const isDown = this.#isDown(id);
-      const sessionEndsAt = isDown ? now : Math.max(contactAt, this.#sessions.get(id)!.startedAt) + sessionMs;
+      // `heardAt` is -Infinity only for the previous Raft leader, until its first reply. Its `contactAt` is then the time of the election.
+      const silenceMs = heardAt === -Infinity ? Math.min(sessionMs, PREVIOUS_LEADER_MS) : sessionMs;
+      const sessionEndsAt = isDown ? now : Math.max(contactAt + silenceMs, this.#sessions.get(id)!.startedAt + sessionMs);
       // A process may still run although its connections were closed. It must not answer consumers after others have taken over.
       const endsAt = isDown && this.#options.hasEnded(id) ? now : Math.max(sessionEndsAt, heardAt + leaseMs);
       if (endsAt <= now) ended.push({ id, brokerEpoch });

@@ -46,3 +46,20 @@ test("a controller that was paused itself does not fence the brokers that it has
   expect(fenced()).toEqual([]);
   await controller.close();
 });
+
+test("a new controller fences its silent predecessor without waiting for another whole session", async () => {
+  const { controller, followFrozen, time, settings: { raft, sessionMs }, fenced } = await withBrokers();
+  const pass = async (ms: number, isOver = () => false) => {
+    for (let left = ms; left > 0 && !isOver(); left -= 10) {
+      time.advance(10);
+      await turn();
+    }
+  };
+  followFrozen(2);
+  await pass(raft.electionMaxMs + 100, () => controller.core.role === "leader");
+  await pass(2 * raft.heartbeatMs);
+  expect([controller.core.role, fenced()]).toEqual(["leader", []]);
+  await pass(sessionMs / 2);
+  expect(fenced()).toEqual([2]);
+  await controller.close();
+});

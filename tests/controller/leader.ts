@@ -12,14 +12,14 @@ import { MemoryRaftStore } from "./memory_raft_store.ts";
 export async function leader() {
   const time = new ManualTime();
   const io: Io = { ...createMemoryIo({ onFatal: () => {} }), clock: time, timers: time, deadlines: time.deadlines };
-  const links = { connected: true, refuses: false };
+  const links = { connected: true, refuses: false, frozen: 0 };
   const downSince = new Map<NodeId, number>();
   const downListeners: ((node: NodeId) => void)[] = [];
   let receive: (message: Message) => void = () => {};
   const peers: Peers = {
     send: (message) => {
       const { from: to, to: from, term } = message;
-      if (!links.connected || downSince.has(message.to)) return;
+      if (!links.connected || downSince.has(message.to) || message.to === links.frozen) return;
       if (message.kind === "preVote") receive({ kind: "preVoteReply", from, to, term, granted: true, isEmpty: true });
       if (message.kind === "vote") receive({ kind: "voteReply", from, to, term, granted: true });
       if (message.kind !== "append") return;
@@ -46,5 +46,12 @@ export async function leader() {
     links.refuses = true;
     for (const listener of downListeners) listener(nodeId(id));
   };
-  return { controller, links, loseNode, refuseNode, time, settings };
+  /** Makes another node the leader, which sends one heartbeat and then no longer responds. */
+  const followFrozen = (id: number): void => {
+    const { term, lastIndex, commit } = controller.core;
+    const route = { from: nodeId(id), to: nodeId(1), term: term + 1 };
+    links.frozen = id;
+    receive({ kind: "append", ...route, prevIndex: lastIndex, prevTerm: term, entries: [], commit, sentAt: time.mono() });
+  };
+  return { controller, followFrozen, links, loseNode, refuseNode, time, settings };
 }

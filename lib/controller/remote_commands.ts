@@ -31,6 +31,8 @@ export interface CommandExecutor {
 }
 
 const PURPOSE = "commands";
+/** Longest timeout that fits into the int32 field of a command. Settings allow longer ones. */
+const BUDGET_MS_MAX = 2 ** 31 - 1;
 const log = logOf("controller");
 
 export class RemoteCommands implements PurposeHandler {
@@ -68,12 +70,13 @@ export class RemoteCommands implements PurposeHandler {
     const { deadlines, clock } = this.#network.context.io;
     const connection = this.#connections.get(controller);
     if (connection?.isOpen !== true) return Promise.reject(new NotController(controller, false));
-    const draft = { isDryRun, budgetMs: Math.max(1, Math.floor(deadline.at - clock.mono())), command: encodeCommand(command) };
+    const budgetMs = Math.min(BUDGET_MS_MAX, Math.max(1, Math.floor(deadline.at - clock.mono())));
+    const draft = { isDryRun, budgetMs, command: encodeCommand(command) };
     return deadlines.call<Executed<Kind>>(deadline, `node ${controller}`, (resolver) => {
       connection.request(Command, draft, ({ failure, isUnknown, leader, index, reply }) => {
         if (failure === null) return resolver.resolve({ index, reply: decodeReply(reply) as MetadataReplies[Kind] });
         if (failure === "overloaded") return resolver.reject(new Overloaded("metadata proposals", 0));
-        if (failure === "deadline") return resolver.reject(new DeadlineExceeded(deadline.op, "metadata", draft.budgetMs));
+        if (failure === "deadline") return resolver.reject(new DeadlineExceeded(deadline.op, "metadata", budgetMs));
         if (failure === "failed") {
           return resolver.reject(new Error(`Cannot change the metadata: see the log of node ${controller} for the cause`));
         }

@@ -83,8 +83,10 @@ export class Membership {
    */
   get #isWrong(): boolean {
     const image = this.#controller.image.brokers.get(this.#id);
-    return this.#brokerEpoch !== null && !this.#isReplaced && image?.brokerEpoch === this.#brokerEpoch &&
-      image.fenced === this.#isAvailable;
+    if (this.#isReplaced || image === undefined || image.brokerEpoch !== this.#brokerEpoch) return false;
+    // While the disk hangs, this node applies no metadata. The controller may have unfenced this broker since the last applied change.
+    const hasStalledDisk = !this.#isAvailable && !this.#isFull;
+    return hasStalledDisk || image.fenced === this.#isAvailable;
   }
 
   #check(): void {
@@ -113,9 +115,9 @@ export class Membership {
     const deadline = this.#io.deadlines.in("membership", COMMAND_MS);
     const resumeReads = isReturning ? null : this.#controller.readLease.suspend();
     try {
+      // Do not wait until this node has applied the change, because its disk may not respond.
       if (isReturning) await this.#controller.unfenceBroker(broker, deadline);
       else {
-        // Do not wait until this node has applied the change, because its disk may not respond.
         await this.#controller.fenceBrokers([{ ...broker, unlessNeeded: this.#isFull }], deadline, false);
         // With a full disk, the controller may have refused. The metadata will show whether this broker is fenced.
         this.#isReplaced = !this.#isAvailable && !this.#isFull;

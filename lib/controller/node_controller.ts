@@ -256,7 +256,7 @@ export class NodeController implements Controller, RaftHost {
     await this.#commands.run({ kind: "fenceBrokers", brokers }, deadline, false, untilVisible);
   }
   async unfenceBroker(broker: BrokerInstance, deadline: Deadline): Promise<void> {
-    await this.#commands.run({ kind: "unfenceBroker", broker }, deadline);
+    await this.#commands.run({ kind: "unfenceBroker", broker }, deadline, false, false);
   }
   async changeInSync(changes: readonly InSyncChange[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]> {
     return await this.#commands.run({ kind: "changeInSync", leader: this.#settings.nodeId, changes }, deadline);

@@ -86,6 +86,7 @@ export interface Controller {
   registerBroker(broker: BrokerRegistration, deadline: Deadline): Promise<number>;
   /** Fences brokers that cannot serve their partitions. Resolves when other brokers have taken over as leaders. */
   fenceBrokers(brokers: readonly BrokerInstance[], deadline: Deadline, untilVisible?: boolean): Promise<void>;
+  /** Unfences a broker. Resolves when the change is committed, even if this node has not applied it yet. */
   unfenceBroker(broker: BrokerInstance, deadline: Deadline): Promise<void>;
   /** Proposes new in-sync replicas for partitions that this node leads. Results have the order of `changes`. */
   changeInSync(changes: readonly InSyncChange[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]>;

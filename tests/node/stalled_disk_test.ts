@@ -1,6 +1,7 @@
 /** A node of a cluster whose disk does not respond. */
 import { expect, test } from "bun:test";
 import { Admin, Producer } from "../../lib/connect.ts";
+import type { Controller } from "../../lib/controller/mod.ts";
 import { TestCluster } from "../support/cluster.ts";
 
 /**
@@ -25,4 +26,18 @@ test("one stalled disk does not stop the cluster", async () => {
   resume();
   await cluster.until(({ topics }) => topics.get("orders")!.partitions.every(({ isr }) => isr.length === 3));
   await send("after");
+});
+
+test("a node whose disk stalls while it is being unfenced is fenced again", async () => {
+  await using cluster = await TestCluster.start({ settings: { "wal.sync.stall.ms": "100", "wal.sync.exit.ms": "600000" } });
+  const { controller, services: { io } } = cluster.node(cluster.controllerId);
+  const { id, brokerEpoch } = [...controller.image.brokers.values()].find((broker) => broker.id !== cluster.controllerId)!;
+  const untilFenced = ({ controller }: { controller: Controller }, fenced: boolean) =>
+    new Promise<void>((resolve) => controller.onApplied((_, { brokers }) => brokers.get(id)!.fenced === fenced && resolve()));
+  const unfenced = untilFenced({ controller }, true).then(() => untilFenced({ controller }, false));
+  // The node learns that it is fenced and asks to return. It cannot store the controller's answer, but still replies to heartbeats.
+  const stalled = untilFenced(cluster.node(id), true).then(() => cluster.stallDisk(id));
+  await controller.fenceBrokers([{ id, brokerEpoch }], io.deadlines.in("test", 10_000));
+  await Promise.all([stalled, unfenced]);
+  await untilFenced({ controller }, true);
 });

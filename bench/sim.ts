@@ -17,6 +17,7 @@ const REQUIRED: Readonly<Record<TierName, number | null>> = {
   cluster: 100,
   metadata: null,
   peers: null,
+  failover: null,
 };
 const WARM_UP_SEED = 1_000_001;
 const seconds = Number(process.argv[2] ?? 20);

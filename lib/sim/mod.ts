@@ -13,7 +13,7 @@
  * 7. The runner (`runner.ts`) repeats this for many seeds. The shrinker (`shrink.ts`) reduces a failing plan to its essential parts, which are saved as a
  *    *script* (`script.ts`).
  *
- * There are six kinds of simulation (*tiers*). Each runs another part of Barnabas:
+ * There are seven kinds of simulation (*tiers*). Each runs another part of Barnabas:
  *
  * | folder     | contents |
  * |------------|----------|
@@ -22,8 +22,8 @@
  * | `metadata` | tier: the cluster metadata on top of Raft |
  * | `storage`  | tier: partition logs and write-ahead log of one node, compared with the expected content |
  * | `broker`   | tier: a complete node with clients on other machines |
- * | `cluster`  | tier: three complete nodes that form a cluster, with the same clients |
- * | `workloads`, `oracles` | clients and invariants of the tiers broker and cluster |
+ * | `cluster`  | tier: three complete nodes that form a cluster, with the same clients. Also the tier `failover`: one node fails at a time, and clients must continue |
+ * | `workloads`, `oracles` | clients and invariants of the tiers broker, cluster and failover |
  * | `disk`, `net` | simulated disk with a page cache, simulated TCP network |
  *
  * docs/simulator.md describes the command line and how to add faults, workloads and oracles.

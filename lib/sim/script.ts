@@ -75,7 +75,7 @@ export function parseScript(text: string): Script {
   };
 }
 
-const TIER_NAMES: readonly TierName[] = ["raft", "peers", "metadata", "storage", "broker", "cluster"];
+const TIER_NAMES: readonly TierName[] = ["raft", "peers", "metadata", "storage", "broker", "cluster", "failover"];
 
 /** The field names of a fault kind, except `at` and `kind`. Lets the compiler check the names listed in `FAULTS`. */
 type FieldsOf<F, Kind> = F extends { readonly kind: infer Own } ? Kind extends Own ? Exclude<keyof F, "at" | "kind"> : never : never;

@@ -8,6 +8,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   raft: [122, 131, 317, 5117, 100894, 1795289553036, 1795313957265],
   metadata: [122, 131, 317, 1795289553036],
   peers: [],
+  failover: [],
   cluster: [18, 45, 47, 125, 1017, 2094, 100078, 8100386, 2052],
   storage: [
     25,

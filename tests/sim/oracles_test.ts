@@ -14,6 +14,7 @@ import type {
   Read,
 } from "../../lib/sim/mod.ts";
 import { judge, ORACLES } from "../../lib/sim/oracles/mod.ts";
+import { consumerWaits, producerWaits } from "../../lib/sim/oracles/waits.ts";
 
 /** Builds a history in which each operation is invoked when the previous one completes, unless it has its own times. */
 function history(...events: readonly (HistoryEvent | readonly HistoryEvent[])[]): readonly HistoryEvent[] {
@@ -647,4 +648,16 @@ test("a valid history with every kind of event passes all oracles", () => {
     finalRead(["b", "c"], { logStart: 1, reader: "start 2" }),
   );
   expect(judge(all)).toEqual([]);
+});
+
+test("producerWaits() reports records that failed or were acknowledged too late", () => {
+  const late = produced("late", 1, { invokedAt: 10, completedAt: 111 });
+  const events = history(produced("in time", 0, { invokedAt: 0, completedAt: 100 }), late, produced("failed", -1, { outcome: "failed" }));
+  expect(producerWaits(100)(events)).toEqual([expect.stringContaining("late, sent to t-0 at 10 ms"), expect.stringContaining("failed")]);
+});
+
+test("consumerWaits() reports acknowledged records that were first read too late, or never", () => {
+  const sent = [produced("a", 0), produced("b", 1), produced("c", 2)];
+  const events = history(sent, read("a", 0), read("a", 0, { completedAt: 500 }), read("b", 1));
+  expect(consumerWaits(100)(events)).toEqual([expect.stringMatching(/b, .* read after 499 ms/), expect.stringMatching(/c, .* never read/)]);
 });

@@ -20,7 +20,7 @@ test("wrongText() refuses a bug whose line is missing, occurs twice or is not ch
 });
 
 /** The first bug of each tier that the simulator finds within few seeds. */
-const quick = ["raft", "peers", "metadata", "storage", "broker", "cluster"].flatMap((tier) =>
+const quick = ["raft", "peers", "metadata", "storage", "broker", "cluster", "failover"].flatMap((tier) =>
   bugs.find((bug) => bug.tier === tier && (bug.seedsMax ?? SEEDS_MAX) <= 50) ?? []
 );
 

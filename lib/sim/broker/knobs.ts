@@ -72,7 +72,7 @@ const CHOICES: Readonly<Record<string, (draws: Draws) => number>> = {
 };
 
 /** Settings of every run. With few partitions and small files, a broker with little data starts fast. */
-const ALWAYS: Knobs = {
+export const ALWAYS: Knobs = {
   "offsets.topic.num.partitions": 2,
   "transaction.state.log.num.partitions": 2,
   "storage.walFileBytes": 256 * KIB,

@@ -16,6 +16,7 @@ import { Violation, World } from "../world.ts";
 import { workloadOf } from "../workloads/mod.ts";
 import type { Workload, WorkloadContext } from "../workloads/types.ts";
 import { ClusterChecks } from "../cluster/checks.ts";
+import { injectOneAtATime } from "../cluster/one_at_a_time.ts";
 import { withOutdatedReads } from "../cluster/outdated_reads.ts";
 import { heldForClients } from "./resource_leak_check.ts";
 import { networkOptionsOf } from "./knobs.ts";
@@ -82,6 +83,10 @@ export class BrokerRun {
     return this.#plan.faults.some(({ kind }) => kind === "drift");
   }
 
+  get #hasRecovered(): boolean {
+    return this.#nodes.areServing && this.#clusterChecks?.areInSync(this.#nodes.running) !== false;
+  }
+
   run(): RunResult {
     try {
       this.#runToEnd();
@@ -101,8 +106,9 @@ export class BrokerRun {
   }
 
   #runToEnd(): void {
-    const { horizonMs, faults } = this.#plan;
-    for (const fault of faults) this.#world.after(fault.at, `fault.${fault.kind}`, null, () => this.#apply(fault));
+    const { tier, horizonMs, faults } = this.#plan;
+    if (tier === "failover") injectOneAtATime(this.#world, faults, () => this.#hasRecovered, (fault) => this.#apply(fault));
+    else for (const fault of faults) this.#world.after(fault.at, `fault.${fault.kind}`, null, () => this.#apply(fault));
     this.#nodes.start();
     const all = this.#workloads.map(({ workload, context }) => this.#started(workload.run(context)));
     this.#world.run(horizonMs, () => this.#nodes.isGivenUp);

@@ -108,6 +108,12 @@ export class ClusterChecks {
     return [...node!.controller.image.topics.values()].every(({ partitions }) => partitions.every(({ leader }) => leader >= 0));
   }
 
+  /** Returns whether the newest metadata of the nodes lists all replicas as in sync. Other nodes may not have applied it yet. */
+  areInSync(nodes: readonly RunningNode[]): boolean {
+    const newest = nodes.map(({ controller }) => controller.image).reduce((a, b) => b.index > a.index ? b : a);
+    return [...newest.topics.values()].every(({ partitions }) => partitions.every(({ isr, replicas }) => isr.length === replicas.length));
+  }
+
   /** Returns why the cluster has not converged yet, for example "node 2 is fenced". Null if all nodes are healthy and in sync. */
   differenceOf(nodes: readonly RunningNode[]): string | null {
     const [first, ...others] = nodes;

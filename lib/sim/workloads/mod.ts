@@ -6,6 +6,7 @@ import { log } from "./log.ts";
 import { pipeline } from "./pipeline.ts";
 import { retention } from "./retention.ts";
 import { sequences } from "./sequences.ts";
+import { steady } from "./steady.ts";
 import { topics } from "./topics.ts";
 import { transactions } from "./transactions.ts";
 import type { Workload } from "./types.ts";
@@ -16,7 +17,7 @@ export const WORKLOADS: ReadonlyMap<string, Workload> = new Map(
 );
 
 /** Special workloads. Plans select each of them with its own probability, instead of picking them from `WORKLOADS`. */
-const OTHERS: readonly Workload[] = [elections, transactions, consumerGroups];
+const OTHERS: readonly Workload[] = [elections, transactions, consumerGroups, steady];
 
 /** Returns a workload by name. @throws {RangeError} if it does not exist. */
 export function workloadOf(kind: string): Workload {

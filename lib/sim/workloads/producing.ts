@@ -168,6 +168,10 @@ export class RecordingProducer {
       await this.#client.sleep(draws.float() * 2 * knob(context, "pauseMs"));
     }
     await Promise.all(inFlight);
+    await this.close();
+  }
+
+  async close(): Promise<void> {
     await this.#producer.close();
   }
 }

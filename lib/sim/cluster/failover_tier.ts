@@ -1,0 +1,77 @@
+/**
+ * The simulation of failovers (failover tier): a cluster with default timeouts, in which one node fails at a time. The cluster tier checks
+ * that a cluster recovers after its faults. This tier checks that clients continue during a fault.
+ */
+import { ALWAYS } from "../broker/knobs.ts";
+import { nodeName } from "../broker/names.ts";
+import { BrokerRun } from "../broker/run.ts";
+import type { Fault, Plan, Tier } from "../plan.ts";
+import { Draws } from "../random.ts";
+import { steady, STEADY_MS, WAIT_MS_MAX } from "../workloads/steady.ts";
+
+const NODES = 3;
+/** Time for the cluster to start, and for the clients to connect. */
+const FIRST_FAULT_AT_MS = 4_000;
+/** Every fault lasts longer than clients may wait. Some disks stall for longer than `wal.sync.exit.ms`, so that their node ends itself. */
+const FAULT_MS = [WAIT_MS_MAX + 2_000, 12_000] as const;
+/** Longest time between two faults. Long enough for the election of the preferred leaders. */
+const PAUSE_MS_MAX = 7_000;
+
+type Make = (draws: Draws, at: number, forMs: number) => readonly Fault[];
+
+const ofNode = (kind: "kill" | "powerLoss" | "stop" | "pause" | "syncStalls"): Make => (draws, at, forMs) => [
+  { kind, at, node: 1 + draws.below(NODES), forMs },
+];
+
+/** Cuts the links between a node and `count` other nodes: incoming data, outgoing data or both. */
+const cut = (count: number): Make => (draws, at, forMs) => {
+  const first = draws.below(NODES);
+  const [node, ...others] = Array.from({ length: 1 + count }, (_, next) => nodeName(1 + (first + next) % NODES)) as [string, ...string[]];
+  const directions = draws.pick(["in", "out", "both"]);
+  return others.flatMap((other): readonly Fault[] => [
+    ...(directions === "in" ? [] : [{ kind: "cut", at, from: node, to: other, forMs } as const]),
+    ...(directions === "out" ? [] : [{ kind: "cut", at, from: other, to: node, forMs } as const]),
+  ]);
+};
+
+const FAULTS: readonly Make[] = [
+  ofNode("kill"),
+  ofNode("powerLoss"),
+  ofNode("stop"),
+  ofNode("pause"),
+  ofNode("syncStalls"),
+  cut(1),
+  cut(2),
+];
+
+function drawFaults(draws: Draws): readonly Fault[] {
+  // Half of the runs repeat one kind of fault.
+  const kinds = draws.chance(0.5) ? FAULTS : [draws.pick(FAULTS)];
+  const faults: Fault[] = [];
+  for (let at = FIRST_FAULT_AT_MS + draws.below(1_000); at + FAULT_MS[0] < STEADY_MS;) {
+    const forMs = Math.round(draws.between(...FAULT_MS));
+    faults.push(...draws.pick(kinds)(draws, at, forMs));
+    // Without a pause, the next fault starts as soon as all replicas are in sync again.
+    at += forMs + (draws.chance(0.6) ? 0 : draws.below(PAUSE_MS_MAX));
+  }
+  return faults;
+}
+
+export const failoverTier: Tier = {
+  name: "failover",
+
+  plan(seed: number): Plan {
+    return {
+      tier: "failover",
+      seed,
+      horizonMs: STEADY_MS,
+      nodes: NODES,
+      // A lost packet can delay a client for seconds, however fast the cluster is.
+      knobs: { ...ALWAYS, "net.lossShare": 0 },
+      workloads: [steady.plan(new Draws(seed, "plan/steady"))],
+      faults: drawFaults(new Draws(seed, "plan/faults")),
+    };
+  },
+
+  run: (plan, trace = false) => new BrokerRun(plan, trace).run(),
+};

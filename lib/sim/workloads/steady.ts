@@ -1,0 +1,86 @@
+/**
+ * One producer for each partition sends records at a steady rate, and a member of a consumer group reads them. Neither may wait for long:
+ * the cluster must continue while one of its nodes has failed.
+ */
+import { openConsumer } from "../../client/mod.ts";
+import { COMPRESSION_TYPES } from "../../protocol/mod.ts";
+import { namedOracles, RECORD_ORACLES } from "../oracles/mod.ts";
+import { consumerWaits, producerWaits } from "../oracles/waits.ts";
+import { type Client, NO_RESTARTS, runAlongside, runClient } from "./client.ts";
+import { clientOptions, knob } from "./knobs.ts";
+import { RecordingProducer } from "./producing.ts";
+import { readOwnTopic, recordRead } from "./reading.ts";
+import { type Budget, runClients } from "./run_clients.ts";
+import { createTopic } from "./set_up.ts";
+import type { Workload } from "./types.ts";
+
+const KIND = "steady";
+const TOPIC = KIND;
+const GROUP = "steady-readers";
+const PARTITIONS = 3;
+/** Time for which the producers send records. */
+export const STEADY_MS = 45_000;
+/** Clients detect a frozen node only by this timeout. */
+const REQUEST_TIMEOUT_MS = 2_000;
+/**
+ * Longest time from sending a record to its acknowledgement, and from there until the consumer has read it. Allows two request timeouts,
+ * because a client may also send its metadata request to a frozen node.
+ */
+export const WAIT_MS_MAX = 5_000;
+
+export const steady: Workload = {
+  kind: KIND,
+
+  plan(draws) {
+    const pauseMs = Math.round(draws.skewed(100, 500));
+    return {
+      kind: KIND,
+      clients: PARTITIONS,
+      operations: Math.ceil(STEADY_MS / pauseMs),
+      knobs: {
+        ...{ partitions: PARTITIONS, pauseMs, valueBytes: 50, lingerMs: 0, batchBytes: 16_384, bufferBytes: 1_000_000, inFlightMax: 5 },
+        ...{ acks0Share: 0, acks1Share: 0, plainShare: 0, compression: COMPRESSION_TYPES.indexOf("none"), deliveryTimeoutMs: 60_000 },
+        ...{ requestTimeoutMs: REQUEST_TIMEOUT_MS, connectTimeoutMs: 1_000, retryBackoffMs: 100 },
+        ...{ metadataMaxAgeMs: 300_000, connectionsMaxIdleMs: 300_000 },
+      },
+    };
+  },
+
+  async run(context) {
+    await runClient(context, "steady-maker", (client) => createTopic(client, TOPIC, knob(context, "partitions")));
+    await runAlongside(
+      (isOver) => [runClient(context, "steady-member", (client) => consume(client, isOver))],
+      () => runClients(context, "steady-producer", produce, { restarts: NO_RESTARTS }),
+    );
+  },
+
+  finish: readOwnTopic,
+
+  oracles: [...namedOracles(RECORD_ORACLES), producerWaits(WAIT_MS_MAX), consumerWaits(WAIT_MS_MAX)],
+};
+
+/** Sends records without waiting for earlier ones, so that the history has a record for every moment of a failure. */
+async function produce(client: Client, budget: Budget, index: number): Promise<void> {
+  const { context } = client;
+  const producer = new RecordingProducer(client);
+  const sent: Promise<void>[] = [];
+  while (budget.left-- > 0) {
+    sent.push(producer.send(TOPIC, index % knob(context, "partitions")));
+    await client.sleep(knob(context, "pauseMs"));
+  }
+  await Promise.all(sent);
+  await producer.close();
+}
+
+/** Reads until the producers have ended, and then for as long as the last record may take. */
+async function consume(client: Client, isOver: () => boolean): Promise<void> {
+  const { context, io, world } = client;
+  const consumer = openConsumer(io, { ...clientOptions(context), groupId: GROUP, autoOffsetReset: "earliest", autoCommitIntervalMs: 500 });
+  consumer.subscribe([TOPIC]);
+  for (let endsAt = Infinity; world.now < endsAt;) {
+    const invokedAt = world.now;
+    for (const record of await consumer.poll(1_000)) recordRead(client, record, GROUP, invokedAt);
+    if (isOver()) endsAt = Math.min(endsAt, world.now + WAIT_MS_MAX);
+  }
+  await consumer.close();
+}

@@ -1,0 +1,31 @@
+/** Planted bugs that lose no data, but let clients wait for as long as a node has failed. */
+import type { PlantedBug } from "./types.ts";
+
+const tier = "failover";
+
+export const PLANTED: readonly PlantedBug[] = [
+  {
+    name: "the controller never fences a broker that is silent",
+    tier,
+    file: "lib/controller/broker_sessions.ts",
+    line: "Math.max(contactAt + silenceMs, this.#sessions.get(id)!.startedAt + sessionMs);",
+    wrong: "Infinity;",
+    seedsMax: 20,
+  },
+  {
+    name: "a broker with a stalled disk keeps its partitions",
+    tier,
+    file: "lib/node_cluster.ts",
+    line: "membership.setAvailable(isResponding && !isSpared(),",
+    wrong: "membership.setAvailable(!isSpared(),",
+    seedsMax: 100,
+  },
+  {
+    name: "a follower that its leader cannot reach stays in sync",
+    tier,
+    file: "lib/replication/follower_sender.ts",
+    line: "      this.#isUnreachable = true;\n",
+    wrong: "",
+    seedsMax: 100,
+  },
+];

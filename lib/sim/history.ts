@@ -17,8 +17,8 @@ interface Operation {
   /** Name of the client process. A restarted client gets a new name. */
   readonly client: string;
   /**
-   * Time at which the client sent the request. A `Read` event may use the consumer's start time instead, because a consumer does not report
-   * when it fetched a record.
+   * Time at which the client sent the request. For a `Read` event, this may be the time at which the consumer started, because a consumer
+   * does not report when it fetched a record.
    */
   readonly invokedAt: number;
   /** Time at which the client got the response, or gave up. */
@@ -55,7 +55,7 @@ export interface Produced extends Operation, PartitionId {
    * order of sending.
    */
   readonly singleInFlight?: boolean;
-  /** Name of the transaction to which the record belongs. `outcome` and `completedAt` are those of the transaction. */
+  /** Name of the record's transaction, if any. If set, `outcome` and `completedAt` describe the whole transaction. */
   readonly transaction?: string;
 }
 
@@ -87,7 +87,7 @@ export interface LogStartSeen extends Operation, PartitionId {
 export interface Assigned extends Operation {
   readonly kind: "assigned";
   readonly group: string;
-  /** Member id, or the instance id for a static member, whose member id changes with each restart. */
+  /** Stable name of the member: the instance id of a static member, otherwise the member id. */
   readonly member: string;
   /** Group generation, or -1 with the consumer protocol (KIP-848). With that protocol, `partitions` lists only newly added partitions. */
   readonly generation: number;
@@ -116,7 +116,7 @@ export interface Committed extends Operation, PartitionId {
   readonly generation: number;
   readonly offset: number;
   readonly outcome: RequestOutcome;
-  /** Name of the transaction to which the offset belongs. `outcome` and `completedAt` are those of the transaction. */
+  /** Name of the transaction that commits the offset, if any. If set, `outcome` and `completedAt` describe the whole transaction. */
   readonly transaction?: string;
 }
 

@@ -1,6 +1,6 @@
 /**
- * A simulated machine: a disk, a network address, a clock that drifts and jumps, and at most one process. Disk and address outlive the process.
- * `start()` gives each process its own `Io`. After the end of a process its callbacks never run, and its calls have no effect.
+ * A simulated machine: a disk, a network address, a clock that drifts and jumps, and at most one process. Disk and address outlive the
+ * process. `start()` gives each process its own `Io`. After the end of a process its callbacks never run, and its calls have no effect.
  */
 import { type Clock, createCpu, createDeadlines, type Io, type Timer, type Timers } from "../io/mod.ts";
 import type { SimDisk } from "./disk/types.ts";

@@ -1,17 +1,19 @@
 /**
- * Deterministic simulation of Barnabas. A whole broker, or a part of it, runs in one process with simulated clocks, disks and networks that fail. Virtual
- * time makes 20 simulated seconds pass in milliseconds, and a seed reproduces every run event by event.
+ * Deterministic simulation of Barnabas. A whole broker, or a part of it, runs in one process with simulated clocks, disks and networks that
+ * fail. Virtual time makes 20 simulated seconds pass in milliseconds, and a seed reproduces every run event by event.
  *
  * How a run works:
  * 1. The *seed* determines the *plan* (`plan.ts`): settings (*knobs*), *workloads* and *faults* with their times.
  * 2. The *world* (`world.ts`) runs the plan. It keeps the virtual clock and a queue of events, and runs one event after the other.
- * 3. Each simulated *machine* (`machine.ts`) has a clock, a disk and a network address. It gives the broker an `Io`, the interface through which the
- *    broker reaches the outside world, so the code of the broker runs unchanged.
- * 4. Fault injection: processes are killed, machines lose power, disks and networks fail. At the *horizon*, a time in the plan, all faults end.
- * 5. The clients of the workloads record a *history* (`history.ts`): when they invoked each operation, when it completed, and with which outcome.
+ * 3. Each simulated *machine* (`machine.ts`) has a clock, a disk and a network address. It gives the broker an `Io`, the interface through
+ *    which the broker reaches the outside world, so the code of the broker runs unchanged.
+ * 4. Fault injection: processes are killed, machines lose power, disks and networks fail. At the *horizon*, a time in the plan, all faults
+ *    end.
+ * 5. The clients of the workloads record a *history* (`history.ts`): when they invoked each operation, when it completed, and with which
+ *    outcome.
  * 6. *Oracles* check rules that must always be true, some during the run and some on the history. The first *violation* ends the run.
- * 7. The runner (`runner.ts`) repeats this for many seeds. The shrinker (`shrink.ts`) reduces a failing plan to its essential parts, which are saved as a
- *    *script* (`script.ts`).
+ * 7. The runner (`runner.ts`) repeats this for many seeds. The shrinker (`shrink.ts`) reduces a failing plan to its essential parts, which
+ *    are saved as a *script* (`script.ts`).
  *
  * There are seven kinds of simulation (*tiers*). Each runs another part of Barnabas:
  *
@@ -22,7 +24,7 @@
  * | `metadata` | tier: the cluster metadata on top of Raft |
  * | `storage`  | tier: partition logs and write-ahead log of one node, compared with the expected content |
  * | `broker`   | tier: a complete node with clients on other machines |
- * | `cluster`  | tier: three complete nodes that form a cluster, with the same clients. Also the tier `failover`: one node fails at a time, and clients must continue |
+ * | `cluster`  | tiers `cluster` (three complete nodes with the same clients) and `failover` (clients continue while one node fails) |
  * | `workloads`, `oracles` | clients and invariants of the tiers broker, cluster and failover |
  * | `disk`, `net` | simulated disk with a page cache, simulated TCP network |
  *

@@ -89,8 +89,8 @@ export type NetFault =
   | Timed & Lasting & { readonly kind: "throttle"; readonly from: string; readonly to: string; readonly bytesPerMs: number };
 
 /**
- * Isolates the next elected Raft leader from all other nodes after it has sent `messages` messages. At that moment, the previously isolated
- * leader, if any, is reconnected.
+ * Isolates the next elected Raft leader from all other nodes once it has sent `messages` messages. If an earlier fault of this kind still
+ * isolates a leader, that isolation ends at the same moment.
  */
 export type LeaderFault = Timed & Lasting & { readonly kind: "leaderCut"; readonly messages: number };
 

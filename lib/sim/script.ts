@@ -1,6 +1,6 @@
 /**
- * A script is a saved plan that reproduces a violation: a JSON file that people can read and edit, with one fault on each line.
- * `parseScript` therefore checks every field.
+ * A script is a saved plan that reproduces a violation: a JSON file with one fault on each line. People may edit scripts by hand, so
+ * `parseScript` checks every field.
  */
 import type { Fault, Plan, TierName, WorkloadPlan } from "./plan.ts";
 

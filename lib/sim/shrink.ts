@@ -100,7 +100,7 @@ class Search {
   }
 }
 
-/** Precision of the binary search for the shortest fault period that still fails. A node takes longer than this just to start. */
+/** Precision of the binary search for the shortest fault period with which the plan still fails. */
 const HORIZON_STEP_MS = 50;
 
 async function shortenHorizon(search: Search): Promise<void> {

@@ -177,7 +177,10 @@ export class World {
 const never = () => false;
 export const stackOf = (error: unknown): string => error instanceof Error ? error.stack ?? error.message : String(error);
 
-/** A binary heap, ordered by due time and sequence number. A separate array holds the due times, because reading them from the events is slower. */
+/**
+ * A binary heap, ordered by due time and sequence number. A separate array holds the due times, because reading them from the events is
+ * slower.
+ */
 class Heap {
   readonly #events: ScheduledEvent[] = [];
   #times = new Float64Array(HEAP_FIRST);

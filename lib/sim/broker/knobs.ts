@@ -101,8 +101,8 @@ export function drawKnobs(draws: Draws): Knobs {
 }
 
 /**
- * Number of connections that the clients may need at the same time. `max.connection.creation.rate` is raised to allow this many within one
- * idle timeout. Otherwise the broker would close the first connections before accepting the last, and the clients would never finish.
+ * Number of connections that the clients may need at the same time. The connection rate limit is raised so that this many can open within
+ * one idle timeout. With a lower limit, the first connections would be closed as idle before the last ones are accepted.
  */
 const CONNECTIONS_WANTED = 30;
 

@@ -88,7 +88,7 @@ export class Nodes {
     }
   }
 
-  /** Handles a metadata change. If the leader of a changed partition is scheduled to crash after the next election, triggers that crash. */
+  /** Triggers the pending "crash after the next election" fault, if any, on each node that leads a partition in this metadata change. */
   #changed({ topicsChanged }: MetadataDelta): void {
     const leaders = new Set(topicsChanged.flatMap(({ partitions }) => partitions.map(({ leader }) => leader)));
     for (const [at, { targetedFaults }] of this.#nodes.entries()) if (leaders.has(at + 1)) targetedFaults.partitionsChanged();
@@ -121,7 +121,7 @@ export class Nodes {
     return () => this.#nodes.every(({ supervised }, at) => supervised.starts > before[at]! && supervised.isSettled);
   }
 
-  /** Returns whether enough disks have the record with this marker, so that it would survive a power loss now. */
+  /** Returns whether the record that contains the unique text `marker` is on enough disks to survive a power loss now. */
   isDurable(marker: string): boolean {
     let copies = 0;
     for (const { disk } of this.#nodes) if (disk.isDurable(marker)) copies++;
@@ -149,7 +149,7 @@ const PROCESS_FAULTS: ReadonlySet<string> = new Set<ProcessFault["kind"]>(["kill
 const isOfProcess = (fault: ProcessFault | DiskFault): fault is ProcessFault => PROCESS_FAULTS.has(fault.kind);
 
 /**
- * Returns whether the `bitRot` fault may corrupt this file. Only topic data qualifies: corruption elsewhere would just prevent the broker
- * from starting or, at the end of the write-ahead log, look like a torn write.
+ * Returns whether the `bitRot` fault may corrupt this file: true only for topic data. Corruption at the end of the write-ahead log would
+ * look like a torn write, and corruption in other files would just keep the broker from starting.
  */
 const canRot = (path: string): boolean => path.includes("/topics/");

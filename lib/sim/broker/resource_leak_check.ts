@@ -10,7 +10,7 @@ import { Violation } from "../world.ts";
 const PARTIAL_REQUESTS = "bytes of incomplete requests";
 /** Maximum size of a batch. The commit queue may exceed its limit by one batch. */
 const BATCH_BYTES_MAX = 1024 * 1024;
-/** Limit for fetched data in memory: the memory that the broker reserves for fetches, and one batch per client. */
+/** Limit for fetched data in memory. Covers the broker's memory limit for fetches plus one extra batch per client. */
 const FETCHED_BYTES_MAX = 128 * 1024 * 1024;
 
 /** Checks each resource against the limit from the settings. */

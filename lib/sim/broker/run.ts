@@ -1,7 +1,9 @@
 /**
- * One simulation of a complete broker, or of a cluster, with its clients. First brokers and clients work while faults happen. Then all faults end, and all
- * pending operations must complete. Finally the clients read all data twice, with a restart of all brokers in between, and the recorded history of operations
- * is checked. The nodes of a cluster must also have the same data.
+ * One simulation of a complete broker, or of a cluster, with its clients. It has three phases:
+ * 1. Brokers and clients work while faults happen.
+ * 2. All faults end, and all pending operations must complete.
+ * 3. The clients read all data twice, with a restart of all brokers in between.
+ * Then the recorded history of operations is checked. The nodes of a cluster must also have the same data.
  */
 import { Machine } from "../machine.ts";
 import { KafkaError } from "../../client/mod.ts";
@@ -74,7 +76,7 @@ export class BrokerRun {
     return this.#plan.faults.some(({ kind }) => kind === "bitRot");
   }
 
-  /** Whether the plan has a `syncLies` fault, in which the disk reports syncs that it has not done. Such plans have no power loss. */
+  /** True if the plan has a `syncLies` fault: the disk reports syncs that it has not done. The run then skips its durability checks. */
   get #hasFalseSyncs(): boolean {
     return this.#plan.faults.some(({ kind }) => kind === "syncLies");
   }
@@ -289,8 +291,8 @@ class NotCompleted extends Violation {}
 const ADMIN = { host: nodeName(1), port: ADMIN_PORT };
 
 /**
- * Adds the log messages of the broker to the trace, with virtual instead of real time. The log level changes for the whole process, so
- * later runs are slower.
+ * Adds the broker's log messages to the trace, with virtual timestamps.
+ * Side effect: debug logging stays on for the whole process, which slows down later runs.
  */
 function keepTrace(world: World): void {
   const { trace } = world;

@@ -12,8 +12,8 @@ const DELAY_MS_MAX = 400;
 const AT_ELECTION_CHANCE = 0.4;
 const AFTER_ELECTION_MS_MAX = 50;
 /**
- * For delayed crashes that do not wait for an election: the chance of crashing right after the next acknowledgement to a client. The others
- * interrupt the next disk write.
+ * Chance that a delayed crash happens right after the next acknowledgement to a client, rather than during the next disk write. Crashes
+ * that wait for an election are chosen first and do not count here.
  */
 const AT_CONFIRMATION_CHANCE = 0.5;
 
@@ -81,7 +81,8 @@ export class TargetedFaults {
   }
 
   /**
-   * Schedules `hit` to run after `DELAY_MS_MAX`. Returns a function that cancels this timeout and runs `hit` after a given delay instead.
+   * Schedules the crash `hit` for `DELAY_MS_MAX` from now, as a fallback.
+   * @returns a function that replaces the fallback with a crash after the given delay.
    */
   #once(kind: string, hit: () => void, onTimeout: () => void): (delayMs: number) => void {
     const timeout = this.#world.after(DELAY_MS_MAX, kind, null, () => {

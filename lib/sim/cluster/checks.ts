@@ -1,7 +1,8 @@
 /**
- * Compares the nodes of a cluster with each other. During the run: after each metadata change all nodes have the same state, each leader epoch of a
- * partition belongs to one broker, and only a broker with all committed records becomes leader. At the end: all replicas are in sync and have the same
- * committed records.
+ * Compares the nodes of a cluster with each other.
+ * - During the run: all nodes have the same state after each metadata change, each leader epoch of a partition belongs to one broker, and
+ *   only a broker with all committed records becomes leader.
+ * - At the end: all replicas are in sync and have the same committed records.
  */
 import type { RunningNode } from "../../node.ts";
 import { batchSize, forEachBatch, lastOffsetOf, type NodeId } from "../../protocol/mod.ts";
@@ -108,7 +109,7 @@ export class ClusterChecks {
     return [...node!.controller.image.topics.values()].every(({ partitions }) => partitions.every(({ leader }) => leader >= 0));
   }
 
-  /** Returns whether the newest metadata of the nodes lists all replicas as in sync. Other nodes may not have applied it yet. */
+  /** Returns whether all replicas are in sync, according to the node with the newest metadata. */
   areInSync(nodes: readonly RunningNode[]): boolean {
     const newest = nodes.map(({ controller }) => controller.image).reduce((a, b) => b.index > a.index ? b : a);
     return [...newest.topics.values()].every(({ partitions }) => partitions.every(({ isr, replicas }) => isr.length === replicas.length));
@@ -129,7 +130,10 @@ export class ClusterChecks {
     return null;
   }
 
-  /** Checks that all replicas of each partition have the same bytes. Compaction may have removed different records, so compacted topics are left out. */
+  /**
+   * Checks that all replicas of each partition have the same bytes. Skips compacted topics, because each replica may have removed different
+   * records.
+   */
   async compareReplicas(nodes: readonly RunningNode[]): Promise<void> {
     for (const { name, topicId, partitions } of nodes[0]!.controller.image.topics.values()) {
       for (const { partition } of partitions) {

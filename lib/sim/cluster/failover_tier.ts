@@ -12,7 +12,10 @@ import { steady, STEADY_MS, WAIT_MS_MAX } from "../workloads/steady.ts";
 const NODES = 3;
 /** Time for the cluster to start, and for the clients to connect. */
 const FIRST_FAULT_AT_MS = 4_000;
-/** Every fault lasts longer than clients may wait. Some disks stall for longer than `wal.sync.exit.ms`, so that their node ends itself. */
+/**
+ * Shortest and longest duration of a fault. Even the shortest exceeds the time that clients may wait, so a failover is required. The
+ * longest disk stalls exceed `wal.sync.exit.ms` and make the node exit.
+ */
 const FAULT_MS = [WAIT_MS_MAX + 2_000, 12_000] as const;
 /** Longest time between two faults. Long enough for the election of the preferred leaders. */
 const PAUSE_MS_MAX = 7_000;

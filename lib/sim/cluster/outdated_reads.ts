@@ -12,8 +12,8 @@ const METADATA_READS: Kinds = new Set<HistoryEvent["kind"]>(["listed", "describe
 const ALL_READS: Kinds = new Set<HistoryEvent["kind"]>([...METADATA_READS, "read", "endOffsetSeen", "logStartSeen", "committedOffsetSeen"]);
 
 /**
- * Returns a copy of the history in which every read that may be stale starts at time 0. The checks then accept any older state as the
- * result of such a read.
+ * Returns a copy of the history in which reads that may be stale are backdated to start at time 0. A backdated read overlaps all earlier
+ * writes, so the checks accept any older value as its result.
  * @param healedAt time from which each partition has only one leader. Later reads are not changed.
  * @param hasDrift whether clocks have run at different speeds.
  */

@@ -20,7 +20,7 @@ const copyBytes = Buffer.prototype.copy as unknown as (
   end: number,
 ) => number;
 
-/** Version number reserved for pages that contain only zeros. All other pages get a new version number with each write. */
+/** Version number of a page that contains only zeros. A write gives a page a new, higher version number. */
 const ZEROS = 0;
 
 /** A sync in progress. Holds a copy of the changes that were unsynced when it started. */
@@ -363,8 +363,8 @@ function copyFrom(bytes: Uint8Array, into: Uint8Array, offset: number, available
 }
 
 /**
- * Returns the content of a sector after an interrupted write: either `old` or the new `bytes`. If `garbage` is set, 10 % of the results
- * instead have garbage in the bytes that the write would have changed.
+ * Returns the content of a sector after an interrupted write: either `old` or the new `bytes`. With `garbage`, there is also a 10 % chance
+ * that the bytes being changed end up as garbage.
  */
 function tear(old: Uint8Array, bytes: Uint8Array, draws: Draws, garbage: boolean): Uint8Array {
   const what = draws.float();

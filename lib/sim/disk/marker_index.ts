@@ -1,4 +1,7 @@
-/** Remembers where on the disk each record marker (`markerOf`) was written, so that `isDurable` does not have to search all files. */
+/**
+ * Remembers where on the disk each marker, the unique text that identifies a test record, was written. `isDurable` then does not have to
+ * search all files.
+ */
 import type { SimFile } from "./file.ts";
 
 const TILDE = 0x7e;
@@ -30,7 +33,8 @@ export class MarkerIndex {
   }
 
   /**
-   * Returns whether the record with this marker would survive a power loss. @param isDurable returns whether the file itself would survive.
+   * Returns whether the record that contains the unique text `marker` would survive a power loss.
+   * @param isDurable returns whether the file itself would survive.
    */
   isDurable(marker: string, isDurable: (file: SimFile) => boolean): boolean {
     const id = idOf(marker);
@@ -40,7 +44,7 @@ export class MarkerIndex {
     );
   }
 
-  /** Registers a marker that begins in an earlier chunk or an earlier write, and ends in this chunk. */
+  /** Registers a record marker (the record's unique text) that is split between this chunk and an earlier chunk or write. */
   #across(file: SimFile, at: number, chunk: Uint8Array): void {
     const before = Math.min(at, MARKER_BYTES - 1);
     if (!endsEarly(chunk)) return;
@@ -58,7 +62,9 @@ export class MarkerIndex {
   }
 }
 
-/** Returns whether a marker that begins in an earlier chunk may end in this one. */
+/**
+ * Returns whether this chunk may start with the rest of a split record marker, that is, whether its first bytes include the closing `~`.
+ */
 function endsEarly(chunk: Uint8Array): boolean {
   for (let at = Math.min(MARKER_BYTES - 1, chunk.length) - 1; at >= 0; at--) if (chunk[at] === TILDE) return true;
   return false;

@@ -14,7 +14,8 @@ export interface SimDisk {
   /** Ends all faults. Damaged data stays damaged. */
   heal(): void;
   /**
-   * Returns whether the record with this marker would survive a power loss now. Used to check that acknowledged data is really on disk.
+   * Returns whether the record that contains the unique text `marker` would survive a power loss now. Used to check that acknowledged data
+   * is really on disk.
    */
   isDurable(marker: string): boolean;
 }

@@ -15,7 +15,7 @@ import { ModelDisk } from "../raft/disk.ts";
 import type { ClusterContext, Member, ProposalOutcome, StateMachineFactory } from "../raft/member.ts";
 import { AcknowledgedMetadata } from "./acknowledged_metadata.ts";
 
-/** Startup timeout of a node. It is longer than any run, so a startup that hangs never times out and is reported as a bug. */
+/** Startup timeout of a node. Longer than any run, so that a node that hangs during startup stays stuck and fails the run. */
 const START_MS = 1_000_000;
 /** Time limit for one change of the metadata. */
 const PROPOSE_MS = 3_000;
@@ -35,7 +35,7 @@ const RULES: MetadataRules = {
   listDefault: () => null,
 };
 
-/** Storage settings with small files and frequent checkpoints. A run of seconds then creates as many as a real node does in days. */
+/** Storage settings with small WAL files and frequent checkpoints, so that a short run rolls over and checkpoints many times. */
 const STORAGE: Partial<StorageSettings> = {
   walFileBytes: 64 * 1024,
   checkpointWalBytes: 16 * 1024,

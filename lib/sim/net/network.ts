@@ -1,6 +1,6 @@
 /**
- * The simulated network: machines, TCP connections between them, HTTP requests, and network faults. As with real TCP, bytes arrive in order, and only a broken
- * connection loses data.
+ * The simulated network: machines, TCP connections between them, HTTP requests, and network faults. As with real TCP, bytes arrive in
+ * order, and only a broken connection loses data.
  */
 import {
   type Address,
@@ -25,7 +25,7 @@ import type { SimNet } from "./types.ts";
 
 /** Number of connection attempts before the operating system gives up. */
 const SYN_TRIES = 7;
-/** Share of connections that break if the network is cut for longer than `FORGETTING_CUT_MS`. */
+/** Share of connections that break during a long network cut (over `FORGETTING_CUT_MS`), as if a firewall had forgotten them. */
 const FORGOTTEN_SHARE = 0.1;
 /** Addresses with which a machine connects to itself. */
 const ITSELF: ReadonlySet<string> = new Set(["0.0.0.0", "127.0.0.1", "localhost", "::", "::1", ""]);

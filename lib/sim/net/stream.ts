@@ -126,7 +126,7 @@ export class Stream implements Transfer {
     });
   }
 
-  /** Discards a random part of the data on the way, because the sender has lost power or was reset. */
+  /** Discards the data in transit from a random packet on. Called when the sender loses power or its connection is reset. */
   truncate(): void {
     this.#isTruncated = true;
     const kept = this.#draws.below(this.#queue.length + 1);

@@ -35,8 +35,8 @@ export const oneOwner: Oracle = (history) => {
 };
 
 /**
- * Checks that a partition never has two owners with the consumer protocol (KIP-848). A member may get a partition only after the previous
- * owner has released it or left the group. The check assumes that an owner has left if its next heartbeat fails.
+ * Checks that a partition never has two owners under the consumer protocol (KIP-848). A member may get a partition only after the previous
+ * owner has released it or left the group. If the previous owner's next heartbeat fails, that owner counts as having left.
  */
 export const exclusiveOwners: Oracle = (history) => {
   const problems: string[] = [];

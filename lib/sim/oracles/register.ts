@@ -11,7 +11,10 @@ export interface Write<Value> {
   /** Time at which the write completed. Infinity if the outcome is unknown, because the write may take effect at any later time. */
   readonly completedAt: number;
   readonly isCertain: boolean;
-  /** Group generation of the writer. Set only for offset commits: a commit has no effect if a newer generation has already committed. */
+  /**
+   * Group generation of the writer, used as a fencing token. Set only for offset commits, which have no effect once a newer generation has
+   * committed.
+   */
   readonly fence?: number;
 }
 

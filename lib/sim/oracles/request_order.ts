@@ -6,7 +6,10 @@ import type { HistoryEvent, Oracle } from "../history.ts";
 import { partitionName } from "./facts.ts";
 
 interface Request {
-  /** Identifies the connection and the offset that the request reads or writes. Requests with the same key must take effect in order. */
+  /**
+   * Identifies the connection and the value that the request reads or writes: an end offset or a committed offset. Requests with the same
+   * key must take effect in order.
+   */
   readonly key: string;
   readonly position: number;
   readonly type: "write" | "read";

@@ -47,8 +47,8 @@ export const committedReads: Oracle = (history) => {
 };
 
 /**
- * Checks that the offsets of a transaction take effect if and only if its records do. Works only if each transaction commits a higher
- * offset than the one before.
+ * Checks that a transaction's offset commits take effect if and only if its records do. Assumes that each transaction commits a higher
+ * offset than the previous one.
  */
 export const transactionOffsets: Oracle = (history) => {
   const problems: string[] = [];

@@ -1,6 +1,6 @@
 /**
- * Checks that clients do not wait too long. These checks are only valid if one node fails at a time, so they are not in the list of all
- * oracles.
+ * Checks that clients do not wait too long. The time limits hold only if one node fails at a time, so these checks are not in the default
+ * list, `ORACLES`.
  */
 import type { Oracle } from "../history.ts";
 import { eventsOf, partitionName } from "./facts.ts";

@@ -252,7 +252,9 @@ export class ModelDisk implements SimDisk {
     return this.#draws.below(parts + 1);
   }
 
-  /** Stores the first `parts` parts of a write. */
+  /**
+   * Stores a prefix of a write. `parts` is the number of items to store, where the hard state, each entry and a snapshot count as one item.
+   */
   #makeDurable({ hardState, entries, snapshot }: Write, parts: number): void {
     let left = parts;
     if (snapshot !== null) {

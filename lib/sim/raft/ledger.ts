@@ -12,7 +12,7 @@ export function chained(chain: number, { term, kind, data }: Entry): number {
   return hash | 0;
 }
 
-/** Returns whether two entries are equal. Usually both are the same object. Only entries that a node has read from its disk are copies. */
+/** Returns whether two entries have the same index, term, kind and data. */
 export function sameEntry(a: Entry, b: Entry): boolean {
   if (a === b) return true;
   if (a.index !== b.index || a.term !== b.term || a.kind !== b.kind || a.data.length !== b.data.length) return false;

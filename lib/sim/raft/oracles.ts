@@ -24,7 +24,10 @@ export interface ObservedNode {
   /** Null while no process runs. */
   readonly core: ObservedCore | null;
   readonly clock: { mono(): number };
-  /** Returns whether the entry with this marker would survive a power loss. Exists only for nodes with the real storage. */
+  /**
+   * Returns whether the entry that contains the unique text `marker` would survive a power loss. Only nodes with real storage have this
+   * method.
+   */
   isDurable?(marker: string): boolean;
 }
 
@@ -36,7 +39,7 @@ export class Oracles implements DiskObserver {
   #nodes: readonly ObservedNode[] = [];
   #majority = 1;
   readonly #committedEntries: Entry[] = [];
-  /** For each entry index: the term of the first node that applied the entry. The entry was committed in that term or earlier. */
+  /** For each entry index: the current term of the node that applied the entry first. The entry was committed in that term or earlier. */
   readonly #committedIn: number[] = [];
   /** State after each entry, by entry index. It must be the same on all nodes. */
   readonly #states: (number | string)[] = [];
@@ -47,8 +50,8 @@ export class Oracles implements DiskObserver {
   /** All entries that were ever on a disk, by index and term. `before` is the term of the previous entry. */
   readonly #knownEntries = new Map<number, { readonly entry: Entry; readonly before: number }>();
   /**
-   * Term of the last entry in each append message, stored as `[leader's term][entry index]`. When a follower acknowledges an index, its
-   * disk must have an entry with this term there.
+   * Terms of the entries that leaders have sent, as `[leader's term][entry index]`. Only the last entry of each append message is recorded.
+   * Used to check that a follower has the right entry on disk when it acknowledges that index.
    */
   readonly #sentTerms: number[][] = [];
   /** Highest term of each node, according to its messages. It must never decrease. */
@@ -56,8 +59,8 @@ export class Oracles implements DiskObserver {
   /** Latest acknowledgement that each node has sent to a leader: the term, and the last log index acknowledged in that term. */
   readonly #acknowledgedEnds: { term: number; index: number }[] = [];
   /**
-   * For each node whose disk was replaced: the last log index on the old disk. The majority check still counts the node as having the
-   * entries up to this index.
+   * For each node whose disk was replaced: the last log index on the old disk. Entries up to this index may have been committed with the
+   * old disk's copy, so the majority check still counts that copy.
    */
   readonly #replaced: number[] = [];
   /** State of each node at the last check. */
@@ -66,8 +69,8 @@ export class Oracles implements DiskObserver {
   /** The newest term with a leader. */
   #newestTerm = 0;
   /**
-   * Term in which a healthy node first became leader, or 0 until then. Used in runs where only `#flappingNode` has faults: in such a run,
-   * any further election of a healthy node is a violation.
+   * Term in which a healthy node first became leader, or 0 until then. Used only in runs where a single node (`#flappingNode`) has faults.
+   * There the healthy nodes must keep that leader, so electing a healthy node again is a violation.
    */
   #settledTerm = 0;
   #flappingNode: number;
@@ -174,9 +177,8 @@ export class Oracles implements DiskObserver {
   }
 
   /**
-   * Checks a node that overwrites its copy of a committed entry. This is legal when the node has not seen the newer term yet and accepts a
-   * delayed append from an earlier leader. Reports a violation if this copy counted towards the commit, or if the remaining copies are
-   * fewer than a majority.
+   * A lagging node can accept a delayed append from an old leader, and so overwrite an entry that a newer leader has committed meanwhile.
+   * Checks that this is harmless: the node's copy did not count towards the commit, and a majority still has the entry.
    */
   #checkOverwrite(node: number, { index, term }: Entry): void {
     const others = this.#nodes.filter(({ id, disk }) => id !== node && disk!.holds(index, term)).length;

@@ -85,8 +85,8 @@ function leaderCuts(draws: Draws, electionMinMs: number): Fault[] {
 }
 
 /**
- * Returns a series of back-to-back network partitions, each of which isolates a random minority. An old leader can thus return just as the
- * new leader is cut off. Their logs differ, which exposes bugs that elect a node with the wrong log.
+ * Returns back-to-back network partitions, each of which isolates a random minority. An old leader can thus return just as the new leader
+ * is cut off. The two leaders have different logs, which tests whether elections pick a node with the right log.
  */
 function rolling(draws: Draws, nodes: number, electionMaxMs: number): Fault[] {
   const faults: Fault[] = [];

@@ -55,7 +55,10 @@ export abstract class Actor implements Workload {
   /** Called when the storage process has ended. Its pending operations will not complete. */
   protected lost(): void {}
 
-  /** Schedules the next call of `act`, by default after a random pause. At the end of the run, pauses are short, so that all operations finish in time. */
+  /**
+   * Schedules the next call of `act`, by default after a random pause. At the end of the run, pauses are short, so that all operations
+   * finish in time.
+   */
   protected again(delayMs = Math.min(this.#thinkMs, this.isFinishing ? FINISHING_MS : Infinity) * 2 * this.draws.float()): void {
     const { node } = this;
     if (node === null) return;

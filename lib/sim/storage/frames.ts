@@ -11,7 +11,7 @@ export class Frames {
   /** Number of buffers that are not released yet. */
   lent = 0;
 
-  /** Returns a lease for a buffer. The caller must release the lease once. */
+  /** Returns a reference-counted handle (lease) for the buffer. The caller holds the first reference and must release it. */
   lend(bytes: Uint8Array): Lease {
     this.lent++;
     let count = 1;

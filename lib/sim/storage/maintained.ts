@@ -80,9 +80,7 @@ function checkRetained(
   }
 }
 
-/**
- * Checks that the compacted part of the log has only one record per key, and that it includes all segments that must be compacted by now.
- */
+/** Checks that compaction has processed all segments that are due, and has left only one record per key in them. */
 async function checkCleaned({ io }: RunningNode, { config }: TopicModel, model: PartitionModel, log: StoredLog): Promise<void> {
   const { minCompactionLagMs, minCleanableDirtyRatio } = config.log;
   const active = log.segments.length > 1 ? log.segments.at(-1) : undefined;

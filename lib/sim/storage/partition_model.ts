@@ -39,9 +39,9 @@ export class PartitionModel {
   #restartingAt: number | null = null;
   /** The largest high watermark that was reported to the log of a follower. */
   committedEnd = 0;
-  /** True if a power loss after faked syncs has left the content of the log unknown. The log is then no longer checked. */
+  /** True if the log is no longer checked, because its content is unknown: the disk only pretended to sync and then lost power. */
   isUnknown = false;
-  /** Number of truncations so far. A read that overlaps a truncation cannot be checked, and this counter detects the overlap. */
+  /** Number of truncations so far. If it changes during a read, the result of that read is not checked. */
   truncations = 0;
   /** True if the storage has taken the log offline because of an injected disk fault. The next start tries to open it again. */
   isOffline = false;
@@ -101,8 +101,8 @@ export class PartitionModel {
   }
 
   /**
-   * True if this follower log is empty and starts in the middle of the leader's next batch, as can happen after `restartAt`. To cover this
-   * case, the simulated leader begins its batch one offset early whenever the log start offset is odd.
+   * True if the simulated leader should begin its next batch one offset before the start of this empty follower log. This tests a log that
+   * starts in the middle of a batch, as can happen after `restartAt`. Odd log start offsets are used for this test.
    */
   get isSplitAtStart(): boolean {
     return this.hasGaps && this.#batches.length === 0 && this.start === this.#emptyEnd && this.start % 2 === 1;
@@ -213,9 +213,10 @@ export class PartitionModel {
   }
 
   /**
-   * Updates the model if recovery brought back an older copy of an unacknowledged batch, with an earlier leader epoch. This happens if a
-   * power loss tears the batch's WAL frame and the batch is then rewritten at the same offset. Both frames end with the same bytes, so the
-   * second write can make the torn frame valid again.
+   * Updates the model if recovery restored an unacknowledged batch with an older leader epoch than expected. This can happen as follows:
+   * 1. A power loss tears the batch's WAL frame.
+   * 2. The batch is written again at the same offset, with a newer epoch.
+   * 3. Both frames end with the same bytes, so part of the second write can complete the torn frame and make it valid.
    */
   #restoreCopies(epochAt: (offset: number) => number): void {
     for (let at = this.#batches.length - 1; at >= 0; at--) {

@@ -1,6 +1,6 @@
 /**
- * A consumer: reads from random offsets and looks up offsets by timestamp. Keeps some results for a while and checks them again before
- * their release, because the storage must not reuse their buffers earlier.
+ * A consumer that reads from random offsets and looks up offsets by timestamp. It holds on to some read results and checks them again
+ * later, to detect a storage that reuses a buffer before the consumer has released it.
  */
 import { type PartitionLog } from "../../storage/mod.ts";
 import { Closed } from "../../io/mod.ts";

@@ -13,13 +13,13 @@ const READ_MS = 60_000;
 const PIECE_BYTES = 64 * 1024;
 
 /**
- * Extra WAL bytes that recovery may replay, to allow for Raft entries, log start changes and truncations. The commit queue's size limit
- * does not cover these entries.
+ * Allowance on top of the WAL replay limit for Raft entries, log start changes and truncations. These entries bypass the size limit of the
+ * commit queue.
  */
 const OTHER_ENTRIES_BYTES = 8 * 1024;
 /**
- * Extra WAL bytes that recovery may replay if `largeCommitBytes` is very small. A commit above that threshold writes each log's state to
- * the WAL instead of its batches, and the states can be larger than the batches.
+ * Allowance on top of the WAL replay limit if `largeCommitBytes` is very small. Commits above that size write the state of each log to the
+ * WAL instead of the batches, and this state can be larger than small batches.
  */
 const STATES_BYTES = 4 * 1024;
 

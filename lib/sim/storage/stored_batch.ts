@@ -5,14 +5,14 @@ import type { ControlType } from "../../protocol/records/mod.ts";
 /** The transaction to which a batch belongs. The batch contains either records or the marker that ends the transaction. */
 export interface TransactionPart {
   readonly producerId: number;
-  /** Whether the transaction marker commits or aborts. Null for a batch with records. */
+  /** Type of the transaction marker: commit or abort. Null for a batch with records. */
   readonly end: ControlType | null;
 }
 
 /** A batch that is not in the log yet. */
 export interface NewBatch {
   readonly bytes: Uint8Array;
-  /** One marker id for each record. `markerOf` converts the id to the text at the start of the record value. */
+  /** Unique id of each record. `markerOf` converts an id to the text at the start of the record value. */
   readonly markers: readonly number[];
   readonly keys: readonly string[];
   readonly timestamp: number;

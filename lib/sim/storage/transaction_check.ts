@@ -1,4 +1,4 @@
-/** Checks what consumers with `isolation.level=read_committed` get: the last stable offset, and the aborted transactions among the records. */
+/** Checks what `read_committed` consumers get: the last stable offset, and the aborted transactions among the records. */
 import { forEachBatch, isControl, isTransactional, readBatchHeader, readEndTransactionMarker } from "../../protocol/records/mod.ts";
 import type { AbortedTransaction, PartitionLog } from "../../storage/mod.ts";
 import { Violation } from "../world.ts";
@@ -20,7 +20,10 @@ export function checkStableOffset(model: PartitionModel, log: PartitionLog): voi
   throw new Violation(`${model.name}: the first unstable offset is ${firstUnstableOffset}, expected ${expected}`);
 }
 
-/** Compares the aborted transactions of the whole log with the expected ones. Compaction may have removed some of them. @throws {Violation} */
+/**
+ * Compares the log's list of aborted transactions with the expected list. In a compacted log, entries may be missing.
+ * @throws {Violation}
+ */
 export async function checkAborted(model: PartitionModel, log: PartitionLog): Promise<void> {
   const { logStartOffset, logEndOffset } = log;
   const { truncations } = model;

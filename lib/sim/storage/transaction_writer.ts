@@ -1,6 +1,7 @@
 /**
- * A transactional producer for one partition, together with its transaction coordinator: appends batches, then the marker that commits or aborts them.
- * Repeats each step until its outcome is known, also after a restart of the broker. Source: KIP-98, KIP-890.
+ * A transactional producer for one partition, together with its transaction coordinator: appends batches, then the marker that commits or
+ * aborts them. Repeats each step until its outcome is known, also after a restart of the broker.
+ * Source: KIP-98, KIP-890.
  */
 import { patchBaseOffset, patchLeaderEpoch, readEndTransactionMarker } from "../../protocol/records/mod.ts";
 import type { AppendResult, Partition } from "../../replication/mod.ts";
@@ -20,7 +21,7 @@ interface Step {
   /** Batch to append. Null for the last step, which appends the transaction marker. */
   readonly batch: NewBatch | null;
   readonly isCommit: boolean;
-  /** Whether the transaction marker increases the epoch of the producer. */
+  /** True if the transaction marker bumps the producer epoch. */
   readonly isNewEpoch: boolean;
   isInFlight: boolean;
 }

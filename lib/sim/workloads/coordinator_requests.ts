@@ -1,6 +1,7 @@
 /**
- * Sends the requests of a transactional producer to the coordinators, and repeats them until a final response arrives. Sends some of them again much later, as
- * a slow network would. Source: KIP-98, KIP-890.
+ * Sends the requests of a transactional producer to the coordinators, and repeats them until a final response arrives. Sends some of them
+ * again much later, as a slow network would.
+ * Source: KIP-98, KIP-890.
  */
 import { type Cluster, KafkaError, openCluster } from "../../client/mod.ts";
 import type { Deadline } from "../../io/mod.ts";

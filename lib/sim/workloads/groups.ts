@@ -1,7 +1,7 @@
 /**
- * Tests a consumer group while producers write, with the classic protocol or the consumer protocol (KIP-848). Members with and without a static id (KIP-345) join, leave, crash, and stop reading for a
- * while. Each partition must have one owner, and members that were removed from the group must not commit. At the end the group must have
- * read and committed everything.
+ * Tests a consumer group while producers write, with the classic protocol or the consumer protocol (KIP-848). Members with and without a
+ * static id (KIP-345) join, leave, crash, and stop reading for a while. Each partition must have one owner, and members that were removed
+ * from the group must not commit. At the end the group must have read and committed everything.
  */
 import {
   type Assignor,

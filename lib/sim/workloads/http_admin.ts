@@ -99,8 +99,8 @@ export class HttpAdmin {
 
   /**
    * Produces one record.
-   * @param repeatKey idempotency key to use if the caller plans to repeat the request. A duplicate record is then tolerated, because the
-   * broker forgets the key when it restarts.
+   * @param repeatKey idempotency key, if the caller plans to repeat the request. The checks then tolerate a duplicate record, because the
+   * broker may restart and forget the key before the repeat.
    * @returns the request and its outcome, so that the caller can repeat the request.
    */
   async produce(

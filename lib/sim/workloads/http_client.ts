@@ -1,6 +1,6 @@
 /**
- * A client for the broker's HTTP API that knows the outcome of each request. It repeats a request if the response is lost, with an
- * idempotency key for POST and PATCH. An operation counts as failed only if it certainly had no effect.
+ * A client for the broker's HTTP API that classifies each operation as `ok`, `failed` (certainly no effect) or `unknown`. If a response is
+ * lost, it repeats the request, with an idempotency key for POST and PATCH.
  */
 import { DeadlineExceeded, IoFailed } from "../../io/mod.ts";
 import type { RequestOutcome } from "../history.ts";

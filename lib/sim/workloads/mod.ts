@@ -16,7 +16,7 @@ export const WORKLOADS: ReadonlyMap<string, Workload> = new Map(
   [log, sequences, groups, topics, retention, pipeline, apiParity].map((workload) => [workload.kind, workload]),
 );
 
-/** Special workloads. Plans select each of them with its own probability, instead of picking them from `WORKLOADS`. */
+/** Workloads that are not part of the random choice from `WORKLOADS`. The code that creates a plan adds them by name. */
 const OTHERS: readonly Workload[] = [elections, transactions, consumerGroups, steady];
 
 /** Returns a workload by name. @throws {RangeError} if it does not exist. */

@@ -49,7 +49,7 @@ export class PipelineClient {
     this.#topic = topic;
   }
 
-  /** Sends as many requests as `budget` allows. Resolves when each of them has been answered or its connection is closed. */
+  /** Sends `budget.left` requests. Resolves when each of them has been answered or its connection is closed. */
   async run(budget: Budget): Promise<void> {
     const { context, draws } = this.#client;
     while (budget.left > 0) {

@@ -77,7 +77,7 @@ export function produceAll(
   { topic, partitions, isKept = true }: {
     readonly topic: string;
     readonly partitions: number;
-    /** False if records may be deleted at any time. Then the run does not check that they are on disk. */
+    /** True if the topic never deletes records. Only then does the run check that acknowledged records are on disk. */
     readonly isKept?: boolean;
   },
   clients: ClientCounts = {},
@@ -98,7 +98,7 @@ export class RecordingProducer {
   readonly #isAcknowledged: boolean;
   readonly #checksDurability: boolean;
 
-  /** @param isKept false if records may be deleted at any time. Then the run does not check that they are on disk. */
+  /** @param isKept true if the topic never deletes records. Only then does the run check that acknowledged records are on disk. */
   constructor(client: Client, isKept = true) {
     const { context } = client;
     const { clockRate } = context.plan.knobs;
@@ -156,7 +156,7 @@ export class RecordingProducer {
     context.count(outcome === "ok" ? "acknowledged" : outcome);
   }
 
-  /** Sends as many records as `budget` allows, to random partitions. Occasionally waits for all records in flight before sending more. */
+  /** Sends `budget.left` records to random partitions. Occasionally waits for all records in flight before sending more. */
   async sendMany(budget: Budget, topic: string, partitions: number): Promise<void> {
     const { context, draws } = this.#client;
     const inFlight: Promise<void>[] = [];

@@ -23,7 +23,10 @@ import type { Client } from "./client.ts";
 
 /** Adds one request to the history when its outcome is known. Either `replied` or `failed` is called, and only once. */
 export interface RequestRecorder<Reply> {
-  /** Replacement for the original request, if set. Lets the recorder insert a unique marker that the simulator can later find on disk. */
+  /**
+   * If set, this request is sent instead of the original. It is a copy with a unique text added, which the simulator later looks for on
+   * disk.
+   */
   readonly request?: unknown;
   replied(reply: Reply): void;
   failed(outcome: RequestOutcome): void;

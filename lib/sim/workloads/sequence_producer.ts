@@ -71,7 +71,7 @@ export class SequenceProducer {
     this.#partition = partition;
   }
 
-  /** Sends as many new batches as `budget` allows. Resolves when each of them has an outcome. */
+  /** Sends `budget.left` new batches. Resolves when each of them has an outcome. */
   async run(budget: Budget): Promise<void> {
     const { context, draws } = this.#client;
     const share = (name: string): boolean => draws.chance(knob(context, name));
@@ -203,10 +203,7 @@ export class SequenceProducer {
     return (outcome, offset) => complete((invocation) => ({ ...invocation, ...event, client, outcome, offset }));
   }
 
-  /**
-   * Whether to test a batch with an older epoch. The broker can reject such a batch only if the log already contains a batch of the current
-   * epoch.
-   */
+  /** True if the broker must reject a batch with an older epoch: the epoch was bumped, and a batch of the new epoch was acknowledged. */
   get #canUseOldEpoch(): boolean {
     return this.#epoch > this.#firstEpoch && this.#acknowledged.length > 0;
   }

@@ -20,11 +20,11 @@ const GROUP = "steady-readers";
 const PARTITIONS = 3;
 /** Time for which the producers send records. */
 export const STEADY_MS = 45_000;
-/** Clients detect a frozen node only by this timeout. */
+/** Request timeout of the clients. It is their only way to detect a frozen node. */
 const REQUEST_TIMEOUT_MS = 2_000;
 /**
- * Longest time from sending a record to its acknowledgement, and from there until the consumer has read it. Allows two request timeouts,
- * because a client may also send its metadata request to a frozen node.
+ * Time limit for a record to be acknowledged, and again for the consumer to read it after that. Covers two request timeouts, because after
+ * the first one the client may send its metadata request to the same frozen node.
  */
 export const WAIT_MS_MAX = 5_000;
 
@@ -59,7 +59,7 @@ export const steady: Workload = {
   oracles: [...namedOracles(RECORD_ORACLES), producerWaits(WAIT_MS_MAX), consumerWaits(WAIT_MS_MAX)],
 };
 
-/** Sends records without waiting for earlier ones, so that the history has a record for every moment of a failure. */
+/** Sends records at a steady rate without waiting for acknowledgements, so that sending continues throughout a failure. */
 async function produce(client: Client, budget: Budget, index: number): Promise<void> {
   const { context } = client;
   const producer = new RecordingProducer(client);
@@ -72,7 +72,7 @@ async function produce(client: Client, budget: Budget, index: number): Promise<v
   await producer.close();
 }
 
-/** Reads until the producers have ended, and then for as long as the last record may take. */
+/** Reads until the producers have ended, and then for another `WAIT_MS_MAX` to get their last records. */
 async function consume(client: Client, isOver: () => boolean): Promise<void> {
   const { context, io, world } = client;
   const consumer = openConsumer(io, { ...clientOptions(context), groupId: GROUP, autoOffsetReset: "earliest", autoCommitIntervalMs: 500 });

@@ -1,6 +1,7 @@
 /**
- * A transactional producer that uses the protocol without the client library. Each transaction writes to several partitions and commits an offset of a group.
- * Some transactions are aborted, and some take longer than their timeout. Source: KIP-98, KIP-360, KIP-890.
+ * A transactional producer that uses the protocol without the client library. Each transaction writes to several partitions and commits an
+ * offset of a group. Some transactions are aborted, and some take longer than their timeout.
+ * Source: KIP-98, KIP-360, KIP-890.
  */
 import { type Cluster, KafkaError, openCluster } from "../../client/mod.ts";
 import { encodeBatch, errorName, type KafkaErrorName, Produce, ZERO_UUID } from "../../protocol/mod.ts";

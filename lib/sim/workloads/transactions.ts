@@ -1,6 +1,7 @@
 /**
- * Transactional producers write to several partitions and commit offsets of a group, while consumers read committed records. Two producers may have the same
- * transactional id, so that each fences the other. All records and offsets of a transaction must take effect, or none. Source: KIP-98, KIP-890.
+ * Transactional producers write to several partitions and commit offsets of a group, while consumers read committed records. Two producers
+ * may have the same transactional id, so that each fences the other. All records and offsets of a transaction must take effect, or none.
+ * Source: KIP-98, KIP-890.
  */
 import { KafkaError, openCluster } from "../../client/mod.ts";
 import { errorName, OffsetFetch, ZERO_UUID } from "../../protocol/mod.ts";
@@ -112,7 +113,7 @@ export const transactions: Workload = {
 /** Returns the transactional id of a producer, which is also the name of its group. */
 const idOf = (context: WorkloadContext, index: number): string => `transfers${Math.floor(index / knob(context, "instances"))}`;
 
-/** Reads the committed offsets of all groups. Repeats the request while a pending transaction may change them. */
+/** Reads the committed offsets of all groups. Retries as long as an open transaction has pending offsets for the group. */
 async function readOffsets(client: Client): Promise<void> {
   const { context, io } = client;
   const cluster = recordedCluster(client, openCluster(io, patientOptions(context)));

@@ -29,7 +29,7 @@ export interface WorkloadContext {
    * disk and in responses.
    */
   nextMarker(): string;
-  /** Returns whether the record with this marker would survive a power loss now. */
+  /** Returns whether the record that contains the unique text `marker` would survive a power loss now. */
   isDurable(marker: string): boolean;
   /** Increases a counter in the result of the run, for example `acknowledged`, `read` or `committed`. */
   count(name: string, by?: number): void;

@@ -25,7 +25,10 @@ import { WireConnection } from "./wire.ts";
 
 /** Timeout of the waiting requests. */
 const REQUEST_TIMEOUT_MS = 70_000;
-/** Maximum time for a response after its event has happened: well below the timeout, but more than slow disks and networks need. */
+/**
+ * Time limit for the response to a waiting request, once its condition is met (for example, a record has arrived). Far below the request
+ * timeout, but long enough for slow disks and networks.
+ */
 const RESPONSE_MS_MAX = 20_000;
 const CONNECT_TIMEOUT_MS = 10_000;
 /** Time allowed for a Fetch or SyncGroup request to reach the broker and start waiting, before the test triggers its response. */
@@ -155,7 +158,7 @@ async function checkMembers(client: Client, connect: Connect, groupId: string): 
   return true;
 }
 
-/** A member without heartbeats must be removed when its session expires, even if no other member triggers a rebalance. */
+/** Checks that a member that sends no heartbeats is removed when its session expires, even if nothing else triggers a rebalance. */
 async function checkSessionTimeout(client: Client, connect: Connect, groupId: string): Promise<boolean> {
   const connection = await connect();
   if (connection === null || !await hasCoordinator(client, connection, groupId)) return false;

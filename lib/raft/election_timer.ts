@@ -1,6 +1,6 @@
 /**
- * Determines when a node starts its next election. The time is always partly random, so that two nodes rarely start at the same time and split the
- * votes.
+ * Determines when a node starts its next election. The time is always partly random, so that two nodes rarely start at the same time and
+ * split the votes.
  */
 import type { RaftSettings } from "./settings.ts";
 
@@ -39,8 +39,8 @@ export class ElectionTimer {
   }
 
   /**
-   * Schedules an early election after a probable split vote. The random delay is up to four times the duration of the failed election, so
-   * that one node can usually win before another one starts.
+   * Schedules an early election after a probable split vote. The delay is random, up to four times the duration of the failed election.
+   * With such a wide range, one node can usually win before another one starts.
    */
   votesSplit(now: number): void {
     const spreadMs = Math.max(2 * this.#settings.heartbeatMs, 4 * (now - this.#campaignedAt));

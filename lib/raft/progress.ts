@@ -21,8 +21,8 @@ export class Progress {
    */
   contactAt: number;
   /**
-   * Arrival time of the follower's latest reply. Initially the election time, because the follower may still hold a read lease from the
-   * previous leader.
+   * Arrival time of the follower's latest reply. The leader uses it to tell when the follower's read lease has expired. Initially the time
+   * of the election, because a lease from the previous leader may still be valid then.
    */
   heardAt: number;
   /** The follower's timestamp in its latest reply, or 0. The leader echoes it to renew the follower's read lease. */

@@ -182,7 +182,7 @@ export class Raft {
     else this.#preCampaign(now);
   }
 
-  /** Schedules an election for shortly after the previous leader's lease expires. This node must not vote earlier, even for itself. */
+  /** Schedules an election shortly after the previous leader's lease expires. Until then, this node may not vote, even for itself. */
   #electSoon(now: number): void {
     if (this.#replication === null && this.#role !== "candidate") this.#election.soonAfter(Math.max(now, this.#leaderContact.endsAt));
   }
@@ -263,7 +263,7 @@ export class Raft {
     const isPossible = !this.#hasLeaderContact(now) && this.#state.learner === 0;
     const granted = isPossible && message.term > this.#state.term && this.#log.isUpToDate(message.lastIndex, message.lastTerm);
     if (isPossible && !granted) this.#electSoon(now); // The other node cannot win, but this one may.
-    // Forget the sender's lease only after the decision above. Otherwise nodes that start at the same time would all win a pre-vote and split the votes.
+    // Forget the sender's lease only after deciding. Otherwise nodes that start together would all win a pre-vote and split the votes.
     if (message.term > this.#state.term) this.#doesNotLead(message.from, now);
     // A granted vote contains the candidate's term. A rejection contains this node's term, so that a candidate with an older term can
     // update its own.

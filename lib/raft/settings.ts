@@ -7,12 +7,12 @@ export interface RaftSettings {
   readonly leaseMs: number;
   /** How long a follower refuses to vote after a message from the leader. This protects the leader's lease. */
   readonly voteRefusalMs: number;
-  /** Minimum and maximum time without a leader's message before an election. A leader without replies from a majority resigns after the minimum. */
+  /** Range of the election timeout. `electionMinMs` is also how long a leader waits for replies from a majority before it resigns. */
   readonly electionMinMs: number;
   readonly electionMaxMs: number;
   /**
-   * Delay between the start of a node and its first pre-vote. A pre-vote shows that its sender holds no lease, so after a restart of all
-   * voters, the election need not wait for a lease to expire.
+   * Delay between the start of a node and its first pre-vote.
+   * When all voters restart, their pre-votes show that none of them holds a leader lease, so they need not wait for a lease to expire.
    */
   readonly firstElectionMs: number;
   /** Limits for one append message. A single entry may exceed the byte limit. */

@@ -59,7 +59,7 @@ export class RaftState {
   #truncatedInTerm = 0;
   /** Latest term that is on disk. Messages with a newer term wait until that term is on disk. */
   #durableTerm: number;
-  /** The term last handed to the driver for writing. This field and the next ones avoid rewriting an unchanged hard state. */
+  /** The term last handed to the driver for writing. The `#emitted…` fields let a step skip the write if the hard state is unchanged. */
   #emittedTerm: number;
   #emittedVote: NodeId | null;
   #emittedCommit: number;
@@ -132,8 +132,8 @@ export class RaftState {
   // ── writes to disk ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Call this when a write has completed. Returns false if the log was truncated after the write was requested, because the log may no longer contain
-   * the written entries.
+   * Call this when a write has completed. Returns false if the log was truncated after the write was requested, because the log may no
+   * longer contain the written entries.
    */
   persisted(term: number, index: number): boolean {
     this.#durableTerm = Math.max(this.#durableTerm, term);
@@ -155,8 +155,8 @@ export class RaftState {
     const { log, term, votedFor, learner } = this;
     const entries = this.#emitted < log.lastIndex ? log.slice(this.#emitted + 1, Infinity, Infinity) : NO_ENTRIES;
     const changed = term !== this.#emittedTerm || votedFor !== this.#emittedVote || learner !== this.#emittedLearner;
-    // Do not store a commit index above the durable entries. After a power loss during this write, an outdated entry at that index could look
-    // committed.
+    // Do not store a commit index above the durable entries. After a power loss during this write, an outdated entry at that index could
+    // look committed.
     const commit = Math.min(this.commit, this.#durable);
     const news = changed || (entries.length > 0 && commit > this.#emittedCommit);
     const writes = entries.length > 0 || this.ready.installs;

@@ -33,14 +33,15 @@ export interface SnapshotMeta {
 export interface Ready {
   /** Messages that need not wait for the disk. Send them at once. */
   readonly send: readonly Message[];
-  /** Data to write and sync to disk. If entries with these indexes already exist, the new ones replace them and all later ones. */
+  /** Data to write and sync to disk. If the stored log already has the index of the first new entry, truncate the log there first. */
   readonly persist: {
     readonly hardState: HardState | null;
     readonly entries: readonly Entry[];
     /**
-     * Identifies this write, or is null if there is nothing to write. Once `persist` and `snapshot` are durable, the driver returns the
-     * mark in a `persisted` input. Marks must be returned in order. `term` is the node's current term. `index` is that of the last written
-     * entry, or 0 if only the hard state is written.
+     * Identifies this write. Null if there is nothing to write.
+     * Once `persist` and `snapshot` are durable, the driver passes `term` and `index` back in a `persisted` input, in the order of the
+     * writes.
+     * `term` is the node's current term. `index` is the index of the last written entry, or 0 if only the hard state is written.
      */
     readonly mark: { readonly term: number; readonly index: number } | null;
   };
@@ -97,7 +98,8 @@ export type Input =
    */
   | { readonly kind: "changeVoters"; readonly voters: readonly NodeId[]; readonly now: number }
   /**
-   * Gives up leadership, and lets the follower with the most entries start an election at once (thesis 3.10). Other nodes ignore this input.
+   * Gives up leadership, and lets the follower with the most entries start an election at once (thesis 3.10). Other nodes ignore this
+   * input.
    */
   | { readonly kind: "resign"; readonly now: number }
   /**
@@ -144,7 +146,7 @@ export type Message =
     readonly promotes?: number;
     /**
      * Start time of a read lease that the leader grants to the follower. Copied from `repliedAt` in the follower's latest reply.
-     * Present only if the leader holds a lease itself and this message reaches the end of its log.
+     * Present only if the leader holds a lease itself, and has no further entries to send after this message.
      */
     readonly leaseFrom?: number;
   })

@@ -1,7 +1,7 @@
 /**
- * Requests that wait for an acknowledgement, ordered by offset. Each partition has two such queues: with `acks=1`, a request waits until this node
- * has synced its record to disk, and with `acks=all`, until the high watermark has passed the record. All requests of a queue share one timer for the
- * earliest deadline.
+ * Requests that wait for an acknowledgement, ordered by offset. Each partition has two such queues: with `acks=1`, a request waits until
+ * this node has synced its record to disk, and with `acks=all`, until the high watermark has passed the record. All requests of a queue
+ * share one timer for the earliest deadline.
  */
 import type { Deadline, Deadlines, TimerHandle } from "../io/deadline.ts";
 import type { Clock } from "../io/io.ts";
@@ -15,7 +15,7 @@ interface Wait {
   readonly tag: number;
 }
 
-/** Number of completed waits at which they are all removed from the queue's array. Removing them one by one would be slow. */
+/** Completed waits stay in the queue's array until there are this many. Removing them one by one would be slow. */
 const COMPACT_AT = 1024;
 
 export class Acknowledgements {
@@ -38,8 +38,8 @@ export class Acknowledgements {
   }
 
   /**
-   * Calls `waiter` with null when the record at `offset` is acknowledged, or with REQUEST_TIMED_OUT at the deadline. The record may still be written
-   * after that.
+   * Calls `waiter` with null when the record at `offset` is acknowledged, or with REQUEST_TIMED_OUT at the deadline. The record may still
+   * be written after that.
    */
   wait(offset: number, deadline: Deadline, waiter: AcknowledgementWaiter, tag: number): void {
     const waits = this.#waits;

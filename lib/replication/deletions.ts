@@ -1,7 +1,7 @@
 /**
- * Tracks which records the followers of a partition have deleted after DeleteRecords requests. A request succeeds only when all replicas that may
- * become leader have deleted the records. Otherwise the records would be visible again after a change of the leader. Source: Kafka's
- * `DelayedDeleteRecords`.
+ * Tracks which records the followers of a partition have deleted after DeleteRecords requests. A request succeeds only when all replicas
+ * that may become leader have deleted the records. Otherwise the records would be visible again after a change of the leader. Source:
+ * Kafka's `DelayedDeleteRecords`.
  */
 import { type Deadline, DeadlineExceeded, type Deadlines } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
@@ -10,8 +10,8 @@ import { RecordsNotDeletable } from "./errors.ts";
 import type { LocalPartition } from "./partition.ts";
 
 /**
- * Returns the log start that a DeleteRecords request asks for. An `offset` of -1 means the high watermark. @throws {RecordsNotDeletable} @throws
- * {OffsetOutOfRange}
+ * Returns the log start that a DeleteRecords request asks for. An `offset` of -1 means the high watermark. @throws {RecordsNotDeletable}
+ * @throws {OffsetOutOfRange}
  */
 export function deletionTarget({ topic, partition, settings, highWatermark, logStartOffset }: LocalPartition, offset: number): number {
   if (!settings.log.cleanupPolicy.delete) throw new RecordsNotDeletable(topic, partition);
@@ -56,7 +56,10 @@ export class Deletions {
     return this.#hasDeleted(follower, this.#completeTo);
   }
 
-  /** Waits until all followers that may become leader have deleted their records below `offset`. @throws {DeadlineExceeded} if the outcome is unknown. */
+  /**
+   * Waits until all followers that may become leader have deleted their records below `offset`.
+   * @throws {DeadlineExceeded} if the outcome is unknown.
+   */
   complete(offset: number, deadline: Deadline): Promise<void> {
     let check = (): void => {};
     const waiting = this.#deadlines.call<void>(deadline, "followers", (resolver) => {
@@ -75,8 +78,8 @@ export class Deletions {
   }
 
   /**
-   * Resolves the pending `complete` calls whose records are deleted everywhere by now. Call this after each change of the leader or the in-sync
-   * replicas.
+   * Resolves the pending `complete` calls whose records are deleted everywhere by now. Call this after each change of the leader or the
+   * in-sync replicas.
    */
   check(): void {
     for (const check of [...this.#waiting]) check();

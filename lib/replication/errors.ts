@@ -12,7 +12,9 @@ export class RecordsNotDeletable extends Error {
   }
 }
 
-/** Returns the Kafka error for a temporary failure of an append. Clients can retry, because nothing was appended. Throws all other errors. */
+/**
+ * Returns the Kafka error for a temporary failure of an append. Clients can retry, because nothing was appended. Throws all other errors.
+ */
 export function appendRefusal(error: unknown): { readonly error: KafkaErrorName; readonly message: string } {
   if (error instanceof Closed) return { error: "NOT_LEADER_OR_FOLLOWER", message: "its log is closed" };
   // Clients retry NOT_ENOUGH_REPLICAS on the same leader, without a metadata request.

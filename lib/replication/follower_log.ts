@@ -1,6 +1,6 @@
 /**
- * Writes the records that a follower receives from the partition's leader into its log. If the two logs differ, removes the follower's records from
- * the first difference on. Sources: KIP-101, KIP-279 (comparing logs by leader epochs), Raft's thesis 3.5 (log matching).
+ * Writes the records that a follower receives from the partition's leader into its log. If the two logs differ, removes the follower's
+ * records from the first difference on. Sources: KIP-101, KIP-279 (comparing logs by leader epochs), Raft's thesis 3.5 (log matching).
  */
 import type { Io, Lease } from "../io/mod.ts";
 import { baseOffsetOf, batchSize, hasValidCrc, lastOffsetOf, leaderEpochOf, wholeBatchAt } from "../protocol/mod.ts";
@@ -44,8 +44,8 @@ export class FollowerLog {
   }
 
   /**
-   * Calls `done` when all records below `endOffset` are durable and all records below `logStart` are deleted. If one of the two fails, calls `done`
-   * with the error, and the outcome is unknown.
+   * Calls `done` when all records below `endOffset` are durable and all records below `logStart` are deleted. If one of the two fails,
+   * calls `done` with the error, and the outcome is unknown.
    * @param logStart log start of the leader. All records before it were committed.
    */
   complete(endOffset: number, logStart: number, done: (error: Error | null) => void): void {
@@ -87,8 +87,8 @@ export class FollowerLog {
       const baseOffset = baseOffsetOf(records, at);
       const { logEndOffset } = this.#log;
       const unknown = Math.max(endOffset, this.#log.highWatermark);
-      // The leader has no records between `unknown` and this batch, because compaction has removed them. This log still has records there. Remove
-      // them unless they are committed: they may come from an earlier leader.
+      // The leader has no records between `unknown` and this batch, because compaction has removed them. This log still has records there.
+      // Remove them unless they are committed: they may come from an earlier leader.
       if (unknown < Math.min(baseOffset, logEndOffset)) return this.#truncateTo(unknown);
       if (baseOffset >= logEndOffset) return this.#append(at === 0 ? records : records.subarray(at), lease);
       if (lastOffsetOf(records, at) >= logEndOffset || !this.#has(records, at)) return this.#truncateTo(baseOffset);
@@ -117,8 +117,8 @@ export class FollowerLog {
   }
 
   /**
-   * Returns whether this log already has the leader's batch, by comparing the leader epochs at the batch's offset.
-   * A batch below the log start cannot be compared. It counts as present if its epoch is at most that of the log's first record.
+   * Returns true if this log already has the leader's batch, that is, if it has the same leader epoch at the batch's offset.
+   * If the offset is below the log start, returns true unless the batch's epoch is newer than that of the log's first record.
    */
   #has(records: Uint8Array, at: number): boolean {
     const { logStartOffset } = this.#log;

@@ -1,6 +1,6 @@
 /**
- * Tracks on the leader which records a follower of a partition has, and determines which to send next. Pure. Works like the progress of a Raft follower
- * (thesis 10.2.1).
+ * Tracks on the leader which records a follower of a partition has, and determines which to send next. Pure. Works like the progress of a
+ * Raft follower (thesis 10.2.1).
  */
 import type { CopyResult } from "./messages.ts";
 
@@ -15,14 +15,14 @@ export class FollowerProgress {
   sentHighWatermark = -1;
   sentLogStart = -1;
   /**
-   * Whether the leader knows up to which offset both logs are equal. Until then, it waits for the response to each request before it sends the next
-   * one.
+   * Whether the leader knows up to which offset both logs are equal. Until then, it waits for the response to each request before it sends
+   * the next one.
    */
   isMatched = false;
   /** Number of `restart` calls so far. Each request is tagged with it, so that responses from before a restart can be ignored. */
   #round = 0;
   #inFlight = 0;
-  /** The leader's log end at the time `#behindSince`. When the follower reaches this offset, its lag time is reset. */
+  /** Offset that the follower must reach to reset its lag time: the leader's log end at the time `#behindSince`. */
   #target = 0;
   #behindSince = Infinity;
 
@@ -71,8 +71,8 @@ export class FollowerProgress {
   }
 
   /**
-   * Returns whether the leader must send its high watermark even without new records. Always true while there are uncommitted records, so
-   * that a deposed leader learns of the new epoch from the follower's response.
+   * Returns true if the leader must send its high watermark even without new records.
+   * Always true while records are uncommitted: this node may have been replaced as leader, and the follower's response would reveal that.
    */
   needsHighWatermark({ highWatermark, logEndOffset }: { readonly highWatermark: number; readonly logEndOffset: number }): boolean {
     if (highWatermark < logEndOffset) this.sentHighWatermark = -1;
@@ -87,7 +87,9 @@ export class FollowerProgress {
     this.next = offset;
   }
 
-  /** Call this when the connection to the follower was lost. Some requests may not have arrived, and the follower may have lost its records. */
+  /**
+   * Call this when the connection to the follower was lost. Some requests may not have arrived, and the follower may have lost its records.
+   */
   lost(logStart: number): void {
     this.restart(Math.max(logStart, this.durableEnd > 0 ? this.durableEnd : this.next));
     this.durableEnd = this.logStart = 0;
@@ -95,8 +97,8 @@ export class FollowerProgress {
   }
 
   /**
-   * Returns how long the follower has been lagging, for comparison with `replica.lag.time.max.ms`. The timer restarts whenever the follower
-   * reaches the offset that was the leader's log end when the timer last started.
+   * Returns how long the follower has been lagging, for comparison with `replica.lag.time.max.ms`.
+   * Each measurement takes the leader's current log end as its target. When the follower reaches the target, a new measurement starts.
    */
   behindMs(now: number, leaderEnd: number): number {
     if (this.isMatched && this.durableEnd >= leaderEnd) this.#behindSince = Infinity;

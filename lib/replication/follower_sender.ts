@@ -1,6 +1,6 @@
 /**
- * Sends the records of all partitions that this node leads to one follower. Many partitions share one request. If the follower is slow, the sender
- * waits for it. Records that are no longer in memory are then read from the segments.
+ * Sends the records of all partitions that this node leads to one follower. Many partitions share one request. If the follower is slow, the
+ * sender waits for it. Records that are no longer in memory are then read from the segments.
  */
 import type { OutgoingConnection, PeerNetwork, Voter } from "../controller/peers/mod.ts";
 import type { Io, Lease, Timer } from "../io/mod.ts";
@@ -258,7 +258,8 @@ export class FollowerSender {
   #hasNews({ partition, progress }: Followed): boolean {
     const { highWatermark, logStartOffset, logEndOffset, image } = partition;
     if (progress.isMatched) return progress.sentHighWatermark < highWatermark || progress.sentLogStart < logStartOffset;
-    // The logs of a new topic are empty everywhere. Thousands of topics may be created at once, so do not compare them before the first append.
+    // The logs of a new topic are empty everywhere. Thousands of topics may be created at once, so do not compare them before the first
+    // append.
     return logEndOffset > 0 || !image.isr.includes(this.id);
   }
 
@@ -362,7 +363,7 @@ export class FollowerSender {
     });
   }
 
-  /** Postpones reporting a slow follower by `readLeaseMs`: it may be the previous leader and still serve reads under its lease. */
+  /** Waits `readLeaseMs` before reporting the follower as too slow: it may be the previous leader and still be serving reads. */
   #awaitLeaseEnd(): void {
     if (this.#isAwaitingLeaseEnd) return;
     this.#isAwaitingLeaseEnd = true;

@@ -1,6 +1,6 @@
 /**
- * Calculates the high watermark from the durable ends of the in-sync replicas. Pure. Sources: KIP-966 (no progress below `min.insync.replicas`) and
- * Kafka's `effectiveMinIsr`.
+ * Calculates the high watermark from the offsets up to which the in-sync replicas have synced their logs. Pure.
+ * Sources: KIP-966 (no progress below `min.insync.replicas`) and Kafka's `effectiveMinIsr`.
  */
 
 export interface InSyncState {
@@ -24,8 +24,8 @@ export function hasEnoughReplicas(inSyncCount: number, minInsyncReplicas: number
 }
 
 /**
- * Returns the new high watermark: the smallest durable end of the in-sync replicas. Returns the old value if the result would be smaller, or if there
- * are too few in-sync replicas.
+ * Returns the new high watermark: the offset up to which all in-sync replicas have synced their logs.
+ * The high watermark never decreases, and does not advance while there are too few in-sync replicas.
  */
 export function nextHighWatermark(state: InSyncState): number {
   const inSyncCount = state.followerEnds.length + 1;

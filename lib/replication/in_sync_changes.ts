@@ -1,6 +1,6 @@
 /**
- * Asks the controller to add followers to the in-sync replicas when they have all committed records, and to remove followers that are too slow. One
- * command contains the changes of all partitions that need one. Source: KIP-497.
+ * Asks the controller to add followers to the in-sync replicas when they have all committed records, and to remove followers that are too
+ * slow. One command contains the changes of all partitions that need one. Source: KIP-497.
  */
 import type { Io } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
@@ -29,8 +29,8 @@ export class InSyncChanges {
   readonly #controller: InSyncController;
   readonly #isTooSlow: IsTooSlow;
   /**
-   * Partitions whose in-sync replicas may have to change. The new replicas are chosen when the command is sent, so that it matches the state of the
-   * followers at that time.
+   * Partitions whose in-sync replicas may have to change. The new replicas are chosen when the command is sent, so that it matches the
+   * state of the followers at that time.
    */
   readonly #due = new Set<LocalPartition>();
   /** Partitions whose last ISR change got no response from the controller. They are submitted again until the outcome is known. */
@@ -64,8 +64,8 @@ export class InSyncChanges {
       if (isWanted) next.push(id);
       if (isWanted !== isInSync) isChanged = true;
     }
-    // A leader with a damaged log removes itself from the in-sync replicas, so that another replica becomes leader. It adds no followers, because it
-    // may not know which records are committed.
+    // A leader with a damaged log removes itself from the in-sync replicas, so that another replica becomes leader. It adds no followers,
+    // because it may not know which records are committed.
     const others = partition.isDamaged ? next.filter((id) => id !== leader && isr.includes(id)) : [];
     if (others.length > 0) return others;
     // If it is the only in-sync replica, an empty list asks the controller to elect an eligible leader replica.
@@ -105,8 +105,8 @@ export class InSyncChanges {
         // The new in-sync replicas are already active here: the command returns after this node has applied the change.
         if (rows[at]?.ok === true) this.#uncertain.delete(partition);
         else {
-          // The controller has refused the change. Either the metadata of this partition has changed, or the controller knows more about the brokers
-          // than this node.
+          // The controller has refused the change. Either the metadata of this partition has changed, or the controller knows more about
+          // the brokers than this node.
           if (!this.#uncertain.has(partition)) partition.inSyncRefused();
           this.#due.add(partition);
           retryMs = RETRY_MS;

@@ -1,6 +1,6 @@
 /**
- * Messages with which a partition's leader sends records to its followers. Kafka's followers fetch records instead. Here the leader sends them, as in
- * Raft, which saves a request for each batch.
+ * Messages with which a partition's leader sends records to its followers. Kafka's followers fetch records instead. Here the leader sends
+ * them, as in Raft, which saves a request for each batch.
  */
 import { api, array, int32, int64, int8, message, PEER_MESSAGE_VERSIONS as versions, records, uuid } from "../protocol/mod.ts";
 

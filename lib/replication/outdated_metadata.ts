@@ -21,7 +21,10 @@ export class OutdatedMetadata {
     this.#onChange = onChange;
   }
 
-  /** Call this when another node knows a later leader epoch. If the metadata of this node does not reach that epoch soon, it counts as outdated. */
+  /**
+   * Call this when another node knows a later leader epoch. If the metadata of this node does not reach that epoch soon, it counts as
+   * outdated.
+   */
   foundLaterEpoch(partition: LocalPartition, leaderEpoch: number): void {
     const since = this.#later.get(partition)?.since ?? this.#io.clock.mono();
     this.#later.set(partition, { leaderEpoch, since });

@@ -310,7 +310,7 @@ export class LocalPartition implements Partition {
     this.#step({ kind: "inSyncRequested", isr });
   }
 
-  /** Ends the effect of `inSyncRequested`. Call this when the controller has refused all requests since the last metadata change. */
+  /** Undoes `inSyncRequested`. Call this when the controller has refused all ISR changes proposed since the last metadata update. */
   inSyncRefused(): void {
     this.#step({ kind: "inSyncRefused" });
   }
@@ -362,7 +362,9 @@ export class LocalPartition implements Partition {
     return reader === "committed" ? this.lastStableOffset : this.highWatermark;
   }
 
-  /** Requests a callback for the next completed sync. If that sync does not include the latest records, the callback requests another one. */
+  /**
+   * Requests a callback for the next completed sync. If that sync does not include the latest records, the callback requests another one.
+   */
   #awaitSync(): void {
     if (this.#awaitsSync) return;
     this.#awaitsSync = true;

@@ -34,9 +34,10 @@ export async function readRecords(
 }
 
 /**
- * Returns the result of `read`. If the read finds damaged records while other replicas are in sync, takes the log offline, so that one of them
- * becomes leader.
- * @param takenOffline called after the log was taken offline. @throws {Closed} in this case. The client then looks for the new leader.
+ * Returns the result of `read`. If the read finds damaged records and another replica is in sync, takes the log offline, so that the other
+ * replica becomes leader.
+ * @param takenOffline called after the log was taken offline.
+ * @throws {Closed} if the log was taken offline. The client then looks for the new leader.
  */
 export async function orLetOthersLead<T>(
   read: Promise<T>,

@@ -19,17 +19,17 @@ export type PartitionInput =
   /** The connection to a follower was lost. The follower may return without its records, so the leader forgets what it has reported. */
   | { readonly kind: "followerLost"; readonly follower: NodeId }
   /**
-   * This leader has asked the controller for these in-sync replicas. The controller may have accepted the request even if its response was lost
-   * (KIP-497). So until the metadata of the partition changes, the high watermark waits for the old and for the requested replicas.
+   * This leader has asked the controller for these in-sync replicas. The controller may have accepted the request even if its response was
+   * lost (KIP-497). So until the metadata of the partition changes, the high watermark waits for the old and for the requested replicas.
    */
   | { readonly kind: "inSyncRequested"; readonly isr: readonly NodeId[] }
-  /** The controller has refused all requests since the last change of the metadata. */
+  /** The controller has refused all ISR changes that this leader has proposed since the last metadata update. */
   | { readonly kind: "inSyncRefused" }
   /** The leader has sent its high watermark to this follower. Both logs are equal up to `end`. */
   | { readonly kind: "leaderCommitted"; readonly highWatermark: number; readonly end: number }
   /**
-   * Another node knows a later leader epoch. This node must not lead until its own metadata has reached that epoch. This may take long, for example
-   * if its disk does not respond or the controller cannot reach it.
+   * Another node knows a later leader epoch. This node must not lead until its own metadata has reached that epoch. This may take long, for
+   * example if its disk does not respond or the controller cannot reach it.
    */
   | { readonly kind: "laterEpoch"; readonly leaderEpoch: number }
   /** This follower's log was truncated to `end`. */
@@ -60,16 +60,17 @@ export class PartitionState {
   /** The in-sync replicas without this node. */
   #inSyncFollowers: readonly NodeId[] = [];
   /**
-   * Whether the partition has eligible leader replicas (KIP-966). While it has any, the high watermark must not advance, because they can
-   * become leader without being in sync. Checking `min.insync.replicas` alone is not enough: the controller may use a different value.
+   * True if the partition has eligible leader replicas (KIP-966): replicas outside the ISR that may still become leader. The high watermark
+   * must not advance then, or such a leader could lack committed records.
+   * A check of `min.insync.replicas` cannot replace this flag, because the controller may use a different value for that setting.
    */
   #hasEligibleReplicas = false;
   #replicaCount = 0;
   #minInsyncReplicas: number;
   #durableEnd = 0;
   /**
-   * Durable end of each follower that has reported it in this leader epoch. Cleared when the epoch changes, because followers may then truncate their
-   * logs.
+   * Durable end of each follower that has reported it in this leader epoch. Cleared when the epoch changes, because followers may then
+   * truncate their logs.
    */
   readonly #followerEnds = new Map<NodeId, number>();
   /** Followers that the high watermark waits for: the in-sync ones, and those that this leader has asked the controller to add. */
@@ -181,8 +182,8 @@ export class PartitionState {
     this.#inSyncCount = isr.length;
     this.#hasEligibleReplicas = elr.length > 0;
     this.#inSyncFollowers = isr.filter((id) => id !== this.#nodeId);
-    // Forget the replicas of earlier `inSyncRequested` inputs only if the leader epoch or the partition epoch has changed. Until then, the controller
-    // can still accept those requests.
+    // Forget the replicas of earlier `inSyncRequested` inputs only if the leader epoch or the partition epoch has changed. Until then, the
+    // controller can still accept those requests.
     if (leaderEpoch > this.#leaderEpoch || partitionEpoch > this.#partitionEpoch) this.#count(this.#inSyncFollowers);
     this.#leaderEpoch = leaderEpoch;
     this.#partitionEpoch = partitionEpoch;
@@ -218,8 +219,8 @@ export class PartitionState {
 
   /** Advances the high watermark to the smallest durable end offset of the in-sync replicas. Does nothing on a follower. */
   #commit(): PartitionChange {
-    // For `min.insync.replicas`, count only replicas in the ISR, not those that the leader has asked to add. Otherwise the controller could elect a
-    // leader without the committed records.
+    // For `min.insync.replicas`, count only replicas in the ISR, not those that the leader has asked to add. Otherwise the controller
+    // could elect a leader without the committed records.
     if (!this.#isLeader || !this.#mayCommit) return NOTHING;
     const next = nextHighWatermark({
       highWatermark: this.#highWatermark,

@@ -1,6 +1,6 @@
 /**
- * Counts the bytes that have become readable for consumers. A delayed fetch compares the total with an earlier one to see how many bytes have
- * arrived, without reading the log.
+ * Counts the bytes that have become readable for consumers. A delayed fetch compares the total with an earlier one to see how many bytes
+ * have arrived, without reading the log.
  */
 import type { Reader } from "./types.ts";
 
@@ -30,9 +30,9 @@ export class ReadableBytes {
   }
 }
 
-/** Number of counted elements at which they are all removed from `#appends`. Removing them one by one would be slow. */
+/** Elements that are already counted stay in `#appends` until there are this many. Removing them one by one would be slow. */
 const COMPACT_AT = 1024;
-/** Maximum length of `#appends`, which grows during a long transaction. At this length, adjacent appends are merged. */
+/** Maximum length of the array of appends that consumers cannot read yet. At this length, adjacent appends are merged. */
 const ITEMS_MAX = 8192;
 
 /** Counts the appended bytes below an offset, for example the high watermark. The offset only advances. */

@@ -1,4 +1,7 @@
-/** Receives records from the leaders of the partitions that this node follows. Answers a request when all its records are on this node's disk. */
+/**
+ * Receives records from the leaders of the partitions that this node follows. Answers a request when all its records are on this node's
+ * disk.
+ */
 import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../controller/peers/mod.ts";
 import { BufferPool, type Lease } from "../io/mod.ts";
 import { decode, DecodeError, type Reader, type RequestPrefix, type Uuid } from "../protocol/mod.ts";

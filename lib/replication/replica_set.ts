@@ -79,7 +79,8 @@ export class ReplicaSet implements Partitions {
         this.#warn("Deleting the log of a deleted topic", describe(log));
         this.#delete(log);
       } else {
-        // The metadata does not say that this topic was deleted. So the metadata may have been lost or restored from a backup. Keep the data.
+        // The metadata does not say that this topic was deleted. So the metadata may have been lost or restored from a backup. Keep the
+        // data.
         this.#warn("Found a log that is not in the metadata. The log is kept", describe(log));
       }
     }
@@ -100,8 +101,8 @@ export class ReplicaSet implements Partitions {
   }
 
   /**
-   * Rejects all pending requests, because the node is stopping. Their outcome is unknown: the records may still reach the disk. Does not close the
-   * logs.
+   * Rejects all pending requests, because the node is stopping. Their outcome is unknown: the records may still reach the disk. Does not
+   * close the logs.
    */
   async close(): Promise<void> {
     for (const partition of this.all()) {
@@ -146,8 +147,8 @@ export class ReplicaSet implements Partitions {
     const found = storage.log(id.topicId, id.partition);
     found?.configure(settings.log);
     const log = found ?? storage.createLog(id, settings.log);
-    // After a restart, this node must not lead in the old leader epoch, because it may have lost records. The controller starts a new epoch when the
-    // node registers.
+    // After a restart, this node must not lead in the old leader epoch, because it may have lost records. The controller starts a new epoch
+    // when the node registers.
     const firstLedEpoch = isRestart && state.replicas.length > 1 ? state.leaderEpoch + 1 : 0;
     return new LocalPartition(io, nodeId, topic.name, log, state, settings, replicator, firstLedEpoch);
   }

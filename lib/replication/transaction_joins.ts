@@ -1,7 +1,7 @@
 /**
  * Prevents hanging transactions in one partition (KIP-890). Before the leader appends the first batch of a transaction, it asks the
  * coordinator to add the partition to the transaction. This step is called a join. If the transaction ends during the join, the leader
- * rejects the batch, which would open a transaction that no coordinator ever ends.
+ * rejects the batch. Appending it would open a transaction that no coordinator ever ends.
  */
 import type { KafkaErrorName } from "../protocol/errors.ts";
 import { type BatchHeader, isTransactional, readBatchHeader, type TransactionMarker } from "../protocol/records/mod.ts";
@@ -55,7 +55,8 @@ export class TransactionJoins {
   }
 
   /**
-   * Returns why the batch must be rejected, or null if it may be appended. Only the first batch of a transaction in this partition is ever rejected.
+   * Returns why the batch must be rejected, or null if it may be appended.
+   * Checks only batches that would open a transaction in this partition, and returns null for all others.
    */
   refusalOf(batch: Uint8Array, log: PartitionLog, join: TransactionJoin | null = null): { error: KafkaErrorName; why: string } | null {
     const header = readBatchHeader(batch);
@@ -73,8 +74,9 @@ export class TransactionJoins {
   }
 
   /**
-   * Call this when a transaction marker is appended. Invalidates the producer's pending joins, so that late batches of the ended
-   * transaction are rejected. If the marker bumps the epoch (`isNewEpoch`), joins with the new epoch stay valid.
+   * Call this when a transaction marker is appended. Invalidates the producer's pending joins (permissions to write a transaction's first
+   * batch), so that late batches of the ended transaction are rejected.
+   * If the marker bumps the producer epoch (`isNewEpoch`), joins with the new epoch stay valid.
    */
   ended({ producerId, producerEpoch, isNewEpoch }: Pick<TransactionMarker, "producerId" | "producerEpoch" | "isNewEpoch">): void {
     this.#postponed.delete(producerId);

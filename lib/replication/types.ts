@@ -18,13 +18,13 @@ export interface RecordError {
 export interface AppendOptions {
   /** Whether the broker itself appends the records. Such appends may write to internal topics and contain control batches. */
   readonly internal: boolean;
-  /** With -1 (the default), the append is rejected while there are fewer in-sync replicas than `min.insync.replicas`. */
+  /** The producer's `acks`, by default -1 (all). With -1, the append is rejected while the ISR is smaller than `min.insync.replicas`. */
   readonly acks?: -1 | 0 | 1;
   /** Version of the Produce request. Old versions do not allow all compression types (KIP-110). */
   readonly produceVersion?: number;
   /** Whether the producer gets a new epoch for each transaction (KIP-890). */
   readonly isNewEpoch?: boolean;
-  /** Permission for the first batch of a transaction in this partition. */
+  /** Proof that the coordinator has added this partition to the transaction. Required for the transaction's first batch here. */
   readonly join?: TransactionJoin | null;
 }
 
@@ -41,8 +41,8 @@ export type AppendResult =
   | { readonly ok: false; readonly error: KafkaErrorName; readonly message: string | null; readonly recordErrors: readonly RecordError[] };
 
 /**
- * Receives acknowledgements. One object can wait for thousands of appends, which it distinguishes by `tag`. This is cheaper than one promise per
- * append.
+ * Receives acknowledgements. One object can wait for thousands of appends, which it distinguishes by `tag`. This is cheaper than one
+ * promise per append.
  */
 export interface AcknowledgementWaiter {
   /** Called once. `error` is null on success. REQUEST_TIMED_OUT means that the outcome is unknown. */
@@ -56,8 +56,8 @@ export interface ReadRequest {
   readonly maxBytes: number;
   readonly atLeastOne: boolean;
   /**
-   * Determines where reads end: for a `consumer` at the high watermark, for `committed` at the last stable offset, for a `replica` at the end of the
-   * durable records.
+   * Determines where reads end: for a `consumer` at the high watermark, for `committed` at the last stable offset, for a `replica` at the
+   * end of the durable records.
    */
   readonly reader: Reader;
 }
@@ -80,7 +80,10 @@ export interface Partition {
   /** Whether other nodes have replicas, so that one of them may take over. */
   readonly isReplicated: boolean;
   readonly highWatermark: number;
-  /** False on a new leader until it knows which records of earlier leaders are committed. Until then, its high watermark may be too low (KIP-207). */
+  /**
+   * False on a new leader until it knows which records of earlier leaders are committed. Until then, its high watermark may be too low
+   * (KIP-207).
+   */
   readonly isHighWatermarkCurrent: boolean;
   readonly lastStableOffset: number;
   readonly logStartOffset: number;
@@ -89,7 +92,8 @@ export interface Partition {
 
   /**
    * Validates a batch (checksum, size, timestamps, keys on compacted topics, producer sequence), adjusts its header and appends it. Runs
-   * synchronously, so that batches are in the order of the calls. Retains `lease` while the log needs the bytes.
+   * synchronously, so that batches are in the order of the calls.
+   * @param lease reference to the pooled buffer that holds `records`. The log retains it as long as it needs the bytes.
    */
   append(records: Uint8Array, lease: Lease, options: AppendOptions): AppendResult;
   /** Returns whether the producer has an open transaction with this epoch in this partition. */
@@ -110,13 +114,13 @@ export interface Partition {
   /** Reads records from `fetchOffset` on. @throws {OffsetOutOfRange} @throws {CorruptLog} */
   read(request: ReadRequest, deadline: Deadline): Promise<PartitionRead>;
   /**
-   * Returns how many bytes can be read from `offset` on, without accessing the disk. The result may be too low, but is 0 only if there is nothing to
-   * read.
+   * Returns how many bytes can be read from `offset` on, without accessing the disk. The result may be too low, but is 0 only if there is
+   * nothing to read.
    */
   availableBytes(offset: number, reader: Reader): number;
   /**
-   * Returns how many bytes have become readable since this partition was opened. A delayed fetch compares two values to see how many bytes have
-   * arrived, without reading the log.
+   * Returns how many bytes have become readable since this partition was opened. A delayed fetch compares two values to see how many bytes
+   * have arrived, without reading the log.
    */
   readableBytes(reader: Reader): number;
   /** Calls `changed` when the high watermark, last stable offset or log start changes, and when the partition closes. */

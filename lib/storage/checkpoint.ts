@@ -1,10 +1,10 @@
 /**
- * Writes checkpoints in the background, so that recovery has less of the WAL to replay. A checkpoint writes records from memory to the segments,
- * syncs the changed segments, replaces the checkpoint file and releases old WAL files. Segments are synced one at a time, so that group commits are
- * not delayed.
+ * Writes checkpoints in the background, so that recovery has less of the WAL to replay. A checkpoint writes records from memory to the
+ * segments, syncs the changed segments, replaces the checkpoint file and releases old WAL files. Segments are synced one at a time, so that
+ * group commits are not delayed.
  *
- * A checkpoint starts after a certain number of WAL bytes, or a certain time after the first change. Appends wait while the WAL since the last
- * checkpoint is too large.
+ * A checkpoint starts after a certain number of WAL bytes, or a certain time after the first change. Appends wait while the WAL since the
+ * last checkpoint is too large.
  */
 import { Closed, type Deadline, type Io, IoFailed, type Timer } from "../io/mod.ts";
 import type { Uuid } from "../protocol/ids.ts";
@@ -42,7 +42,10 @@ const CHECKPOINT_MS = 60_000;
 /** Delay before a failed checkpoint is retried if appends are waiting for it. */
 const RETRY_MS = 1_000;
 
-/** If the WAL to replay is larger than `recoveryWalBytesMax` times this factor, a starting node writes a checkpoint before it serves clients. */
+/**
+ * If the WAL to replay is larger than `recoveryWalBytesMax` times this factor, a starting node writes a checkpoint before it serves
+ * clients.
+ */
 const START_FACTOR = 1.25;
 
 const NOTHING = { bytes: 0, appends: 0, logs: 0 };
@@ -61,7 +64,7 @@ export class Checkpoint {
   #timer: Timer | null = null;
   #running: Promise<boolean> | null = null;
   #recovered: { readonly manifest: Manifest; readonly end: WalPosition; readonly logs: readonly (StoredLog | null)[] } | null = null;
-  /** Set by the first `confirm` call. Later calls return the same promise. Never rejects. */
+  /** Cached result of `confirm`, which runs only once. Never rejects. */
   #confirmed: Promise<void> | null = null;
   #isBegun = false;
   #stopped = false;
@@ -94,14 +97,15 @@ export class Checkpoint {
   }
 
   /**
-   * Whether the WAL is so far over its limit that a starting node must write a checkpoint before it serves clients. This can happen because
-   * Raft's appends never wait for checkpoints. A small excess does not delay the start, because a supervisor might kill a slow start.
+   * True if the WAL is so far over its size limit that a starting node must write a checkpoint before it serves clients.
+   * The WAL can exceed the limit because Raft's appends never wait for checkpoints.
+   * A small excess is tolerated, because a supervisor might kill a node that starts slowly.
    */
   get delaysStart(): boolean {
     return this.#replayWork > START_FACTOR * this.#dependencies.settings.recoveryWalBytesMax;
   }
 
-  /** Includes the log in the next checkpoint, unless it was deleted: the last appends of a deleted log can become durable after the deletion. */
+  /** Includes the log in the next checkpoint. Ignores a deleted log, whose last appends may complete after the deletion. */
   changed(log: StoredLog): void {
     if (!log.isClosed) this.#changed.add(log);
   }
@@ -119,8 +123,8 @@ export class Checkpoint {
   }
 
   /**
-   * Writes a checkpoint. If one is already in progress, waits for that one instead. Returns false if it could not be written, or if `stop` was called
-   * before.
+   * Writes a checkpoint. If one is already in progress, waits for that one instead. Returns false if it could not be written, or if `stop`
+   * was called before.
    */
   run(): Promise<boolean> {
     this.#timer?.cancel();
@@ -140,7 +144,9 @@ export class Checkpoint {
     });
   }
 
-  /** Writes a checkpoint of all data that is durable now. First waits for a checkpoint in progress, which may not include all of this data. */
+  /**
+   * Writes a checkpoint of all data that is durable now. First waits for a checkpoint in progress, which may not include all of this data.
+   */
   async runAnew(): Promise<boolean> {
     await this.#running;
     return await this.run();
@@ -226,7 +232,8 @@ export class Checkpoint {
     const { settings, raft, walPosition, flush, verify, syncDirectories, saved, trim } = this.#dependencies;
     await this.confirm();
     await verify();
-    // Write segments first, then indexes. Index entries must refer to written batches, and the checkpoint must include only written index entries.
+    // Write segments first, then indexes. Index entries must refer to written batches, and the checkpoint must include only written index
+    // entries.
     const isUrgent = () => clean || this.isOverdue || this.#stopped;
     await flush(isUrgent());
     for (const log of [...this.#changed]) await log.writeIndexes();

@@ -1,9 +1,9 @@
 /**
- * Log compaction (`cleanup.policy=compact`): keeps only the latest record of each key. The first pass finds the latest offset of each key. The second
- * pass copies the records that remain to a new file, the swap file, which then replaces the old segments. Records keep their offsets. The active
- * segment is never compacted. Sources: KIP-58 (lag), KIP-354 (max lag), KIP-534 (delete horizon).
+ * Log compaction (`cleanup.policy=compact`): keeps only the latest record of each key. The first pass finds the latest offset of each key.
+ * The second pass copies the records that remain to a new file, the swap file, which then replaces the old segments. Records keep their
+ * offsets. Compaction never changes the active segment, or records at or above the last stable offset.
  *
- * Transactions whose outcome is not committed yet stay unchanged, and so do all records after their start.
+ * Sources: KIP-58 (lag), KIP-354 (max lag), KIP-534 (delete horizon).
  */
 import { IoFailed } from "../io/mod.ts";
 import { type Int64, INT64_MAX, minInt64, subtractInt64 } from "../protocol/mod.ts";
@@ -74,8 +74,8 @@ export async function compact(settings: StorageSettings, plan: CompactionPlan, n
     const kept = new CompactionFilter(settings, log, latest, coveredTo, nowMs);
     const groups = groupsOf(segments.filter(({ base }) => base < coveredTo), log.settings.segmentBytes);
     for (const group of groups) {
-      // Advance `cleanedTo` only when the last group of segments is rewritten. Otherwise a tombstone could be removed before the older records of its
-      // key, and the deleted key would reappear.
+      // Advance `cleanedTo` only when the last group of segments is rewritten. Otherwise a tombstone could be removed before the older
+      // records of its key, and the deleted key would reappear.
       const cleanedTo = group === groups.at(-1) ? coveredTo : log.cleanedTo;
       if (log.isClosed || !await rewrite(plan, group, kept, cleanedTo)) return;
     }
@@ -95,8 +95,8 @@ export async function compact(settings: StorageSettings, plan: CompactionPlan, n
 const TOO_LARGE = "Cannot compact a log: one of its batches is too large after decompression";
 
 /**
- * Finds the latest offset of each key in the records that have not been compacted yet. Stops when the map reaches its memory limit. `coveredTo` is
- * the offset where the search ended.
+ * Finds the latest offset of each key in the records that have not been compacted yet. Stops when the map reaches its memory limit.
+ * `coveredTo` is the offset where the search ended.
  */
 async function latestOffsets(
   settings: StorageSettings,
@@ -130,7 +130,7 @@ async function latestOffsets(
   return { latest, coveredTo };
 }
 
-/** Divides the segments into groups of adjacent segments. Each group will become one new segment, and must fit into it. */
+/** Divides the segments into groups of adjacent segments, up to `bytesMax` per group. Each group will become one new segment. */
 function groupsOf(segments: readonly Segment[], bytesMax: number): Segment[][] {
   const groups: Segment[][] = [];
   let bytes = Infinity;
@@ -197,7 +197,8 @@ async function rewrite(
 
 /**
  * Visits the batches of a segment until `visit` returns false. Returns the position and offset after the last visited batch.
- * @throws {CorruptLog} at the first incomplete, misplaced or damaged batch. Compaction calculates new checksums, which would hide the damage.
+ * @throws {CorruptLog} at the first incomplete, misplaced or damaged batch. Without this check, compaction would give damaged records a
+ * new, valid checksum.
  */
 async function scanChecked(
   log: StoredLog,

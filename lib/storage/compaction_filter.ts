@@ -31,8 +31,8 @@ export class TooLarge extends Error {
 }
 
 /**
- * Returns the records of a batch, or null if they cannot be decoded. The log may contain such batches, because the broker does not decompress the
- * batches that clients send (HAZARDS N5). Compaction keeps them unchanged. @throws {TooLarge}
+ * Returns the records of a batch, or null if they cannot be decoded. The log may contain such batches, because the broker does not
+ * decompress the batches that clients send (HAZARDS N5). Compaction keeps them unchanged. @throws {TooLarge}
  */
 export function recordsOf(bytes: Uint8Array, at: number, { decompressedBytesMax }: StorageSettings): readonly DecodedRecord[] | null {
   try {
@@ -112,8 +112,8 @@ export class CompactionFilter {
   #data(bytes: Uint8Array, at: number, header: BatchHeader): Uint8Array | null {
     const records = this.#aborted.has(header) ? [] : recordsOf(bytes, at, this.#settings);
     if (records === null) return whole(bytes, at);
-    // The first compaction of a batch sets its delete horizon: the time at which its tombstones can be removed. Until then, slow consumers can still
-    // read them (KIP-534).
+    // The first compaction of a batch sets its delete horizon: the time at which its tombstones can be removed. Until then, slow consumers
+    // can still read them (KIP-534).
     const hasHorizon = hasDeleteHorizon(header);
     const tombstonesGo = hasHorizon && this.#nowMs >= header.baseTimestamp;
     const stay = records.filter((record) => this.#stays(record, tombstonesGo));

@@ -26,12 +26,18 @@ export interface DataDirectory {
   readonly isNew: boolean;
   /** Saves the cluster id if the directory has none yet. @throws {DataDirectoryRefused} if the directory belongs to another cluster. */
   setClusterId(clusterId: Uuid, deadline: Deadline): Promise<void>;
-  /** Checks that the directory and its `meta.json` still exist. @throws {DataDirectoryRefused} if they were removed while the node was running. */
+  /**
+   * Checks that the directory and its `meta.json` still exist.
+   * @throws {DataDirectoryRefused} if they were removed while the node was running.
+   */
   verify(deadline: Deadline): Promise<void>;
   release(): void;
 }
 
-/** Locks the data directory and checks its content. Initializes a new directory. @throws {DataDirectoryRefused} if this node cannot use it. */
+/**
+ * Locks the data directory and checks its content. Initializes a new directory.
+ * @throws {DataDirectoryRefused} if this node cannot use it.
+ */
 export async function claimDataDirectory(
   io: Io,
   directory: string,

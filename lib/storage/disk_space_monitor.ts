@@ -1,6 +1,6 @@
 /**
- * Monitors the free disk space of the data directory (HAZARDS W3). Checks it after every 16 MiB written, and every second while space is short. Storage
- * rejects producers while free space is below the minimum. Deletes nothing.
+ * Monitors the free disk space of the data directory (HAZARDS W3). Checks it after every 16 MiB written, and every second while space is
+ * short. Storage rejects producers while free space is below the minimum. Deletes nothing.
  */
 import { type Io, type Timer } from "../io/mod.ts";
 
@@ -38,8 +38,8 @@ export class DiskSpaceMonitor {
   }
 
   /**
-   * Call this when a write has failed with ENOSPC. The write is retried after the next check of the free space, because an immediate retry would fail
-   * again.
+   * Call this when a write has failed with ENOSPC. The write is retried after the next check of the free space, because an immediate retry
+   * would fail again.
    */
   ranOut(): void {
     if (!this.#full) {

@@ -5,7 +5,10 @@ import { crc32c, readInt32, writeInt32 } from "../protocol/records/mod.ts";
 const CHECKSUM_BYTES = 4;
 const READ_BYTES_MAX = 1024 * 1024 * 1024;
 
-/** Writes a temporary file, syncs it and renames it. After a crash, the file has either the old or the new content. The new content is durable on return. */
+/**
+ * Writes a temporary file, syncs it and renames it. After a crash, the file has either the old or the new content. The new content is
+ * durable on return.
+ */
 export async function replaceFile(
   io: Io,
   directory: string,

@@ -16,7 +16,10 @@ export function healthLog(clock: Clock, log: StorageLog): (health: StorageHealth
   };
 }
 
-/** Describes why the storage of `directory` is not healthy. Null if it is. @param failure the error that stopped all commits, if there was one. */
+/**
+ * Describes why the storage of `directory` is not healthy. Null if it is.
+ * @param failure the error that stopped all commits, if there was one.
+ */
 export function reasonOf(state: StorageHealth["state"], directory: string, failure: Error | null): string | null {
   switch (state) {
     case "ok":

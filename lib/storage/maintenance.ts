@@ -1,6 +1,6 @@
 /**
- * Periodically deletes old segments (retention by age and size), compacts logs and forgets inactive producers. Retention deletes whole segments,
- * oldest first, and only records below the high watermark.
+ * Periodically deletes old segments (retention by age and size), compacts logs and forgets inactive producers. Retention deletes whole
+ * segments, oldest first, and only records below the high watermark.
  */
 import { type Io, type Timer } from "../io/mod.ts";
 import { compact, planCompaction } from "./compaction.ts";
@@ -8,9 +8,12 @@ import type { StoredLog } from "./log/partition_log.ts";
 import { retentionStart } from "./retention.ts";
 import type { StorageSettings } from "./settings.ts";
 
-/** Threshold for detecting a jump of the wall clock (HAZARDS C1): the largest accepted drift from the monotonic clock between two runs. */
+/** The wall clock has jumped if it drifts from the monotonic clock by more than this between two maintenance runs (HAZARDS C1). */
 const JUMP_MS = 60_000;
-/** Number of runs after a clock jump that delete at most one segment per log. This limits the data loss until an operator corrects the clock. */
+/**
+ * After a jump of the wall clock, this many retention runs delete at most one segment per log. This limits the data loss until an operator
+ * corrects the clock.
+ */
 const CAREFUL_RUNS = 12;
 
 export interface MaintenanceDependencies {
@@ -97,8 +100,8 @@ export class Maintenance {
     const nowMs = io.clock.wall();
     const plans = [...logs()].flatMap((log) => planCompaction(log, nowMs) ?? []);
     if (plans.length === 0) return;
-    // Write a checkpoint before compaction replaces any segments. Recovery then replays only later WAL entries, so it cannot apply older changes to
-    // the compacted segments.
+    // Write a checkpoint before compaction replaces any segments. Recovery then replays only later WAL entries, so it cannot apply older
+    // changes to the compacted segments.
     if (!await checkpoint(plans.map(({ log }) => log))) return;
     for (const plan of plans) {
       if (this.#stopped || plan.log.offlineReason !== null) continue;

@@ -1,6 +1,6 @@
 /**
- * The checkpoint file: describes the synced segments of every log, and the WAL position from which recovery must replay. A single file, so that a start with
- * thousands of partitions does not need to open thousands of files.
+ * The checkpoint file: describes the synced segments of every log, and the WAL position from which recovery must replay. A single file, so
+ * that a start with thousands of partitions does not need to open thousands of files.
  */
 import { type Deadline, type Io } from "../io/mod.ts";
 import type { LogDump } from "./log/log_state.ts";

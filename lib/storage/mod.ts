@@ -23,8 +23,8 @@ const OPEN_MS = 30_000;
 
 /**
  * Locks the data directory, recovers its content and starts accepting appends.
- * @param isServing whether to start background work immediately. If false, the caller must call `beginBackgroundWork` after it has started other
- * modules.
+ * @param isServing whether to start background work immediately. If false, the caller must call `beginBackgroundWork` after it has started
+ * other modules.
  * @throws {DataDirectoryRefused} if the directory is in use, belongs to another node or was written by a newer version.
  * @throws {CorruptLog} if acknowledged data would be lost. No file is changed in this case.
  */

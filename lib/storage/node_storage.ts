@@ -116,8 +116,8 @@ export class NodeStorage implements Storage {
       settings,
       logs: () => this.#logs.values(),
       checkpoint: (logs) => {
-        // Include these logs even if they have no new records. They may have a new, empty segment, and after a restart the log must continue in that
-        // segment.
+        // Include these logs even if they have no new records. They may have a new, empty segment, and after a restart the log must
+        // continue in that segment.
         for (const log of logs) this.#checkpoint.changed(log);
         return this.#checkpoint.runAnew();
       },
@@ -263,7 +263,8 @@ export class NodeStorage implements Storage {
     // Fail the start if recovery could not write a segment. Later write failures stop the node.
     this.#writeback.check();
     this.raft.start((write, becameDurable) => this.#record(write, becameDurable, true));
-    // Count replayed bytes for the next checkpoint, like new ones. Otherwise a node that is killed repeatedly would replay more at each start.
+    // Count replayed bytes for the next checkpoint, like new ones. Otherwise a node that is killed repeatedly would replay more at each
+    // start.
     if (replayedFrames > 0) {
       if (manifest !== null) this.#checkpoint.restore(manifest, at);
       this.#checkpoint.committed(replayedBytes, replayedAppends);
@@ -277,8 +278,8 @@ export class NodeStorage implements Storage {
   }
 
   /**
-   * Starts the work that would otherwise delay the start of the node: writing replayed records to their segments, checkpoints, maintenance, and
-   * checking each log's directory. Until this call, new records are written to the WAL, but not to their segments.
+   * Starts the work that would otherwise delay the start of the node: writing replayed records to their segments, checkpoints, maintenance,
+   * and checking each log's directory. Until this call, new records are written to the WAL, but not to their segments.
    */
   beginBackgroundWork(): void {
     this.#worksInBackground = true;

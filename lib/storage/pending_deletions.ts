@@ -99,8 +99,8 @@ export class PendingDeletions {
   }
 
   /**
-   * Removes the directories of deleted logs that earlier runs of the node did not remove. Some have their original name, because a power loss undid
-   * the renaming.
+   * Removes the directories of deleted logs that earlier runs of the node did not remove. Some have their original name, because a power
+   * loss undid the renaming.
    */
   async sweep(): Promise<void> {
     for (const { name: topic, kind } of await this.#list(this.#topicsDirectory)) {
@@ -147,8 +147,9 @@ export class PendingDeletions {
   }
 
   /**
-   * Handles a failed removal of a directory: lets new logs use the directory again.
-   * @throws `error` if the removal may still happen, for example after a timeout. It could then delete the files of a new log.
+   * Handles a failed removal of a directory. If the removal has definitely failed, lets new logs use the directory again.
+   * @throws `error` if the outcome is unknown, as after a timeout. The directory stays blocked, because a late removal could delete the
+   * files of a new log.
    */
   #stillUsable(directory: string, error: unknown): void {
     if (!(error instanceof IoFailed)) throw error;

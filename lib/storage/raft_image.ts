@@ -1,6 +1,6 @@
 /**
- * Raft's log and hard state in memory. `StoredRaft` has two such images: one includes the writes in progress, the other only durable data. Both share
- * the entries with Raft, so they need little memory. Does no I/O.
+ * Raft's log and hard state in memory. `StoredRaft` has two such images: one includes the writes in progress, the other only durable data.
+ * Both share the entries with Raft, so they need little memory. Does no I/O.
  */
 import type { Entry, HardState, SnapshotMeta } from "../raft/types.ts";
 
@@ -20,8 +20,8 @@ export class RaftImage {
   snapshotIndex = 0;
   snapshotTerm = 0;
   /**
-   * False if the stored log conflicts with the snapshot's last entry, which can happen with a snapshot from the leader.
-   * While this is false, `take` discards the entries after the snapshot.
+   * True if the stored log is consistent with the snapshot. False if the log conflicts with the snapshot's last entry, which can happen
+   * with a snapshot from the leader. While this is false, `take` ignores entries that come after the snapshot.
    */
   agrees = true;
 
@@ -51,7 +51,9 @@ export class RaftImage {
     }
   }
 
-  /** Drops the entries that the snapshot covers. If the log conflicts with the snapshot's last entry, drops all entries and returns false. */
+  /**
+   * Drops the entries that the snapshot covers. If the log conflicts with the snapshot's last entry, drops all entries and returns false.
+   */
   takeSnapshot({ index, term }: SnapshotMeta): boolean {
     const agrees = this.termAt(index) === term;
     this.entries = agrees ? this.entries.filter((entry) => entry.index > index) : [];

@@ -1,6 +1,6 @@
 /**
- * Stores Raft's entries, hard state and snapshots. Entries and hard state first go to the WAL. Each checkpoint copies them to the file `state`, so that old
- * WAL files can be removed. The latest snapshot has a file of its own.
+ * Stores Raft's entries, hard state and snapshots. Entries and hard state first go to the WAL. Each checkpoint copies them to the file
+ * `state`, so that old WAL files can be removed. The latest snapshot has a file of its own.
  */
 import { type Deadline, invariant, type Io } from "../io/mod.ts";
 import { readInt32, writeInt32 } from "../protocol/records/mod.ts";
@@ -35,7 +35,10 @@ export class StoredRaft implements RaftStore {
   /** State after all writes that Raft has requested. Some of them may not be durable yet. */
   #given = this.#durable;
   #snapshot: Snapshot | null = null;
-  /** Whether the WAL has entries that conflict with the snapshot. If so, the next write adds a placeholder that makes replay drop them. */
+  /**
+   * True if the WAL still has Raft entries that conflict with the snapshot. The next write then begins with a no-op entry at the snapshot's
+   * index, which overwrites the conflicting entries when the WAL is replayed.
+   */
   #restarts = false;
   #recovered: RaftStore["recovered"] | null = null;
   /** Whether anything has changed since the last `save`. */
@@ -58,8 +61,8 @@ export class StoredRaft implements RaftStore {
   async persist(hardState: HardState | null, entries: readonly Entry[], deadline: Deadline): Promise<void> {
     if (hardState === null && entries.length === 0) return;
     const { snapshotIndex: index, snapshotTerm: term } = this.#given;
-    // After a snapshot that conflicts with the log, first write a placeholder for the snapshot's last entry. During WAL replay, the placeholder deletes
-    // all earlier written entries from its index on.
+    // After a snapshot that conflicts with the log, first write a placeholder for the snapshot's last entry. During WAL replay, the
+    // placeholder deletes all earlier written entries from its index on.
     const list = this.#restarts ? [{ index, term, kind: "noop", data: NO_BATCHES } as const, ...entries] : entries;
     this.#take(this.#given, hardState, list);
     this.#restarts = false;
@@ -104,10 +107,10 @@ export class StoredRaft implements RaftStore {
 
   /**
    * Loads the snapshot and the state file. `replay` then adds later entries from the WAL.
-   * @param atLeast last Raft index that the checkpoint requires. Loading fails if the files end earlier, because the node would otherwise
-   * forget topics whose records are still on disk.
+   * @param atLeast Raft index that these files must reach, according to the checkpoint.
    * @param isClean whether the node stopped cleanly.
-   * @throws {CorruptLog}
+   * @throws {CorruptLog} if the files are damaged or end before `atLeast`. The node would otherwise forget topics whose records are still
+   * on disk.
    */
   async load(deadline: Deadline, atLeast: number, isClean: boolean): Promise<void> {
     const snapshot = await readWholeFile(this.#io, `${this.#directory}/${SNAPSHOT_FILE}`, deadline);
@@ -125,7 +128,8 @@ export class StoredRaft implements RaftStore {
     if (state !== null && !areValidEntries(state, NO_BATCHES)) throw this.#damaged(STATE_FILE);
     if (state !== null) forEachEntry(state, NO_BATCHES, { raft: (entry) => this.replay(entry) });
     if (this.#durable.lastIndex < atLeast) throw this.#tooOld(state === null && snapshot === null, atLeast);
-    // After a crash, the files may exist only in the page cache. Write the snapshot again, and do not rely on the state file before the next `save`.
+    // After a crash, the files may exist only in the page cache. Write the snapshot again, and do not rely on the state file before the
+    // next `save`.
     if (!isClean && this.#snapshot !== null) await this.#writeSnapshot(this.#snapshot, deadline);
     this.#dirty = !isClean;
     this.#savedIndex = isClean ? this.#durable.committedIndex : atLeast;
@@ -163,8 +167,8 @@ export class StoredRaft implements RaftStore {
   }
 
   /**
-   * Writes the durable state to the state file, so that old WAL files can be removed. Leaves out writes in progress: after a crash, the file could
-   * otherwise have a new hard state without its entries.
+   * Writes the durable state to the state file, so that old WAL files can be removed. Leaves out writes in progress: after a crash, the
+   * file could otherwise have a new hard state without its entries.
    */
   async save(deadline: Deadline): Promise<void> {
     if (!this.#dirty) return;

@@ -1,7 +1,7 @@
 /**
- * Recovers the logs and Raft's state when a node starts. Loads the checkpoint, checks the part of the WAL after the checkpoint, and replays it into
- * the logs. After a crash during recovery, the next start repeats all steps. Up to `keptBytesMax` bytes of the WAL stay in memory between checking
- * and replaying. The rest is read twice.
+ * Recovers the logs and Raft's state when a node starts. Loads the checkpoint, checks the part of the WAL after the checkpoint, and replays
+ * it into the logs. After a crash during recovery, the next start repeats all steps. Up to `keptBytesMax` bytes of the WAL stay in memory
+ * between checking and replaying. The rest is read twice.
  */
 import { type Deadline, type Io, IoFailed } from "../io/mod.ts";
 import type { Uuid } from "../protocol/ids.ts";
@@ -27,7 +27,9 @@ export interface RecoveryDependencies {
   /** Creates the log in memory. @param exists whether the log's directory is on disk. */
   open(topicId: Uuid, partition: number, exists: boolean): StoredLog;
   forget(log: StoredLog): void;
-  /** Maximum total size of the WAL frames that stay in memory after they were checked, until they are replayed. The others are read again. */
+  /**
+   * Maximum total size of the WAL frames that stay in memory after they were checked, until they are replayed. The others are read again.
+   */
   readonly keptBytesMax: number;
   /** Starts writing replayed records to their segments, and waits while memory is full. @throws the error of a failed write. */
   relieve(): Promise<void>;
@@ -48,8 +50,8 @@ export interface Recovered {
 }
 
 /**
- * Recovers the logs and Raft's state. @param manifest the checkpoint. Null for a new directory, or if the checkpoint is missing or damaged: then all
- * segments are read.
+ * Recovers the logs and Raft's state. @param manifest the checkpoint. Null for a new directory, or if the checkpoint is missing or damaged:
+ * then all segments are read.
  */
 export async function recover(dependencies: RecoveryDependencies, manifest: Manifest | null): Promise<Recovered> {
   const { io, nodeId, files, raft, keptBytesMax } = dependencies;
@@ -109,8 +111,8 @@ export async function recover(dependencies: RecoveryDependencies, manifest: Mani
     });
   }
   io.coveragePoint("storage.recovery.replayed");
-  // Files after the last frame are empty: the node was killed right after it had created them. Keep the older files until the next checkpoint,
-  // because the current checkpoint may not be durable yet.
+  // Files after the last frame are empty: the node was killed right after it had created them. Keep the older files until the next
+  // checkpoint, because the current checkpoint may not be durable yet.
   for (const generation of generations) if (generation > end.generation) await files.free(generation);
   const file = await files.reopen(end.generation);
   const needed = generations.filter((generation) => generation <= end.generation);
@@ -120,8 +122,9 @@ export async function recover(dependencies: RecoveryDependencies, manifest: Mani
 const frameBytes = ({ entriesBytes, batchesBytes }: FrameHeader): number => FRAME_HEADER_BYTES + entriesBytes + batchesBytes;
 
 /**
- * Rewrites the last frame of the WAL in place and syncs it. If the previous process died before or during the sync of that frame, the frame may exist
- * only in the page cache (HAZARDS W1). All earlier frames are durable, because each frame is written after the previous one was synced.
+ * Rewrites the last frame of the WAL in place and syncs it. If the previous process died before or during the sync of that frame, the frame
+ * may exist only in the page cache (HAZARDS W1). All earlier frames are durable, because each frame is written after the previous one was
+ * synced.
  */
 async function makeDurable(dependencies: RecoveryDependencies, header: FrameHeader): Promise<void> {
   const { io, files } = dependencies;
@@ -146,8 +149,8 @@ const isCleanStop = (manifest: Manifest | null, generations: readonly number[]):
   manifest?.clean === true && generations.every((generation) => generation <= manifest.wal.generation);
 
 /**
- * Returns the position of the first frame in the oldest WAL file. Reads the frame's sequence number and previous checksum from the file, because
- * there is no checkpoint that has them.
+ * Returns the position of the first frame in the oldest WAL file. Reads the frame's sequence number and previous checksum from the file,
+ * because there is no checkpoint that has them.
  */
 async function startOf({ io, files }: RecoveryDependencies, generation: number): Promise<WalPosition> {
   const at: WalPosition = { generation, position: 0, sequence: 1, previousCrc: 0 };
@@ -259,8 +262,8 @@ class Replay {
   /** @param sequence sequence number of the frame with this entry. */
   async #change(entry: Exclude<LogWalEntry, AppendEntry>, sequence = Infinity): Promise<void> {
     const { find, open } = this.#dependencies;
-    // If a log start is replayed for an unknown log, create the log: a follower can set the start of a log without records. All other entries for
-    // unknown logs belong to deleted ones.
+    // If a log start is replayed for an unknown log, create the log: a follower can set the start of a log without records. All other
+    // entries for unknown logs belong to deleted ones.
     const log = find(entry.topicId, entry.partition) ?? (entry.kind === "logStart" ? open(entry.topicId, entry.partition, false) : null);
     if (log === null || sequence <= log.recoveredTo) return;
     if (entry.kind === "delete") return await this.#delete(log);

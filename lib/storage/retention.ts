@@ -1,13 +1,14 @@
 /**
- * Decides which segments of a log have expired by size or age (`retention.bytes`, `retention.ms`). Segments with records above the high watermark never
- * expire. Open transactions do not delay retention, as in Apache Kafka: otherwise, a hanging transaction would fill the disk. Deletes nothing.
+ * Decides which segments of a log have expired by size or age (`retention.bytes`, `retention.ms`). Segments with records above the high
+ * watermark never expire. Open transactions do not delay retention, as in Apache Kafka: otherwise, a hanging transaction would fill the
+ * disk. Deletes nothing.
  */
 import { subtractInt64 } from "../protocol/mod.ts";
 import type { StoredLog } from "./log/partition_log.ts";
 
 /**
- * Returns the offset to which the log start can advance, so that at most `countMax` expired segments are deleted, oldest first. If all segments have
- * expired, rolls the active one, so that it can be deleted too.
+ * Returns the offset to which the log start can advance, so that at most `countMax` expired segments are deleted, oldest first. If all
+ * segments have expired, rolls the active one, so that it can be deleted too.
  */
 export function retentionStart(log: StoredLog, nowMs: number, countMax: number): number {
   const { retentionBytes, retentionMs, cleanupPolicy } = log.settings;

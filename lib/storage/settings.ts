@@ -14,7 +14,10 @@ export interface StorageSettings {
 
   /** Size of a preallocated WAL file. A larger group commit makes its file larger. */
   readonly walFileBytes: number;
-  /** Whether to fill WAL files with zeros in advance and reuse them: overwriting is several times faster than growing a file. Off for in-memory disks. */
+  /**
+   * Whether to fill WAL files with zeros in advance and reuse them: overwriting is several times faster than growing a file. Off for
+   * in-memory disks.
+   */
   readonly walPreallocate: boolean;
   /** Maximum number of old WAL files kept for reuse. */
   readonly walSparesMax: number;
@@ -42,8 +45,8 @@ export interface StorageSettings {
   /** When the durable records in memory exceed this size, they are written to their segments. */
   readonly tailBytesMax: number;
   /**
-   * When the durable records in network buffers exceed this size, they are written to their segments. Smaller than `tailBytesMax`, because network
-   * buffers are scarce.
+   * When the durable records in network buffers exceed this size, they are written to their segments. Smaller than `tailBytesMax`, because
+   * network buffers are scarce.
    */
   readonly tailHeldBytesMax: number;
   /** When durable records in memory exceed this size, group commits pause until segments are written. */
@@ -60,11 +63,13 @@ export interface StorageSettings {
    */
   readonly replayAppendBytes: number;
   /**
-   * Maximum size of the replayed records that recovery keeps only in memory. If there are more, it writes them to their segments before the node accepts
-   * requests.
+   * Maximum size of the replayed records that recovery keeps only in memory. If there are more, it writes them to their segments before the
+   * node accepts requests.
    */
   readonly recoveryMemoryBytes: number;
-  /** A node that stops with more changed logs than this writes no checkpoint, because replaying the WAL at the next start takes less time. */
+  /**
+   * A node that stops with more changed logs than this writes no checkpoint, because replaying the WAL at the next start takes less time.
+   */
   readonly closingLogsMax: number;
 
   readonly openFilesMax: number;

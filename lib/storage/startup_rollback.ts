@@ -1,6 +1,6 @@
 /**
- * Removes the files that a failed start has created in a new or empty data directory. Locks the directory first, so that it cannot delete the files
- * of another node that has started there. A directory that had content before the start stays unchanged.
+ * Removes the files that a failed start has created in a new or empty data directory. Locks the directory first, so that it cannot delete
+ * the files of another node that has started there. A directory that had content before the start stays unchanged.
  */
 import { type Deadline, type Io, IoFailed } from "../io/mod.ts";
 import { LOCK_FILE } from "./data_directory.ts";

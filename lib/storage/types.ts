@@ -1,9 +1,9 @@
 /**
  * The interface of the storage module: a log per partition and a store for Raft. Both share one write-ahead log (WAL) with group commit.
  *
- * A write takes three steps. `append` assigns offsets synchronously, in call order, and adds the batch to the next group commit. The group commit
- * writes all its entries to the WAL with a single write and a single fdatasync. Then `durableEndOffset` advances and the callers are notified. No
- * record is readable or acknowledged before it is durable (principle 3 in docs/architecture.md).
+ * A write takes three steps. `append` assigns offsets synchronously, in call order, and adds the batch to the next group commit. The group
+ * commit writes all its entries to the WAL with a single write and a single fdatasync. Then `durableEndOffset` advances and the callers are
+ * notified. No record is readable or acknowledged before it is durable (principle 3 in docs/architecture.md).
  */
 import type { Deadline } from "../io/deadline.ts";
 import type { Lease } from "../io/buffers.ts";
@@ -15,7 +15,10 @@ import type { HistogramCounts } from "../telemetry/mod.ts";
 
 export type { TransactionMarker };
 
-/** Effective settings of one log: from the topic, else from the broker, else Kafka's default. `configure` changes them while the broker runs. */
+/**
+ * Effective settings of one log: from the topic, else from the broker, else Kafka's default. `configure` changes them while the broker
+ * runs.
+ */
 export interface LogSettings {
   readonly segmentBytes: number;
   readonly segmentMs: number;
@@ -81,7 +84,7 @@ export interface AbortedTransaction {
   readonly firstOffset: number;
 }
 
-/** Complete batches in offset order. Release the lease after the bytes have been sent. */
+/** Result of a read: complete batches in offset order. They may lie in pooled buffers, so release `lease` after sending them. */
 export interface LogRead {
   readonly chunks: readonly Uint8Array[];
   readonly byteLength: number;
@@ -103,7 +106,10 @@ export interface PartitionLog extends TopicIdPartition {
   /** Latest leader epoch of the records, -1 if there is none. */
   readonly latestEpoch: number;
   readonly sizeBytes: number;
-  /** Why this log is offline, for example because of a missing segment or a wrong checksum. Null if it is online. Other logs are not affected. */
+  /**
+   * Why this log is offline, for example because of a missing segment or a wrong checksum. Null if it is online. Other logs are not
+   * affected.
+   */
   readonly offlineReason: string | null;
 
   /**
@@ -118,12 +124,13 @@ export interface PartitionLog extends TopicIdPartition {
   /** Returns the aborted transactions with records between `from` and `end` (exclusive), ordered by first offset. @throws {CorruptLog} */
   abortedTransactions(from: number, end: number): Promise<readonly AbortedTransaction[]>;
   /**
-   * Appends the batches in `bytes` and writes their base offsets and leader epochs into them. The batches must be complete, with valid checksums and
-   * sequence numbers. Retains `lease` until the bytes are in the WAL and the segment.
-   * @param internal whether the broker itself writes the records (committed offsets). Such appends may use the reserved part of the
+   * Appends the batches in `bytes` and fills in the base offset and leader epoch of each batch. The batches must be complete, with valid
+   * checksums and sequence numbers. If this throws, nothing was appended.
+   * @param lease reference to the pooled buffer that holds `bytes`. Retained until the bytes are in the WAL and the segment.
+   * @param internal true if the broker itself writes the records (committed offsets). Such appends may use the reserved part of the commit
    * queue and are accepted when the disk is nearly full.
-   * @throws {Overloaded} if the commit queue is full. @throws {LogTruncating} @throws {CorruptLog} if this log is offline. @throws {DiskFull}
-   * @throws {Closed} @throws {StorageFenced} After any of these errors, nothing was appended.
+   * @throws {Overloaded} if the commit queue is full. @throws {CorruptLog} if this log is offline.
+   * @throws {LogTruncating} @throws {DiskFull} @throws {Closed} @throws {StorageFenced}
    */
   append(
     bytes: Uint8Array,
@@ -140,19 +147,19 @@ export interface PartitionLog extends TopicIdPartition {
    */
   appendCopy(bytes: Uint8Array, lease: Lease, nowWallMs: number): void;
   /**
-   * Calls `done(null)` once `durableEndOffset > offset`, or `done(error)` if storage failed and the outcome is unknown. Callbacks run in the order of their
-   * offsets.
+   * Calls `done(null)` once `durableEndOffset > offset`, or `done(error)` if storage failed and the outcome is unknown. Callbacks run in
+   * the order of their offsets.
    */
   whenDurable(offset: number, done: (error: Error | null) => void): void;
   /**
-   * Reads complete batches, beginning with the one that contains `fromOffset`, up to `endOffset` (exclusive) and `maxBytes`. With `atLeastOne`, returns the
-   * first batch even if it is larger than `maxBytes`. Verifies checksums (HAZARDS W4).
+   * Reads complete batches, beginning with the one that contains `fromOffset`, up to `endOffset` (exclusive) and `maxBytes`. With
+   * `atLeastOne`, returns the first batch even if it is larger than `maxBytes`. Verifies checksums (HAZARDS W4).
    * @throws {OffsetOutOfRange} @throws {CorruptLog}
    */
   read(fromOffset: number, endOffset: number, maxBytes: number, atLeastOne: boolean, deadline: Deadline): Promise<LogRead>;
   /**
-   * Returns complete batches from `fromOffset` on, up to the log end, if they are in memory; otherwise null. Includes records that are not durable yet,
-   * so that followers can sync them at the same time. Returns the first batch even if it is larger than `maxBytes`.
+   * Returns complete batches from `fromOffset` on, up to the log end, if they are in memory; otherwise null. Includes records that are not
+   * durable yet, so that followers can sync them at the same time. Returns the first batch even if it is larger than `maxBytes`.
    */
   readRecent(fromOffset: number, maxBytes: number): LogRead | null;
   /** Finds the first record below `endOffset` with `timestamp >= target`. Resolves to null if there is none. */
@@ -165,10 +172,11 @@ export interface PartitionLog extends TopicIdPartition {
   epochAt(offset: number): number;
   producers(): readonly ActiveProducer[];
   /**
-   * First offset of the oldest transaction that is open, or whose marker is not committed. `logEndOffset` if there is none. Limits the last stable offset.
+   * First offset of the oldest transaction that is open, or whose marker is not committed. `logEndOffset` if there is none. Limits the last
+   * stable offset.
    */
   readonly firstUnstableOffset: number;
-  /** Raises the high watermark to `offset`, or as far as the records are durable. The rest follows as they are synced. Never lowers it. */
+  /** Raises the high watermark to `offset`; never lowers it. Records that are not durable yet count only once they are synced. */
   advanceHighWatermark(offset: number): void;
   /**
    * Deletes all records below `offset` (DeleteRecords, retention). The new log start is durable when this resolves.
@@ -182,8 +190,8 @@ export interface PartitionLog extends TopicIdPartition {
    */
   truncateTo(offset: number, deadline: Deadline): Promise<void>;
   /**
-   * Deletes all records and continues at `offset`, which must be above the log end. A follower calls this if the leader has deleted the records after this
-   * log's end. The change is durable when this resolves.
+   * Deletes all records and continues at `offset`, which must be above the log end. A follower calls this if the leader has deleted the
+   * records after this log's end. The change is durable when this resolves.
    * @throws {OffsetOutOfRange}
    */
   restartAt(offset: number, deadline: Deadline): Promise<void>;
@@ -201,13 +209,13 @@ export interface RaftStore {
     readonly snapshot: { readonly meta: SnapshotMeta; readonly data: Uint8Array } | null;
   };
   /**
-   * Writes hard state and entries. Both are durable when this resolves. Until then, do not change `entries` or call this function again. If this
-   * rejects, the outcome is unknown and the node must stop.
+   * Writes hard state and entries. Both are durable when this resolves. Until then, do not change `entries` or call this function again. If
+   * this rejects, the outcome is unknown and the node must stop.
    */
   persist(hardState: HardState | null, entries: readonly Entry[], deadline: Deadline): Promise<void>;
   /**
-   * Replaces the snapshot file atomically and drops the entries that the snapshot covers. Keeps later entries only if the entry at `meta.index` has
-   * the term `meta.term`. Otherwise the later entries conflict with the snapshot and are dropped too.
+   * Replaces the snapshot file atomically and drops the entries that the snapshot covers. Keeps later entries only if the entry at
+   * `meta.index` has the term `meta.term`. Otherwise the later entries conflict with the snapshot and are dropped too.
    */
   saveSnapshot(meta: SnapshotMeta, data: Uint8Array, deadline: Deadline): Promise<void>;
   /** Stores a text for people who investigate an error, and returns the path. The node never reads the file. */

@@ -1,6 +1,6 @@
 /**
- * Writes durable batches from memory to their segments. Batches in network buffers are written soon, because those buffers are scarce. Batches that
- * were copied out of these buffers wait until there are many, so that the small batches of a partition are written together.
+ * Writes durable batches from memory to their segments. Batches in network buffers are written soon, because those buffers are scarce.
+ * Batches that were copied out of these buffers wait until there are many, so that the small batches of a partition are written together.
  */
 import { Closed, type Io, IoFailed, type Timer } from "../io/mod.ts";
 import type { StoredLog } from "./log/partition_log.ts";
@@ -16,7 +16,10 @@ export interface WritebackSettings {
 export interface WritebackHost {
   /** Called when memory is available again, so that commits can continue. */
   drained(): void;
-  /** Called when a segment could not be written. After ENOSPC, the write is retried. After any other error, nothing more is written. Must not throw. */
+  /**
+   * Called when a segment could not be written. After ENOSPC, the write is retried. After any other error, nothing more is written. Must
+   * not throw.
+   */
   failed(error: unknown): void;
 }
 
@@ -26,8 +29,8 @@ const WRITES_MAX = 2;
 const SMALL_WRITE_BYTES = 128 * 1024;
 const RETRY_MS = 1000;
 /**
- * How long a non-urgent flush writes before it pauses, so that group commits get the disk and the CPU. Each pause is `PAUSE_FACTOR` times
- * as long as the writing. After `PAUSES_MS`, the flush stops pausing, so that it keeps up with new records.
+ * A non-urgent flush writes for `BUSY_MS`, then pauses `PAUSE_FACTOR` times as long, so that group commits get the disk and the CPU.
+ * Once the flush has run for `PAUSES_MS`, it no longer pauses, so that it keeps up with new records.
  */
 const BUSY_MS = 1;
 const PAUSE_FACTOR = 3;
@@ -93,7 +96,7 @@ export class Writeback {
     return this.#settings.tailBytesLimit + this.#replayedBytes;
   }
 
-  /** Ends the recovery. From now on, the additional memory for replayed records shrinks as these records are written. */
+  /** Ends recovery. The memory limit was raised to hold the records replayed from the WAL, and now drops back as records are written. */
   endRecovery(): void {
     this.#isRecovering = false;
     this.#replayedBytes = Math.min(this.#replayedBytes, this.#bytes);
@@ -136,8 +139,8 @@ export class Writeback {
   }
 
   /**
-   * Writes all batches that are durable now to their segments. Does not wait for later batches, because under load there are always some. If the disk is
-   * full, returns although some batches are not written.
+   * Writes all batches that are durable now to their segments. Does not wait for later batches, because under load there are always some.
+   * If the disk is full, returns although some batches are not written.
    * @param isUrgent whether to write without pauses.
    * @throws the error of a failed write, except ENOSPC.
    */
@@ -153,8 +156,8 @@ export class Writeback {
   }
 
   /**
-   * Starts writing if there is enough to write, and waits while memory is full. If the disk is full, returns immediately, because waiting would not
-   * help.
+   * Starts writing if there is enough to write, and waits while memory is full. If the disk is full, returns immediately, because waiting
+   * would not help.
    * @throws the error of a failed write, except ENOSPC.
    */
   room(): Promise<void> {
@@ -171,7 +174,8 @@ export class Writeback {
   async abandon(): Promise<void> {
     this.stop();
     this.#broken ??= { error: new Closed("storage") };
-    // Reject the waiting calls of `flush` and `room` now. They are otherwise rejected after a write, but a pausing flush has no write in progress.
+    // Reject the waiting calls of `flush` and `room` now. They are otherwise rejected after a write, but a pausing flush has no write in
+    // progress.
     this.#notifyWaiters();
     if (this.#writing.size > 0) await new Promise<void>((resolve) => this.#ended = resolve);
   }
@@ -203,7 +207,7 @@ export class Writeback {
     return this.#pause === null ? this.#toFlush.keys() : [];
   }
 
-  /** Writes some batches of the log. @param isHolding whether the log has records in network buffers. */
+  /** Does one write from the log's memory to its segment. @param isHolding whether the log has records in network buffers. */
   async #write(log: StoredLog, isHolding: boolean): Promise<void> {
     const startedAt = this.#io.clock.mono();
     try {
@@ -240,7 +244,7 @@ export class Writeback {
     this.#syncedAt = this.#io.clock.mono();
   }
 
-  /** Whether the current flush must not pause. Its logs are then written first, even if memory is nearly full. */
+  /** True if the current flush is urgent or has taken too long. It then runs without pauses, and before all other segment writes. */
   get #isHurried(): boolean {
     return this.#isUrgent || this.#io.clock.mono() >= this.#hurryAt;
   }

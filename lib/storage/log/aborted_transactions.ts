@@ -1,6 +1,7 @@
 /**
- * Aborted transactions of one segment, in the format of Kafka's `.txnindex` files. Consumers with `read_committed` need them to skip the records.
- * Derived from the abort markers in the segment, so that they are the same on all replicas, and a missing file can be rebuilt. Pure. Source: KIP-98.
+ * Aborted transactions of one segment, in the format of Kafka's `.txnindex` files. Consumers with `read_committed` need them to skip the
+ * records. Derived from the abort markers in the segment, so that they are the same on all replicas, and a missing file can be rebuilt.
+ * Pure. Source: KIP-98.
  */
 import { readEndTransactionMarker, readInt16, readOffset, writeInt64 } from "../../protocol/records/mod.ts";
 import type { AbortedTransaction } from "../types.ts";
@@ -20,7 +21,10 @@ export interface AbortedEntry extends AbortedTransaction {
 const ATTRIBUTES_AT = 21;
 const CONTROL = 0x20;
 
-/** Returns the transaction that the batch at `at` aborts. Returns null if the batch is not an abort marker, or if its transaction has no records. */
+/**
+ * Returns the transaction that the batch at `at` aborts. Returns null if the batch is not an abort marker, or if its transaction has no
+ * records.
+ */
 export function abortedBy(bytes: Uint8Array, at: number): AbortedEntry | null {
   if ((readInt16(bytes, at + ATTRIBUTES_AT) & CONTROL) === 0) return null;
   const offsets = readEndTransactionMarker(bytes, at)?.aborted;

@@ -1,6 +1,6 @@
 /**
- * Checks that a batch is in the right place in its segment (HAZARDS W4). The base offset must follow the previous batch, and the leader epoch must
- * match the epoch history. The batch's own checksum does not cover these two fields. Pure.
+ * Checks that a batch is in the right place in its segment (HAZARDS W4). The base offset must follow the previous batch, and the leader
+ * epoch must match the epoch history. The batch's own checksum does not cover these two fields. Pure.
  */
 import { baseOffsetOf, BATCH_HEADER_BYTES, batchSize, lastOffsetOf, leaderEpochOf } from "../../protocol/records/mod.ts";
 import type { EpochHistory } from "./epochs.ts";

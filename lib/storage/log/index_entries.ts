@@ -1,7 +1,7 @@
 /**
- * Offset index, time index and aborted transactions of one segment, in Kafka's file formats. An offset entry has 8 bytes (relative offset, position), a
- * time entry 12 (timestamp, relative offset). New entries stay in memory until they are written to the files. The files are loaded when needed. A missing
- * or wrong index is rebuilt from the log.
+ * Offset index, time index and aborted transactions of one segment, in Kafka's file formats. An offset entry has 8 bytes (relative offset,
+ * position), a time entry 12 (timestamp, relative offset). New entries stay in memory until they are written to the files. The files are
+ * loaded when needed. A missing or wrong index is rebuilt from the log.
  */
 import type { Int64 } from "../../protocol/mod.ts";
 import { crc32c, readInt32, readInt64, writeInt32, writeInt64 } from "../../protocol/records/mod.ts";
@@ -18,14 +18,14 @@ export interface LoadedIndex {
 }
 
 /**
- * Checkpoint form of a segment's aborted transactions: the entry count and checksum of the `.txnindex` file, followed by four numbers for
- * each entry that is not in the file yet.
+ * Checkpoint form of a segment's aborted transactions: the entry count and checksum of the `.txnindex` file, followed by the entries that
+ * are not in the file yet, each encoded as four numbers.
  */
 export type AbortedDump = readonly number[];
 
 /** New entries that are being written to the files. */
 export interface NewEntries extends LoadedIndex {
-  /** Version of the index when the entries were taken. If the index was cleared since, the entries are obsolete. */
+  /** Version of the index when this write began. If the index has been cleared since, its version differs and the entries are obsolete. */
   readonly version: number;
 }
 
@@ -278,8 +278,8 @@ export class SegmentIndex {
 const hasCrc = (bytes: Uint8Array, crc: number): boolean => crc < 0 || crc32c(bytes) === crc;
 
 /**
- * Returns whether the index files have the expected checksums. Without this check, a damaged entry could point to a wrong position, so that readers
- * would miss records.
+ * Returns whether the index files have the expected checksums. Without this check, a damaged entry could point to a wrong position, so that
+ * readers would miss records.
  */
 export function hasMatchingChecksums(
   { offsets, times, aborted }: LoadedIndex,

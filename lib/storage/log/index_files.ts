@@ -1,6 +1,6 @@
 /**
- * Reads and writes the three index files of each segment of one log. The files are loaded when needed. They are never synced, because a missing or
- * wrong index is rebuilt from the log.
+ * Reads and writes the three index files of each segment of one log. The files are loaded when needed. They are never synced, because a
+ * missing or wrong index is rebuilt from the log.
  */
 import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
 import type { Int64 } from "../../protocol/mod.ts";
@@ -48,7 +48,8 @@ export class IndexFiles {
       if (taken.aborted.length > 0) await this.#writeFile(segment, ".txnindex", taken.aborted, abortedCount * ABORTED_ENTRY_BYTES);
     } catch (error) {
       if (!(error instanceof IoFailed)) throw error;
-      // The write failed. The entries stay in memory for the next attempt, and the checkpoint continues, because a restart can rebuild the index.
+      // The write failed. The entries stay in memory for the next attempt, and the checkpoint continues, because a restart can rebuild the
+      // index.
       return this.#dependencies.io.coveragePoint("storage.index.unwritten");
     }
     index.written(taken);
@@ -56,8 +57,8 @@ export class IndexFiles {
   }
 
   /**
-   * Loads the index files. If they are missing or wrong, rebuilds the index from the log. @param isDense whether the segment has no gaps between its
-   * offsets.
+   * Loads the index files. If they are missing or wrong, rebuilds the index from the log. @param isDense whether the segment has no gaps
+   * between its offsets.
    */
   async load(segment: Segment, isDense: boolean): Promise<void> {
     const { index } = segment;
@@ -88,8 +89,8 @@ export class IndexFiles {
   }
 
   /**
-   * Rebuilds the index in memory from the segment's file. The next checkpoint writes the index files. Keeps the aborted transactions whose markers are not
-   * in the segment's file yet.
+   * Rebuilds the index in memory from the segment's file. The next checkpoint writes the index files. Keeps the aborted transactions whose
+   * markers are not in the segment's file yet.
    */
   async rebuild(segment: Segment, isDense: boolean, intervalBytes = 4096): Promise<void> {
     this.#dependencies.io.coveragePoint("storage.index.rebuild");
@@ -116,8 +117,8 @@ export class IndexFiles {
       const transaction = abortedBy(bytes, at);
       if (transaction !== null && hasValidCrc(bytes, at)) aborted.push(transaction);
     });
-    // A checkpoint has written aborted transactions to the index file during this scan. They may come from batches that the scan did not see, so scan
-    // again.
+    // A checkpoint has written aborted transactions to the index file during this scan. They may come from batches that the scan did not
+    // see, so scan again.
     if (index.abortedCount > abortedCount) return await this.rebuild(segment, isDense, intervalBytes);
     const unwritten = index.newAbortedFrom(expected);
     index.clear();

@@ -1,6 +1,6 @@
 /**
- * Appends batches to a log: new ones from producers, copies from the partition's leader, and those that recovery reads from the WAL. Keeps them in
- * memory until they are in their segment files.
+ * Appends batches to a log: new ones from producers, copies from the partition's leader, and those that recovery reads from the WAL. Keeps
+ * them in memory until they are in their segment files.
  */
 import { invariant, type Lease, unpooled } from "../../io/mod.ts";
 import { baseOffsetOf, batchSize, lastOffsetOf, patchBaseOffset, patchLeaderEpoch, wholeBatchAt } from "../../protocol/records/mod.ts";
@@ -10,7 +10,8 @@ import type { StoredLog } from "./partition_log.ts";
 
 export class LogAppends {
   /**
-   * Whether the latest append was replicated from the leader. If so, large commits bypass the page cache: consumers read from the leader.
+   * True if the latest append was replicated from the leader, that is, this node is a follower.
+   * Consumers do not read from followers, so a follower's large writes bypass the page cache.
    */
   isFollowing = false;
   readonly #dependencies: LogDependencies;
@@ -50,8 +51,8 @@ export class LogAppends {
   }
 
   /**
-   * Appends batches that the partition's leader has sent, without changing them. There may be gaps between their offsets, because the leader may have
-   * compacted its log.
+   * Appends batches that the partition's leader has sent, without changing them. There may be gaps between their offsets, because the
+   * leader may have compacted its log.
    */
   appendCopy(bytes: Uint8Array, lease: Lease, nowWallMs: number): void {
     this.#state.phase.checkAppend();
@@ -60,8 +61,8 @@ export class LogAppends {
     const logEnd = this.#state.end;
     const end = this.#endOf(bytes);
     const stored = this.#addToTail(bytes, lease, this.#firstOf(bytes), end, nowWallMs);
-    // Store the log end in the WAL, not the offset of the first batch. Recovery then knows that a gap before this batch is intended, and that no
-    // records are missing.
+    // Store the log end in the WAL, not the offset of the first batch. Recovery then knows that a gap before this batch is intended, and
+    // that no records are missing.
     this.#dependencies.commit(this.#log, logEnd, end, stored);
   }
 

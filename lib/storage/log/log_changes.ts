@@ -1,6 +1,6 @@
 /**
- * Changes to a log that are written to the WAL first: moving the log start, truncating, and replacing segments after compaction. These changes run
- * one at a time, so that recovery can repeat them in the same order.
+ * Changes to a log that are written to the WAL first: moving the log start, truncating, and replacing segments after compaction. These
+ * changes run one at a time, so that recovery can repeat them in the same order.
  */
 import { Closed } from "../../io/mod.ts";
 import { OffsetOutOfRange } from "../errors.ts";
@@ -15,7 +15,7 @@ export class LogChanges {
   readonly #log: StoredLog;
   readonly #state: LogState;
   readonly #repair: LogRepair;
-  /** Writes all durable batches to the segment files. Call it only within `inTurn`. */
+  /** Writes all durable batches to the segment files. Call it only within `inTurn`, which serializes changes to the files. */
   readonly #flush: () => Promise<void>;
   /** Number of changes that wait or run. */
   #running = 0;
@@ -134,7 +134,8 @@ export class LogChanges {
         return move();
       });
     } catch (error) {
-      // If the log start has moved, do not fail: the new log start is durable, and the next maintenance run or restart deletes the remaining files.
+      // If the log start has moved, do not fail: the new log start is durable, and the next maintenance run or restart deletes the
+      // remaining files.
       if (!isMoved || error instanceof Closed) throw error;
       const { topicId, partition } = this.#log;
       const event = "Cannot delete old segments. The next maintenance run or restart tries again";

@@ -14,8 +14,8 @@ export interface LogDependencies extends StoreDependencies {
   /** Adds appended batches to the current group commit. */
   commit(log: StoredLog, baseOffset: number, end: number, bytes: Uint8Array): void;
   /**
-   * Writes an entry to the WAL and resolves when it is durable. Calls `becameDurable` synchronously after the group commit, so that no checkpoint can
-   * start in between.
+   * Writes an entry to the WAL and resolves when it is durable.
+   * @param becameDurable called synchronously at the end of the group commit, before any checkpoint can start.
    */
   record(write: (group: GroupCommit) => void, becameDurable?: () => void): Promise<void>;
   /** Reports bytes that are durable in the WAL but not yet in their segment file. @param held whether they occupy a network buffer. */

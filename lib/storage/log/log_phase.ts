@@ -10,7 +10,9 @@ import { Closed } from "../../io/mod.ts";
 import type { TopicIdPartition } from "../../protocol/ids.ts";
 import { CorruptLog, LogTruncating } from "../errors.ts";
 
-/** Describes records that should be in the log, but are not. During recovery, a later WAL entry may show that they were deleted on purpose. */
+/**
+ * Describes records that should be in the log, but are not. During recovery, a later WAL entry may show that they were deleted on purpose.
+ */
 interface MissingRecords {
   readonly reason: string;
   /** Offset after the last missing record. */
@@ -90,7 +92,8 @@ export class LogPhase {
 
   /**
    * Ends recovery, and takes the log offline if records at or after `logStart` are missing.
-   * @returns false only if records were reported missing and all of them lie below `logStart`, which is harmless.
+   * @returns false if a report of missing records was dismissed because they all lie below `logStart`. True in all other cases, even if the
+   * log went offline.
    */
   endRecovery(logStart: number): boolean {
     if (this.#current !== "recovering") return true;

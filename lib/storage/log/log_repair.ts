@@ -1,6 +1,6 @@
 /**
- * Makes the files of a log and its state in memory consistent after a restart, a truncation or an interrupted compaction. Takes the log offline if a
- * repair would lose records (HAZARDS W4, W8). Runs during recovery, or within `StoredLog.inTurn`.
+ * Makes the files of a log and its state in memory consistent after a restart, a truncation or an interrupted compaction. Takes the log
+ * offline if a repair would lose records (HAZARDS W4, W8). Runs during recovery, or within `StoredLog.inTurn`.
  */
 import { IoFailed } from "../../io/mod.ts";
 import { hasValidCrc, lastOffsetOf, maxTimestampOf } from "../../protocol/records/mod.ts";
@@ -42,8 +42,8 @@ export class LogRepair {
     const problem = await this.#problemOf(segment, this.#log.store.restoreSize(segment));
     this.#unchecked = null;
     if (problem === null) return;
-    // Leave the damaged file unchanged and put the records from the WAL into a new segment. If an operator restores the file later, the log is
-    // complete again.
+    // Leave the damaged file unchanged and put the records from the WAL into a new segment. If an operator restores the file later, the log
+    // is complete again.
     const rest = this.#log.splitSegment(segment, dump);
     this.#log.store.expectNoDirectory();
     this.#log.phase.reportMissing(problem, this.#log.endOf(rest));
@@ -54,7 +54,9 @@ export class LogRepair {
     if (!this.#log.phase.endRecovery(this.#log.start)) this.#log.io.coveragePoint("storage.recovery.retired");
   }
 
-  /** Takes the log offline if segment files are missing or too short, and removes unused files. Runs after startup, to keep recovery fast. */
+  /**
+   * Takes the log offline if segment files are missing or too short, and removes unused files. Runs after startup, to keep recovery fast.
+   */
   async inspect(): Promise<void> {
     const log = this.#log;
     if (!log.phase.isUsable) return;
@@ -121,8 +123,8 @@ export class LogRepair {
   }
 
   /**
-   * Returns the log end offset that a truncation to `offset` would leave. The result is lower than `offset` if that lies in a gap or inside
-   * a batch. The caller stores the result in the WAL, because the segment file may be gone by the time of a recovery.
+   * Returns the log end offset that a truncation to `offset` would leave. The result is lower than `offset` if `offset` lies in a gap or
+   * inside a batch. The caller stores the result in the WAL, because recovery may no longer have the segment file to compute it from.
    * @throws {CorruptLog} if the segment is damaged. The log is then offline.
    */
   async endBefore(offset: number): Promise<number> {
@@ -142,8 +144,8 @@ export class LogRepair {
   }
 
   /**
-   * Truncates the log to `offset`. A batch that contains `offset` is removed whole. The caller must have written all records in memory to the
-   * segments.
+   * Truncates the log to `offset`. A batch that contains `offset` is removed whole. The caller must have written all records in memory to
+   * the segments.
    */
   async truncate(offset: number): Promise<void> {
     const log = this.#log;
@@ -249,8 +251,8 @@ export class LogRepair {
   }
 
   /**
-   * Rebuilds the state of a segment from its file and sets the log end to the end of the segment. Returns the number of bytes before the first
-   * invalid batch.
+   * Rebuilds the state of a segment from its file and sets the log end to the end of the segment. Returns the number of bytes before the
+   * first invalid batch.
    */
   async #refill(segment: Segment, limit = Infinity): Promise<number> {
     segment.reset();
@@ -273,7 +275,10 @@ export class LogRepair {
     return stop;
   }
 
-  /** Describes the problem if a segment file is missing, unusable or too short. Returns null if the file is fine. @param found size of the file. */
+  /**
+   * Describes the problem if a segment file is missing, unusable or too short. Returns null if the file is fine.
+   * @param found size of the file.
+   */
   async #problemOf({ base, written }: Segment, found: Promise<number>): Promise<string | null> {
     try {
       const size = await found;

@@ -1,6 +1,6 @@
 /**
- * In-memory state of one log: segments, start and end offsets, epochs, producers, and the tail that is not in the segment files yet. Shared by the
- * classes that append to, read, change and repair the log. Opens no file.
+ * In-memory state of one log: segments, start and end offsets, epochs, producers, and the tail that is not in the segment files yet. Shared
+ * by the classes that append to, read, change and repair the log. Opens no file.
  */
 import type { Io } from "../../io/mod.ts";
 import type { Uuid } from "../../protocol/ids.ts";
@@ -39,20 +39,20 @@ export interface LogDump {
   readonly partition: number;
   readonly start: number;
   readonly end: number;
-  /** Missing in checkpoints of older versions. */
+  /** Absent in checkpoints written by older Barnabas versions. */
   readonly highWatermark?: number;
   readonly cleanedTo?: number;
   readonly sparseTo?: number;
   readonly rebuiltTo?: number;
   readonly epochs: readonly (readonly [number, number])[];
   readonly producers: readonly ProducerDump[];
-  /** Missing in checkpoints of older versions. */
+  /** Producer states to which a truncation can roll back. Absent in checkpoints written by older Barnabas versions. */
   readonly committedProducers?: CommittedProducers;
   readonly endedTransactions?: readonly EndedDump[];
   readonly segments: readonly SegmentDump[];
   /**
-   * Change that was in progress when the checkpoint was written. Recovery completes the change from this field, because the WAL file with its entry
-   * may have been reused since.
+   * Change that was in progress when the checkpoint was written. Recovery completes the change from this field, because the WAL file with
+   * its entry may have been reused since.
    */
   readonly pending?: LogChange;
 }
@@ -75,15 +75,15 @@ export class LogState {
   /** End of the records that are durable in the WAL. */
   durableEnd = 0;
   /**
-   * End of the committed records, as reported by the partition. Some of them may not be durable on this node yet. After a restart, this is the value
-   * from the last checkpoint.
+   * End of the committed records, as reported by the partition. Some of them may not be durable on this node yet. After a restart, this is
+   * the value from the last checkpoint.
    */
   committedEnd = 0;
   /** End offset up to which compaction has processed the log. */
   cleanedTo = 0;
   /**
-   * Offset below which the log may have gaps from compaction. Exceeds `cleanedTo` on a follower that has copied compacted records from its
-   * leader, for example.
+   * Offset below which the log may have gaps from compaction. A follower can have such gaps without compacting its own log, because it
+   * copies compacted records from the leader.
    */
   sparseTo = 0;
   /**
@@ -116,7 +116,9 @@ export class LogState {
     this.phase = new LogPhase(this, (reason) => this.#reportOffline(reason));
   }
 
-  /** End of the records that are committed and durable on this node. Never below the log start, because only committed records are deleted. */
+  /**
+   * End of the records that are committed and durable on this node. Never below the log start, because only committed records are deleted.
+   */
   get highWatermark(): number {
     return Math.max(this.start, Math.min(this.committedEnd, this.durableEnd));
   }
@@ -128,8 +130,9 @@ export class LogState {
   }
 
   /**
-   * Whether the log has few enough segments and producers for commits that bypass the WAL (`large_commits.ts`). Each such commit writes the
-   * whole result of `dump` to the WAL.
+   * True if the log's metadata (the result of `dump`) is small: the log has few segments and producers.
+   * Only then may large commits write their batches directly to the segments (`large_commits.ts`), because each one writes this metadata to
+   * the WAL.
    */
   get isDumpSmall(): boolean {
     return this.segments.length + 4 * this.producers.size <= 400;
@@ -161,8 +164,8 @@ export class LogState {
   }
 
   /**
-   * Removes all records from this state and continues at `offset`. Returns the old segments, whose files are no longer needed. The caller must clear
-   * the tail first.
+   * Removes all records from this state and continues at `offset`. Returns the old segments, whose files are no longer needed. The caller
+   * must clear the tail first.
    */
   restartAt(offset: number): readonly Segment[] {
     const { segments } = this;
@@ -181,7 +184,8 @@ export class LogState {
    * @param baseOffset first offset of the WAL entry, for the error message.
    */
   continueAt(first: number, baseOffset: number): boolean {
-    // An empty log without a checkpoint may have lost its earlier records with its directory. It then starts with the first record in the WAL.
+    // An empty log without a checkpoint may have lost its earlier records with its directory. It then starts with the first record in the
+    // WAL.
     if (this.segments.length === 0 && this.end === 0) this.start = this.end = this.durableEnd = first;
     if (first === this.end) return true;
     const problem = `the segments end at offset ${this.end}, but the WAL continues at ${baseOffset}`;
@@ -221,7 +225,7 @@ export class LogState {
     return this.segments[this.segments.indexOf(segment) + 1]?.base ?? this.end;
   }
 
-  /** Returns the limits that every batch of the segment must respect. */
+  /** Returns the offset range and the leader epochs that every batch of the segment must match. */
   boundsOf(segment: Segment): SegmentBounds {
     const isDense = segment.base >= Math.max(this.cleanedTo, this.sparseTo);
     return { base: segment.base, end: this.endOf(segment), isDense, epochs: this.epochs };
@@ -342,7 +346,9 @@ export class LogState {
     return rest;
   }
 
-  /** Adds the next batches to the state of the log. Returns their segment and file position. Starts a new segment if the active one is full. */
+  /**
+   * Adds the next batches to the state of the log. Returns their segment and file position. Starts a new segment if the active one is full.
+   */
   add(bytes: Uint8Array, baseOffset: number, end: number, nowMs: number): { readonly segment: Segment; readonly position: number } {
     let active = this.segments.at(-1);
     if (active === undefined || active.isFullFor(bytes.length, end - 1, this.settings, newestTimestamp(bytes, nowMs))) {

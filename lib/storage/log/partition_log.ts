@@ -1,7 +1,7 @@
 /**
- * The log of one partition. `append` assigns offsets and adds the batches to the next group commit. Records can be read once they are durable in the
- * WAL. They are written to their segment file later. Callers must check checksums and sequence numbers before they append. Sources: KIP-98, KIP-101,
- * KIP-734.
+ * The log of one partition. `append` assigns offsets and adds the batches to the next group commit. Records can be read once they are
+ * durable in the WAL. They are written to their segment file later. Callers must check checksums and sequence numbers before they append.
+ * Sources: KIP-98, KIP-101, KIP-734.
  */
 import type { Deadline, Lease } from "../../io/mod.ts";
 import type { Uuid } from "../../protocol/ids.ts";
@@ -42,7 +42,7 @@ export class StoredLog implements PartitionLog, Participant {
   readonly store: SegmentStore;
   /** Repairs the log during recovery. Once the log is in use, call `truncateTo` and `inspect` instead. */
   readonly repair: LogRepair;
-  /** Sequence number of the WAL frame from which the state was restored, or -1. Recovery skips this log's entries up to that frame. */
+  /** Number of the WAL frame from which recovery restored this log's full state, or -1. Replay skips the log's entries up to it. */
   recoveredTo = -1;
   groupCommit: GroupCommit | null = null;
   groupCommitSlot = 0;
@@ -109,7 +109,7 @@ export class StoredLog implements PartitionLog, Participant {
   get segments(): readonly Segment[] {
     return this.#state.segments;
   }
-  /** Returns the limits that every batch of the segment must respect. */
+  /** Returns the offset range and the leader epochs that every batch of the segment must match. */
   boundsOf(segment: Segment): SegmentBounds {
     return this.#state.boundsOf(segment);
   }
@@ -285,7 +285,7 @@ export class StoredLog implements PartitionLog, Participant {
     return this.#state.dump();
   }
 
-  /** @param recoveredTo sequence number of the WAL frame with this state. Omit it for a state from the checkpoint. */
+  /** Restores the log's state. @param recoveredTo number of the WAL frame that contained `dump`. Omit it for a checkpoint's dump. */
   restore(dump: LogDump, recoveredTo = -1): void {
     this.#state.restore(dump);
     this.recoveredTo = recoveredTo;

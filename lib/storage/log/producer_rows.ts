@@ -1,7 +1,10 @@
 /** The state of one idempotent producer, and its form in the checkpoint. Pure. */
 import { type Int64, int64FromJson, int64ToJson, type JsonInt64 } from "../../protocol/mod.ts";
 
-/** Kafka's clients send at most five requests to a node before they wait for a response, so a retry usually repeats one of the last five batches. */
+/**
+ * Kafka's clients send at most five requests to a node before they wait for a response, so a retry usually repeats one of the last five
+ * batches.
+ */
 const BATCHES_KEPT = 5;
 
 interface KeptBatch {
@@ -43,7 +46,7 @@ export interface EarlierStates {
   readonly producers: (readonly [id: number, Producer | null])[];
 }
 
-/** A producer in the checkpoint: id, epoch, last timestamp, coordinator epoch, transaction start, then five numbers for each batch. */
+/** A producer in the checkpoint: id, epoch, last timestamp, coordinator epoch, transaction start, then its latest batches, flattened. */
 export type ProducerDump = readonly [number, number, JsonInt64, number, number, ...JsonInt64[]];
 /**
  * Checkpoint form of `EarlierStates`: the offset, followed by one array per producer. The array holds the producer's state at that offset,

@@ -1,6 +1,6 @@
 /**
- * State of the idempotent producers of one log: epoch, last five batches and open transaction of each producer. The state depends only on the batches
- * in the log, so it is the same on all replicas and after a restart. Pure. Sources: KIP-98, KIP-360; HAZARDS E1.
+ * State of the idempotent producers of one log: epoch, last five batches and open transaction of each producer. The state depends only on
+ * the batches in the log, so it is the same on all replicas and after a restart. Pure. Sources: KIP-98, KIP-360; HAZARDS E1.
  */
 import type { Int64 } from "../../protocol/mod.ts";
 import { type BatchHeader, type EndTransactionMarker, isControl, isTransactional } from "../../protocol/records/mod.ts";
@@ -96,11 +96,11 @@ export class ProducerStates {
       }
     }
     const last = producer.batches.at(-1);
-    // `last` is undefined if the log has only transaction markers of this producer. Its earlier batches are deleted, so their sequence numbers are
-    // unknown.
+    // `last` is undefined if the log has only transaction markers of this producer. Its earlier batches are deleted, so their sequence
+    // numbers are unknown.
     if (last === undefined || addToSequence(last.lastSequence, 1) === baseSequence) return APPEND;
-    // After a change of the leader, a client may send many new batches before it repeats the ones that the old leader has not answered. These are
-    // then older than the last five batches. If they were rejected, the client would repeat them until its delivery timeout.
+    // After a change of the leader, a client may send many new batches before it repeats the ones that the old leader has not answered.
+    // These are then older than the last five batches. If they were rejected, the client would repeat them until its delivery timeout.
     const [oldest] = producer.batches;
     const { firstSequence = oldest!.baseSequence } = producer;
     if (distance(firstSequence, baseSequence) + batch.lastOffsetDelta < distance(firstSequence, oldest!.baseSequence)) {
@@ -120,8 +120,8 @@ export class ProducerStates {
         detail: `a coordinator with epoch ${producer.coordinatorEpoch} has replaced the one with ${coordinatorEpoch}`,
       };
     }
-    // If each transaction has its own epoch, the marker raises the epoch of the producer. If the producer already has the marker's epoch, and no open
-    // transaction, the log already has this marker (KIP-1228).
+    // If each transaction has its own epoch, the marker raises the epoch of the producer. If the producer already has the marker's epoch,
+    // and no open transaction, the log already has this marker (KIP-1228).
     if (isNewEpoch && producerEpoch === epoch && transactionStart < 0) return { kind: "duplicate" };
     if (producerEpoch < epoch || isNewEpoch && producerEpoch === epoch) {
       return { kind: "invalidEpoch", detail: `producer ${producerId} has epoch ${epoch}, the marker has ${producerEpoch}` };
@@ -205,8 +205,8 @@ export class ProducerStates {
   }
 
   /**
-   * Returns the latest batch of each producer. Compaction keeps the headers of these batches, because they contain the producer's epoch and last
-   * sequence number.
+   * Returns the latest batch of each producer. Compaction keeps the headers of these batches, because they contain the producer's epoch and
+   * last sequence number.
    */
   latestBatches(): ReadonlyMap<number, LatestBatch> {
     const latest = new Map<number, LatestBatch>();
@@ -223,8 +223,8 @@ export class ProducerStates {
   }
 
   /**
-   * Offset of the oldest rollback point. Compaction must keep the batches after it, because a truncation replays them to rebuild the
-   * producer states.
+   * Offset of the oldest snapshot of the producer states. Compaction must keep the batches after this offset, because a truncation replays
+   * them on top of the snapshot.
    */
   get committedOffset(): number {
     return this.#committed.offset;
@@ -312,7 +312,7 @@ export class ProducerStates {
     );
   }
 
-  /** @param end log end in the checkpoint. Checkpoints of older versions have neither `committed` nor `ended`. */
+  /** Restores the producer states from a checkpoint whose log ends at `end`. Older checkpoints lack `committed` and `ended`. */
   restore(rows: readonly ProducerDump[], end = 0, committed: CommittedProducers = [end], ended: readonly EndedDump[] = []): void {
     this.clear();
     for (const [producerId, firstOffset, lastOffset] of ended) {

@@ -5,7 +5,7 @@ import { abortedBy } from "./aborted_transactions.ts";
 import { type AbortedDump, OFFSET_ENTRY_BYTES, SegmentIndex } from "./index_entries.ts";
 import { VerifiedRanges } from "./verified_ranges.ts";
 
-/** Relative offsets are int32 in the index files. */
+/** Maximum distance of an offset from the segment's base offset. The index files store this distance as an int32. */
 const RELATIVE_OFFSET_MAX = 2 ** 31 - 1;
 /** Maximum size of an index file. Kafka's default for `segment.index.bytes`. */
 const INDEX_BYTES_MAX = 10 * 1024 * 1024;
@@ -13,8 +13,8 @@ const INDEX_BYTES_MAX = 10 * 1024 * 1024;
 const CURSORS_MAX = 8;
 
 /**
- * A segment in the checkpoint: base offset, size, largest timestamp and its offset, first timestamp, number of entries in the offset index and
- * in the time index, the checksums of these two files, and the aborted transactions. Older checkpoints have no checksums.
+ * A segment in the checkpoint: base offset, size, largest timestamp and its offset, first timestamp, number of entries in the offset index
+ * and in the time index, the checksums of these two files, and the aborted transactions. Older checkpoints have no checksums.
  */
 export type SegmentDump = readonly [number, number, JsonInt64, number, JsonInt64, number, number, number?, number?, ...AbortedDump];
 
@@ -25,7 +25,7 @@ export class Segment {
   size = 0;
   /** Number of bytes that are in the segment's file. */
   written = 0;
-  /** File position up to which large commits have written batches directly, bypassing the WAL. Can be greater than `written`. */
+  /** File position up to which large commits have written batches directly, bypassing the WAL. `written` counts these bytes only later. */
   aheadEnd = 0;
   /** Number of bytes of the file that are synced to disk. At most `max(written, aheadEnd)`. */
   synced = 0;

@@ -1,6 +1,6 @@
 /**
- * Reads whole batches from a segment's file and detects damage (HAZARDS W4). Checks that each batch follows the previous one and fits the segment.
- * Verifies each checksum on the first read after the node started. Writes nothing.
+ * Reads whole batches from a segment's file and detects damage (HAZARDS W4). Checks that each batch follows the previous one and fits the
+ * segment. Verifies each checksum on the first read after the node started. Writes nothing.
  */
 import { type BufferPool, type Deadline, unpooled } from "../../io/mod.ts";
 import { BATCH_HEADER_BYTES, batchSize, forEachBatch, hasValidCrc, lastOffsetOf } from "../../protocol/records/mod.ts";
@@ -86,7 +86,8 @@ export class SegmentReader {
           return { chunks: [bytes.subarray(start, stop)], byteLength: stop - start, lease: piece };
         }
         if (size > 0) {
-          // The batch seems to be larger than `maxBytes` or to end after `end`. Verify its checksum first, because the size or offset may be damaged.
+          // The batch seems to be larger than `maxBytes` or to end after `end`. Verify its checksum first, because the size or offset may
+          // be damaged.
           if (!hasValidCrc(bytes, stop)) throw this.#damaged(segment, position + stop, "the batch fails its checksum");
           return EMPTY_READ;
         }
@@ -123,7 +124,10 @@ export class SegmentReader {
     return misplaced(bounds, bytes, at, segment.written - position - at, expected);
   }
 
-  /** Verifies the checksums of batches. Returns the end of the last batch before any damage. @throws {CorruptLog} if the first batch is damaged. */
+  /**
+   * Verifies the checksums of batches. Returns the end of the last batch before any damage.
+   * @throws {CorruptLog} if the first batch is damaged.
+   */
   #verify(segment: Segment, bytes: Uint8Array, start: number, stop: number, position: number): number {
     if (segment.verified.has(position + start, position + stop)) return stop;
     let end = start;

@@ -1,6 +1,6 @@
 /**
- * Writes, syncs, scans, replaces, truncates and removes the segment files of one log. `reader` reads the files for consumers, and `index` handles the
- * index files. Callers decide when to create or delete a segment.
+ * Writes, syncs, scans, replaces, truncates and removes the segment files of one log. `reader` reads the files for consumers, and `index`
+ * handles the index files. Callers decide when to create or delete a segment.
  */
 import { type BufferPool, type Deadline, IoFailed, type WriteOptions } from "../../io/mod.ts";
 import {
@@ -94,7 +94,10 @@ export class SegmentStore {
     segment.aheadEnd = position + byteLength;
   }
 
-  /** Syncs everything written so far to disk (fdatasync). After any error the caller must stop all writes of the node, because data may be lost. */
+  /**
+   * Syncs everything written so far to disk (fdatasync). After any error the caller must stop all writes of the node, because data may be
+   * lost.
+   */
   async sync(segment: Segment): Promise<void> {
     const { truncations } = segment;
     const end = Math.max(segment.written, segment.aheadEnd);
@@ -128,8 +131,8 @@ export class SegmentStore {
   }
 
   /**
-   * Visits the batches between the file positions `from` and `to` without verifying checksums. `visit` returns false to stop. Returns the position
-   * where the scan stopped: `to`, an incomplete batch, or the batch for which `visit` returned false.
+   * Visits the batches between the file positions `from` and `to` without verifying checksums. `visit` returns false to stop. Returns the
+   * position where the scan stopped: `to`, an incomplete batch, or the batch for which `visit` returned false.
    */
   async scan(
     segment: { readonly base: number },
@@ -164,8 +167,9 @@ export class SegmentStore {
   }
 
   /**
-   * Removes all files that do not belong to `segments`, such as deleted segments, temporary files, and segments that are newer than the checkpoint.
-   * Returns the base offsets whose log file exists. @param keepSwaps keeps files from compaction that the WAL may still refer to.
+   * Removes all files that do not belong to `segments`: deleted segments, temporary files, and segments newer than the checkpoint.
+   * Returns the base offsets of the segments whose log file exists.
+   * @param keepSwaps true to keep the output files of compaction, which the WAL may still refer to.
    */
   async removeOthers(segments: readonly Segment[], keepSwaps: boolean): Promise<Set<number>> {
     const bases = new Set<number>();
@@ -175,8 +179,8 @@ export class SegmentStore {
       entries = await this.#dependencies.io.disk.list(this.directory, this.#deadline("log.list"));
     } catch (error) {
       if (!(error instanceof IoFailed && error.code === "ENOENT")) throw error;
-      // The log was deleted before the restart. Let the next write create the directory again, because recovery may have to write to the log until it
-      // reaches the WAL entry of the deletion.
+      // The log was deleted before the restart. Let the next write create the directory again, because recovery may have to write to the
+      // log until it reaches the WAL entry of the deletion.
       this.#directoryMade = false;
       return bases;
     }

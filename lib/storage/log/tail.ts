@@ -1,6 +1,7 @@
 /**
- * The newest batches of a log, which are not in its segment files yet. New batches wait for their group commit. Durable batches wait until they are
- * written to their segment in larger pieces. Until then, readers get them from memory. Writes no file.
+ * The tail of a log: its newest batches, which are held in memory because they are not in the segment files yet. A batch first waits for
+ * its group commit to the WAL, and is later written to its segment together with other batches. Until then, reads are served from here.
+ * Does no I/O.
  */
 import { type Lease } from "../../io/mod.ts";
 import { baseOffsetOf, batchSize, lastOffsetOf } from "../../protocol/records/mod.ts";
@@ -154,8 +155,8 @@ export class Tail {
 }
 
 /**
- * Returns the byte range of the batches in `bytes` that contain offsets from `from` to `end` (exclusive) and fit into `bytesMax`. If `atLeastOne` is
- * set, the first batch may be larger than `bytesMax`.
+ * Returns the byte range of the batches in `bytes` that contain offsets from `from` to `end` (exclusive) and fit into `bytesMax`. If
+ * `atLeastOne` is set, the first batch may be larger than `bytesMax`.
  */
 export function batchesWithin(
   bytes: Uint8Array,

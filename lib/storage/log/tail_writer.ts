@@ -28,8 +28,8 @@ export class TailWriter {
   }
 
   /**
-   * Writes the oldest batches with a single write: up to `bytesMax`, but at least one append. Returns false if there was nothing to write, or if
-   * the log is closed.
+   * Writes the oldest batches with a single write: up to `bytesMax`, but at least one append. Returns false if there was nothing to write,
+   * or if the log is closed.
    */
   async writeSome(bytesMax: number): Promise<boolean> {
     if (!this.#state.phase.isClosed) await this.#repair.trimToCheckpoint();
@@ -49,7 +49,7 @@ export class TailWriter {
     return true;
   }
 
-  /** Returns whether `writeAhead` is possible: the batches belong to one segment, and its file exists. */
+  /** Returns true if the pending batches below `end` can bypass the WAL: they must all belong to one segment whose file exists. */
   mayWriteAhead(end: number): boolean {
     const run = this.#state.tail.pendingBelow(end);
     const segment = run[0]?.segment;

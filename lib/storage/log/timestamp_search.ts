@@ -1,6 +1,6 @@
 /**
- * Finds records by timestamp. Decodes only batches whose header shows that they can contain the record. Independent of segments and indexes.
- * Sources: KIP-79, KIP-734.
+ * Finds records by timestamp. Decodes only batches whose header shows that they can contain the record. Independent of segments and
+ * indexes. Sources: KIP-79, KIP-734.
  */
 import type { Deadline } from "../../io/mod.ts";
 import type { Int64 } from "../../protocol/mod.ts";
@@ -27,7 +27,7 @@ export interface BatchSource {
 export interface SearchRange {
   /** First offset to scan. */
   readonly from: number;
-  /** Lowest offset that the search may return. Can be below `from`, because the scan reads the whole batch that contains `from`. */
+  /** Lowest offset that the search may return. `from` only selects the first batch to scan, which may also contain earlier offsets. */
   readonly least: number;
   /** End of the range, exclusive. */
   readonly end: number;

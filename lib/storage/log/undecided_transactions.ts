@@ -1,6 +1,6 @@
 /**
- * Transactions of one log that consumers with `read_committed` cannot read yet: the open ones, and those whose marker is not committed yet. Pure.
- * Source: KIP-98 (last stable offset).
+ * Transactions of one log that consumers with `read_committed` cannot read yet: the open ones, and those whose marker is not committed yet.
+ * Pure. Source: KIP-98 (last stable offset).
  */
 export interface EndedTransaction<State> {
   readonly producerId: number;
@@ -63,7 +63,10 @@ export class UndecidedTransactions<State> {
     return open;
   }
 
-  /** Returns the first offset of the oldest open transaction, or Infinity. @param except id of a producer whose transaction does not count. */
+  /**
+   * Returns the first offset of the oldest open transaction, or Infinity.
+   * @param except id of a producer whose transaction does not count.
+   */
   firstOpen(except = -1): number {
     if (this.#open.size === 0) return Infinity;
     if (!this.#isSorted) {

@@ -1,6 +1,6 @@
 /**
- * Remembers which byte ranges of a segment's file have been verified since the node started, so that later reads skip the checksums (HAZARDS
- * W4). Keeps several ranges, because readers at different positions verify different parts of the file.
+ * Remembers which byte ranges of a segment's file have been verified since the node started, so that later reads skip the checksums
+ * (HAZARDS W4). Keeps several ranges, because readers at different positions verify different parts of the file.
  */
 
 /** Limit on the number of ranges. Above it, the oldest range is dropped, and its bytes are verified again when read. */

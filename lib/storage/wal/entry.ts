@@ -42,7 +42,10 @@ export type WalEntry =
 /** Encoded topic id and partition of a log. */
 export type LogIdBytes = Uint8Array;
 
-/** Returns one checksum over the first `BATCH_PREFIX_BYTES` of every batch. The batches' own CRCs do not cover these bytes. */
+/**
+ * Returns one checksum over the leading header fields of all batches, such as base offset and leader epoch. The batches' own CRCs do not
+ * cover these fields.
+ */
 export function headersCrcOf(bytes: Uint8Array): number {
   let crc = 0;
   for (let at = 0, size; (size = wholeBatchAt(bytes, at)) > 0; at += size) crc = crc32c(bytes, at, at + BATCH_PREFIX_BYTES, crc);
@@ -174,7 +177,9 @@ interface EntryVisitor {
   readonly logState?: (entry: LogStateEntry) => void;
 }
 
-/** Returns whether all entries are well-formed and all batches have valid checksums. Recovery must not apply any part of a damaged frame. */
+/**
+ * Returns whether all entries are well-formed and all batches have valid checksums. Recovery must not apply any part of a damaged frame.
+ */
 export function areValidEntries(entries: Uint8Array, batches: Uint8Array): boolean {
   return walk(entries, batches, true, {});
 }

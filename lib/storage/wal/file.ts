@@ -1,6 +1,6 @@
 /**
- * Manages the files of the WAL. Each file has a generation number as its name. Files are filled with zeros in advance and reused after a checkpoint,
- * because overwriting a file is several times faster than growing it.
+ * Manages the files of the WAL. Each file has a generation number as its name. Files are filled with zeros in advance and reused after a
+ * checkpoint, because overwriting a file is several times faster than growing it.
  */
 import { type Deadline, DeadlineExceeded, type DiskFile, type Io, IoFailed } from "../../io/mod.ts";
 
@@ -24,7 +24,7 @@ export interface WalFilesOptions {
 const FILE_MS = 30_000;
 /** Size of one write of zeros, which is synced before the next one. Larger writes would delay group commits: a sync of 4 MiB took 7 ms. */
 const ZEROS_BYTES = 256 * 1024;
-/** A spare file is filled this many times faster than the current file is used, so that the spare file is ready in time. */
+/** How much faster a spare WAL file is filled with zeros than the current file fills with commits, so that the spare is ready in time. */
 const FILL_AHEAD = 2;
 
 export class WalFiles {
@@ -39,7 +39,7 @@ export class WalFiles {
   #gaveUp = false;
   #closed = false;
   #usedShare = 0;
-  /** The next WAL file, which `makeReady` prepares, or null. `failure` resolves to null on success, and otherwise to the error. */
+  /** The next WAL file, or null until `makeReady` starts to prepare it. `failure` resolves to the error of that work, or to null. */
   #next: { readonly path: string; readonly failure: Promise<unknown> } | null = null;
   /** Continues to fill the spare file. Null unless the filling is paused. */
   #continueFilling: (() => void) | null = null;
@@ -155,8 +155,8 @@ export class WalFiles {
   }
 
   /**
-   * Prepares a spare file in the background unless there is one. Fills it little by little while the current file is being used, so that commits are not
-   * delayed. If the disk is full, the WAL continues without a spare file.
+   * Prepares a spare file in the background unless there is one. Fills it little by little while the current file is being used, so that
+   * commits are not delayed. If the disk is full, the WAL continues without a spare file.
    * @param usedShare how much of the current file is used, from 0 to 1. With 1 the spare file is filled without pauses.
    */
   prepare(usedShare: number): void {
@@ -176,7 +176,8 @@ export class WalFiles {
     this.#closed = true;
     this.#continueFilling?.();
     await this.#preparing;
-    // After a clean stop, there must be no newer file than the checkpoint names. If this fails, the next start reads the WAL as after a crash.
+    // After a clean stop, there must be no newer file than the checkpoint names. If this fails, the next start reads the WAL as after a
+    // crash.
     await this.#returnNext().catch((error: unknown) => {
       if (!(error instanceof IoFailed || error instanceof DeadlineExceeded)) throw error;
     });

@@ -22,8 +22,8 @@ export interface Participant {
   /** Writes the batches below `end` to the segment, without a sync. Returns false if that is not possible. */
   writeAhead(end: number): Promise<boolean>;
   /**
-   * Syncs all segment files of the log and their directory. Older records must be synced too, because recovery skips the log's WAL entries
-   * from before a commit that bypassed the WAL.
+   * Syncs all segment files of the log and their directory, for a commit that bypasses the WAL. After such a commit, recovery skips the
+   * log's earlier WAL entries, so the older records must be synced too.
    */
   syncAhead(): Promise<void>;
   readonly store: NewDirectory;
@@ -38,7 +38,7 @@ export class GroupCommit {
   readonly #ends: number[] = [];
   readonly #callbacks: ((error: Error | null) => void)[] = [];
   readonly #chunks: Uint8Array[] = [];
-  /** Buffer of the current run of batches that are adjacent in memory. The run, from `#runStart` to `#runEnd`, is written as one chunk. */
+  /** Batches that are adjacent in memory are written as one chunk. The current chunk lies in this buffer, from `#runStart` to `#runEnd`. */
   #runBuffer: ArrayBufferLike | null = null;
   #runStart = 0;
   #runEnd = 0;

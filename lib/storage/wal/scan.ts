@@ -1,7 +1,7 @@
 /**
- * Reads the WAL frame by frame, in bounded memory. An incomplete frame at the end is ignored: the node stopped during that write. Damage before a
- * valid frame is an error. Each frame is written only after the previous one was synced, so the damaged frame had been acknowledged (HAZARDS W4, W5).
- * Changes nothing.
+ * Reads the WAL frame by frame, in bounded memory, without changing it. A frame holds one group commit.
+ * An incomplete frame at the end is ignored: the node stopped during that write. A damaged frame that is followed by a valid one is an
+ * error: a frame is written only after the previous one was synced, so the damaged frame held acknowledged data (HAZARDS W4, W5).
  */
 import { type Deadline, type DiskFile, type Io, IoFailed } from "../../io/mod.ts";
 import { CorruptLog } from "../errors.ts";
@@ -153,8 +153,8 @@ async function readFrame(
 }
 
 /**
- * Returns a valid frame after the invalid frame at `at`, or null if there is none. Such a frame proves that the invalid one was durable and has been
- * damaged since.
+ * Returns a valid frame after the invalid frame at `at`, or null if there is none. Frames are synced one at a time, so a later valid frame
+ * proves that the invalid one is corruption and not a torn write.
  */
 async function findLaterFrame(reader: WindowReader, at: WalPosition): Promise<FrameHeader | null> {
   reader.forgetKept();

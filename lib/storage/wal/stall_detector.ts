@@ -1,8 +1,8 @@
 /**
  * Detects that the disk of the write-ahead log does not respond: a group commit takes longer than `wal.sync.stall.ms`.
  *
- * No commit runs while the WAL waits for segment writes or a checkpoint. To distinguish a busy disk from one that hangs, the detector then
- * requests empty commits (probes).
+ * While the WAL waits for segment writes or a checkpoint, no commits run, so a hung disk would go unnoticed. During such waits, the
+ * detector requests empty commits (probes).
  */
 import type { Io, TimerHandle } from "../../io/mod.ts";
 

@@ -1,7 +1,7 @@
 /**
- * The write-ahead log with group commit: all waiting entries are written and synced together. Meanwhile, the next group commit collects entries. One
- * commit runs at a time. Raft's entries always join the next commit, so that a long queue of records cannot delay consensus (principle 8 in
- * docs/architecture.md). After a failed or hung sync, the node is fenced: it never syncs again (HAZARDS W1, W2).
+ * The write-ahead log with group commit: all waiting entries are written and synced together. Meanwhile, the next group commit collects
+ * entries. One commit runs at a time. Raft's entries always join the next commit, so that a long queue of records cannot delay consensus
+ * (principle 8 in docs/architecture.md). After a failed or hung sync, the node is fenced: it never syncs again (HAZARDS W1, W2).
  */
 import { Closed, type Deadline, DeadlineExceeded, type Io, IoFailed, Overloaded } from "../../io/mod.ts";
 import { Histogram } from "../../telemetry/mod.ts";
@@ -25,13 +25,18 @@ export interface WalSettings {
 }
 
 export interface WalHost {
-  /** Returns whether a commit may start now. After false, the implementation calls `wal.wake()` as soon as commits may start again. */
+  /**
+   * Returns true if a commit may start now. If it returns false, the implementation must call `wal.wake()` once commits may start again.
+   */
   mayCommit(): boolean;
   /**
-   * Returns the backlog of segment writes and checkpoints beyond their limits, in bytes. It counts toward the commit queue's size limit.
+   * Returns by how many bytes the segment writes and checkpoints have fallen further behind than their limits allow.
+   * The WAL adds this number to the size of its commit queue, so that producers are slowed down.
    */
   excessBytes(): number;
-  /** Writes the batches of a large commit to their segments, so that the WAL does not need them. Returns null if the commit is not large. */
+  /**
+   * Writes the batches of a large commit to their segments, so that the WAL does not need them. Returns null if the commit is not large.
+   */
   writeAhead(group: GroupCommit): Promise<void> | null;
   /**
    * Returns whether appends are refused because the disk is nearly full. Producers are then not paused, so that they get the error at once.
@@ -48,12 +53,11 @@ export interface WalHost {
 
 /** Exit code `EX_SOFTWARE` of `sysexits.h`: the supervisor should restart the node. */
 const EXIT_FENCED = 70;
-/**
- * Size at which the WAL switches from a growing file to preallocated files. This spares a nearly idle node from writing 64 MiB of zeros.
- */
+/** The WAL switches to preallocated files once its first, growing file has this size. So an idle node never writes 64 MiB of zeros. */
 const PREPARE_FROM_BYTES = 1024 * 1024;
 /**
- * Fill level of the current WAL file at which the next file is set up. It is high because recovery must scan the next file once it exists.
+ * Fill level of the current WAL file at which the next file is set up. This is done late, because every WAL file that exists at a crash
+ * makes recovery take longer.
  */
 const READY_FROM_SHARE = 15 / 16;
 
@@ -157,7 +161,10 @@ export class Wal {
     this.#schedule();
   }
 
-  /** Queues an entry behind earlier appends. The size limit of the queue does not apply: such entries are small, and their callers wait for them. */
+  /**
+   * Queues an entry behind earlier appends. The size limit of the queue does not apply: such entries are small, and their callers wait for
+   * them.
+   */
   record(write: (group: GroupCommit) => void, done: (error: Error | null) => void): void {
     const refused = this.#refusal();
     if (refused !== null) return done(refused);
@@ -168,8 +175,8 @@ export class Wal {
   }
 
   /**
-   * Queues an entry of Raft for the next commit. The size limit of the queue does not apply, because Raft waits for each call to finish before the
-   * next one.
+   * Queues an entry of Raft for the next commit. The size limit of the queue does not apply, because Raft waits for each call to finish
+   * before the next one.
    */
   recordUrgent(write: (group: GroupCommit) => void, done: (error: Error | null) => void): void {
     const refused = this.#refusal();
@@ -238,12 +245,12 @@ export class Wal {
     this.#io.timers.soon(this.#start);
   }
 
-  /** Starts the next commit if possible. @param isProbe whether to start an empty commit if the waiting appends may not be committed yet. */
+  /** Starts the next commit if possible. @param isProbe true to test the disk with an empty commit while the appends are held back. */
   #pump(isProbe = false): void {
     if (this.#running || this.#fenced !== null) return;
     if (!this.#waiting()) return this.#drained?.();
-    // Commit Raft's entries even when memory is full. Also commit if a caller waits for a queued entry, because that caller may block the segment
-    // writes that would free memory.
+    // Commit Raft's entries even when memory is full. Also commit if a caller waits for a queued entry, because that caller may block the
+    // segment writes that would free memory.
     const mayCommit = this.#host.mayCommit() || this.#queue.some(({ isAwaited }) => isAwaited);
     if (this.#urgent.isEmpty && mayCommit && this.#pacer.isTooEarly()) return;
     if (this.#urgent.isEmpty && !mayCommit) {
@@ -284,8 +291,8 @@ export class Wal {
     if (this.#fenced !== null) return;
     this.#queuedBytes -= group.batchesBytes;
     this.#stalls.diskResponded();
-    // Update the position together with the callbacks, without `await` in between. Otherwise a checkpoint could record a position that the logs have not
-    // reached.
+    // Update the position together with the callbacks, without `await` in between. Otherwise a checkpoint could record a position that the
+    // logs have not reached.
     this.#at = next;
     try {
       group.committed();

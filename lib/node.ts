@@ -174,7 +174,7 @@ export async function startNode(
     const controller = await unlessInterrupted(openController(io, controllerOptions, storage.raft, links));
     links?.started();
     opened.push(() => controller.close());
-    if (links !== null) deadline = io.deadlines.in("start", START_MS); // Start the time limit again: the other nodes may have started much later.
+    if (links !== null) deadline = io.deadlines.in("start", START_MS); // Restart the time limit: other nodes may have started much later.
     if (links === null) isUnused = () => controller.image.topics.size === 0;
     refuseOtherCluster(controller, clusterId, directory);
     followBrokerConfigs(controller, nodeId, config);

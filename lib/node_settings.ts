@@ -42,11 +42,12 @@ export function controllerSettings(
   return cluster === null ? lone : { ...lone, voters: cluster.voters.map((voter) => nodeId(voter.id)), startMs: Infinity };
 }
 
-/** Limit of the memory for requests if `queued.max.request.bytes` is -1 (unlimited). */
+/** Memory limit for requests that applies if `queued.max.request.bytes` is -1. In Kafka, -1 means unlimited. */
 const DEFAULT_REQUEST_BYTES = 24 << 20;
 /**
- * Maximum share of the request memory for records that are not yet flushed to segment files. It must be below the level at which paused
- * connections resume reading. Otherwise unflushed records could keep all connections paused until the next checkpoint.
+ * Maximum share of the request memory that records may occupy until they are flushed to segment files. Connections pause when the request
+ * memory is full, and resume when usage drops to 2/3. This share must be lower, or unflushed records alone could keep all connections
+ * paused until the next checkpoint.
  */
 const TAIL_SHARE = 1 / 6;
 

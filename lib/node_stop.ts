@@ -90,8 +90,8 @@ async function handOver({ services, controller, membership, replicas, server, fo
 }
 
 /**
- * Waits until the in-sync followers have all records of the partitions that this node leads. Otherwise the next leader could lack some of
- * them.
+ * Waits until the in-sync followers have replicated all records of the partitions that this node leads, so that the next leader has them
+ * too.
  */
 async function acknowledged(replicas: ReplicaSet, deadline: Deadline): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();

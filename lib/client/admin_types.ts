@@ -14,7 +14,7 @@ export interface NewTopic {
   /** Number of partitions. If absent or -1, the broker's `num.partitions` applies. */
   readonly partitions?: number;
   readonly replicationFactor?: number;
-  /** Replica node ids by partition. Replaces `partitions` and `replicationFactor`. */
+  /** Node ids of the replicas of each partition. Use this option instead of `partitions` and `replicationFactor`. */
   readonly assignments?: ReadonlyMap<number, readonly number[]>;
   readonly configs?: Readonly<Record<string, string>>;
 }

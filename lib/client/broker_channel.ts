@@ -188,8 +188,8 @@ export class BrokerChannel implements ConnectionOwner {
   }
 
   /**
-   * Closes the connection if a timed-out request is still unanswered `requestTimeoutMs` after it was sent. Responses arrive in order, so a
-   * missing one blocks all later ones. A connection for fetches or group joins is closed without this grace period.
+   * Called when a request has timed out. Closes the connection if the response is still missing `requestTimeoutMs` after sending, because a
+   * missing response blocks all later ones. A connection for fetches or group joins is closed at once.
    */
   #closeIfStuck(call: AnyCall): void {
     const connection = this.#connection;

@@ -169,7 +169,10 @@ class Pool implements Cluster {
     return this.#leastLoaded(channel) ?? await firstConnected(this.#io.timers, this.#candidates(channel), deadline);
   }
 
-  /** Returns the channel of a known node, or null. Synchronous, so that requests are sent in the order of the calls. */
+  /**
+   * Returns the channel to `target` if it is a node id in the metadata cache, otherwise null. This lookup is synchronous, so that requests
+   * to the node are sent in the order of the calls.
+   */
   #knownChannel(target: Target, { channel = "default" }: CallOptions): BrokerChannel | null {
     return typeof target === "number" && this.#metadata.nodeById(target) !== null ? this.#channel(target, channel) : null;
   }

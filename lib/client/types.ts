@@ -171,10 +171,10 @@ export interface ProducerApi extends AsyncDisposable {
   /** Sends many records. Resolves with their results in the same order. */
   sendAll(records: Iterable<OutgoingRecord> | AsyncIterable<OutgoingRecord>): Promise<readonly RecordMetadata[]>;
   /**
-   * Runs `work` in a transaction. Commits when `work` returns. Aborts when it throws or when a record cannot be written, and throws the
-   * error. The transactions of a producer run one after another. Needs `transactionalId`.
-   * @throws {KafkaError} With `retriable`, a new transaction may succeed. With `isFenced`, the producer must be closed. With
-   * `isOutcomeUnknown`, the transaction may have been committed.
+   * Runs `work` in a transaction, and commits when `work` returns. If `work` throws or a record cannot be written, aborts the transaction
+   * and throws that error. The transactions of a producer run one after another. Needs `transactionalId`.
+   * @throws {KafkaError} If the error is `retriable`, a new transaction may succeed. If `isFenced` is set, close the producer. If
+   * `isOutcomeUnknown` is set, the transaction may have been committed.
    */
   transaction<T>(work: (transaction: Transaction) => T | Promise<T>): Promise<T>;
   /** Sends all buffered records and resolves when each has succeeded or failed. */

@@ -67,7 +67,7 @@ export class Events {
     this.#listeners = Object.fromEntries(EVENT_NAMES.map((name) => [name, new Set<Listener>()])) as Record<BrokerEventName, Set<Listener>>;
   }
 
-  /** Number of listeners. Without listeners, there is no subscription to the node. */
+  /** Total number of listeners for all events. */
   get listenerCount(): number {
     return EVENT_NAMES.reduce((sum, name) => sum + this.#listeners[name].size, 0);
   }

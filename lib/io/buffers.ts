@@ -7,11 +7,11 @@ import { invariant } from "./errors.ts";
 /** A reference-counted handle to bytes from a buffer pool. The bytes stay valid until the last reference is released. */
 export interface Lease {
   retain(): void;
-  /** The last release returns the buffer to its pool. @throws {InvariantBroken} if released more often than retained. */
+  /** Drops one reference. The last one returns the buffer to its pool. @throws {InvariantBroken} if no reference is left. */
   release(): void;
 }
 
-/** A lease for bytes that do not belong to a pool, for example batches that the broker builds itself. */
+/** A `Lease` whose `retain` and `release` do nothing. For bytes outside any pool, such as batches that the broker builds itself. */
 export const unpooled: Lease = { retain() {}, release() {} };
 
 export function releaseAll(leases: readonly Lease[] | null): void {
@@ -23,7 +23,7 @@ export function releaseAll(leases: readonly Lease[] | null): void {
  * a power of two.
  */
 export const SLAB_BYTES = 1024 * 1024;
-/** Size of a pool's first slab. Each further slab is twice as large, so a pool that is little used stays small. */
+/** Size of a pool's first slab (shared buffer). Later slabs double in size, so a pool with little use stays small. */
 const FIRST_SLAB_BYTES = 16 * 1024;
 
 export interface BufferPoolStats {
@@ -37,7 +37,7 @@ export interface BufferPoolStats {
 /** A range of bytes that `BufferPool.take` has allocated. The caller must release it once. */
 export interface Piece extends Lease {
   readonly bytes: Uint8Array;
-  /** Sets a function to call after the last release. It receives the length of the piece in bytes. */
+  /** Sets a function to call when the last reference is released. The function receives the number of bytes that were freed. */
   whenFreed(callback: (length: number) => void): void;
 }
 
@@ -57,7 +57,7 @@ export class BufferPool {
    * none of its bytes are in use.
    */
   #current: Slab | null = null;
-  /** Size of the next slab. */
+  /** Size in bytes of the next slab (shared buffer) to allocate. */
   #slabBytes = FIRST_SLAB_BYTES;
 
   constructor({ idleBytesMax }: { readonly idleBytesMax: number }) {
@@ -87,13 +87,13 @@ export class BufferPool {
     return { usedBytes: this.#usedBytes, idleBytes: this.#idleBytes, leases: this.#leases };
   }
 
-  /** Called by a piece after its last release. @internal */
+  /** Called when the last reference to an allocation in the shared buffer `slab` has been released. @internal */
   released(slab: Slab): void {
     this.#leases--;
     this.unclaim(slab);
   }
 
-  /** Decrements the slab's reference count. At 0, keeps its buffer for reuse if the pool has room. @internal */
+  /** Drops one reference to a slab (shared buffer). After the last one, keeps the buffer for reuse if the pool has room. @internal */
   unclaim(slab: Slab): void {
     if (--slab.claims > 0) return;
     const { bytes } = slab;
@@ -126,9 +126,9 @@ export class BufferPool {
 
 interface Slab {
   readonly bytes: Uint8Array;
-  /** Offset in the slab at which the next allocation starts. */
+  /** Offset in this shared buffer at which the next allocation starts. */
   cut: number;
-  /** Reference count: one per allocation in use, plus one while this is the pool's current slab. At 0 the slab returns to the pool. */
+  /** Reference count: one per allocation in use, plus one while the pool allocates from this buffer. At 0 it returns to the pool. */
   claims: number;
 }
 

@@ -3,9 +3,10 @@
  * queue. Above the hard limit, new bytes are rejected. This module only counts: it does not touch sockets or buffers.
  *
  * *Held* bytes belong to complete request frames and are released when the request is done. *Partial* bytes belong to frames that are still
- * arriving, so a slow client can occupy them for a long time. Two rules keep partial frames from blocking the broker:
- * - If partial bytes are what keeps the queue waiting, one connection at a time may exceed the soft limit to complete its frame.
- * - Partial bytes may use only half of the hard limit, and they pause only connections that are in the middle of a frame.
+ * arriving, so a slow client can occupy them for a long time. Three rules keep partial frames from blocking the broker:
+ * - If connections wait only because of partial bytes, one connection at a time may exceed the soft limit to complete its frame.
+ * - Partial bytes may use only half of the hard limit.
+ * - Partial bytes count against the soft limit only for connections that are in the middle of a frame.
  */
 import { invariant } from "./errors.ts";
 

@@ -30,7 +30,7 @@ export interface Deadlines {
   in(op: string, budgetMs: number): Deadline;
   /**
    * Returns the result of `work`, or rejects with `DeadlineExceeded` if the deadline passes first. `work` keeps running in that case.
-   * @param onLate receives the result if it arrives after the deadline. May only release resources and update counters.
+   * @param onLate receives the result if it arrives after the deadline. Must do nothing but release resources and update counters.
    */
   guard<T>(deadline: Deadline, target: string, work: Promise<T>, onLate?: (late: Late<T>) => void): Promise<T>;
   /**

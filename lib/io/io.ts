@@ -39,7 +39,7 @@ export interface Timer {
 export interface Timers {
   /**
    * Calls `fire` once, after at least `delayMs`.
-   * @param keepsAlive false: the process may exit while the timer is pending. Default: true.
+   * @param keepsAlive whether the pending timer keeps the process from exiting. Default: true.
    */
   after(delayMs: number, fire: () => void, keepsAlive?: boolean): Timer;
   /** Calls `fire` in a later turn of the event loop, after pending I/O callbacks. */

@@ -14,7 +14,7 @@ const SLOTS = 256;
 const SPANS = [1, SLOTS, SLOTS * SLOTS] as const;
 const HORIZON = SLOTS * SLOTS * SLOTS;
 
-/** A pending timer. The timers of a slot form a linked ring. */
+/** A pending timer. The timers in one slot of the wheel form a circular linked list. */
 export class Waiter {
   prev: Waiter | null = null;
   /** Null after the timer has fired or was cancelled. */
@@ -26,7 +26,7 @@ export class Waiter {
 }
 
 export class Wheel {
-  /** One ring of timers per slot, level by level. Each ring is created with its first timer. */
+  /** One circular list of timers for each slot of each level. A list is created when its first timer is added. */
   readonly #slots = new Array<Waiter | undefined>(SLOTS * SPANS.length).fill(undefined);
   /** Number of timers in each level. Their sum is `#size`. */
   readonly #inLevel: [number, number, number] = [0, 0, 0];
@@ -131,7 +131,7 @@ export class Wheel {
     }
   }
 
-  /** Processes a tick: moves timers from the outer levels inwards and fires those that are due. */
+  /** Processes a tick: moves timers that are nearly due from the coarser levels of the wheel to finer ones, and fires the due timers. */
   #serve(tick: number): void {
     // Set the previous tick first, because `#cascade` places timers relative to `#tick`. Timers that are due at `tick` are then in the slot
     // that fires below.

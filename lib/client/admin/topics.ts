@@ -11,7 +11,7 @@ import type { AdminContext } from "./context.ts";
 import { type Again, byName, eachOutcome, failedWith, noAnswer, outcomeOf, succeeded } from "./outcomes.ts";
 
 /**
- * Returns whether to retry a failed topic change. A retry is safe after the errors below: if the first attempt did take effect, the retry
+ * Returns whether to retry a failed topic change. The first attempt may have taken effect despite the error. A retry is still safe: it then
  * fails with a clear error such as "topic already exists".
  */
 const changeAgain: Again = ({ error }) =>

@@ -135,7 +135,7 @@ export class AssignedPartition implements TopicPartition {
     return this.#chunks[0];
   }
 
-  /** Subtracts a batch from the buffered bytes. Releases the oldest fetch response once all its batches have been taken. */
+  /** Called when a batch leaves the buffer. Subtracts its size, and drops the oldest fetch response if it has no batches left. */
   batchTaken(bytes: number): void {
     this.#bufferedBytes -= bytes;
     if (this.#chunks[0]?.isEmpty) this.#chunks.shift();

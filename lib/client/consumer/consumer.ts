@@ -262,7 +262,7 @@ export class Consumer implements ConsumerApi {
     this.#watch.resume();
   }
 
-  /** Throws pending errors and runs the callbacks of a rebalance. Both may only happen during a read. */
+  /** Throws pending background errors and runs rebalance callbacks. Called only while the application waits for records. */
   async #handleEvents(): Promise<void> {
     for (;;) {
       this.#throwFailure();

@@ -46,9 +46,7 @@ export class ConsumerGroupMember implements Membership {
   #timer: Timer | null = null;
   /** Time of the next regular heartbeat. */
   #nextAt = -Infinity;
-  /**
-   * Whether the coordinator may have registered this member, which is possible once a heartbeat was sent. If so, leaving needs a request.
-   */
+  /** True from the first heartbeat until the member leaves. The coordinator may have registered it, so leaving needs a request. */
   #mayBeMember = false;
   /** Monotonic time at which joining first failed because another member has the same instance id. Null if no such attempt has failed. */
   #unreleasedSince: number | null = null;
@@ -125,7 +123,7 @@ export class ConsumerGroupMember implements Membership {
     return this.session.hasNews ? "again" : "done";
   }
 
-  /** Sends a heartbeat and passes the result to the session. Returns false if the heartbeat must be repeated. */
+  /** Sends a heartbeat and passes the result to the member's state machine. Returns false if the heartbeat must be repeated. */
   async #sendHeartbeat(content: HeartbeatContent): Promise<boolean> {
     const { io, settings } = this.#context;
     const { topics, owned, epoch, membership } = content;
@@ -170,7 +168,10 @@ export class ConsumerGroupMember implements Membership {
     return now - this.#unreleasedSince < 2 * sessionTimeoutMs;
   }
 
-  /** Translates the topic ids of an assignment to names and passes the result to the session. Returns false if a name is still unknown. */
+  /**
+   * Translates the topic ids of an assignment to names and passes the result to the member's state machine. Returns false if a name is
+   * still unknown.
+   */
   async #resolve({ membership, partitions }: { readonly membership: number; readonly partitions: TopicPartitions }): Promise<boolean> {
     const { io, cluster, settings } = this.#context;
     const { topics } = this.session;

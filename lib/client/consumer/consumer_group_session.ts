@@ -25,8 +25,8 @@ export interface HeartbeatContent {
 }
 
 /**
- * State of the member. In `lost`, the member has to join or rejoin the group. It joins during the application's next read, after `onLost`
- * has run for the partitions that it owned.
+ * State of the member. `lost` means that it is outside the group and needs to join. It joins when the application next asks for records,
+ * after the `onLost` callback has run for any partitions that it owned.
  */
 type Phase = "left" | "lost" | "member" | "failed";
 
@@ -38,7 +38,7 @@ export class ConsumerGroupSession implements MemberSession {
   #epoch = 0;
   #membership = 0;
   #version = 0;
-  /** Partitions that the application owns. The next heartbeat reports them whenever this field is set to a new object. */
+  /** Partitions that the application owns. Assigning a new map to this field makes the next heartbeat report them to the coordinator. */
   #owned: PartitionsByTopic = NOTHING;
   /** New assignment that still has to be applied, or null if there is none. */
   #target: PartitionsByTopic | null = null;
@@ -153,7 +153,7 @@ export class ConsumerGroupSession implements MemberSession {
     this.#phase = "member";
   }
 
-  /** Ends the membership because the application has stopped reading. The next read joins again. */
+  /** Leaves the group because the application has stopped polling. The member joins again when the application next asks for records. */
   leaveUntilNextRead(): void {
     if (this.#phase === "member") this.#end("lost");
   }

@@ -95,7 +95,8 @@ export class FetchedBatches {
   }
 
   /**
-   * Decodes the next batch. Returns null at the end, and a promise only if a large batch is decompressed on the thread pool.
+   * Decodes the next batch, or returns null if none is left. The result is a promise only for a large batch, which is decompressed on the
+   * thread pool.
    * @throws {CorruptBatch} if the batch cannot be decoded. The next call tries the same batch again.
    */
   open(io: Io, deadline: Deadline): OpenedBatch | Promise<OpenedBatch> | null {

@@ -75,7 +75,7 @@ export class Fetcher {
     if (hasRoomNow || this.#isFull || !partition.hasBuffered) this.kick();
   }
 
-  /** Sends a fetch request to each broker that can take one now. */
+  /** Sends a fetch request to each broker that has none in flight, unless a backoff or a full buffer prevents it. */
   kick(): void {
     if (this.#isStopped) return;
     const now = this.#context.io.clock.mono();

@@ -56,7 +56,7 @@ export class GroupMember implements Membership {
     this.kick();
   }
 
-  /** Runs the session's next action. Called after each state change of the session. */
+  /** Wakes the background loop that runs the next step of the group protocol. Call it after each change of the member's state. */
   kick(): void {
     this.#loop.kick();
   }
@@ -72,10 +72,11 @@ export class GroupMember implements Membership {
   }
 
   /**
-   * Handles the error code of an offset commit. Returns whether to retry the commit, or null if the error is unrelated to a rebalance.
+   * Handles the error code of an offset commit. Returns true to retry the commit, false to fail it, and null if the error is unrelated to a
+   * rebalance.
    *
-   * Retries only if the rebalance is over or can finish in the background. A rebalance that needs a callback cannot finish while the
-   * application waits for the commit.
+   * The commit fails if the rebalance still has to run a callback of the application. The callback cannot run while the application waits
+   * for the commit, so retries would never succeed.
    */
   onCommitError(error: KafkaErrorName, committer: Committer): boolean | null {
     const isNewer = committer.generation !== this.session.generation && this.session.generation >= 0;

@@ -107,7 +107,7 @@ export class GroupSession implements MemberSession {
   get protocol(): string | null {
     return this.#joined?.protocol ?? null;
   }
-  /** Whether the coordinator expects heartbeats. No heartbeats are necessary while the member joins. */
+  /** Whether the member must send heartbeats now. False while it joins, because the coordinator expects none during that time. */
   get needsHeartbeat(): boolean {
     return this.#generation >= 0 && (this.#phase === "stable" || this.#phase === "apply" || this.#phase === "revoke");
   }
@@ -115,7 +115,7 @@ export class GroupSession implements MemberSession {
   get isRejoining(): boolean {
     return this.#phase === "join" || this.#phase === "assign" || this.#phase === "sync";
   }
-  /** Whether the session needs the application to read, in order to run a rebalance callback or to throw an error. */
+  /** True if a rebalance callback or an error is pending. The consumer handles either one when the application asks for records. */
   get needsRead(): boolean {
     return this.#phase === "revoke" || this.#phase === "apply" || this.#phase === "failed";
   }
@@ -166,7 +166,7 @@ export class GroupSession implements MemberSession {
 
   /**
    * Handles the response to JoinGroup.
-   * @param joined the content of the response, or null after an error. With MEMBER_ID_REQUIRED, it is set and carries the new member id.
+   * @param joined the content of the response. Null after any error except MEMBER_ID_REQUIRED, whose response carries the new member id.
    */
   joined(version: number, error: KafkaErrorName, joined: Joined | null): void {
     if (version !== this.#version || this.#phase !== "join") return;
@@ -239,15 +239,18 @@ export class GroupSession implements MemberSession {
   }
 
   /**
-   * Counts a heartbeat, and starts a rebalance when `#heartbeatsUntilRebalance` reaches 0. This is a fallback: a member that gives up
-   * partitions should start the next rebalance itself (KIP-429), but a static member that restarts in between does not (KIP-345).
+   * Counts a heartbeat, and starts a rebalance when `#heartbeatsUntilRebalance` reaches 0. Normally, a member that gives up partitions
+   * starts this rebalance itself (KIP-429). The countdown covers a static member that restarts before it can do so (KIP-345).
    */
   #countHeartbeat(): void {
     if (this.#heartbeatsUntilRebalance === 0 || this.#phase !== "stable" || --this.#heartbeatsUntilRebalance > 0) return;
     this.rejoin("withheld partitions were given up, but no rebalance followed");
   }
 
-  /** Leaves the group because the application has stopped reading. The next read runs the callbacks for lost partitions and joins again. */
+  /**
+   * Leaves the group because the application has stopped polling. When the application next asks for records, the `onLost` callback runs
+   * and the member joins again.
+   */
   leaveUntilNextRead(reason: string): void {
     if (this.#phase === "left" || this.#phase === "failed") return;
     this.#forgetMember();
@@ -287,7 +290,8 @@ export class GroupSession implements MemberSession {
   }
 
   /**
-   * Starts a rebalance. If no callback has to run first, joins at once instead of making the group wait for the application's next read.
+   * Starts a rebalance. If a rebalance callback must run first, the member waits until the application asks for records. Otherwise it joins
+   * at once, so that the group does not have to wait.
    */
   #startRebalance(reason: string): void {
     if (this.#phase === "failed") this.#owned = NOTHING;

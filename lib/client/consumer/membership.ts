@@ -14,9 +14,12 @@ export interface GroupMemberContext {
   readonly cluster: Cluster;
   readonly settings: ConsumerSettings;
   readonly groupId: string;
-  /** Returns the number of reads that the application has made, and whether one is in progress. Used to detect that it stopped reading. */
+  /**
+   * Returns how often the application has asked for records, and whether it is waiting for some now. Used to detect that the application
+   * has stopped polling.
+   */
   progress(): { readonly reads: number; readonly isReading: boolean };
-  /** Called when the application must read, so that a rebalance callback can run or an error can be thrown. */
+  /** Called when a rebalance callback or an error is pending. The consumer handles either one when the application asks for records. */
   onChange(): void;
   onError(error: unknown): void;
 }
@@ -31,7 +34,7 @@ export interface Membership {
   start(topics: readonly string[], reason: string): void;
   /** Starts a rebalance if partition counts have changed. Only the leader of a classic group does this; other members do nothing. */
   checkTopics(deadline: Deadline): Promise<void>;
-  /** Runs the session's next action. Called after each state change of the session. */
+  /** Wakes the background loop that runs the next step of the group protocol. Call it after each change of the member's state. */
   kick(): void;
   /** Restarts the member's background loop if an error has stopped it. */
   resume(): void;
@@ -45,7 +48,7 @@ export interface Membership {
 
 /** The part of a group member's state machine that the consumer uses to run rebalance callbacks and to throw errors. */
 export interface MemberSession {
-  /** Whether the session needs the application to read, in order to run a rebalance callback or to throw an error. */
+  /** True if a rebalance callback or an error is pending. The consumer handles either one when the application asks for records. */
   readonly needsRead: boolean;
   readonly version: number;
   next(): GroupAction;

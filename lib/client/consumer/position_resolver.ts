@@ -28,7 +28,7 @@ export interface PositionResolverContext {
   assigned(): Iterable<AssignedPartition>;
   /** Called if a topic was deleted and created again. */
   onNewTopic(): void;
-  /** Called after each pass over the partitions, even if a lookup has failed and will be retried. */
+  /** Called after each attempt to look up leaders and positions, even if some lookups have failed and will be retried. */
   onFound(): void;
   /** Called with an error that the next read must throw. */
   onError(error: unknown): void;
@@ -84,7 +84,10 @@ export class PositionResolver {
     return this.#awaitingSeek.get(partition) === partition.seekCount;
   }
 
-  /** Retries the lookups that ended with an error. Called by each read, so that a persistent error is thrown again. */
+  /**
+   * Retries the lookups that ended with an error. Called whenever the application asks for records, so that the application gets the error
+   * again if the problem persists.
+   */
   retryBlocked(): void {
     this.#loop.resume();
     if (this.#awaitingSeek.size === 0) return;

@@ -101,8 +101,8 @@ export class RecordQueue {
   }
 
   /**
-   * Opens the next batch of a partition. Returns null if there is none, or if a seek happened meanwhile. A batch without records only moves
-   * the position.
+   * Decodes the next buffered batch of a partition. Returns null if there is none, or if the application called `seek` during decoding. If
+   * the batch has no records to return (a control batch, for example), moves the read position past it.
    */
   #openNext(partition: AssignedPartition): OpenedBatch | null | Promise<OpenedBatch | null> {
     const { io, settings } = this.#context;

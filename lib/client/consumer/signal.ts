@@ -4,7 +4,8 @@ import { backoffMs } from "../retry.ts";
 import type { ClientSettings } from "../options.ts";
 
 /**
- * A condition variable. A notification wakes only the current waiters, so check the condition and call `wait` with no `await` in between.
+ * A condition variable. A notification is lost if no caller is waiting. Callers must therefore not `await` anything between checking their
+ * condition and calling `wait`.
  */
 export class Signal {
   readonly #waiting = new Set<() => void>();

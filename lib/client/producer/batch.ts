@@ -93,7 +93,7 @@ export class Batch {
   lastFailure: string | null = null;
   /** Sort key that orders the batches of a partition. */
   ordinal = 0;
-  /** Distance from `ordinal` to the ordinal of the next batch. Halved by a split: batch 4 becomes batches 4 and 4.5. */
+  /** Gap between this batch's sort key (`ordinal`) and the next batch's. A split halves the gap: batch 4 becomes batches 4 and 4.5. */
   ordinalWidth = 1;
   /**
    * Whether the results of all records have been reported. After a delivery timeout, this can be true while the batch is still in flight.
@@ -210,8 +210,8 @@ export class Batch {
   }
 
   /**
-   * Returns the batch's buffer to the pool. Call it only after the broker has responded. Does nothing if the batch was sent more than once,
-   * because an earlier connection may still be sending from the buffer.
+   * Returns the batch's buffer to the pool. Call it only after the broker has responded. If the batch was sent more than once, the buffer
+   * is not reused, because the connection of an earlier attempt may still be sending from it.
    */
   recycle(): void {
     if (this.tries === 1) this.#release();

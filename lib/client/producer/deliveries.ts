@@ -5,7 +5,7 @@ import type { Delivery } from "./batch.ts";
 
 /** The transaction of a record. */
 export interface RecordOwner {
-  /** Error with which new records are rejected because the transaction has failed or ended. Null while it accepts records. */
+  /** Error for new records once the transaction has failed or ended. Null while the transaction accepts records. */
   readonly refusal: KafkaError | null;
   /** Called synchronously when a record fails. Returns the error for the application. */
   fail(error: KafkaError): KafkaError;

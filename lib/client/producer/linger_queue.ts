@@ -77,7 +77,7 @@ export class LingerQueue {
     this.#startTimer();
   }
 
-  /** Removes the entries for which `isDue` returns true, and those of batches that were already sent. */
+  /** Calls `onDue` for each waiting batch that matches `isDue`, and removes it from the queue. Also removes batches that are closed. */
   #takeDue(isDue: (entry: Entry) => boolean): void {
     const entries = this.#entries;
     this.#entries = [];

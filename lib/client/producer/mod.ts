@@ -274,7 +274,10 @@ export class Producer implements ProducerApi {
     batch.fail(() => new KafkaError("REQUEST_TIMED_OUT", why, { isOutcomeUnknown }));
   }
 
-  /** Fails all unsent records with `error` and waits for the requests in flight. Records that would then need a retry fail too. */
+  /**
+   * Fails all unsent records with `error` and waits for the requests in flight. If one of these requests needs a retry, its records fail
+   * with `error` too.
+   */
   async #discard(error: KafkaError): Promise<void> {
     this.#discardUnsent(error);
     await this.#sender.whenAnswered();

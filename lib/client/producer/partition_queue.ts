@@ -16,7 +16,7 @@ export interface Identity {
 }
 
 /**
- * How to repair the sequence numbers after a failure. The repair waits until no remaining batch is in flight or may already be in the log.
+ * How to repair the sequence numbers after a failure. The repair is delayed while any batch is in flight or has an unknown outcome.
  * - `renumber`: closes the gap in the sequence numbers. Used after dropping a batch that was never written.
  * - `epoch`: starts a new epoch at sequence 0. Used after dropping a batch that may have been written.
  * - `identity`: starts over with a new producer id. Used after the broker has rejected the old one.
@@ -118,7 +118,7 @@ export class PartitionQueue {
     if (isNewer) this.#lastAcknowledged = last;
   }
 
-  /** Queues a failed batch for a retry, at its original position. @param reset the reset that the failure requires. */
+  /** Queues a failed batch for a retry, at its original position. @param reset how the sequence numbers must be repaired. */
   requeue(batch: Batch, reset: Reset = "none"): void {
     this.#removeInFlight(batch);
     this.#insert(batch);
@@ -157,8 +157,8 @@ export class PartitionQueue {
   }
 
   /**
-   * Whether the sequence numbers can be reset: no batch is in flight, and no waiting batch may already be in the log. Checks only the first
-   * waiting batch, because the broker appends batches in sequence.
+   * True if the sequence numbers can be reset: no batch is in flight, and all waiting batches are certainly not in the log. Checking the
+   * first waiting batch is enough, because the broker cannot have appended a later batch without it.
    */
   get #canReset(): boolean {
     return this.inFlight.length === 0 && this.waiting[0]?.mayBeWritten !== true;

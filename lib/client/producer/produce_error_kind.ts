@@ -48,9 +48,10 @@ const MAY_BE_WRITTEN: ReadonlySet<KafkaErrorName> = new Set([
   "UNKNOWN_SERVER_ERROR",
 ]);
 /**
- * Errors that prove that no attempt has written the batch, because every earlier attempt would have failed in the same way.
+ * Errors that prove that the batch is not in the log, even after retries: every earlier attempt would have got the same error.
  *
- * INVALID_TIMESTAMP and INVALID_RECORD do not qualify: they depend on the broker's clock and the topic's settings, which can change.
+ * INVALID_TIMESTAMP and INVALID_RECORD are not listed, because they depend on the broker's clock and the topic's settings, which can change
+ * between attempts.
  *
  * MESSAGE_TOO_LARGE also depends on a setting, but is listed so that the batch can be split and sent again. This can write records twice if
  * the size limit is lowered between two attempts.

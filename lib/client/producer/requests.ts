@@ -60,7 +60,7 @@ export function versionLimits(
   };
 }
 
-/** Returns the result for each batch, in order, or undefined if the response does not contain it. */
+/** Returns the broker's result for each batch, in the order of `batches`. An entry is undefined if the response omits that batch. */
 export function rowsOf(batches: readonly OutgoingBatch[], { responses }: ProduceReply): readonly (ProduceRow | undefined)[] {
   return batches.map(({ topic, topicId, queue }) =>
     responses.find((response) => response.name === "" ? response.topicId === topicId : response.name === topic.name)

@@ -78,7 +78,7 @@ export class Sender {
     return this.#inFlightOf(node) === 0;
   }
 
-  /** Schedules a queue for sending. All queues offered in one event-loop turn can share a request. */
+  /** Schedules the batches of a partition for sending. Partitions that are scheduled in the same event-loop turn can share a request. */
   offer(topic: Topic, queue: PartitionQueue): void {
     this.#offered.set(queue, topic);
     if (this.#isScheduled) return;
@@ -162,7 +162,7 @@ export class Sender {
     for (let i = 0; i < batches.length; i++) this.#onResult(batches[i]!, rows[i], reply);
   }
 
-  /** With `acks` 0 there is no response, so the batches count as delivered. */
+  /** Marks batches as delivered once they are sent. Used with `acks` 0, where the broker does not respond. */
   #onSent(batches: readonly OutgoingBatch[]): void {
     for (const { queue, batch } of batches) {
       queue.acknowledge(batch);

@@ -45,7 +45,7 @@ export class Topic {
     if (this.#sticky >= this.#partitionCount) this.#sticky = -1;
   }
 
-  /** All zeros if the cluster does not support topic ids. */
+  /** Topic id. All zeros if the cluster does not support topic ids. */
   get id(): Uuid {
     return (this.view?.topicId ?? ZERO_UUID) as Uuid;
   }

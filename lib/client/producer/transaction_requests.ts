@@ -59,8 +59,8 @@ export class TransactionRequests {
 
   /**
    * Returns a producer id with a new epoch.
-   * @param previous current identity of this producer. Without it, the coordinator fences all other producers with the same transactional
-   * id and aborts their transaction.
+   * @param previous the current producer id and epoch, or null at first start. If null, the coordinator fences all other producers with the
+   * same transactional id and aborts their transaction.
    */
   async initProducerId(previous: Identity | null, deadline: Deadline): Promise<Identity> {
     const { producerId, producerEpoch } = await this.#send(
@@ -141,7 +141,7 @@ export class TransactionRequests {
 
   /**
    * Commits or aborts the transaction. Repeats the request until its outcome is known: the coordinator recognizes repeated requests.
-   * @returns the identity for the next transaction.
+   * @returns the producer id and epoch for the next transaction.
    * @throws {KafkaError} with `isOutcomeUnknown` if the transaction may have ended as requested.
    */
   async end(identity: Identity, version: TransactionVersion, isCommit: boolean, deadline: Deadline): Promise<Identity> {

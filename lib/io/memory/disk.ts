@@ -17,7 +17,7 @@ class Directory {
   entries = new Map<string, Node>();
   /** The entries that remain after a crash. */
   durable = new Map<string, Node>();
-  /** Number of directory entries that refer to this directory, in `entries` and in `durable`. At 0 its content is freed. */
+  /** Number of entries in parent directories, current or durable, that refer to this directory. At 0 its content is freed. */
   references = 0;
 }
 

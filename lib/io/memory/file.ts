@@ -143,7 +143,7 @@ export class MemoryFile {
     return new Uint8Array(PAGE_BYTES);
   }
 
-  /** Changes the size. If the file grows again, the removed part reads as zeros. */
+  /** Sets the size of the file. Erases the bytes beyond the new size, so that they read as zeros if the file grows again. */
   #resize(size: number): void {
     this.#size = size;
     const kept = Math.ceil(size / PAGE_BYTES);

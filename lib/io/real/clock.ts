@@ -28,7 +28,7 @@ export const realTimers: Timers = {
     setImmediate(fire);
   },
   precisely(delayMs, fire) {
-    // `setTimeout` has a resolution of 1 ms. The timeout of `waitAsync` is precise, but only in Bun, and it does not keep the process alive.
+    // `setTimeout` has a resolution of 1 ms. The timeout of `waitAsync` is precise, but only in Bun, and does not keep the process alive.
     if (!isBun || delayMs <= 0) return void setTimeout(fire, delayMs);
     const keepAlive = setTimeout(() => {}, DELAY_MS_MAX);
     void Promise.resolve(Atomics.waitAsync(UNCHANGED, 0, 0, delayMs).value).then(() => {

@@ -1,6 +1,6 @@
 /**
- * Memory for direct I/O (O_DIRECT), which writes to the disk without the page cache. The address, the length and the file position of such a write must be
- * multiples of the disk's block size. Measurements: docs/decisions/30.
+ * Memory for direct I/O (O_DIRECT), which writes to the disk without the page cache. The address, the length and the file position of such
+ * a write must be multiples of the disk's block size. Measurements: docs/decisions/30.
  */
 import { hugePages } from "./libc.ts";
 
@@ -16,7 +16,7 @@ export class DirectBuffers {
   #users = 0;
 
   /**
-   * Returns an aligned buffer, or null if there is none. Call `release` when the system call has ended.
+   * Returns an aligned buffer, or null if direct I/O is unavailable or its memory is used up. Call `release` after the write.
    * @param length a multiple of `BLOCK_BYTES`.
    */
   take(length: number): Uint8Array | null {

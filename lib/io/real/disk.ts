@@ -1,6 +1,6 @@
 /**
- * Reads and writes files on the runtime's thread pool. Each call has a deadline, but its buffer stays in use until the system call has
- * ended. Hung calls block threads of the shared pool: three hung syncs delayed unrelated reads by seconds. `SyncGate` therefore limits the
+ * Reads and writes files on the runtime's thread pool. A call that exceeds its deadline fails, but the system call keeps running and still
+ * uses the buffer. It also blocks a thread of the shared pool, which can delay unrelated reads by seconds. `SyncGate` therefore limits the
  * number of concurrent syncs.
  */
 import fs from "node:fs";

@@ -28,7 +28,7 @@ export class GarbageRelief {
     this.#limitBytes = this.#nextAtBytes = limitBytes;
   }
 
-  /** Counts bytes that a socket has received or a file will read, and collects garbage if the process uses too much memory. */
+  /** Counts bytes read from sockets and files. Checks memory use every few megabytes, and collects garbage if it is too high. */
   received(byteLength: number): void {
     this.#sinceLook += byteLength;
     if (this.#sinceLook < LOOK_EVERY_BYTES) return;

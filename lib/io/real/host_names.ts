@@ -34,7 +34,10 @@ export class HostNames {
     this.#patienceMs = patienceMs;
   }
 
-  /** Returns the current addresses, or the last known ones if the name server does not answer. @throws {Error} if the name does not exist. */
+  /**
+   * Returns the host's current addresses, or the last known ones if the name server does not answer.
+   * @throws {Error} if the name does not exist.
+   */
   async resolve(host: string): Promise<readonly string[]> {
     const pending = this.#pending.get(host) ?? this.#start(host);
     const known = this.#known.get(host);

@@ -1,6 +1,6 @@
 /**
- * Kills the process if the main thread hangs, for example in an endless loop. A watchdog thread checks for progress at intervals. It counts
- * these checks instead of reading the clock, so that a suspended machine does not look like a hang.
+ * Kills the process if the main thread hangs, for example in an endless loop. A watchdog thread checks for progress at intervals. It
+ * measures a hang in number of checks instead of elapsed time, so that time in which the machine was suspended does not count.
  */
 import { Worker } from "node:worker_threads";
 

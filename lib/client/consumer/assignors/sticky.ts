@@ -66,7 +66,10 @@ function stickyClaims({ subscription: { userData } }: AssignorMember): Claims {
   };
 }
 
-/** Returns the partitions that a `cooperative-sticky` member owns. Clients before KIP-792 send the generation only in the user data. */
+/**
+ * Returns the partitions that a `cooperative-sticky` member owns, and the generation in which it got them. Reads the generation from the
+ * user data if the subscription has none, as with clients before KIP-792.
+ */
 function cooperativeClaims({ subscription: { owned, generation, userData } }: AssignorMember): Claims {
   if (generation >= 0) return { owned, generation };
   return { owned, generation: readUserData(userData, (reader) => decode(CooperativeUserData, 0, reader))?.generation ?? -1 };

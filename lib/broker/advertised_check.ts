@@ -20,7 +20,10 @@ export class AdvertisedCheck {
   /** For each listener: the time of the last warning, and the number of warnings that were left out since then. */
   readonly #warnings = new Map<string, { at: number; suppressed: number }>();
 
-  /** @param gateways IP addresses of container gateways. Clients from these addresses may run on this machine, so they cause no warning. */
+  /**
+   * @param gateways gateway IP addresses of container networks. A client that connects from one of them may be running on this machine, so
+   * no warning is logged.
+   */
   constructor(clock: Clock, gateways: readonly string[], warn: WriteWarning = (text, properties) => log("warn", text, properties)) {
     this.#clock = clock;
     this.#gateways = new Set(gateways);

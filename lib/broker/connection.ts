@@ -1,6 +1,6 @@
 /**
- * A client connection: passes received requests to the router and sends the replies in the same order. Stops reading while there are too many
- * requests in progress, unsent replies or request bytes. Closes if the client is too slow or does not speak the Kafka protocol.
+ * A client connection: passes received requests to the router and sends the replies in the same order. Stops reading while there are too
+ * many requests in progress, unsent replies or request bytes. Closes if the client is too slow or does not speak the Kafka protocol.
  * Source: docs/architecture.md "Produce", HAZARDS N2, N3, N7.
  */
 import type { Piece, Socket, SocketHandler, TimerHandle } from "../io/mod.ts";
@@ -19,7 +19,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   readonly replies: ReplyWriter;
   readonly unansweredAppends = new UnansweredAppends(() => this.replies.open());
   latestApiKey = -1;
-  /** Set by `KafkaServer.release`: the connection closes after its next response, as soon as no other request is in progress. */
+  /** If true, the connection closes the next time that it has answered all its requests. Set by `KafkaServer.release`. */
   closesWhenIdle = false;
   readonly #shared: SharedResources;
   readonly #socket: Socket;
@@ -213,8 +213,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   }
 
   /**
-   * Gives up this connection's place in the queue for request memory. A connection that must first send its replies cannot use the memory,
-   * and would only block the connections behind it.
+   * Removes this connection from the queue of connections that wait for request memory. Called when the connection stops reading for
+   * another reason, such as unsent replies, so that it does not block the queue.
    */
   #leaveMemoryQueue(): void {
     const { budget } = this.#shared;

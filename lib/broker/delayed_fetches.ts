@@ -107,8 +107,8 @@ class DelayedFetch {
 }
 
 /**
- * Returns true if the delayed fetch must respond at once: the partition has a new leader or epoch, was closed, or no longer contains the fetch
- * offset.
+ * Returns true if the delayed fetch must respond at once: the partition has a new leader or epoch, was closed, or no longer contains the
+ * fetch offset.
  */
 function mustRespond(partition: Partition, target: FetchTarget): boolean {
   return partition.checkEpoch(target.currentLeaderEpoch) !== null ||

@@ -49,7 +49,7 @@ export function visibleLeader(image: MetadataImage, leader: number, viewpoint: V
 
 /**
  * Returns the controller id to report to the client: the Raft leader if possible, otherwise any active broker, or -1 if none is active. Any
- * broker will do, because all brokers forward metadata changes to the Raft leader.
+ * broker can act as the controller for clients, because brokers forward metadata changes to the Raft leader.
  */
 export function controllerIdOf(controller: Controller, own: NodeId, brokers: readonly ReachableBroker[]): number {
   const active = brokers.filter(({ fenced }) => !fenced).map(({ nodeId }) => nodeId);

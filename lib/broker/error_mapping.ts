@@ -1,8 +1,10 @@
 /**
- * Translates exceptions into Kafka error codes. No other file does this. The error code depends on the API, because clients react
- * differently: a Java consumer stops on REQUEST_TIMED_OUT in a fetch response, and a producer writes duplicates after UNKNOWN_SERVER_ERROR.
- * Handlers translate the errors of single partitions, groups and topics; the router translates all others. Broken invariants are not
- * translated: they stop the node. Source: the error handling of Kafka's clients and group coordinator, HAZARDS W1.
+ * Translates exceptions into Kafka error codes. The code depends on the API, because clients react differently. For example, a Java
+ * consumer stops if a fetch response has REQUEST_TIMED_OUT, and a producer writes duplicates after UNKNOWN_SERVER_ERROR.
+ *
+ * Handlers use this file for errors of one partition, group or topic, and the router uses it for errors of a whole request. A broken
+ * invariant is not translated: it stops the node.
+ * Source: the error handling of Kafka's clients and group coordinator, HAZARDS W1.
  */
 import { NotController } from "../controller/mod.ts";
 import { Closed, DeadlineExceeded, InvariantBroken, IoFailed, Overloaded } from "../io/mod.ts";
@@ -68,8 +70,8 @@ export const groupWriteError = (error: KafkaErrorName): KafkaErrorName =>
   error === "REQUEST_TIMED_OUT" ? CODES.unknownOutcome.coordinator : error;
 
 /**
- * Returns the Kafka error for a producer id that could not be reserved. Like Apache Kafka, answers COORDINATOR_LOAD_IN_PROGRESS, because older
- * Java producers stop after other errors. Rethrows unexpected exceptions.
+ * Returns the Kafka error for a producer id that could not be reserved. Like Apache Kafka, answers COORDINATOR_LOAD_IN_PROGRESS, because
+ * older Java producers stop after other errors. Rethrows unexpected exceptions.
  */
 export function producerIdError(error: unknown): KafkaErrorName {
   if (isUnexpected(error)) throw error;

@@ -25,7 +25,7 @@ const CLIENT_SHARE = 1 / 8;
  * cannot starve them.
  */
 const RESERVE_SHARE = 1 / 2;
-/** Maximum memory that one fetch may take from the reserve, as a fraction of the whole budget (64 KiB by default). */
+/** Maximum memory that one fetch may take from the reserve, as a fraction of the whole budget. With the default budget, this is 64 KiB. */
 const RESERVE_GRANT_SHARE = 1 / 1024;
 
 /** Identifies the client of a fetch. Can be any object, but must be the same one for all fetches of a connection. */
@@ -55,7 +55,8 @@ export class FetchBudget {
   }
 
   /**
-   * Fetched bytes that have not been sent. Can exceed the budget, because fetches can also use the reserve and can read more than they were granted.
+   * Fetched bytes that have not been sent. Can exceed the budget, because fetches can also use the reserve and can read more than they were
+   * granted.
    */
   get usedBytes(): number {
     return this.#limit - this.#free;
@@ -99,7 +100,8 @@ export class FetchBudget {
 
   /**
    * Charges the client for the bytes that a fetch actually read, instead of the bytes that `take` granted. A read can exceed its grant,
-   * because the first batch is always read whole. Release the returned lease when the bytes have been sent.
+   * because the first batch is always read whole.
+   * @returns a handle to release when the bytes have been sent. Releasing it returns them to the budget.
    */
   settle(grantedBytes: number, usedBytes: number, client: FetchClient): Lease {
     this.#release(grantedBytes - usedBytes, client);

@@ -1,6 +1,6 @@
 /**
- * Reads the partitions of a fetch request in order, within Kafka's size limits. Each partition returns at most its own maximum, and not more than
- * still fits into the response. The first batch is always returned whole (KIP-74).
+ * Reads the partitions of a fetch request in order, within the size limits for each partition and for the whole response. The first batch
+ * is always returned whole, even if it exceeds these limits (KIP-74).
  */
 import type { Lease } from "../io/buffers.ts";
 import type { Deadline } from "../io/deadline.ts";

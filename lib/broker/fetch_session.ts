@@ -1,6 +1,6 @@
 /**
- * Incremental fetch sessions (KIP-227). The broker remembers the partitions of a consumer and the last response for each, so that requests and
- * responses contain only changes. Holds at most `slots` sessions and evicts them by Kafka's rules.
+ * Incremental fetch sessions (KIP-227). The broker remembers the partitions of a consumer and the last response for each, so that requests
+ * and responses contain only changes. Holds at most `slots` sessions and evicts them by Kafka's rules.
  */
 import type { Clock, Random } from "../io/io.ts";
 import { type KafkaErrorName, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
@@ -56,8 +56,8 @@ export interface FetchSessionLimits {
    */
   readonly slots: number;
   /**
-   * Eviction threshold, used when the session cache is full. Any new session can evict a session that has been idle for this long. A new
-   * session with more partitions can also evict an active session of this age.
+   * Determines which sessions may be evicted when the cache is full. A session that has been idle for this long can always be evicted. An
+   * active session that is older than this can be evicted only for a new session with more partitions.
    */
   readonly evictionMs: number;
   /** Maximum number of partitions in a session. A larger session is deleted, and its client sends full fetch requests again. */
@@ -252,7 +252,9 @@ function incremental(session: FetchSession): SessionFetch {
   };
 }
 
-/** Returns true if the response must contain the partition, because it has records or changed since the last response. Updates the session. */
+/**
+ * Returns true if the response must contain the partition, because it has records or changed since the last response. Updates the session.
+ */
 function updateIfChanged(session: FetchSession, outcome: FetchOutcome): boolean {
   const cached = session.partitions.get(keyOf(outcome.target));
   if (cached === undefined) return true;

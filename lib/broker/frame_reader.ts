@@ -39,7 +39,8 @@ export class FrameReader {
   /** Buffer that collects a frame's length prefix and API key if they are split across chunks. */
   readonly #head = new Uint8Array(HEAD_BYTES);
   /**
-   * Number of bytes received of the frame's length prefix (4 bytes) and API key (2 bytes). Excludes the API key once `#filled` counts it.
+   * Number of bytes in the frame's head (length prefix and API key) that have arrived, from 0 to 6. Drops back to 4 when the body is read,
+   * because the API key is then counted as part of the body.
    */
   #headFilled = 0;
   /** Length of the frame that is arriving, or -1 between frames. */
@@ -50,7 +51,7 @@ export class FrameReader {
   #filled = 0;
   /** Bytes that were received while `shouldStop` returned true. `proceed` processes them later. */
   #backlog: Piece[] = [];
-  /** Number of bytes in the first backlog piece that are already processed. */
+  /** Number of bytes in the first buffer of `#backlog` that are already processed. */
   #backlogAt = 0;
   #closed = false;
   /** Total number of received bytes. Used to detect slow clients. */

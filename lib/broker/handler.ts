@@ -1,6 +1,6 @@
 /**
- * The interface of API handlers. Each API has one file in `handlers/` and one line in `handlers/mod.ts`. The router decodes the request, sets the
- * deadline, calls `handle` and encodes the response.
+ * The interface of API handlers. Each API has one file in `handlers/` and one line in `handlers/mod.ts`. The router decodes the request,
+ * sets the deadline, calls `handle` and encodes the response.
  */
 import type { Lease } from "../io/buffers.ts";
 import type { Deadline } from "../io/deadline.ts";
@@ -38,12 +38,15 @@ export interface RequestContext {
   readonly clientId: string | null;
   readonly apiVersion: number;
   readonly deadline: Deadline;
-  /** The buffer of the request. `records` fields are views into this buffer: retain the lease to use them after the first `await`. */
+  /**
+   * Reference-counted handle on the request's buffer. The request's `records` fields point into this buffer, so call `retain` to use them
+   * after the first `await`.
+   */
   readonly lease: Lease;
   readonly services: Services;
   /** Tracks this connection's `acks=0` appends, so that its later requests wait until those records are readable. */
   readonly unansweredAppends: UnansweredAppends;
-  /** Keeps a buffer allocated until the response has been sent or the connection closes, then releases `lease`. */
+  /** Takes over `lease`, a reference to a buffer, and releases it when the response has been sent or the connection closes. */
   holdUntilSent(lease: Lease): void;
   /** True after the connection has closed. */
   readonly isGone: boolean;
@@ -67,8 +70,8 @@ export interface Handler<Request, Response> {
    */
   readonly isPipelined?: boolean;
   /**
-   * True if requests of this API append records of clients. Such requests are not read from the socket while the disk is slower than the
-   * producers.
+   * True if this API appends client records to the log. The broker does not read requests of this API from the socket while the disk cannot
+   * keep up.
    */
   readonly appendsRecords?: boolean;
   /** Returns the time limit for a request in milliseconds, usually based on a timeout in the request. Default: `request.timeout.ms`. */

@@ -1,6 +1,6 @@
 /**
  * Prevents stale reads by checking after a read that this broker is still the leader. A paused or isolated broker may not know that it has
- * been replaced. The check uses the read lease: no other broker takes over while the lease is valid (`controller/read_lease.ts`).
+ * been replaced. The check uses the read lease, a time-limited guarantee that no other broker takes over (`controller/read_lease.ts`).
  */
 import type { Partition } from "../replication/types.ts";
 import type { RequestContext } from "./handler.ts";

@@ -32,8 +32,8 @@ export interface BrokerLimits {
   readonly frameWindowMs: number;
   readonly frameBytesPerWindowMin: number;
   /**
-   * Like `frameWindowMs`, but stricter, for a client whose incomplete request holds memory that other connections wait for. The client must
-   * send `turnBytesMin` bytes in each period of this length, or it is disconnected.
+   * Period for detecting a slow client whose incomplete request holds memory that other connections wait for. The client is disconnected if
+   * it sends fewer than `turnBytesMin` bytes in one period. This rule is stricter than that of `frameWindowMs`.
    */
   readonly turnMs: number;
   readonly turnBytesMin: number;

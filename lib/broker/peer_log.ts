@@ -1,6 +1,6 @@
 /**
- * Logs and counts connections that were refused or closed because of the client. Writes a limited number of lines per kind of event and period,
- * so that clients cannot fill the log. The number of suppressed lines is logged later.
+ * Logs and counts connections that were refused or closed because of the client. Writes a limited number of lines per kind of event and
+ * period, so that clients cannot fill the log. The number of suppressed lines is logged later.
  */
 import type { Address, Clock } from "../io/mod.ts";
 import { logOf, type Properties } from "../telemetry/mod.ts";

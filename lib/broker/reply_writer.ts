@@ -8,7 +8,10 @@ export interface UnsentTotal {
 
 /** Reserved position of a reply in the send order. Call either `answer` or `skip`, once. */
 export interface ReplySlot {
-  /** Sends the chunks when all earlier replies have been sent. The chunks must not change until the leases are released. */
+  /**
+   * Sends the reply after all earlier replies.
+   * @param leases references to the buffers of `chunks`, released after sending. The chunks must not change until then.
+   */
   answer(chunks: readonly Uint8Array[], leases: readonly Lease[]): void;
   /** Gives up the position, for requests without a reply (acks=0). */
   skip(): void;
@@ -77,7 +80,7 @@ export class ReplyWriter {
     if (!this.#closed) this.#sent(this.#queue.onDrain());
   }
 
-  /** Drops all replies and releases their leases. Does the same with later replies. */
+  /** Drops all unsent replies and releases their buffers. Replies that arrive after this call are dropped, too. */
   close(): void {
     this.#closed = true;
     this.#total.bytes -= this.#queue.unsentBytes;

@@ -35,7 +35,7 @@ const EXIT_SOFTWARE = 70;
 export interface Origin extends WaitingProducer {
   readonly info: ConnectionInfo;
   readonly replies: Pick<ReplyWriter, "open" | "unanswered">;
-  /** Maximum time for a request. The time limit of the API applies if it is shorter. */
+  /** Upper limit for the timeout of each request from this connection, in milliseconds. */
   readonly budgetMs: number;
   readonly isClosed: boolean;
   readonly unansweredAppends: UnansweredAppends;
@@ -184,7 +184,7 @@ class ActiveRequest implements RequestContext {
   readonly connection: ConnectionInfo;
   readonly services: Services;
   readonly #slot: ReplySlot;
-  /** Leases to release when the response has been sent. Empty after they were passed to the reply writer. */
+  /** Buffer references to release when the response has been sent. Empty once the reply writer has taken them over. */
   #held: Lease[] = [];
   /** True after the request was answered. A later result of the handler is ignored. */
   #isAnswered = false;

@@ -7,7 +7,10 @@ import type { Controller } from "../controller/types.ts";
 import type { Clock } from "../io/io.ts";
 import type { MetadataImage } from "../state/mod.ts";
 
-/** Time for which a stopped broker is still listed. It can be short, because clients request the metadata as soon as they lose their connection. */
+/**
+ * Time for which a stopped broker is still listed. It can be short, because clients request the metadata as soon as they lose their
+ * connection.
+ */
 const LISTED_MS = 1_000;
 
 export class StoppedBrokers {

@@ -15,13 +15,13 @@ export interface Joining {
   readonly producerEpoch: number;
   readonly partitions: Partitions;
   /**
-   * Whether the producer gets a new epoch for each transaction (KIP-890). If not, the producer has already added the partitions with
-   * AddPartitionsToTxn.
+   * True if the producer gets a new epoch for each transaction (KIP-890), and relies on the broker to add the partitions. False for older
+   * producers, which add the partitions themselves with AddPartitionsToTxn.
    */
   readonly isNewEpoch: boolean;
 }
 
-/** AddPartitionsToTxn version with which a broker only verifies that partitions are in a transaction. `ADD_VERSION` adds them. */
+/** Version of AddPartitionsToTxn that this broker sends to verify that partitions are in a transaction, without adding them. */
 const CHECK_VERSION = 4;
 const ADD_VERSION = 5;
 
@@ -40,8 +40,8 @@ export class TransactionPartitions {
   }
 
   /**
-   * Adds the partitions to the producer's transaction, or checks that they belong to it. Waits until the producer's previous transaction has ended.
-   * Returns NONE or the error.
+   * Adds the partitions to the producer's transaction, or checks that they belong to it. Waits until the producer's previous transaction
+   * has ended. Returns NONE or the error.
    */
   async join(joining: Joining, deadline: Deadline): Promise<KafkaErrorName> {
     const { topics } = this.#controller.image;
@@ -50,8 +50,8 @@ export class TransactionPartitions {
     try {
       return await this.#joinAt(leader as NodeId, this.#requests, joining, deadline);
     } catch (error) {
-      // The coordinator may have added the partitions, although this node got no response. This is harmless: a partition without records only gets a
-      // marker.
+      // The coordinator may have added the partitions, although this node got no response. This is harmless: a partition without records
+      // only gets a marker.
       if (error instanceof Error && error.name === "InvariantBroken") throw error;
       return "COORDINATOR_NOT_AVAILABLE";
     }

@@ -75,7 +75,8 @@ async function join(
   joined: Map<Partition, TransactionJoin>,
 ): Promise<ReadonlyMap<Partition, KafkaErrorName>> {
   const refused = new Map<Partition, KafkaErrorName>();
-  // Refuse partitions that this node does not lead. If it became their leader before the append, it would append records outside the transaction.
+  // Refuse partitions that this node does not lead. They are not added to the transaction, so they must not get records even if this node
+  // becomes their leader before the append.
   for (const { partition } of partitionsOf(request, context)) if (!partition.isLeader) refused.set(partition, "NOT_LEADER_OR_FOLLOWER");
   const isNewEpoch = context.apiVersion >= NEW_EPOCHS_SINCE;
   for (const { producerId, producerEpoch, partitions } of producersToJoin(request, context).values()) {

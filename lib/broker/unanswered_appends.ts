@@ -1,6 +1,6 @@
 /**
- * Lets a client read its own `acks=0` writes, by delaying the connection's later requests until those records are readable. The router
- * delays requests only while a reply is pending, so this class keeps a placeholder reply pending until then.
+ * Lets a client read its own `acks=0` writes. The router normally delays a request until all earlier requests have been answered, but an
+ * `acks=0` request has no reply. This class therefore adds a placeholder reply, which stays pending until the records are readable.
  */
 import type { Deadline } from "../io/deadline.ts";
 import type { AcknowledgementWaiter, Partition } from "../replication/types.ts";
@@ -17,7 +17,7 @@ export class UnansweredAppends implements AcknowledgementWaiter {
   /** Most recent append with `acks=0`. When it is durable, all earlier ones are durable, too, because the WAL is written in order. */
   #latest: Append | null = null;
   #awaited: Append | null = null;
-  /** Open reply slot that delays later requests. Null if all appends are durable. */
+  /** The placeholder reply that delays the connection's later requests. Null if all appends are durable. */
   #slot: ReplySlot | null = null;
 
   constructor(openSlot: () => ReplySlot) {

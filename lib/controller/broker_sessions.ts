@@ -21,8 +21,8 @@ export interface BrokerSessionsOptions {
   /** Fences brokers if this node is still the Raft leader. */
   readonly fence: (brokers: readonly BrokerInstance[]) => Promise<unknown>;
   /**
-   * Returns whether the Raft core is processing an input. Fencing is postponed until it is done: a proposal made now would be queued, and
-   * the broker could renew its read lease in the meantime.
+   * Returns true while the Raft core is processing an input. No broker is fenced during that time, because the fencing proposal would be
+   * queued, and the broker could renew its read lease before the proposal is handled.
    */
   readonly isStepping: () => boolean;
   /** Time without a response after which a broker is fenced. */
@@ -35,8 +35,8 @@ export interface BrokerSessionsOptions {
 const RECHECK_MS = 100;
 
 /**
- * Time in which the previous Raft leader must reply to the new one. Shorter than a session, because the previous leader has usually been
- * silent for a whole election timeout already.
+ * Time after an election within which the previous Raft leader must respond, or it is fenced. Shorter than the session timeout, because
+ * that node has usually been silent for a whole election timeout already.
  */
 const PREVIOUS_LEADER_MS = 300;
 

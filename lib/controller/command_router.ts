@@ -1,6 +1,6 @@
 /**
- * Executes metadata commands on the Raft leader, which may be this node or another one. Retries after a change of the leader. A retried command has
- * `isRetry` set if the earlier attempt may have succeeded.
+ * Executes metadata commands on the Raft leader, which may be this node or another one. Retries after a change of the leader. A retried
+ * command has `isRetry` set if the earlier attempt may have succeeded.
  */
 import { type Deadline, DeadlineExceeded, type Io } from "../io/mod.ts";
 import type { Raft } from "../raft/mod.ts";

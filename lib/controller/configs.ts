@@ -7,11 +7,12 @@ import type { NodeId } from "../protocol/mod.ts";
 import type { MetadataRules } from "../state/mod.ts";
 import type { Controller } from "./types.ts";
 
-/** Minimum replication factor of internal topics. A cluster with fewer brokers has one replica on each broker. */
+/** Replication factor of internal topics, unless a higher one is configured. In a smaller cluster, each broker has one replica. */
 const INTERNAL_REPLICATION_FACTOR = 3;
 
 /**
- * Returns the rules that validate metadata changes. They read the node's current settings, so that changed defaults apply from the next request on.
+ * Returns the rules that validate metadata changes. The rules read the node's current settings, so a changed default applies to the next
+ * request.
  */
 export function metadataRules(settings: BrokerSettings): MetadataRules {
   return {

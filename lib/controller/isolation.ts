@@ -1,6 +1,6 @@
 /**
  * Detects that this node is on the minority side of a network partition, while the majority may have a Raft leader. Clients must then
- * switch to other nodes: here their requests would time out, and stale metadata would still name this node as partition leader.
+ * switch to other nodes. If they stayed, their requests would time out, and this node's stale metadata would keep directing them here.
  */
 import type { Io, Timer } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";

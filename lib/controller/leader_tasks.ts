@@ -14,8 +14,8 @@ export interface LeaderTasksOptions {
   readonly raft: Raft;
   readonly image: () => MetadataImage;
   /**
-   * Proposes changes directly to the local Raft leader. They must not be forwarded to another leader, because they depend on which brokers
-   * this node can reach.
+   * Proposes changes to the Raft core of this node, without forwarding. Another leader must not execute these changes, because they are
+   * based on which brokers this node can reach.
    */
   readonly proposals: Proposals;
   readonly peers: Peers | null;
@@ -48,7 +48,8 @@ export class LeaderTasks {
   }
 
   /**
-   * Checks the sessions of all brokers and the leaders of all partitions. Call this when the Raft leader, its lease or the connections have changed.
+   * Checks the sessions of all brokers and the leaders of all partitions. Call this when the Raft leader, its lease or the connections have
+   * changed.
    */
   check(): void {
     this.#sessions.check();

@@ -24,11 +24,14 @@ export class Membership {
   readonly #onReplaced: () => void;
   #brokerEpoch: number | null = null;
   #isAvailable = true;
-  /** Whether the disk is full. If so, the controller fences this broker only if every partition stays writable without it. */
+  /**
+   * True if the disk is full. The broker then asks to be fenced, and the controller agrees only if all partitions can accept writes without
+   * this broker.
+   */
   #isFull = false;
   /**
-   * Whether the controller has fenced this broker at the broker's own request. Tracked here because the local metadata is not updated while
-   * the disk hangs.
+   * True once the controller has confirmed this broker's own request to be fenced. The local metadata may not show the fencing, because a
+   * node with a stalled disk cannot apply metadata changes.
    */
   #isReplaced = false;
   /** Whether this broker has requested fencing because its disk is full, and does not yet appear as fenced in the metadata. */
@@ -78,8 +81,8 @@ export class Membership {
   }
 
   /**
-   * Whether this broker's fencing state must change: it is fenced but available, or unfenced but unavailable. Always false once a newer
-   * process has registered with the same id.
+   * True if this broker must ask to be unfenced because it is available again, or to be fenced because it is unavailable. Always false once
+   * a newer process has registered with the same id.
    */
   get #isWrong(): boolean {
     const image = this.#controller.image.brokers.get(this.#id);

@@ -1,6 +1,6 @@
 /**
- * Checks that the local metadata is current before this node answers a request from it. Without recent contact with the Raft leader, the
- * node may have been paused or cut off, so it first catches up with the leader's commit index.
+ * Checks that the local metadata is current before this node uses it to answer a request. A node that has not heard from the Raft leader
+ * recently may have missed changes, so it first catches up with the leader's commit index.
  */
 import { type Deadline, DeadlineExceeded, type Io, narrow, Overloaded } from "../io/mod.ts";
 import type { Raft } from "../raft/mod.ts";

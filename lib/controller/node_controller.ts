@@ -1,6 +1,6 @@
 /**
- * The controller of one node: turns requests into Raft proposals, and applies committed entries to the metadata state. The state changes only through
- * committed entries.
+ * The controller of one node: turns requests into Raft proposals, and applies committed entries to the metadata state. The state changes
+ * only through committed entries.
  */
 import type { Deadline } from "../io/deadline.ts";
 import { Closed } from "../io/mod.ts";
@@ -124,8 +124,8 @@ export class NodeController implements Controller, RaftHost {
       remote,
       appliedIndex: () => this.#state.index,
     });
-    // This command changes nothing, but confirms this node's metadata: the leader checks that it still leads, and the command resolves when this node
-    // has applied the leader's state.
+    // This command changes nothing, but confirms this node's metadata: the leader checks that it still leads, and the command resolves when
+    // this node has applied the leader's state.
     this.#reads = new MetadataReads(io, raft, (deadline) => this.#commands.run({ kind: "createTopics", topics: [] }, deadline, true));
     this.#remote = remote;
     remote?.serve({

@@ -11,9 +11,9 @@ export interface Peers {
   /** Registers the receiver of incoming messages. Messages from one peer arrive in order. */
   onMessage(receive: (message: Message) => void): void;
   /**
-   * Registers a listener for nodes that have probably stopped. It is called when another node closes all its connections, which happens
-   * within milliseconds of a process exit, but not after a power loss. A firewall reset can cause a false alarm. The listener is called a
-   * second time when the exit is confirmed (`hasEnded`).
+   * Registers a listener that is called when another node has probably stopped, because it closed all its connections. This detects a
+   * process exit within milliseconds, but does not detect a power loss. A firewall that resets connections can cause a false alarm. The
+   * listener is called again when the exit is confirmed (`hasEnded`).
    */
   onPeerDown(listener: (node: NodeId) => void): void;
   /** Returns the time of the last `onPeerDown` for the node, or null if the node has connected again since. */

@@ -1,6 +1,6 @@
 /**
- * Waits until all active brokers have applied an entry of the metadata. Clients can then use a new topic at once, whichever broker they ask. Used on the
- * Raft leader.
+ * Waits until all active brokers have applied an entry of the metadata. Clients can then use a new topic at once, whichever broker they
+ * ask. Used on the Raft leader.
  */
 import { type Deadline, type Io, narrow } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";

@@ -1,6 +1,6 @@
 /**
- * Metadata changes that are proposed but not applied yet. Each command is checked immediately against a speculative state, which includes all earlier
- * proposals. The caller gets the result after the change is committed and applied.
+ * Metadata changes that are proposed but not applied yet. Each command is checked immediately against a speculative state, which includes
+ * all earlier proposals. The caller gets the result after the change is committed and applied.
  */
 import type { Deadline, TimerHandle } from "../io/deadline.ts";
 import { DeadlineExceeded, invariant, Overloaded } from "../io/mod.ts";
@@ -21,7 +21,7 @@ import type { Entry } from "../raft/mod.ts";
 interface Waiting {
   /** Index of the Raft entry. The proposal is answered when this entry is applied. */
   readonly index: number;
-  /** Raft term of the entry. Null if the proposal has no entry of its own, and only waits for the entry of the previous proposal. */
+  /** Raft term of the entry. Null if the command changed nothing, and only waits until the previous proposal's entry is applied. */
   readonly term: number | null;
   readonly records: readonly MetadataRecord[];
   readonly resolve: () => void;

@@ -18,7 +18,7 @@ export interface RaftHost {
   install(meta: SnapshotMeta, data: Uint8Array): void;
   /** Called when the role, the term or the leader has changed. */
   roleChanged(): void;
-  /** Called after each step. */
+  /** Called after each step, that is, each time the Raft core has processed an input. */
   stepped?(): void;
   /** Returns a snapshot of the state after the last applied entry. */
   takeSnapshot(): Uint8Array;
@@ -115,7 +115,7 @@ export class RaftDriver {
     this.submit({ kind: "propose", data: [data], now: this.#io.clock.mono() });
     return index;
   }
-  /** True during a step. Proposals must wait for its end. */
+  /** True while the Raft core is processing an input. `propose` must not be called during that time. */
   get stepping(): boolean {
     return this.#stepping;
   }

@@ -1,6 +1,6 @@
 /**
- * Sends metadata commands to the controller, and executes the commands that other brokers send to this node while it is the controller. Uses a
- * connection of its own to each node, so that commands do not wait for bulk data.
+ * Sends metadata commands to the controller, and executes the commands that other brokers send to this node while it is the controller.
+ * Uses a connection of its own to each node, so that commands do not wait for bulk data.
  */
 import { type Deadline, DeadlineExceeded, Overloaded } from "../io/mod.ts";
 import { decode, DecodeError, type NodeId, nodeId, type Reader, type RequestPrefix } from "../protocol/mod.ts";
@@ -31,7 +31,7 @@ export interface CommandExecutor {
 }
 
 const PURPOSE = "commands";
-/** Longest timeout that fits into the int32 field of a command. Settings allow longer ones. */
+/** Longest timeout that fits into the int32 field of a forwarded command. A longer configured timeout is reduced to this value. */
 const BUDGET_MS_MAX = 2 ** 31 - 1;
 const log = logOf("controller");
 

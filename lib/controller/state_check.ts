@@ -9,7 +9,10 @@ import type { MetadataRecord } from "../state/mod.ts";
 
 export interface StateCheckOptions {
   readonly io: Io;
-  /** Returns false while this node starts. A starting node replays old state checks from the Raft log, and must not answer them. */
+  /**
+   * Returns true once this node has finished starting. Until then, the node replays old state checks from the Raft log and must not answer
+   * them.
+   */
   readonly isStarted: () => boolean;
   readonly checksum: () => number;
   readonly voterCount: () => number;

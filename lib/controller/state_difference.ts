@@ -1,4 +1,6 @@
-/** Handles metadata that differs between nodes: all nodes write their state to a file, and the node that differs from the majority stops. */
+/**
+ * Handles metadata that differs between nodes: all nodes write their state to a file, and the node that differs from the majority stops.
+ */
 import type { Io } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
 import { decodeRecords, encodeSnapshot, type MetadataState } from "../state/mod.ts";

@@ -57,8 +57,9 @@ export interface Controller {
   readonly stats: ControllerStats;
   readonly image: MetadataImage;
   /**
-   * Makes sure that `image` is up to date. Call this before answering a request from it. Resolves with true at once if this node holds a
-   * Raft lease, or else after catching up with the leader. Resolves with false if catching up takes more than 500 ms.
+   * Ensures that `image` is up to date. Call this before using `image` to answer a request. Without a valid Raft lease, this node first
+   * catches up with the leader.
+   * @returns true if `image` is up to date, or false if catching up takes more than 500 ms.
    */
   current(deadline: Deadline): Promise<boolean>;
   readonly readLease: Pick<ReadLease, "isValid" | "confirmed" | "suspend">;
@@ -91,8 +92,8 @@ export interface Controller {
   /** Proposes new in-sync replicas for partitions that this node leads. Results have the order of `changes`. */
   changeInSync(changes: readonly InSyncChange[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]>;
   /**
-   * Makes the first replica of each partition the leader. With `isUnclean`, makes any available replica the leader of partitions without a leader,
-   * which may lose records.
+   * Makes the first replica of each partition the leader. With `isUnclean`, makes any available replica the leader of partitions without a
+   * leader, which may lose records.
    * @param partitions null means all partitions that need an election.
    */
   electLeaders(partitions: readonly PartitionKey[] | null, isUnclean: boolean, deadline: Deadline): Promise<readonly Election[]>;

@@ -20,7 +20,7 @@ export class GroupShard implements Shard<Command, GroupAppend> {
   readonly groups: GroupsMachine;
   readonly #onRebalanced: (group: RebalancedGroup) => void;
 
-  /** @param onRebalanced called when the end of a rebalance is durable. The callback must not call this shard. */
+  /** @param onRebalanced called when the result of a rebalance is durable. The callback must not call methods of this object. */
   constructor(settings: GroupSettings, onRebalanced: (group: RebalancedGroup) => void) {
     this.groups = new GroupsMachine(settings);
     this.#onRebalanced = onRebalanced;

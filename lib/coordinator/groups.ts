@@ -92,8 +92,8 @@ export class Groups implements GroupCoordinator {
       log,
       loadBufferBytes: settings.offsetsLoadBufferBytes,
       create: () => new GroupShard(settings, (group) => this.#rebalanced(group)),
-      // After loading, remove the committed offsets of deleted topics. Offsets are committed only for existing topics, so a topic that is not in the
-      // metadata was deleted.
+      // After loading, remove the committed offsets of deleted topics. Offsets are committed only for existing topics, so a topic that is
+      // not in the metadata was deleted.
       opened: (host) => host.submit({ kind: "existingTopics", topics: controller.image.topics }),
     });
     this.#cleanUp = this.#cleanUpLater();

@@ -1,6 +1,6 @@
 /**
- * Encodes the records of coordinators as record batches, and reads those of `__consumer_offsets`. Batches are written uncompressed like Kafka's default
- * (`offsets.topic.compression.codec`), and read with any compression.
+ * Encodes the records of coordinators as record batches, and reads those of `__consumer_offsets`. Batches are written uncompressed like
+ * Kafka's default (`offsets.topic.compression.codec`), and read with any compression.
  */
 import {
   decodeBatch,

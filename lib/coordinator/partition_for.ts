@@ -3,8 +3,8 @@
 const INT32_MIN = -(2 ** 31);
 
 /**
- * Returns the absolute value of Java's `String.hashCode`, modulo `partitionCount`. The hash -2^31 has no absolute value in Java. Kafka uses 0
- * instead.
+ * Returns the absolute value of Java's `String.hashCode`, modulo `partitionCount`. The hash -2^31 has no absolute value in Java. Kafka uses
+ * 0 instead.
  */
 export function partitionFor(key: string, partitionCount: number): number {
   let hash = 0;

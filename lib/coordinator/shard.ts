@@ -27,8 +27,8 @@ export interface Shard<Command, Append extends { readonly token: number }> {
   /** Called after an append is written to the log, without waiting until it is durable. Returns the replies that can be sent now. */
   written?(append: Append): ShardEffects<Append>["replies"];
   /**
-   * Applies batches from the log while the shard is loading. Returns the offset after the last batch, or -1 if there is none. @throws if a record is
-   * damaged.
+   * Applies batches from the log while the shard is loading. Returns the offset after the last batch, or -1 if there is none.
+   * @throws if a record is damaged.
    */
   replay(bytes: Uint8Array): number;
   /** Called after `appended` if the append is durable. The shard can then notify its listeners. */

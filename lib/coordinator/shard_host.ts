@@ -1,6 +1,6 @@
 /**
- * Runs the state machine of one partition. Loads its state from the log, appends the records that it returns, and notifies it when the records are
- * durable. Many appends can be in flight. Their results are applied in log order.
+ * Runs a shard: the coordinator's state machine for one partition of an internal topic. Loads the state from the log, appends the shard's
+ * new records, and notifies the shard when they are durable. Many appends can be in flight. Their results are applied in log order.
  */
 import type { Deadline, Io, TimerHandle } from "../io/mod.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
@@ -13,8 +13,8 @@ import type { Shard, ShardEffects } from "./shard.ts";
 import type { Awaitable } from "./types.ts";
 
 /**
- * Timeout of one wait for an append to be acknowledged. The wait is repeated after a timeout, because later appends cannot be applied until
- * this outcome is known.
+ * Timeout for the acknowledgement of an append. After a timeout, `ShardHost` waits again instead of failing the append, because it must
+ * know the outcome before it can apply later appends.
  */
 const ACKNOWLEDGE_BUDGET_MS = 30_000;
 const FATAL_EXIT_CODE = 70;
@@ -37,13 +37,13 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
   readonly #pending: PendingRequests;
   readonly #watching: { cancel(): void };
   /**
-   * Appends whose outcome the state machine does not know yet, in log order. The storage limits their number: it rejects appends if its commit queue
-   * is full.
+   * Appends whose outcome the state machine does not know yet, in log order. The storage limits their number: it rejects appends if its
+   * commit queue is full.
    */
   readonly #inFlight: InFlight<Append>[] = [];
   /** Commands that arrived while the shard was loading. They run afterwards. */
   readonly #postponed: Command[] = [];
-  /** Callbacks of pending `drained()` calls. Each returns true once its appends are applied. */
+  /** One callback per pending `drained()` call. A callback resolves its call and returns true once the awaited appends are applied. */
   #drained: (() => boolean)[] = [];
   #isWaiting = false;
   #state: ShardState = "loading";
@@ -90,7 +90,10 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
     for (const command of this.#postponed.splice(0)) this.submit(command);
   }
 
-  /** Runs a command. Returns its reply, or a promise if the reply comes later. @param timeoutError error in the reply if `deadline` passes first. */
+  /**
+   * Runs a command. Returns its reply, or a promise if the reply comes later. @param timeoutError error in the reply if `deadline` passes
+   * first.
+   */
   request<Reply>(
     command: (requestId: number) => Command,
     errorReply: (error: KafkaErrorName) => Reply,
@@ -212,8 +215,8 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
   }
 
   /**
-   * Schedules the state machine's next `tick` at `wakeAt`, for example to expire a session. Does nothing if an earlier tick is scheduled, because
-   * each tick schedules the next one.
+   * Schedules the state machine's next `tick` at `wakeAt`, for example to expire a session. Does nothing if an earlier tick is scheduled,
+   * because each tick schedules the next one.
    */
   #arm(wakeAt: number | null): void {
     if (wakeAt === null || wakeAt >= this.#wakeAt || this.#state === "closed") return;

@@ -43,7 +43,10 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
    * client requests it.
    */
   readonly #nextOpen = new Map<number, { cancel(): void }>();
-  /** Shards that are reading their log, at most `LOADS_MAX`. A shard that has to wait for the high watermark is removed from this set. */
+  /**
+   * Shards that are reading their log, at most `LOADS_MAX`. A shard that only waits for the high watermark leaves this set, so that another
+   * shard can start to load.
+   */
   readonly #loading = new Set<ShardHost<Command, Append, S>>();
   #isClosed = false;
 

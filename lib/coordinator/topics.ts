@@ -1,4 +1,4 @@
-/** Gives the state machines of consumer groups access to the topics in the cluster's metadata, and finds those that match a regular expression. */
+/** Lets consumer groups look up topics in the cluster metadata, including the topics that match a regular expression. */
 import { createRequire } from "node:module";
 import type { Controller } from "../controller/types.ts";
 import type { Uuid } from "../protocol/ids.ts";

@@ -48,7 +48,10 @@ export interface FetchedOffset {
   readonly partition: number;
   /** Null if there is no committed offset. */
   readonly committed: CommittedOffset | null;
-  /** Whether an open transaction has written an offset that may soon replace `committed`. Always false unless the request has `requireStable`. */
+  /**
+   * Whether an open transaction has written an offset that may soon replace `committed`. Always false unless the request has
+   * `requireStable`.
+   */
   readonly isUndecided: boolean;
 }
 
@@ -115,8 +118,8 @@ export interface GroupCoordinator {
   /** Handles a ConsumerGroupHeartbeat request, which members also use to join and leave the group (KIP-848). */
   consumerHeartbeat(request: CommandInput<ConsumerHeartbeatCommand>, deadline: Deadline): Awaitable<ConsumerHeartbeatReply>;
   /**
-   * Commits offsets and waits until they are durable. Generation -1 means that the client is not a member: such commits are accepted only while the
-   * group has no members.
+   * Commits offsets and waits until they are durable. Generation -1 means that the client is not a member: such commits are accepted only
+   * while the group has no members.
    */
   commit(request: CommandInput<CommitCommand>, deadline: Deadline): Awaitable<CommitReply>;
   /**
@@ -145,7 +148,8 @@ export interface GroupCoordinator {
   /** Describes a consumer group (KIP-848). If there is none with this id, returns `group: null` and error NONE. */
   describeConsumerGroup(groupId: string): { readonly error: KafkaErrorName; readonly group: DescribedConsumerGroup | null };
   /**
-   * Checks a member that wants to read committed offsets. Returns an error if its member id or epoch is outdated. Returns NONE for classic groups.
+   * Checks a member that wants to read committed offsets. Returns an error if its member id or epoch is outdated. Returns NONE for classic
+   * groups.
    * @param memberId null if the client is not a member.
    */
   refuseFetch(groupId: string, memberId: string | null, memberEpoch: number): KafkaErrorName;

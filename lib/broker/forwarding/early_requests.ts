@@ -15,8 +15,8 @@ export class EarlyRequests {
   #timer: Timer | null = null;
 
   /**
-   * Calls `start` when this node has applied the metadata up to the Raft index `index`, or after `WAIT_MS`. Requests start in the order in which they
-   * were added.
+   * Calls `start` when this node has applied the metadata up to the Raft index `index`, or after `WAIT_MS`. Requests start in the order in
+   * which they were added.
    */
   add(index: number, { controller, io }: Services, start: () => void): void {
     if (this.#waiting.length === 0 && controller.image.index >= index) return start();

@@ -1,6 +1,6 @@
 /**
- * Executes a Fetch request whose partitions have several leaders. This node keeps the client's fetch session, and sends each leader a request for its
- * partitions. When the first leader responds, all others must respond at once with the records that they have.
+ * Executes a Fetch request whose partitions have different leaders. This node keeps the client's fetch session and sends a request to each
+ * leader. As soon as one leader responds, this node tells the others to stop waiting and return the records that they have.
  */
 import { errorCode, errorName, type FetchRequest, type FetchResponse, INT64_MAX, ZERO_UUID } from "../../protocol/mod.ts";
 import type { FetchOutcome, FetchTarget } from "../fetch_session.ts";

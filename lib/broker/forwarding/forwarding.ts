@@ -1,6 +1,7 @@
 /**
- * Lets a client use the whole cluster through one node. On the listeners in `forwarding.listeners`, this node appears as the only broker. It executes
- * requests for its own partitions and groups itself, and forwards all others to their leaders (docs/decisions/23_forwarding.md).
+ * Lets a client use the whole cluster through one node. On the listeners in `forwarding.listeners`, this node appears as the only broker.
+ * It executes requests for its own partitions and groups itself, and forwards all others to their leaders
+ * (docs/decisions/23_forwarding.md).
  */
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../coordinator/mod.ts";
 import { Fetch, type NodeId, nodeId, ZERO_UUID } from "../../protocol/mod.ts";
@@ -41,7 +42,9 @@ export class Forwarding {
     });
   }
 
-  /** Returns whether to forward requests of this connection. A request that another node has forwarded to this one is never forwarded again. */
+  /**
+   * Returns whether to forward requests of this connection. A request that another node has forwarded to this one is never forwarded again.
+   */
   #isForwarding({ connection: { gateway, isForwarded } }: RequestContext): boolean {
     return (gateway !== null || this.isForAll) && !isForwarded;
   }

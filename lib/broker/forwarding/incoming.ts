@@ -1,6 +1,6 @@
 /**
- * Executes the requests that other nodes forward to this one. The router treats them like requests of this node's own clients, but never forwards them
- * again.
+ * Executes the requests that other nodes forward to this one. The router treats them like requests of this node's own clients, but never
+ * forwards them again.
  */
 import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../../controller/peers/mod.ts";
 import { type Lease, type Piece, unpooled } from "../../io/mod.ts";
@@ -60,13 +60,13 @@ class Sender implements WaitingProducer {
   /** Forwarded requests by id. A request stays here until it has been answered and the memory of its response has been released. */
   readonly requests = new Map<number, ForwardedRequest>();
   /**
-   * Clients with requests in progress, by connection id. Each client keeps one `ConnectionInfo` object, because the per-client limit on
-   * fetch memory is keyed by that object.
+   * Clients with requests in progress, by connection id. All requests of a client must share one `ConnectionInfo` object, because the
+   * per-client limit on fetch memory identifies the client by that object.
    */
   readonly clients = new Map<number, { readonly info: ConnectionInfo; requests: number }>();
   /**
-   * Produce requests that wait because the disk is slower than the producers. Each function starts its request and returns true, or returns false if
-   * the request must wait longer.
+   * Produce requests that wait because the disk is slower than the producers. Each function starts its request and returns true, or returns
+   * false if the request must wait longer.
    */
   readonly #delayed: (() => boolean)[] = [];
   readonly #early = new EarlyRequests();
@@ -190,8 +190,8 @@ class ForwardedRequest implements Origin {
   onDiskReady(): void {}
 
   /**
-   * Registers a pending reply. The response goes to the forwarding node once no reply is pending. An acks=0 request registers a second,
-   * empty reply that stays pending until its records are readable.
+   * Registers a pending reply. The response is sent to the forwarding node when all registered replies are complete. Most requests register
+   * one reply. An acks=0 Produce request adds a placeholder reply, which delays the response until the records are readable.
    */
   #open(): ReplySlot {
     this.replies.unanswered++;

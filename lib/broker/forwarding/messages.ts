@@ -37,7 +37,9 @@ export const Forward = api(
       isGateway: bool,
       host: string,
       port: int32,
-      /** Raft index up to which the sender has applied the metadata. The receiver executes the request when it has applied this entry, too. */
+      /**
+       * Raft index up to which the sender has applied the metadata. The receiver executes the request when it has applied this entry, too.
+       */
       metadataIndex: int64,
       /** Time limit for the request: milliseconds until the sender's deadline. */
       budgetMs: int32,

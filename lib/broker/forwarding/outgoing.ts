@@ -22,7 +22,10 @@ export type ForwardedBy = Pick<RequestContext, "apiVersion" | "clientId" | "dead
   readonly services: { readonly io: Io; readonly controller: Pick<Controller, "image"> };
 };
 
-/** One node's part of a client request, in progress locally or on a remote node. The part can be the whole request. */
+/**
+ * The part of a client request that one node is executing, either this node or another. If the request was not split, there is only one
+ * part.
+ */
 export interface RunningPart {
   /** The node's response. The promise rejects if it is unknown whether the request was executed. */
   readonly response: Promise<unknown>;

@@ -32,7 +32,8 @@ export class PartRunner {
     const parts = this.split.split(request, this.leaders);
     const [only] = parts.keys();
     if (only === undefined || parts.size === 1 && only === this.leaders.own) return this.#handler.handle(request, context);
-    // Keep the memory of the request reserved until the response, so that this node's memory limit includes requests that wait on other nodes.
+    // Keep the memory of the request reserved until the response, so that this node's memory limit includes requests that wait on other
+    // nodes.
     const held = this.#handler.appendsRecords === true ? context.lease : null;
     held?.retain();
     return this.join(this.start(parts, context)).finally(() => held?.release());
@@ -109,8 +110,8 @@ class PartContext implements RequestContext {
   }
 
   /**
-   * Calls `fire` when a delayed fetch must respond early, that is, when `proceed` is called. `forwardFetch` also calls `proceed` if the
-   * client disconnects.
+   * Registers `fire`, which ends the wait of a delayed fetch. It runs when `proceed` is called: after another leader has responded, or
+   * after the client has disconnected.
    */
   whenGone(fire: () => void): { cancel(): void } {
     if (this.#isUrgent) fire();

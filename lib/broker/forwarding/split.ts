@@ -1,6 +1,6 @@
 /**
- * Describes for each API which node must execute a request: the leader of a partition, or the coordinator of a group. Splits requests that concern
- * several nodes, and merges the responses.
+ * Describes for each API which node must execute a request: the leader of a partition, or the coordinator of a group. Splits requests that
+ * concern several nodes, and merges the responses.
  */
 import {
   AddOffsetsToTxn,
@@ -88,7 +88,7 @@ const SPLITS: readonly (readonly [AnyApi, Split])[] = [
   [ConsumerGroupDescribe, byGroup("groupIds", "groups")],
   [DeleteGroups, byGroup("groupsNames", "results")],
   [ListGroups, everywhere("groups")],
-  // Of the transaction APIs, only `TxnOffsetCommit` is executed by the group's coordinator. All others are executed by the transaction's coordinator.
+  // The group coordinator executes TxnOffsetCommit. The transaction coordinator executes the other transaction APIs.
   [TxnOffsetCommit, byGroup()],
   [InitProducerId, byTransaction("transactionalId")],
   [AddPartitionsToTxn, byTransaction("v3AndBelowTransactionalId")],

@@ -1,6 +1,6 @@
 /**
- * DescribeLogDirs, versions 1-5: the data directory of this node, the size of its volume, and the size of the requested logs (null means all).
- * As in Kafka, the response leaves out logs that this node does not host.
+ * DescribeLogDirs, versions 1-5: the data directory of this node, the size of its volume, and the size of the requested logs (null means
+ * all). As in Kafka, the response leaves out logs that this node does not host.
  */
 import { DescribeLogDirs, type DescribeLogDirsRequest, type DescribeLogDirsResponse, errorCode } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";

@@ -1,11 +1,11 @@
 /**
  * DescribeTopicPartitions, version 0: topics in alphabetical order, with paging by partitions (KIP-966).
- * - An empty list of topics means all. The page size is the smaller of the client's limit and `PARTITIONS_MAX`. The returned cursor is the
- *   start of the next page.
- * - The topic of the cursor must be one of the requested topics. If all topics were requested and the cursor's topic was deleted, the page
- *   starts with the next topic.
- * - As in Kafka, the entry of an unknown topic lists all operations as authorized.
- * - A partition without a leader is no error, as in Kafka. Not supported: the last known eligible leader replicas.
+ * - An empty topic list means all topics.
+ * - The page size is the smaller of the client's limit and `PARTITIONS_MAX`. The returned cursor is the start of the next page.
+ * - The cursor must name one of the requested topics. If all topics were requested and the cursor's topic was deleted, the page starts with
+ *   the next topic.
+ * - As in Kafka, an unknown topic lists all operations as authorized, and a partition without a leader has no error code.
+ * Not supported: the last known eligible leader replicas.
  */
 import {
   DescribeTopicPartitions,

@@ -116,8 +116,8 @@ export function sessionRequest(request: FetchRequest, byId: boolean): SessionReq
 interface Resolved {
   readonly candidates: readonly FetchCandidate[];
   /**
-   * Error results for partitions that this node does not host. Despite these errors, the fetch still waits for records in its other
-   * partitions.
+   * Error results for the requested partitions that this node does not host. These errors do not make the fetch respond early: it still
+   * waits for records in the other partitions.
    */
   readonly unknown: readonly FetchRow[];
 }

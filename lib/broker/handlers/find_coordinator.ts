@@ -1,6 +1,7 @@
 /**
  * FindCoordinator, versions 0-6: finds the node that coordinates a group or a transactional id.
- * - Several keys per request since v4. Creates `__consumer_offsets` or `__transaction_state` if it does not exist, and waits until it is usable.
+ * - Several keys per request since v4. Creates `__consumer_offsets` or `__transaction_state` if it does not exist, and waits until it is
+ *   usable.
  * - Returns the address for the listener that the client is connected to.
  * Not supported: share groups (key type 2). The error is INVALID_REQUEST.
  */

@@ -1,6 +1,7 @@
 /**
- * AlterPartitionReassignments, versions 0-1, and ListPartitionReassignments, version 0 (KIP-455). Replicas cannot move yet. Assigning a partition to its
- * current replicas succeeds without a change. Any other assignment gets INVALID_REPLICA_ASSIGNMENT. The list of reassignments is always empty.
+ * AlterPartitionReassignments, versions 0-1, and ListPartitionReassignments, version 0 (KIP-455). Replicas cannot move yet. Assigning a
+ * partition to its current replicas succeeds without a change. Any other assignment gets INVALID_REPLICA_ASSIGNMENT. The list of
+ * reassignments is always empty.
  */
 import {
   AlterPartitionReassignments,

@@ -28,7 +28,7 @@ type Topic = ProduceRequest["topicData"][number];
 type TopicResponse = ProduceResponse["responses"][number];
 type PartitionResponse = TopicResponse["partitionResponses"][number];
 
-/** The response for one partition. Its error can change after the append, while the response waits for the acknowledgement. */
+/** The response for one partition. The error fields are mutable, because an append can still fail while it waits to be acknowledged. */
 interface Row extends PartitionResponse {
   errorCode: number;
   errorMessage: string | null;
@@ -128,8 +128,8 @@ function appendTopic(
     }
     const row: Row = {
       index,
-      // `baseOffset` is -1 for a repeated batch whose offset is no longer known. Clients treat DUPLICATE_SEQUENCE_NUMBER as a success without an
-      // offset. If the response had no error, they would return -1 as the record's offset.
+      // `baseOffset` is -1 for a repeated batch whose offset is no longer known. Clients treat DUPLICATE_SEQUENCE_NUMBER as a success
+      // without an offset. If the response had no error, they would return -1 as the record's offset.
       errorCode: result.baseOffset < 0 && acks !== 0 ? errorCode("DUPLICATE_SEQUENCE_NUMBER") : 0,
       baseOffset: result.baseOffset,
       logAppendTimeMs: result.logAppendTimeMs,
@@ -183,7 +183,10 @@ async function replyLater(
   return reply(responses, leaders, context);
 }
 
-/** The partition responses of one Produce request that still wait for their records to be acknowledged. They share one promise. */
+/**
+ * Waits until the appends of one Produce request are acknowledged, and records failures in the partition responses (`Row`). Uses one
+ * promise for all partitions.
+ */
 class PendingRows implements AcknowledgementWaiter {
   readonly #rows: Row[] = [];
   readonly #topics: Topic[] = [];

@@ -1,6 +1,7 @@
 /**
  * SyncGroup, versions 0-5: the group leader sends the assignment, and every member receives its part when the assignment is durable.
- * - Static members since v3. Since v5 the protocol type and name must match those of the group (KIP-559).
+ * - Supports static members since v3.
+ * - Since v5, the request's protocol type and name must match those of the group (KIP-559).
  */
 import { errorCode, SyncGroup, type SyncGroupRequest, type SyncGroupResponse } from "../../protocol/mod.ts";
 import { handler } from "../handler.ts";

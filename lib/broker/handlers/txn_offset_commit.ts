@@ -51,7 +51,7 @@ export const txnOffsetCommit = handler<TxnOffsetCommitRequest, TxnOffsetCommitRe
       const refused = await join(request, partition, context);
       if (refused !== "NONE") return responseOf(topics, () => refused);
       if (!joined.isValid) return responseOf(topics, () => "INVALID_TXN_STATE");
-      // `commit` appends the offsets before its first `await`. No transaction marker can be written between the check of `isValid` and the append.
+      // `commit` appends before its first `await`, so no transaction marker can be written between the `isValid` check and the append.
       committed = services.groups.commit({
         groupId,
         memberId,
@@ -104,8 +104,8 @@ function errorFor(error: KafkaErrorName, apiVersion: number): KafkaErrorName {
       // The transaction coordinator has returned the error. If the client got it, it would look for another group coordinator.
       return "COORDINATOR_LOAD_IN_PROGRESS";
     case "PRODUCER_FENCED":
-      // The producer may have been fenced only because its transaction timed out. The response to its EndTxn request shows whether another instance
-      // has replaced it.
+      // The producer may have been fenced only because its transaction timed out. The response to its EndTxn request shows whether another
+      // instance has replaced it.
       return "INVALID_PRODUCER_EPOCH";
     case "TRANSACTION_ABORTABLE":
       return apiVersion >= NEW_EPOCHS_SINCE ? error : "INVALID_TXN_STATE";

@@ -1,5 +1,6 @@
 /**
- * A connection that sends and receives whole frames. Closes if the other side sends invalid data, stops reading, or sends nothing for too long.
+ * A connection that sends and receives whole frames. Closes if the other side sends invalid data, stops reading, or sends nothing for too
+ * long.
  */
 import {
   type BufferPool,
@@ -19,7 +20,7 @@ export interface FrameHandler {
   /**
    * Handles a received frame.
    * @param frame the bytes after the length prefix.
-   * @param lease retain it to keep using the frame's buffer after this call.
+   * @param lease reference to the frame's buffer. Call `retain` to keep using the buffer after this call.
    * @throws {DecodeError} closes the connection.
    */
   onFrame(frame: Uint8Array, lease: Lease): void;
@@ -51,7 +52,7 @@ export class FramedSocket implements SocketHandler {
   /** Pooled buffer of the frame that is arriving. */
   #piece: Piece | null = null;
   #unsentFrames = 0;
-  /** Counts down `#unsentFrames`: it is passed along with each frame, and released when that frame has been sent. */
+  /** A dummy buffer reference that is queued with each frame. Sending the frame releases it, which decrements `#unsentFrames`. */
   readonly #sentFrame: Lease = { retain() {}, release: () => void this.#unsentFrames-- };
   #isClosed = false;
   #timer: Timer | null = null;
@@ -89,8 +90,9 @@ export class FramedSocket implements SocketHandler {
   }
 
   /**
-   * Sends a frame after all earlier ones. The caller must not change the chunks until the leases are released, because the frame may be sent later.
-   * Without leases, the chunks must never change.
+   * Sends a frame after all earlier ones. The chunks are not copied.
+   * @param leases references to the buffers of `chunks`, released after sending. The chunks must not change until then. A caller that
+   * passes no leases must never change the chunks.
    */
   write(chunks: readonly Uint8Array[], leases: readonly Lease[] = []): void {
     if (this.#isClosed) return releaseAll(leases);
@@ -106,8 +108,8 @@ export class FramedSocket implements SocketHandler {
   }
 
   /**
-   * Calls `onTick` every `everyMs` milliseconds. Closes the connection if nothing was received during `missedMax` intervals in a row. All connections with
-   * the same interval tick at the same time, so that an idle node wakes up less often.
+   * Calls `onTick` every `everyMs` milliseconds. Closes the connection if nothing was received during `missedMax` intervals in a row. All
+   * connections with the same interval tick at the same time, so that an idle node wakes up less often.
    */
   watch(everyMs: number, missedMax: number, onTick: () => void): void {
     const wait = (): void => {

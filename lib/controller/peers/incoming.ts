@@ -27,7 +27,7 @@ export interface PurposeHandler {
   onOpen(connection: IncomingConnection): void;
   /**
    * Handles a request. `body` is positioned at the start of the request body.
-   * @param lease retain it to keep using the request's buffer after this call.
+   * @param lease reference to the request's buffer. Call `retain` to keep using the buffer after this call.
    * @throws {DecodeError} closes the connection.
    */
   onRequest(connection: IncomingConnection, request: RequestPrefix, body: Reader, lease: Lease): void;

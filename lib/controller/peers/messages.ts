@@ -170,7 +170,7 @@ export const DescribeQuorum = api(
   }),
 );
 
-// ── Raft messages without a response. Their fields have the names of `raft/types.ts`. The connection determines the sender and the receiver. ──
+// ── Raft messages without a response. Field names follow `raft/types.ts`. The connection identifies sender and receiver. ──
 
 export const VoteRequest = message({
   name: "PeerVoteRequest",
@@ -205,8 +205,8 @@ export const Append = message({
     /** Id of a learner that becomes a voter with this message; 0 for none. */
     promotes: int64,
     /**
-     * Time from which the follower holds a read lease: an echo of `repliedAt` from its latest reply. 0 if the leader grants no lease. See
-     * `raft/types.ts`.
+     * Start of the read lease that the leader grants to the follower, on the follower's clock. The leader copies it from `repliedAt` in the
+     * follower's latest reply. 0 means no lease. See `raft/types.ts`.
      */
     leaseFrom: int64,
     /** Entries in order. Their indexes follow from `prevIndex`. */

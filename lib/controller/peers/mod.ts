@@ -1,4 +1,7 @@
-/** Entry point of `controller/peers`: connections between the nodes of a cluster. Not part of `controller/mod.ts`, because a single node does not need it. */
+/**
+ * Entry point of `controller/peers`: connections between the nodes of a cluster. Not part of `controller/mod.ts`, because a single node
+ * does not need it.
+ */
 export type { LocalNode } from "./handshake.ts";
 export type { IncomingConnection, PurposeHandler } from "./incoming.ts";
 export type { OutgoingConnection } from "./outgoing.ts";

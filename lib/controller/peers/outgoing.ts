@@ -75,7 +75,7 @@ export class OutgoingConnection implements FrameHandler {
   invalid = 0;
   /** Why the last attempt to connect has failed. Null while there is a connection, and before the first attempt ends. */
   problem: string | null = null;
-  /** False if the last connection attempt showed that the other node is down, for example because the connection was refused. */
+  /** True unless the last connection attempt showed that the other node is down, for example because the connection was refused. */
   isPeerRunning = true;
   #sentBefore = 0;
 

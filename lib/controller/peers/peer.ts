@@ -33,8 +33,8 @@ export class Peer {
   readonly snapshots: SnapshotReceiver;
   messagesReceived = 0;
   /**
-   * Time at which the operating system of the other node closed all connections, probably because the process has ended. Null if the node has
-   * connected since.
+   * Time at which the operating system of the other node closed all connections, probably because the process has ended. Null if the node
+   * has connected since.
    */
   downSince: number | null = null;
   /** Whether the other node's process has certainly ended: its connections closed, and its machine then refused a new one. */

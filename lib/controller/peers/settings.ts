@@ -4,13 +4,13 @@ export interface PeerSettings {
   /** Timeout for opening a connection. */
   readonly connectMs: number;
   /**
-   * Timeout for the handshake. Must be longer than two ping intervals, because detecting a duplicate node id delays the handshake that
-   * long.
+   * Timeout for the handshake. Must be longer than two ping intervals: if the node id is already connected, the receiver waits that long to
+   * see whether the old connection is still alive.
    */
   readonly helloMs: number;
   /**
-   * Interval between pings. A shorter interval costs more CPU on idle nodes. A longer one stalls producers for longer, because an
-   * unreachable follower leaves the ISR only after up to three intervals.
+   * Interval between pings. Detecting an unreachable follower takes up to three intervals, and producers stall until it leaves the ISR. A
+   * shorter interval reduces this stall, but costs more CPU on idle nodes.
    */
   readonly pingMs: number;
   /** A connection is closed after this many pings in a row without any data from the other node. */

@@ -1,6 +1,6 @@
 /**
- * Writes the markers of ended transactions to all their partitions, on this node and on others. Tries again until all partitions have the marker, because
- * their consumers wait for it. Markers of several transactions for one node share a request.
+ * Writes the commit or abort marker of an ended transaction to all its partitions, on this node and on others. Retries until every
+ * partition has the marker, because `read_committed` consumers are blocked until then. Markers for the same node are sent in one request.
  */
 import type { Controller } from "../../controller/types.ts";
 import type { Io } from "../../io/mod.ts";

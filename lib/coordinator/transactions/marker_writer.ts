@@ -1,4 +1,7 @@
-/** Writes transaction markers to the partitions that this node leads. The coordinator of the transaction may be another node. Source: KIP-98. */
+/**
+ * Writes transaction markers to the partitions that this node leads. The coordinator of the transaction may be another node. Source:
+ * KIP-98.
+ */
 import type { Controller } from "../../controller/types.ts";
 import type { Deadline } from "../../io/mod.ts";
 import type { KafkaErrorName } from "../../protocol/errors.ts";

@@ -1,7 +1,7 @@
 /**
- * Protects the HTTP API from malicious web pages: from cross-site request forgery and from DNS rebinding (HAZARDS S3).
- * - If the server listens on a loopback address, the `Host` header must be localhost or an IP address.
- * - Otherwise only write requests from browsers have their `Host` checked, and it may also be an advertised host.
+ * Protects the HTTP API from malicious web pages, that is, from cross-site request forgery and DNS rebinding (HAZARDS S3).
+ * - On a loopback address, the server requires the `Host` header of every request to be localhost or an IP address.
+ * - On other addresses, the server checks `Host` only in write requests from browsers, and also accepts its advertised hosts.
  * - Write requests from other origins are rejected. The server sends no CORS headers and accepts only application/json bodies.
  */
 import type { MiddlewareHandler } from "hono";

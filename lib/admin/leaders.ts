@@ -18,7 +18,8 @@ export interface RemoteLeader {
 }
 
 /**
- * Returns the partition if this node leads it. Otherwise returns an error, which is NOT_LEADER_OR_FOLLOWER only if another node leads it.
+ * Returns the partition if this node leads it, or else an error. The error is NOT_LEADER_OR_FOLLOWER if another node is the leader, and
+ * LEADER_NOT_AVAILABLE if there is no working leader.
  */
 export function ledHere(services: Services, { topic, partition }: PartitionName): Row<Partition> {
   const led = ledPartition(services, topic, partition);
@@ -41,9 +42,9 @@ export function leaderOf(services: Services, { topic, partition }: PartitionName
 }
 
 /**
- * Returns each partition's offset for `timestamp`, which may also be `EARLIEST` or `LATEST`. Results are in the order of `partitions`. The
- * offset is -1 if no record matches. Sends one request to each remote leader. If that request fails, only the leader's partitions get an
- * error.
+ * Looks up the offset for `timestamp` (or `EARLIEST` or `LATEST`) in each partition, with one request per remote leader. If a request
+ * fails, only that leader's partitions get an error.
+ * @returns the offsets in the order of `partitions`, with -1 where no record matches.
  */
 export async function leaderOffsets(
   services: Services,

@@ -1,10 +1,13 @@
 /** Lets Ctrl-C end a loop over an asynchronous iterator, even while the loop waits for the next item. */
 
-/** Yields the items of `source` until the signal is aborted, also while it waits for the next item. */
+/** Yields the items of `source` until the signal is aborted. An abort also interrupts the wait for the next item. */
 export async function* untilInterrupted<T>(source: AsyncIterable<T>, signal: AbortSignal): AsyncIterable<T> {
   if (signal.aborted) return;
   const items = source[Symbol.asyncIterator]();
-  /** Ends the current wait for an item when the signal aborts. A `Promise.race` with one long-lived abort promise would leak every item. */
+  /**
+   * Resolves the pending wait for an item; called on abort. Used instead of `Promise.race` with a long-lived abort promise, which would
+   * keep every item in memory.
+   */
   let waiting: ((next: null) => void) | null = null;
   const onAbort = () => waiting?.(null);
   signal.addEventListener("abort", onAbort, { once: true });

@@ -161,8 +161,8 @@ function warnOfSlowChecksums(): void {
 }
 
 /**
- * Returns whether to print Apache Kafka's startup lines, which test harnesses for Kafka wait for. True if any setting comes from a
- * properties file or a `KAFKA_*` variable.
+ * Returns whether to print the startup log lines of Apache Kafka, because Kafka test harnesses wait for these lines. True if the broker is
+ * configured like Kafka: with a properties file or a `KAFKA_*` variable.
  */
 const wantsKafkaLines = ({ loaded }: ServeSettings): boolean =>
   [...loaded.configured.values()].flat().some(({ source, where }) => source === "file" || where.startsWith("KAFKA_"));

@@ -4,8 +4,8 @@ import type { Uuid } from "../protocol/ids.ts";
 const LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 /**
- * Returns the value of "cluster.id" as a UUID in canonical form, or null if it is invalid. Also accepts standard base64, and ignores the
- * four unused bits of the last character: they are set in `MkU3OEVBNTcwNTJENDM2Qk`, an id that many examples use.
+ * Returns the value of "cluster.id" as a UUID in canonical form, or null if it is invalid. Accepts URL-safe and standard base64. Clears the
+ * four unused bits of the last character, because the popular example id `MkU3OEVBNTcwNTJENDM2Qk` has non-zero bits there.
  */
 export function clusterIdOf(text: string): Uuid | null {
   const letters = text.replace(/=+$/, "").replaceAll("+", "-").replaceAll("/", "_");

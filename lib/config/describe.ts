@@ -59,8 +59,8 @@ interface ConfiguredRow {
 }
 
 /**
- * Returns whether a setting has its default value. Also true for a cluster-wide override that equals the default, because Apache Kafka
- * automatically creates one for `min.insync.replicas`.
+ * Returns whether a setting has its default value. A cluster-wide override that equals the default also counts, because Apache Kafka
+ * creates such an override for `min.insync.replicas` by itself.
  */
 export const isDefault = ({ value, source, synonyms }: ConfiguredRow): boolean =>
   source === "default" || source === "dynamic-default-broker" && value === synonyms.find((one) => one.source === "default")?.value;

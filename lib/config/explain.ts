@@ -112,7 +112,7 @@ function explainBroker(setting: Setting, config: NodeSettings, configured: Reado
   };
 }
 
-/** Describes which variants of a setting in other units override it or serve as its fallback, such as `log.retention.ms` and `.hours`. */
+/** Describes the precedence among variants of a setting in different units: `log.retention.ms` overrides `log.retention.hours`. */
 function otherUnits(name: string, topics: readonly Setting[], config: NodeSettings): readonly string[] {
   const chain = topics[0]?.synonyms?.map((one) => one.name) ?? [];
   const at = chain.indexOf(name);

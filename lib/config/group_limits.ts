@@ -36,7 +36,7 @@ const ranges = (settings: BrokerSettings): readonly Range[] => [
   },
 ];
 
-/** Returns the broker setting that limits a setting of a group. */
+/** Returns the name of the broker setting that holds the minimum or maximum for a per-group setting. */
 const limitOf = (name: string, limit: "min" | "max"): string => name.replace("consumer.", `group.consumer.${limit}.`);
 
 /** Returns the reasons why a broker cannot start with its defaults and limits for consumer groups. */

@@ -16,7 +16,7 @@ export interface Understood {
   readonly name: string;
   readonly value: string;
   readonly where: string;
-  /** Explanation for a setting that makes no difference, for example because Barnabas always behaves as the value requests. */
+  /** Explains why the setting changes nothing, for example because Barnabas always behaves that way. */
   readonly note?: string;
 }
 
@@ -102,8 +102,8 @@ function hint(name: string): string {
 }
 
 /**
- * Removes the listeners that "controller.listener.names" names: in Kafka, they are for controllers and not for clients. Returns the address
- * of the first one, or null.
+ * Removes the controller listeners (those in "controller.listener.names") from the settings, because they are not meant for clients.
+ * Returns the address of the first removed listener, or null.
  */
 function removeControllerListeners(given: Map<string, string>, controllers: string | undefined): string | null {
   let removed: string | null = null;

@@ -99,8 +99,8 @@ export class NodeSettings {
 }
 
 /**
- * Pairs of [fallback, setting]: the fallback applies if the setting is not set. Later pairs win, so `log.retention.minutes` overrides
- * `log.retention.hours`.
+ * Pairs of [fallback, setting]: if the setting is not configured, it takes its value from the fallback. If a setting has several configured
+ * fallbacks, the last one wins: `log.retention.minutes` overrides `log.retention.hours`.
  */
 const COARSER = [
   ["log.retention.hours", "log.retention.ms"],
@@ -111,8 +111,8 @@ const COARSER = [
 ] as const;
 
 /**
- * The one setting whose default DescribeConfigs reports as a cluster-wide override ("dynamic-default-broker"). This matches Apache Kafka
- * 4.3.1, which stores such an override when it creates a cluster (KIP-966).
+ * Apache Kafka 4.3.1 stores a cluster-wide override for this setting when it creates a cluster (KIP-966). To match Kafka, DescribeConfigs
+ * reports the default of this setting as such an override ("dynamic-default-broker").
  */
 const CLUSTER_WIDE = "min.insync.replicas";
 

@@ -18,7 +18,7 @@ export function toInt64(value: bigint): Int64 {
 export const isInt64 = (value: Int64): boolean =>
   typeof value === "bigint" ? BigInt.asIntN(64, value) === value : Number.isSafeInteger(value);
 
-/** Converts an `Int64` to a number. Values beyond ±2^53 become ±Infinity, which is safe for offsets, sizes and durations. */
+/** Converts an `Int64` to a number. Values beyond ±2^53 become ±Infinity: no real offset, size or duration is that large. */
 export const toNumberOrInfinity = (value: Int64): number => typeof value === "number" ? value : value > 0 ? Infinity : -Infinity;
 
 /** Returns the exact sum. It wraps around at 64 bits, as in Java. */

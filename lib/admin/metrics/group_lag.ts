@@ -12,8 +12,8 @@ export interface GroupLagRow {
 const ANSWER_MS = 1_000;
 
 /**
- * Returns the lag of each group on each topic. Skips a lag if a partition's end offset is unknown, or after `metrics.group.lag.max` or the
- * time limit is reached. `omitted` counts the skipped lags; a group that is skipped entirely counts as one.
+ * Returns the lag of each group on each topic, up to `metrics.group.lag.max` values. `omitted` counts the values that are missing because
+ * of that limit, a timeout or an unknown end offset. A group that was not examined at all adds one to `omitted`.
  */
 export async function groupLag(services: Services): Promise<{ readonly rows: readonly GroupLagRow[]; readonly omitted: number }> {
   const max = services.settings.metricsGroupLagMax;

@@ -4,9 +4,9 @@ import type { KafkaErrorName } from "../../protocol/mod.ts";
 import { Refused } from "./status.ts";
 
 /**
- * Returns an error that names the coordinator, if it is known.
- * @param what the group or transactional id, as part of a sentence.
- * @param partition partition of the internal topic `topic`. Its leader is the coordinator.
+ * Returns the error for a request that reached the wrong coordinator. The message names the right node, if known.
+ * @param what names the group or transactional id in the error message.
+ * @param partition partition of the internal topic `topic` whose leader is the coordinator.
  */
 export function notCoordinator({ controller }: Services, error: KafkaErrorName, what: string, topic: string, partition: number): Refused {
   const leader = controller.image.topics.get(topic)?.partitions[partition]?.leader ?? -1;

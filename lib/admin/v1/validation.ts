@@ -8,7 +8,7 @@ const GOT_CHARACTERS_MAX = 100;
 /** Maximum number of reported errors, because a body with a thousand topics can have a thousand errors. */
 const ERRORS_MAX = 20;
 
-/** Converts the errors of a schema. @param given the value that was checked. */
+/** Converts Zod's validation issues to `FieldError`s. @param given the value that was validated. */
 export function fieldErrors(issues: readonly Issue[], given: unknown, where: FieldError["in"]): FieldError[] {
   return issues.flatMap((issue) => fromIssue(issue, given, where)).slice(0, ERRORS_MAX);
 }

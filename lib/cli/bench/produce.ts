@@ -1,6 +1,6 @@
 /**
- * `barnabas bench produce`: writes records at full speed or at a fixed rate. With --rate, a record's latency is measured from the time at
- * which it should have been sent.
+ * `barnabas bench produce`: writes records at full speed or at a fixed rate. With --rate, latency is measured from each record's scheduled
+ * send time, so that it includes any delay in sending (no coordinated omission).
  */
 import type { Io } from "../../io/mod.ts";
 import { command } from "../declare.ts";

@@ -12,7 +12,7 @@ export interface WindowLimits {
 /** Limits of unacknowledged records. They are below the producer's buffer size, so that `send` never waits. */
 export const WINDOW_LIMITS: WindowLimits = { records: 20_000, bytes: 16 * 1024 * 1024 };
 
-/** Called when a record is acknowledged. @param mark the caller's data for the record. */
+/** Called when a record is acknowledged. @param mark the value that the caller passed to `send` with the record. */
 type OnDone<Mark> = (metadata: RecordMetadata, bytes: number, mark: Mark) => void;
 
 export interface Failure<Mark> {
@@ -54,7 +54,10 @@ export class SendWindow<Mark> {
     while (this.isFull) await this.#change();
   }
 
-  /** Sends a record without waiting for the result. @param mark the caller's data for the record, returned with a failure. */
+  /**
+   * Sends a record without waiting for the result.
+   * @param mark any value of the caller, such as the input position. It is passed back with the acknowledgement or the failure.
+   */
   send(record: OutgoingRecord, mark: Mark): void {
     const bytes = sizeOf(record);
     this.#records++;

@@ -134,7 +134,7 @@ async function watchOf({ host, io }: Context, script: string | null): Promise<Ru
   };
 }
 
-/** Runs the simulations of one tier, for example `broker` or `storage`, and reports the results. */
+/** Runs the simulations of one tier (the part of the system under test, such as `broker` or `storage`), and reports the results. */
 class Session {
   readonly #context: Context;
   readonly #tier: Tier;

@@ -60,7 +60,10 @@ function range(text: string): { readonly first: number; readonly count: number }
 
 export type TierLoaders = typeof TIERS;
 
-/** Returns the tiers with this name, or all tiers for `all`. @throws {CommandFailed} if the tier does not exist in this build. */
+/**
+ * Returns the simulation tiers (such as `broker` or `storage`) that `name` selects: a single tier, or every tier for `all`.
+ * @throws {CommandFailed} if the tier does not exist in this build.
+ */
 export function tiersNamed(tiers: TierLoaders, name: string): readonly TierName[] {
   const known = Object.keys(tiers) as readonly TierName[];
   const chosen = known.filter((one) => name === "all" || name === one);

@@ -1,4 +1,4 @@
-/** `barnabas transaction describe`: the last transaction of transactional ids. */
+/** `barnabas transaction describe`: shows the latest transaction of each given transactional id. */
 import type { TransactionDescription } from "../../client/mod.ts";
 import { command } from "../declare.ts";
 import { explained } from "../errors.ts";

@@ -1,6 +1,6 @@
 /**
- * Kafka API that adds partitions to a transaction. Clients send versions 0 to 3, with one transaction. Brokers send versions 4 and 5, with
- * several, also to check that a partition belongs to a transaction.
+ * Kafka API that adds partitions to a transaction. Clients send versions 0 to 3, which hold one transaction. Brokers send versions 4 and 5,
+ * which hold several transactions and can also just verify that a partition is in a transaction.
  * Source: KIP-98, KIP-890.
  */
 import {

@@ -1,6 +1,6 @@
 /**
- * Kafka API for members of consumer groups that use the protocol of KIP-848. A member joins, reports its partitions, receives its assignment
- * and leaves with this request. Source: KIP-848.
+ * Kafka API for members of consumer groups that use the protocol of KIP-848. A member joins, reports its partitions, receives its
+ * assignment and leaves with this request. Source: KIP-848.
  */
 import {
   api,

@@ -1,6 +1,6 @@
 /**
- * Keys and values of the records in `__consumer_offsets` that store groups with the protocol of KIP-848. The keys start with their type, and the
- * values with their version, as in `consumer_offsets.ts`. Source: KIP-848, KIP-1101 (metadata hash), KIP-1251 (assignment epochs).
+ * Keys and values of the records in `__consumer_offsets` that store groups with the protocol of KIP-848. The keys start with their type,
+ * and the values with their version, as in `consumer_offsets.ts`. Source: KIP-848, KIP-1101 (metadata hash), KIP-1251 (assignment epochs).
  */
 import {
   anyInt64,

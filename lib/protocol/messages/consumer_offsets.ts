@@ -1,6 +1,6 @@
 /**
- * Keys and values of the records in `__consumer_offsets`. The format is Kafka's, because monitoring tools read this topic. A key starts with
- * an int16 that contains its type, and a value with an int16 that contains its version. A null value deletes the key.
+ * Keys and values of the records in `__consumer_offsets`. The format is Kafka's, because monitoring tools read this topic. A key starts
+ * with an int16 that contains its type, and a value with an int16 that contains its version. A null value deletes the key.
  * Source: KIP-211, KIP-320, KIP-345, KIP-848.
  */
 import {

@@ -1,6 +1,6 @@
 /**
- * Formats of the bytes that consumers exchange in JoinGroup (subscriptions) and SyncGroup (assignments). The bytes start with an int16 version.
- * A consumer decodes an unknown newer version as the newest version that it knows, and ignores the remaining bytes.
+ * Formats of the bytes that consumers exchange in JoinGroup (subscriptions) and SyncGroup (assignments). The bytes start with an int16
+ * version. A consumer decodes an unknown newer version as the newest version that it knows, and ignores the remaining bytes.
  * Source: KIP-429 (owned partitions), KIP-792 (generation), KIP-881 (racks).
  */
 import { array, bytes, type Infer, int32, message, nullable, optional, since, string } from "../schema/mod.ts";

@@ -54,7 +54,10 @@ export const DescribeConfigsResponse = message({
         name: string,
         value: nullable(string),
         readOnly: bool,
-        /** Where the value was set: 1 topic, 2 one broker, 3 all brokers, 4 configuration file, 5 default, 6 logger, 7 client metrics, 8 group. */
+        /**
+         * Where the value was set: 1 = topic, 2 = this broker, 3 = all brokers, 4 = configuration file, 5 = default, 6 = logger, 7 = client
+         * metrics, 8 = group.
+         */
         configSource: optional(int8, -1),
         isSensitive: bool,
         synonyms: array({ name: string, value: nullable(string), source: int8 }),

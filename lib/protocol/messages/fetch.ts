@@ -1,6 +1,7 @@
 /**
  * Kafka API that reads record batches. Consumers and followers use it.
- * Source: KIP-74 (size limits), KIP-227 (sessions), KIP-320 (leader epochs), KIP-392 (racks), KIP-516 (topic ids), KIP-903, KIP-951, KIP-1166.
+ * Source: KIP-74 (size limits), KIP-227 (sessions), KIP-320 (leader epochs), KIP-392 (racks), KIP-516 (topic ids), KIP-903, KIP-951,
+ * KIP-1166.
  */
 import { INT64_MAX } from "../int64.ts";
 import {

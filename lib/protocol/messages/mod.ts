@@ -1,4 +1,4 @@
-/** Entry point of `messages`: the requests and responses of all Kafka APIs, the records of `__consumer_offsets`, and the consumer protocol. */
+/** Entry point of `messages`: all Kafka requests and responses, the records of `__consumer_offsets`, and the consumer protocol. */
 import type { AnyApi } from "../schema/mod.ts";
 import { AddOffsetsToTxn } from "./add_offsets_to_txn.ts";
 import { AddPartitionsToTxn } from "./add_partitions_to_txn.ts";

@@ -1,6 +1,6 @@
 /**
- * Keys and values of the records in `__transaction_state`, in Kafka's format. A key starts with an int16 that contains its type, and a value with an int16
- * that contains its version. A null value deletes the key.
+ * Keys and values of the records in `__transaction_state`, in Kafka's format. A key starts with an int16 that contains its type, and a
+ * value with an int16 that contains its version. A null value deletes the key.
  * Source: KIP-98, KIP-890.
  */
 import { array, type Draft, type Infer, int16, int32, int64, int8, message, nullable, string, tagged } from "../schema/mod.ts";

@@ -21,7 +21,10 @@ export class AbortedTransactions {
     this.#ahead = list.toSorted((a, b) => b.firstOffset - a.firstOffset);
   }
 
-  /** Returns false if the batch at `at` is a marker or was aborted. Call it for all batches in offset order. */
+  /**
+   * Returns true if consumers may see the batch at `at`, and false for a transaction marker or an aborted batch. Call this method for every
+   * batch, in offset order.
+   */
   isVisible(bytes: Uint8Array, at: number): boolean {
     const header = readBatchHeader(bytes, at);
     const lastOffset = lastOffsetOf(bytes, at);

@@ -63,7 +63,7 @@ export function readInt64(bytes: Uint8Array, at: number): Int64 {
   return (BigInt(readInt32(bytes, at)) << 32n) | BigInt(readInt32(bytes, at + 4) >>> 0);
 }
 
-/** Reads a 64-bit offset, id or file position. Returns ±Infinity beyond 2^53: no valid one is that large. */
+/** Reads a 64-bit offset, id or file position. Values beyond ±2^53 are never valid for these, and are returned as ±Infinity. */
 export const readOffset = (bytes: Uint8Array, at: number): number => toNumberOrInfinity(readInt64(bytes, at));
 
 export function writeInt16(bytes: Uint8Array, at: number, value: number): void {

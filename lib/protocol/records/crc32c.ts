@@ -1,8 +1,8 @@
 /**
  * CRC-32C (Castagnoli), the checksum of record batches and of the WAL. Short inputs use a lookup table, longer ones a native module.
  *
- * The native module takes about 10 ms to load, so the first 32 KiB use the table too. If the module cannot be loaded, for example because
- * the temporary directory is read-only, all inputs use the table, which is ten times slower.
+ * The native module takes about 10 ms to load, so it is loaded only after the process has checksummed 32 KiB. If loading fails, for example
+ * because the temporary directory is read-only, all inputs use the table, which is ten times slower.
  */
 import { createRequire } from "node:module";
 import { once } from "../once.ts";

@@ -194,8 +194,8 @@ function recordRules(rules: BatchRules, nowMs: number): RecordRules {
 }
 
 /**
- * Returns whether each record's timestamp must be checked. This is needed if the topic limits the age of records, because the header has
- * only the newest timestamp, or if that timestamp is too far in the future.
+ * Returns whether the timestamp of each record must be checked. The batch header holds only the newest timestamp, so the records must be
+ * read in two cases: the topic rejects old timestamps, or the newest timestamp is too far in the future.
  */
 function wantsTimestampsRead({ maxTimestamp }: BatchHeader, rules: BatchRules, nowMs: number): boolean {
   return rules.timestampType === "CreateTime" &&

@@ -63,8 +63,8 @@ function readValue(
     }
     case "array": {
       const count = `r.${countMethod(shape.nullable, flexible)}(${bytesMin(shape.of, flexible)}, ${elementMemory(shape.of)})`;
-      // Allocates arrays with their final length. JavaScriptCore reserves space for up to 25 elements in an array that grows, which wastes memory for
-      // short arrays. Very long arrays still grow, because `new Array(n)` would make them slow.
+      // Allocates arrays with their final length. JavaScriptCore reserves space for up to 25 elements in an array that grows, which wastes
+      // memory for short arrays. Very long arrays still grow, because `new Array(n)` would make them slow.
       const body = [
         `${target} = n === 0 ? [] : n < ${SPARSE_FROM} ? new Array(n) : new Array();`,
         "for (let i = 0; i < n; i++) {",

@@ -105,8 +105,8 @@ function structIsFallback(layout: Layout, functions: string[]): string {
 }
 
 /**
- * Throws if a tagged field contains record batches. The writer inserts a tagged field's size after writing its value, which would
- * invalidate the saved positions of batches that are sent without copying.
+ * Throws if a tagged field contains record batches. The writer does not copy batches, but remembers their positions in the message.
+ * Inserting the field's size in front of its value afterwards would make these positions wrong.
  */
 function refuseForeign(slot: Slot): void {
   const foreign = (shape: Shape): boolean =>

@@ -1,6 +1,6 @@
 /**
- * Computes the layout of one version of a message: which fields it has, how they are encoded, and their default values. The encoder, the decoder
- * and the tests use this layout. Source: KIP-482.
+ * Computes the layout of one version of a message: which fields it has, how they are encoded, and their default values. The encoder, the
+ * decoder and the tests use this layout. Source: KIP-482.
  */
 import { ZERO_UUID } from "../ids.ts";
 import { UUID_BYTES } from "../wire/mod.ts";

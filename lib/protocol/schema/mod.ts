@@ -1,4 +1,4 @@
-/** Entry point of `schema`: declares Kafka messages. Each declaration covers all versions, and provides the TypeScript type and the codecs. */
+/** Entry point of `schema`: declares Kafka messages. One declaration yields the TypeScript type and the codecs of all versions. */
 export { advertisedVersions, type AnyApi, type Api, api, isFlexible, isServed } from "./api.ts";
 export { bytesMin, elementMemory, type Layout, layoutOf, presentSlots, type Shape, type Slot, taggedSlots } from "./layout.ts";
 export { type Codec, type Declaration, decode, decodePart, type Draft, encode, type Infer, type Message, message } from "./message.ts";

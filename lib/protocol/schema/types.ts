@@ -1,6 +1,7 @@
 /**
  * Functions and constants for declaring the fields of a message: primitive types, arrays, structs and version ranges. They return plain
- * objects, from which the codecs are compiled and the TypeScript types inferred. Source: Kafka's message format notes, KIP-482 (tagged fields).
+ * objects, from which the codecs are compiled and the TypeScript types inferred. Source: Kafka's message format notes, KIP-482 (tagged
+ * fields).
  */
 import type { Uuid } from "../ids.ts";
 import type { Int64 } from "../int64.ts";

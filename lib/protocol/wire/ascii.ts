@@ -1,6 +1,6 @@
 /** Decodes text that is probably ASCII, such as names. This is much faster than TextDecoder. */
 
-/** Internal function of Bun and Node.js. Accepts any Uint8Array as `this`. */
+/** Undocumented Buffer method of Bun and Node.js that decodes Latin-1. Works on any Uint8Array. */
 const latin1Slice = (Buffer.prototype as unknown as { latin1Slice(this: Uint8Array, start: number, end: number): string }).latin1Slice;
 
 /** Returns the text in `bytes[start, end)`, or null if it contains other characters than ASCII. */

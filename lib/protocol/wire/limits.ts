@@ -4,8 +4,8 @@ export const ARRAY_ELEMENTS_MAX = 1_000_000;
 /** Maximum number of elements in all arrays of a message. Nested arrays could otherwise take many times the memory of the message. */
 export const MESSAGE_ELEMENTS_MAX = 4_000_000;
 /**
- * Maximum memory for a message's decoded arrays, in bytes per encoded byte. Real Kafka messages need at most 12. Without this limit, a
- * malicious message could use 53.
+ * Maximum ratio between the memory of a message's decoded arrays and the message's encoded size. Real Kafka messages have a ratio of at
+ * most 12. Without this limit, a malicious message could reach 53.
  */
 export const MEMORY_PER_BYTE_MAX = 16;
 /** Fixed memory allowance for the decoded arrays of each message, in bytes. Added to the limit from `MEMORY_PER_BYTE_MAX`. */

@@ -1,4 +1,4 @@
-/** Converts UUIDs between 16 bytes and Kafka's text form, unpadded URL-safe base64. The `Io` of a node generates new UUIDs. */
+/** Converts UUIDs between 16 bytes and Kafka's text form, unpadded URL-safe base64. */
 import type { Uuid } from "../ids.ts";
 
 export const UUID_BYTES = 16;
@@ -9,7 +9,7 @@ const NOT_BASE64 = 255;
 const SEXTET_OF = new Uint8Array(128).fill(NOT_BASE64);
 for (let i = 0; i < ALPHABET.length; i++) SEXTET_OF[ALPHABET.charCodeAt(i)] = i;
 
-/** Internal function of Bun and Node.js, several times faster than a loop. Accepts any Uint8Array as `this`. */
+/** Undocumented Buffer method of Bun and Node.js that encodes base64url several times faster than a loop. Works on any Uint8Array. */
 const base64urlSlice =
   (Buffer.prototype as unknown as { base64urlSlice(this: Uint8Array, start: number, end: number): string }).base64urlSlice;
 

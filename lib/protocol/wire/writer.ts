@@ -272,7 +272,7 @@ export class Writer {
 
   /**
    * Starts the value of a tagged field. Pass the returned position to `endSized`, which inserts the size before the value. The value must
-   * not contain record batches, because the insertion would invalidate their saved positions.
+   * not contain record batches: they are tracked by position, and the insertion can shift positions.
    */
   beginSized(): number {
     const mark = this.#at - this.#start;

@@ -80,8 +80,8 @@ export function deleteOffsets(context: StepContext, command: DeleteOffsetsComman
   const group = groupOf(context, command.groupId);
   if (group === undefined) return refuse("GROUP_ID_NOT_FOUND");
   if (group.state === "Dead") return afterPendingAppends(context, (later) => deleteOffsets(later, command));
-  // For consumers, the broker knows the subscribed topics and can refuse only their offsets. Other clients, such as Kafka Connect, must have left the
-  // group.
+  // For consumers, the broker knows the subscribed topics and can refuse only their offsets. Other clients, such as Kafka Connect, must
+  // have left the group.
   if (group.state !== "Empty" && !(group instanceof ConsumerGroup) && !group.isConsumerGroup) return refuse("NON_EMPTY_GROUP");
   const records: GroupRecord[] = [];
   const topics = command.topics.map(({ topic, partitions }) => {

@@ -13,7 +13,7 @@ export class ClassicGroup {
   readonly groupId: string;
   /** Timer that ends a rebalance even if some members have not joined. */
   readonly joinTimer: Expiry<TimerTarget>;
-  /** Timer that runs after a rebalance. Removes members that have not requested their assignment (SyncGroup) in time. */
+  /** Timer for the SyncGroup phase of a rebalance. On expiry, members that have not sent SyncGroup are removed. */
   readonly syncTimer: Expiry<TimerTarget>;
   /** Member ids that the broker returned with MEMBER_ID_REQUIRED, and that no client has used yet (KIP-394). */
   readonly pendingJoin = new Map<string, Expiry<TimerTarget>>();
@@ -27,8 +27,8 @@ export class ClassicGroup {
   protocolName: string | null = null;
   leader: string | null = null;
   /**
-   * State of the initial rebalance delay, or null outside of it. `delayMs` is the current wait. If members join meanwhile, the wait is
-   * extended, by at most `remainingMs` in total.
+   * State of the wait for more members in a new group (`group.initial.rebalance.delay.ms`), or null if the group is not waiting. `delayMs`
+   * is the length of the current wait. If members join meanwhile, the wait is extended, by at most `remainingMs` in total.
    */
   initialDelay: { readonly delayMs: number; readonly remainingMs: number; memberAdded: boolean } | null = null;
   readonly #members = new Map<string, Member>();
@@ -222,7 +222,7 @@ export class ClassicGroup {
     if (requestId !== null) this.#awaitingJoinCount++;
   }
 
-  /** Returns whether a member with these protocols can join: the type must match, and all members must share one protocol. */
+  /** Returns whether a member can join: it needs the group's protocol type, and a protocol that all current members support. */
   supports(protocolType: string, protocols: readonly MemberProtocol[]): boolean {
     if (this.#state === "Empty") return protocolType !== "" && protocols.length > 0;
     return this.protocolType === protocolType && protocols.some(({ name }) => this.#isCommon(name));

@@ -202,8 +202,8 @@ export class GroupsMachine {
   }
 
   /**
-   * Returns the error for a client that reads committed offsets, or NONE. Only groups with the protocol of KIP-848 check the client's member id and
-   * epoch.
+   * Returns the error for a client that reads committed offsets, or NONE. Only groups with the protocol of KIP-848 check the client's
+   * member id and epoch.
    */
   refuseFetch(groupId: string, memberId: string | null, memberEpoch: number): KafkaErrorName {
     const group = this.#state.consumerGroups.get(groupId);
@@ -239,7 +239,7 @@ export class GroupsMachine {
     this.#createGroup(record.groupId, nowWallMs);
   }
 
-  /** Creates a group without members for the first offset that is committed for an unknown group. */
+  /** Creates an empty classic group unless the group exists. Needed when an offset is committed for an unknown group. */
   #createGroup(groupId: string, nowWallMs: number): void {
     const { groups, consumerGroups } = this.#state;
     if (!groups.has(groupId) && !consumerGroups.has(groupId)) groups.set(groupId, new ClassicGroup(groupId, nowWallMs));

@@ -52,10 +52,10 @@ export function join(context: StepContext, command: JoinCommand): void {
 }
 
 /**
- * Returns whether `group.max.size` allows the member to join. The limit applies to:
- * - in an empty group, the member ids that were issued but not used yet;
- * - during a rebalance, the members that have rejoined, so that a group shrinks after the limit is lowered;
- * - otherwise, all members.
+ * Returns whether `group.max.size` allows the member to join. What counts towards the limit depends on the group's state:
+ * - Empty: member ids that were issued but not used yet.
+ * - PreparingRebalance: members that have already rejoined. An oversized group thus shrinks after the limit is lowered.
+ * - Other states: all members.
  */
 function canAccept(group: ClassicGroup, command: JoinCommand, maxSize: number): boolean {
   const member = group.member(command.memberId);
@@ -116,7 +116,7 @@ function rejoin(context: StepContext, group: ClassicGroup, member: Member, comma
   rebalanceOrComplete(context, group);
 }
 
-/** Answers the member's previous JoinGroup request, which was probably sent over a lost connection. */
+/** Rejects the member's earlier JoinGroup request, if one is still pending. The member has probably lost that connection and retried. */
 function answerPreviousJoin(context: StepContext, group: ClassicGroup, member: Member): void {
   context.answerJoin(group, member, joinRefused("REBALANCE_IN_PROGRESS", member.memberId));
 }

@@ -62,8 +62,8 @@ export function removeMember(context: StepContext, group: ClassicGroup, member: 
   context.answerJoin(group, member, joinRefused("UNKNOWN_MEMBER_ID", ""));
   context.answerSync(member, syncRefused("UNKNOWN_MEMBER_ID"));
   group.remove(member.memberId);
-  // The group itself is stored at the end of the next rebalance. If the coordinator changes before that, the new one must not wait for this member until
-  // its session expires. New members are not stored yet.
+  // The group itself is stored at the end of the next rebalance. If the coordinator changes before that, the new one must not wait for this
+  // member until its session expires. New members are not stored yet.
   if (!member.isNew) context.append([{ kind: "consumerMember", groupId: group.groupId, memberId: member.memberId, value: null }], () => {});
 }
 

@@ -1,6 +1,6 @@
 /**
- * The state of the group coordinator, and the context of one step: the current time and the output so far. Only the rules in the other
- * files of this folder change the state, and only during a step.
+ * The state of the group coordinator, and the context of one step (the handling of one command, timer or append result). The context holds
+ * the current time and collects the step's output. The state changes only during a step.
  */
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { TransactionMarker } from "../../protocol/records/mod.ts";

@@ -1,6 +1,6 @@
 /**
- * Offsets that were committed in transactions which have not ended yet. They take effect when the transaction is committed. Until then, they count as
- * pending in `OffsetTable`, so that a deletion includes them. Source: KIP-98, KIP-447.
+ * Offsets that were committed in transactions that are still open. An offset takes effect when its transaction commits. Until then,
+ * `OffsetTable` counts it as pending, so that deleting its group or topic also deletes this offset. Source: KIP-98, KIP-447.
  */
 import type { GroupRecord } from "./types.ts";
 
@@ -37,7 +37,7 @@ export class TransactionalOffsets {
     return offsets;
   }
 
-  /** Removes and returns all offsets for a partition, because the group or its offset was deleted. */
+  /** Removes and returns the offsets that open transactions hold for a group's partition. Called when the group or offset is deleted. */
   delete(partition: OffsetRecord): readonly UndecidedOffset[] {
     const key = keyOf(partition);
     const deleted: UndecidedOffset[] = [];

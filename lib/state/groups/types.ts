@@ -42,7 +42,7 @@ export interface Now {
   readonly wall: number;
 }
 
-/** Identifies the request that a reply belongs to. The state machine may return the reply in a later step than the one that handled the request. */
+/** Matches a reply to its request. Needed because the state machine may return the reply in a later step. */
 export type RequestId = number;
 
 export interface MemberProtocol {
@@ -145,8 +145,8 @@ export interface CommitCommand extends MemberFence {
   readonly kind: "commit";
   readonly requestId: RequestId;
   /**
-   * Producer whose transaction commits the offsets (TxnOffsetCommit). They take effect when the transaction is committed. Without a producer, they
-   * take effect at once.
+   * Producer whose transaction commits the offsets (TxnOffsetCommit): the offsets then take effect when the transaction commits. Absent for
+   * an ordinary commit.
    */
   readonly producer?: ProducerIdentity;
   /** True for OffsetCommit v9 and later: a missing group is reported as GROUP_ID_NOT_FOUND instead of ILLEGAL_GENERATION. */
@@ -328,7 +328,8 @@ export interface GroupAppend {
 /** Output of a step. The caller must handle the fields in the order in which they are declared. */
 export interface Effects {
   /**
-   * Records to append, or null. When they are durable, call `appended` with `append.token`. Report appends in the order of their tokens.
+   * Records to append, or null. When they are durable, call `appended` with `append.token`, the sequence number of this append. Appends
+   * must be reported in sequence.
    */
   readonly append: GroupAppend | null;
   readonly replies: readonly { readonly requestId: RequestId; readonly reply: Reply }[];

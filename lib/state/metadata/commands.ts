@@ -1,4 +1,4 @@
-/** Commands that change the metadata, and their replies. Random ids for new topics are part of the command, because `decide` is a pure function. */
+/** Commands that change the metadata, and their replies. Commands carry the random ids of new topics, because `decide` must be pure. */
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { NodeId, ProducerId, Uuid } from "../../protocol/ids.ts";
 import type { ConfigResourceType, EndpointImage, PartitionImage, TopicImage } from "./image.ts";
@@ -92,12 +92,12 @@ export interface Election extends PartitionKey {
 export type MetadataCommand =
   | { readonly kind: "createCluster"; readonly clusterId: Uuid; readonly features: ReadonlyMap<string, number> }
   | { readonly kind: "registerBroker"; readonly broker: BrokerToRegister }
-  /** Removes brokers from all ISRs and moves their leaderships, because they do not respond, cannot write, or are stopping. */
+  /** Fences brokers that do not respond, cannot write, or are stopping: removes them from all ISRs and elects other leaders. */
   | { readonly kind: "fenceBrokers"; readonly brokers: readonly BrokerInstance[] }
   | { readonly kind: "unfenceBroker"; readonly broker: BrokerInstance }
   | { readonly kind: "changeInSync"; readonly leader: NodeId; readonly changes: readonly InSyncChange[] }
   /**
-   * Elects leaders for `partitions`, or for all partitions that need an election if it is null. Normally elects the preferred replica. With
+   * Elects leaders for `partitions`; null selects all partitions that need an election. Normally elects the preferred replica. With
    * `isUnclean`, a leaderless partition gets any available replica, which may lose records.
    * @param isRetry whether an earlier attempt may have succeeded. If so, an unneeded election counts as a success.
    */

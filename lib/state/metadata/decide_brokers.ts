@@ -89,8 +89,9 @@ export function changePartitions(
 }
 
 /**
- * Returns records that clear the eligible leader replicas (ELR) of the selected topics. Called when `min.insync.replicas` changes, because
- * a lower value lets the leader commit records that these replicas lack. Skips partitions with an empty ISR, which cannot commit.
+ * Returns records that clear the eligible leader replicas (ELR) of the selected topics. Called when `min.insync.replicas` changes: with a
+ * lower value, the leader can commit records that the eligible replicas lack. A partition with an empty ISR keeps its ELR, because it
+ * cannot commit anything.
  */
 export function withoutEligible(state: MetadataState, isConcerned: (topic: TopicImage) => boolean): MetadataRecord[] {
   return changePartitions(state, (partition, topic) => {

@@ -22,8 +22,8 @@ export function changeInSync(
     const topic = state.topicById(change.topicId);
     const partition = topic?.partitions[change.partition];
     if (topic === null || partition === undefined) return refused("UNKNOWN_TOPIC_ID", `There is no topic with id ${change.topicId}`);
-    // If the partition epoch has changed and the ISR is already the requested one, an earlier attempt has succeeded. If the epoch has not changed,
-    // execute the request even if the ISR stays the same: the new epoch then rejects late requests for another ISR.
+    // If the partition epoch has changed and the ISR is already the requested one, an earlier attempt has succeeded. If the epoch has not
+    // changed, execute the request even if the ISR stays the same: the new epoch then rejects late requests for another ISR.
     const isChanged = partition.partitionEpoch !== change.partitionEpoch;
     if (isChanged && partition.leaderEpoch === change.leaderEpoch && isSame(partition.isr, change.isr)) return done(partition);
     const refusal = refusalOf(state, leader, partition, change);
@@ -59,7 +59,7 @@ function refusalOf(state: MetadataState, leader: NodeId, partition: PartitionIma
   return hasLeader ? null : refused("INELIGIBLE_REPLICA", "At least one replica must be in sync");
 }
 
-/** Holds elections. Each requested partition gets a result, with Kafka's errors for those that need no election or have no candidate. */
+/** Elects leaders and returns one result per partition. A partition that needs no election or has no candidate gets an error. */
 export function electLeaders(
   state: MetadataState,
   { partitions, isUnclean, isRetry = false }: ElectLeaders,

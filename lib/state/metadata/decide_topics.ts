@@ -15,8 +15,8 @@ type Placed = Row<readonly PartitionImage[]>;
 
 export function createTopics(state: MetadataState, topics: readonly TopicToCreate[], rules: MetadataRules): Rows {
   const planned = new PlannedTopics(state, rules);
-  // Returns whether the first attempt of a repeated request has created the topic, and the topic was deleted since. It must not be created again,
-  // because brokers delete the logs of this topic id.
+  // Returns whether the first attempt of a repeated request has created the topic, and the topic was deleted since. It must not be created
+  // again, because brokers delete the logs of this topic id.
   const wasDeleted = ({ topicId }: { readonly topicId: Uuid }) => state.deletedTopics.has(topicId);
   const rows = topics.map((topic): Row<TopicImage> => {
     const present = state.topicById(topic.topicId);
@@ -115,7 +115,7 @@ function partitionsToAdd(state: MetadataState, request: PartitionsToAdd, rules: 
   return assigned(state, rows, cannot, replicationFactor);
 }
 
-/** Topics and partitions that earlier items of the same request create. */
+/** Tracks the topics and partitions accepted so far in one request, so that later items of the request are checked against them. */
 class PlannedTopics {
   readonly #names = new Set<string>();
   readonly #folded = new Map<string, string>();

@@ -3,8 +3,8 @@ import type { NodeId } from "../../protocol/ids.ts";
 import type { MetadataImage } from "./image.ts";
 
 /**
- * Returns whether all partitions on the broker would still have enough in-sync replicas to accept writes without it. A broker with a full
- * disk is fenced only in that case, because it can still serve reads and deletions.
+ * Returns whether all partitions on the broker would still have enough in-sync replicas to accept writes without it. If not, a broker with
+ * a full disk stays unfenced: fencing would not restore writes, and the broker can still serve reads and deletions.
  * @param minInSync returns `min.insync.replicas` for the settings of a topic.
  */
 export function canBeSpared(

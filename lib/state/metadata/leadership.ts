@@ -1,13 +1,16 @@
 /**
- * Decides which replica leads a partition, and which replicas are in sync. Pure. Each change returns a new partition with new epochs, or the same
- * object if nothing changes. Sources: KIP-497 (ISR changes through the controller), KIP-966 (eligible leader replicas).
+ * Pure functions that decide which replica leads a partition, and which replicas are in sync. Each returns a new partition with bumped
+ * epochs, or the same object if nothing changes.
+ * Sources: KIP-497 (ISR changes through the controller), KIP-966 (eligible leader replicas).
  */
 import type { NodeId } from "../../protocol/ids.ts";
 import type { PartitionImage } from "./image.ts";
 
 type IsActive = (id: NodeId) => boolean;
 
-/** Removes replicas from the ISR, for example because their brokers are fenced. If the leader is one of them, call `electLeader` afterwards. */
+/**
+ * Removes replicas from the ISR, for example because their brokers are fenced. If the leader is one of them, call `electLeader` afterwards.
+ */
 export function shrinkInSync(partition: PartitionImage, isRemoved: IsActive, minInSync: number): PartitionImage {
   const isr = partition.isr.filter((id) => !isRemoved(id));
   return isr.length === partition.isr.length ? partition : withInSync(partition, isr, minInSync);
@@ -18,8 +21,8 @@ export function withInSync(partition: PartitionImage, isr: readonly NodeId[], mi
 }
 
 /**
- * Removes a replica that has lost its data from the ISR and the eligible leader replicas, so that it cannot be elected. Always bumps the
- * partition epoch, to invalidate any pending request from the leader to add the replica to the ISR.
+ * Handles a replica that has lost its data: removes it from the ISR and from the eligible leader replicas, so that it cannot be elected.
+ * Always bumps the partition epoch, so that a pending request from the leader cannot add the replica back to the ISR.
  */
 export function forgetReplica(partition: PartitionImage, id: NodeId, minInSync: number): PartitionImage {
   const { replicas, isr, elr, partitionEpoch } = partition;
@@ -55,16 +58,16 @@ export function electUnclean(partition: PartitionImage, isActive: IsActive): Par
 }
 
 /**
- * Sets the leader, and bumps the leader epoch and the partition epoch. Even a re-elected broker needs a new leader epoch, because it may
- * have lost unsynced records.
+ * Sets the leader, and bumps the leader epoch and the partition epoch. The leader epoch changes even if the same broker is elected again,
+ * because that broker may have restarted and lost unsynced records.
  */
 function withLeader(partition: PartitionImage, leader: number): PartitionImage {
   return { ...partition, leader, leaderEpoch: partition.leaderEpoch + 1, partitionEpoch: partition.partitionEpoch + 1 };
 }
 
 /**
- * Returns the eligible leader replicas for a new ISR: its former members, as long as the ISR is below `min.insync.replicas`. Nothing is
- * committed during that time, so they still have all committed records.
+ * Returns the eligible leader replicas (ELR) for a new ISR. While the ISR is below `min.insync.replicas`, nothing can be committed, so
+ * replicas that leave the ISR still have all committed records and are eligible. With a large enough ISR, the result is empty.
  */
 function eligible({ replicas, isr: before, elr }: PartitionImage, isr: readonly NodeId[], minInSync: number): readonly NodeId[] {
   if (isr.length >= Math.min(minInSync, replicas.length)) return [];

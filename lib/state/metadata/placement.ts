@@ -6,9 +6,10 @@ import type { NodeId } from "../../protocol/ids.ts";
 import type { BrokerImage, PartitionImage } from "./image.ts";
 
 /**
- * Returns the replicas of each new partition. Uses fenced brokers only if there are too few others: they copy the records when they return.
- * @param brokers all registered brokers. At least one of them must not be fenced.
- * @param existingCount Number of partitions that the topic already has. Placement continues with the next broker.
+ * Returns the replicas of each new partition. Uses fenced brokers only if there are too few active ones. A fenced broker catches up when it
+ * returns.
+ * @param brokers all registered brokers. At least one must be active.
+ * @param existingCount number of partitions that the topic already has. The round robin continues where these partitions left off.
  */
 export function place(brokers: readonly BrokerImage[], count: number, replicationFactor: number, existingCount: number): NodeId[][] {
   const active = brokers.filter(({ fenced }) => !fenced);
@@ -23,7 +24,8 @@ export function place(brokers: readonly BrokerImage[], count: number, replicatio
 function placeOnRing(ring: readonly NodeId[], count: number, replicationFactor: number, existingCount: number): NodeId[][] {
   return Array.from({ length: count }, (_, at) => {
     const leader = (existingCount + at) % ring.length;
-    // Vary the distance between leader and follower. Otherwise one broker would have the followers of all partitions that another broker leads.
+    // Vary the distance between leader and follower. Otherwise one broker would have the followers of all partitions that another broker
+    // leads.
     const shift = ring.length > 1 ? Math.floor((existingCount + at) / ring.length) % (ring.length - 1) : 0;
     return Array.from({ length: replicationFactor }, (_, replica) => {
       if (replica === 0) return ring[leader]!;

@@ -5,7 +5,7 @@ export interface MetadataRules {
   /** Number of partitions if a request does not specify it. At least 1. */
   readonly defaultPartitions: number;
   readonly defaultReplicationFactor: number;
-  /** Number of replicas of internal topics. In a cluster with fewer brokers, each broker has one. */
+  /** Replication factor of internal topics. A cluster with fewer brokers puts one replica on each broker. */
   readonly internalReplicationFactor: number;
   readonly partitionsPerTopicMax: number;
   readonly partitionsPerClusterMax: number;

@@ -55,7 +55,7 @@ interface Transaction {
    * memory: after a coordinator failover, such a producer gets an error.
    */
   lastProducerEpoch: number;
-  /** Token of the latest append with a record of this transaction. */
+  /** Sequence number (`token`) of the latest append that contains a record of this transaction. */
   lastToken: number;
   /** Whether the tombstone is being written. */
   isDeleting: boolean;
@@ -93,7 +93,7 @@ export class TransactionsMachine {
   readonly #inFlight = new Map<number, Callback[]>();
   #lastToken = 0;
 
-  /** @param isOnSameDisk returns whether this node has the only replicas of the given partitions and of this `__transaction_state` partition. */
+  /** @param isOnSameDisk returns whether the given partitions and this `__transaction_state` partition exist only on this node. */
   constructor(settings: TransactionSettings, isOnSameDisk: (partitions: TransactionPartitions) => boolean = () => false) {
     this.#settings = settings;
     this.#isOnSameDisk = isOnSameDisk;
@@ -199,9 +199,9 @@ export class TransactionsMachine {
     }
     const next = withPartitions(stored, command, context.now.wall);
     this.#write(context, transaction, next, command);
-    // Since version 2, the partition leader sends this request. It appends the producer's first records right after the reply, to the same disk, so
-    // the reply need not wait. Older producers send the request themselves, and a crash before their first records could lose the partitions. The
-    // second reply, which follows when the record is durable, is ignored.
+    // With `transaction.version` 2, the partition leader sends this request and then appends the producer's first records to the same disk,
+    // so the reply need not wait. Older producers send the request themselves, and a crash before their first records could lose the
+    // partitions. The second reply, which follows when the record is durable, is ignored.
     if (command.version >= 2 && this.#isOnSameDisk(command.partitions)) context.early.replies.push(replyTo(command, next));
     if (stored.state !== "Ongoing") this.#startTimeout(transaction, context.now);
   }
@@ -213,8 +213,8 @@ export class TransactionsMachine {
       return this.#whenDurable(context, transaction, (later, error) => reply(later, command, stored, error));
     }
     if (transition === "empty") {
-      // Java's producer 4.3.1 sometimes commits before it has sent the records, and fails after INVALID_TXN_STATE. After this retriable error, it sends the
-      // records and then repeats the request.
+      // Java's producer 4.3.1 sometimes commits before it has sent the records, and fails after INVALID_TXN_STATE. After this retriable
+      // error, it sends the records and then repeats the request.
       const error = transaction.isCommittedEarly ? "INVALID_TXN_STATE" : "CONCURRENT_TRANSACTIONS";
       transaction.isCommittedEarly = true;
       return refuse(context, command, error);
@@ -250,8 +250,8 @@ export class TransactionsMachine {
         if (!isEarly) later.markers.push(markersOf(transaction));
       } else if (transaction.stored !== stored) {
         this.#startTimeout(transaction, later.now, RETRY_MS);
-        // The abort or commit could not be stored, so the transaction is still ongoing. Refuse the waiting commands, so that the clients try again.
-        // If an InitProducerId request ran now, it would abort the transaction again at once, in an endless loop.
+        // The abort or commit could not be stored, so the transaction is still ongoing. Refuse the waiting commands, so that the clients
+        // try again. If an InitProducerId request ran now, it would abort the transaction again at once, in an endless loop.
         for (const command of transaction.waiting.splice(0)) refuse(later, command, error);
       }
     });
@@ -301,8 +301,8 @@ export class TransactionsMachine {
       if (error === null) transaction.durable = next;
       else if (transaction.stored === next) {
         transaction.stored = transaction.durable;
-        // If the end of the transaction cannot be stored, repeat both steps later: writing the markers, which has no effect the second time, and
-        // storing the end.
+        // If the end of the transaction cannot be stored, repeat both steps later: writing the markers, which has no effect the second
+        // time, and storing the end.
         if (isEnding(transaction.stored)) this.#timers.schedule(transaction.timer, later.now.mono + RETRY_MS);
       }
       if (command !== null) reply(later, command, next, error);

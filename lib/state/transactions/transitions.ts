@@ -1,4 +1,7 @@
-/** The rules for the state, producer id and epoch of a transactional id. Pure. Source: KIP-360 (epochs), KIP-890 (one epoch for each transaction). */
+/**
+ * Pure functions that compute the next state, producer id and epoch of a transactional id.
+ * Source: KIP-360 (epochs), KIP-890 (one epoch for each transaction).
+ */
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { AddPartitionsCommand, EndCommand, InitCommand, StoredTransaction, TransactionPartitions } from "./types.ts";
 
@@ -9,7 +12,8 @@ const NO_PARTITIONS: TransactionPartitions = new Map();
 export interface Transition {
   readonly next: StoredTransaction;
   /**
-   * Previous epoch that InitProducerId still accepts from the producer, because the producer may not have received the new one. -1 if there is none.
+   * Previous epoch that InitProducerId still accepts from the producer, because the producer may not have received the new one. -1 if there
+   * is none.
    */
   readonly lastProducerEpoch: number;
 }

@@ -1,4 +1,7 @@
-/** Commands, replies and records of transactions. Request handlers convert them from and to the Kafka protocol. Source: KIP-98, KIP-360, KIP-890. */
+/**
+ * Commands, replies and records of transactions. Request handlers convert them from and to the Kafka protocol. Source: KIP-98, KIP-360,
+ * KIP-890.
+ */
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { TransactionMarker } from "../../protocol/records/mod.ts";
 
@@ -26,7 +29,7 @@ export interface StoredTransaction {
   readonly producerEpoch: number;
   /** Producer id before the current one, or -1. The producer may still use it if it did not receive the new one. */
   readonly previousProducerId: number;
-  /** Producer id after this transaction, or -1 if it does not change. */
+  /** New producer id to use after this transaction, because the current id has run out of epochs. -1 if the id does not change. */
   readonly nextProducerId: number;
   readonly timeoutMs: number;
   readonly partitions: TransactionPartitions;
@@ -46,7 +49,7 @@ export interface TransactionRecord {
 interface TransactionCommand {
   readonly requestId: number;
   readonly transactionalId: string;
-  /** Monotonic time of the request's deadline. A command that has waited longer is not executed, because the client may have tried again. */
+  /** Deadline of the request, in monotonic time. A queued command is not run after its deadline, because the client may have retried. */
   readonly untilMs: number;
   /** Producer id for a new transactional id, or for one whose epochs are exhausted. */
   readonly newProducerId: number;
@@ -110,7 +113,8 @@ export interface TransactionsAppend {
 /** Output of a step. The caller must handle the fields in the order in which they are declared. */
 export interface TransactionsEffects {
   /**
-   * Records to append, or null. When they are durable, call `appended` with `append.token`. Report appends in the order of their tokens.
+   * Records to append, or null. When they are durable, call `appended` with `append.token`, the sequence number of this append. Appends
+   * must be reported in sequence.
    */
   readonly append: TransactionsAppend | null;
   readonly replies: readonly { readonly requestId: number; readonly reply: TransactionReply }[];

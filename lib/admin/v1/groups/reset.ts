@@ -133,7 +133,7 @@ export const hasMembers = (groupId: string): string => `Group "${groupId}" has m
 interface RequestedPartition {
   readonly topic: string;
   readonly index: number;
-  /** Request field to name in errors about this partition. Null if the request does not list the partition. */
+  /** The request field that lists this partition, for error messages. Null if the partition was selected implicitly. */
   readonly at: FieldError | null;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Decodes and encodes the subscriptions and assignments of members that use the classic protocol. Converts their topic names to topic ids. Source:
- * KIP-429, KIP-848 (online migration).
+ * Decodes and encodes the subscriptions and assignments of members that use the classic protocol. Converts their topic names to topic ids.
+ * Source: KIP-429, KIP-848 (online migration).
  */
 import {
   ConsumerProtocolAssignment,

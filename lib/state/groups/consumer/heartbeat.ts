@@ -1,5 +1,6 @@
 /**
- * Handles ConsumerGroupHeartbeat: members join, report the partitions that they own, learn their new partitions, and leave. Source: KIP-848.
+ * Handles ConsumerGroupHeartbeat: members join, report the partitions that they own, learn their new partitions, and leave.
+ * Source: KIP-848.
  */
 import type { KafkaErrorName } from "../../../protocol/errors.ts";
 import type { StepContext } from "../state.ts";

@@ -10,8 +10,8 @@ export function replayConsumerRecord({ consumerGroups, groups }: GroupsState, re
   let group = consumerGroups.get(groupId);
   if (group === undefined) {
     if (record.value === null) {
-      // Classic groups use the tombstone of a member too. Ignore all other tombstones of groups that do not exist: compaction can keep them longer than
-      // the group's own records.
+      // Classic groups use the tombstone of a member too. Ignore all other tombstones of groups that do not exist: compaction can keep them
+      // longer than the group's own records.
       if (record.kind === "consumerMember") groups.get(groupId)?.replayRemoval(record.memberId);
       return;
     }

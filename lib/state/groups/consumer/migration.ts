@@ -1,6 +1,6 @@
 /**
- * Converts groups between the classic protocol and the protocol of KIP-848 while they have members. A classic group becomes a consumer group when the
- * first member of the newer protocol joins, and a classic group again when the last one leaves. Source: KIP-848 (online migration).
+ * Converts groups between the classic protocol and the protocol of KIP-848 while they have members. A classic group is upgraded when the
+ * first KIP-848 member joins, and downgraded when the last KIP-848 member leaves. Source: KIP-848 (online migration).
  */
 import type { Uuid } from "../../../protocol/ids.ts";
 import { ClassicGroup } from "../group.ts";
@@ -81,8 +81,8 @@ export function replaceEmpty(context: StepContext, group: ConsumerGroup): void {
 }
 
 /**
- * Downgrades the group to a classic group if its last KIP-848 member, the static member `old`, restarts with the classic protocol. Returns
- * true if the group was downgraded. The client must then join the classic group.
+ * Handles the static member `old` restarting with the classic protocol. If it was the last KIP-848 member, downgrades the group to a
+ * classic group. Returns true after a downgrade: the caller must then handle the join as one to a classic group.
  */
 export function becomesClassic(context: StepContext, group: ConsumerGroup, old: ConsumerMember, profile: Profile, topics: Topics): boolean {
   const members = [...group.members];

@@ -15,7 +15,7 @@ export interface Profile {
   readonly classic: ClassicMember | null;
 }
 
-/** Default profile for a new member. During loading, also the placeholder for a member whose assignment record is read first. */
+/** Default profile of a new member. Also a placeholder while the log is loaded, if a member's assignment record precedes its profile. */
 export const UNKNOWN_PROFILE: Profile = {
   instanceId: null,
   rackId: null,

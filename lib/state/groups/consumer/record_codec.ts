@@ -1,6 +1,6 @@
 /**
- * Encodes the records of consumer groups as Apache Kafka 4.3.1 does, so that its tools can read them. Keys start with an int16 that contains
- * the type, values with an int16 that contains the version. All values have version 0.
+ * Encodes the records of consumer groups as Apache Kafka 4.3.1 does, so that its tools can read them. Keys start with an int16 that
+ * contains the type, values with an int16 that contains the version. All values have version 0.
  */
 import {
   CONSUMER_GROUP_KEY_TYPES,

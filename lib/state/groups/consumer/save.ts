@@ -13,7 +13,10 @@ export function save(context: StepContext, group: ConsumerGroup): void {
   });
 }
 
-/** Appends records of a group. Later replies are sent only when these records are durable. @param failed runs if the append fails. */
+/**
+ * Appends records of a group. Until they are durable, `saveAndReply` holds back the group's replies.
+ * @param failed runs if the append fails.
+ */
 export function appendFor(context: StepContext, group: ConsumerGroup, records: readonly GroupRecord[], failed: () => void): void {
   const callbacks: AppendCallback[] = [];
   group.lastAppend = callbacks;

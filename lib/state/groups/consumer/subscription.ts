@@ -1,4 +1,4 @@
-/** Subscriptions of consumer group members. Members with the same subscription share one object, so that a group can compare them quickly. */
+/** Subscriptions of consumer group members. Members with equal subscriptions share one object, which makes comparisons fast. */
 
 export interface Subscription {
   /** Names in ascending order, without duplicates. The topics may not exist. */

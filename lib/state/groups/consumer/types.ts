@@ -1,6 +1,6 @@
 /**
- * Commands, replies, records and read results of consumer groups that use the protocol of KIP-848. Here, "consumer group" always means such a
- * group, and "classic group" a group of the older protocol.
+ * Commands, replies, records and read results of consumer groups that use the protocol of KIP-848. Here, "consumer group" always means such
+ * a group, and "classic group" a group of the older protocol.
  */
 import type { KafkaErrorName } from "../../../protocol/errors.ts";
 import type { Uuid } from "../../../protocol/ids.ts";
@@ -74,7 +74,7 @@ export interface ConsumerHeartbeatReply {
   readonly memberId: string;
   readonly memberEpoch: number;
   readonly heartbeatIntervalMs: number;
-  /** All partitions that the member may own, or null if they have not changed. */
+  /** The member's complete new assignment, or null if the assignment has not changed. */
   readonly partitions: PartitionList | null;
 }
 

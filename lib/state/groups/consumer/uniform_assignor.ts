@@ -46,8 +46,8 @@ class Distribution {
   /** Number of partitions of each member. */
   readonly #loads: number[];
   /**
-   * Maximum number of its previous partitions that a member may keep: an even share of all partitions. Null if subscriptions differ between
-   * members.
+   * Limit on how many previous partitions each member may keep: an even share of all partitions. Null if the members have different
+   * subscriptions.
    */
   quota: Quota | null = null;
 
@@ -57,7 +57,7 @@ class Distribution {
     this.#loads = previous.map(() => 0);
   }
 
-  /** Whether the numbers of partitions differ by at most 1, so that no move can improve them. */
+  /** Whether the members' partition counts differ by at most 1, so that no move can improve the balance. */
   get isEven(): boolean {
     let least = Infinity;
     let most = 0;

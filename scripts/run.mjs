@@ -2,7 +2,7 @@
 // Installs the project's packages if needed, then runs one of its tools: `node scripts/run.mjs bun main.ts serve`.
 // Uses only Node.js, because nothing else is installed at first.
 import { spawn, spawnSync } from "node:child_process";
-import { existsSync, lstatSync, readFileSync, statSync } from "node:fs";
+import { existsSync, lstatSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -23,6 +23,38 @@ function isInstalled() {
   return existsSync(marker) && statSync(marker).mtimeMs >= statSync(join(root, "package-lock.json")).mtimeMs;
 }
 
+/** Returns whether the process that wrote the lock file still runs. An empty file is just being written. */
+function isHeld(lock) {
+  try {
+    const owner = readFileSync(lock, "utf8");
+    return owner === "" ? Date.now() - statSync(lock).mtimeMs < 1000 : process.kill(Number(owner), 0);
+  } catch (error) {
+    return error.code === "EPERM";
+  }
+}
+
+/** Installs the packages, or waits while another command does. Two installations at the same time would delete each other's files. */
+async function installOnce() {
+  const lock = join(root, ".install.lock");
+  if (isHeld(lock)) console.error(`Waiting for another command to set up. If there is none, remove ${lock}`);
+  for (;;) {
+    while (isHeld(lock)) await new Promise((resolve) => setTimeout(resolve, 200));
+    if (isInstalled()) return;
+    try {
+      writeFileSync(lock, String(process.pid), { flag: "wx" });
+      break;
+    } catch (error) {
+      if (error.code !== "EEXIST") throw error;
+      if (!isHeld(lock)) rmSync(lock, { force: true });
+    }
+  }
+  try {
+    install();
+  } finally {
+    rmSync(lock, { force: true });
+  }
+}
+
 function install() {
   console.error("Setting up: npm ci");
   const npm = process.env.npm_execpath && /\.c?js$/.test(process.env.npm_execpath) ? [process.execPath, process.env.npm_execpath] : ["npm"];
@@ -39,7 +71,7 @@ const works = (tool) => spawnSync(bin(tool), ["--version"], { stdio: "ignore" })
 function ensureBinary(tool, script) {
   if (works(tool)) return;
   spawnSync(process.execPath, [script], { cwd: join(modules, tool), stdio: ["ignore", 2, 2] });
-  if (!works(tool)) fail(`Cannot run ${tool} from node_modules: is this platform one that ${tool} supports? Try: npm rebuild ${tool}`);
+  if (!works(tool)) fail(`Cannot run ${tool} from node_modules: is this platform one that ${tool} supports? If so, install again: npm ci`);
 }
 
 const [tool, ...rest] = process.argv.slice(2);
@@ -48,7 +80,7 @@ const major = Number(process.versions.node.split(".")[0]);
 if (major < JSON.parse(readFileSync(join(root, "package.json"), "utf8")).engines.node.match(/\d+/)[0]) {
   fail(`Node.js ${process.versions.node} is too old: 20 or newer is needed`);
 }
-if (!isInstalled()) install();
+await installOnce();
 ensureBinary("bun", "install.js");
 if (tool === "deno") ensureBinary("deno", "install.cjs");
 

@@ -85,7 +85,9 @@ function isFlag(flags: Flags, byShort: ReadonlyMap<string, string>, word: string
 }
 
 function nearestFlag(flags: Flags, name: string): string {
-  return suggestion(name, Object.keys(flags)).replace(/"(.+)"/, '"--$1"');
+  // Kafka's tools have longer names for some flags, such as `--bootstrap-server`.
+  const shorter = Object.keys(flags).find((known) => name.startsWith(`${known}-`));
+  return suggestion(shorter ?? name, Object.keys(flags)).replace(/"(.+)"/, '"--$1"');
 }
 
 function valueOf(name: string, flag: Flag, given: unknown, env: Environment): CommandValues["flags"][string] {

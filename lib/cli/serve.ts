@@ -1,7 +1,7 @@
 /** `barnabas serve`: loads the settings, starts a broker, and stops it at a signal. */
-import { formatAddress, type NodeSettings, parseCluster } from "../config/mod.ts";
+import { formatAddress, type NodeSettings, parseAddress, parseCluster } from "../config/mod.ts";
 import type { HostProcess } from "../io/real/process.ts";
-import { createRealIo } from "../io/real/mod.ts";
+import { createRealIo, realClock } from "../io/real/mod.ts";
 import { DeadlineExceeded, IoFailed } from "../io/mod.ts";
 import { type RunningNode, SettingsRefused, StartInterrupted, startNode } from "../node.ts";
 import { slowChecksums, toNumberOrInfinity } from "../protocol/mod.ts";
@@ -88,12 +88,16 @@ async function serve(host: HostProcess, flags: ServeFlags): Promise<void> {
   host.exit(0);
 }
 
-/** Resolves at the first stop signal, even if it arrives during the start. A second signal ends the process at once. */
+/** Signals within this time count as one. With `npm start`, Ctrl-C arrives twice: from the terminal, and forwarded by the parent process. */
+const SAME_SIGNAL_MS = 1_000;
+
+/** Resolves at the first stop signal, even if it arrives during the start. A later signal ends the process at once. */
 function stopAsked(host: HostProcess): Promise<void> {
   return new Promise((resolve) => {
-    let signals = 0;
+    let firstAt: number | null = null;
     host.onStopSignal((signal) => {
-      if (++signals > 1) host.exit(128 + (signal === "SIGINT" ? 2 : 15));
+      firstAt ??= realClock.mono();
+      if (realClock.mono() - firstAt >= SAME_SIGNAL_MS) host.exit(128 + (signal === "SIGINT" ? 2 : 15));
       resolve();
     });
   });
@@ -133,11 +137,13 @@ function adviceFor({ code, target }: IoFailed, { values }: NodeSettings): string
   const cluster = parseCluster(values);
   const listen = cluster.ok && cluster.value !== null ? cluster.value.listen : null;
   const isForPeers = listen !== null && target === formatAddress(listen.host, listen.port);
+  const admin = parseAddress(values.adminListener);
+  const isForAdmin = admin.ok && target.endsWith(`:${admin.value.port}`);
   switch (code) {
     case "EADDRINUSE":
       return isForPeers
         ? `: another program listens there. Check whether node ${values.nodeId} is already running. Otherwise choose another port in the list of voters of all nodes`
-        : ": another program listens there, choose another address with --listen or --admin";
+        : `: another program listens there, choose another address ${isForAdmin ? "for the HTTP API with --admin" : "with --listen"}`;
     case "EADDRNOTAVAIL":
     case "ENOTFOUND":
       return isForPeers

@@ -127,7 +127,9 @@ async function readMeta(io: Io, directory: string, deadline: Deadline): Promise<
     throw refused(
       directory,
       `it holds "${foreign.name}" but no "${META_FILE}"`,
-      `Use an empty directory, or restore "${META_FILE}" from a backup`,
+      foreign.name === "lost+found"
+        ? "If this is the root of a volume, use a subdirectory of it"
+        : `Use an empty directory, or restore "${META_FILE}" from a backup`,
     );
   }
   const meta = bytes === "damaged" ? null : jsonOf(bytes) as Partial<DirectoryMeta> | null;

@@ -89,6 +89,7 @@ describe("parseCommand()", () => {
     [[], "Argument FIRST is missing"],
     [[""], "Argument FIRST is empty"],
     [["a", "--nmae", "b"], 'Unknown flag "--nmae": did you mean "--name"?'],
+    [["a", "--name-of-topic", "b"], 'Unknown flag "--name-of-topic": did you mean "--name"?'],
     [["a", "--constructor"], 'Unknown flag "--constructor"'],
     [["a", "-x"], 'Unknown flag "-x"'],
     [["a", "--name"], 'Flag "--name" needs a value'],

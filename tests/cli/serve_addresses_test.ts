@@ -30,3 +30,10 @@ test("serve explains an address in the list of voters that this machine does not
   const { code, error } = await serveAt("192.0.2.1:9093");
   expect([code, error]).toEqual([78, expect.stringContaining('set "peer.listener" to an address of this machine')]);
 });
+
+test.each([["--admin", "--listen"], ["--listen", "--admin"]])("serve names only %s if its address is in use", async (flag, otherFlag) => {
+  using other = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+  const { error } = await finished(start(["serve", flag, `127.0.0.1:${other.port}`, otherFlag, "127.0.0.1:0"], {}, "ignore", folder));
+  expect(error).toContain(`with ${flag}`);
+  expect(error).not.toContain(otherFlag);
+});

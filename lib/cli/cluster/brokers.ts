@@ -33,7 +33,7 @@ export const info = command({
           ["Cluster id", value.clusterId],
           ["Controller", value.controller ?? `none: ${MAJORITY_MUST_RUN}. The rows below may be outdated`],
           ["Brokers", value.brokers],
-          ["Fenced brokers", value.fenced.length === 0 ? "none" : value.fenced.join(",")],
+          ["Fenced broker ids", value.fenced.length === 0 ? "none" : value.fenced.join(",")],
           ["Topics", value.topics],
           ["Partitions", value.partitions],
           ["Offline", value.offline],

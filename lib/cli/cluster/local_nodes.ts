@@ -24,6 +24,10 @@ export interface LocalNode {
 
 export const addressOf = (port: number): string => formatAddress(HOST, port);
 
+/** Returns whether the node has the ports that the documentation names. */
+export const hasUsualPorts = ({ id, ports }: LocalNode): boolean =>
+  ports.kafka === FIRST_PORTS.kafka + id - 1 && ports.http === FIRST_PORTS.http + id - 1;
+
 /**
  * Chooses the ports of all nodes and writes their properties files. Uses the ports of the last start again if they are free.
  * @param directory absolute path.

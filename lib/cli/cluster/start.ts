@@ -5,7 +5,7 @@ import type { ChildProgram, HostProcess } from "../../io/real/process.ts";
 import { command } from "../declare.ts";
 import { CommandFailed, ExitCode } from "../exit.ts";
 import { Output } from "../output.ts";
-import { addressOf, type LocalNode, NODES, prepareNodes, runningNodes } from "./local_nodes.ts";
+import { addressOf, hasUsualPorts, type LocalNode, NODES, prepareNodes, runningNodes } from "./local_nodes.ts";
 
 const READY = "Barnabas is ready";
 const LOCK_MS = 5_000;
@@ -153,7 +153,10 @@ function introduction(out: Output, data: string, all: readonly Running[]): strin
       `${data}/node-${id}.log`,
     ]),
   );
-  return `${table}
+  const otherPorts = all.every(({ node }) => hasUsualPorts(node))
+    ? ""
+    : `\nSome of the usual ports were in use, so the nodes have others. To try the usual ones again, remove ${data}/node-*.properties before the next start.\n`;
+  return `${table}${otherPorts}
 In another terminal, so that the commands find the cluster while any node is down:
 
   export BARNABAS_BOOTSTRAP=${all.map(({ node }) => addressOf(node.ports.kafka)).join(",")}

@@ -9,6 +9,8 @@ import { createRealNet } from "./net.ts";
 import { processMeter } from "./process.ts";
 import { isBun } from "./runtime.ts";
 
+export { realClock };
+
 export interface RealIoOptions {
   /** Called by `io.fatal`. The executable logs and exits, an embedded broker stops. */
   readonly onFatal: (exitCode: number, why: string) => void;

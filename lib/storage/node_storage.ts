@@ -262,7 +262,7 @@ export class NodeStorage implements Storage {
     this.#writeback.endRecovery();
     // Fail the start if recovery could not write a segment. Later write failures stop the node.
     this.#writeback.check();
-    this.raft.start((write, becameDurable) => this.#record(write, becameDurable, true));
+    this.raft.start((write, becameDurable) => this.#record(write, becameDurable, true), () => this.health.state === "full");
     // Count replayed bytes for the next checkpoint, like new ones. Otherwise a node that is killed repeatedly would replay more at each
     // start.
     if (replayedFrames > 0) {

@@ -2,7 +2,7 @@
  * Stores Raft's entries, hard state and snapshots. Entries and hard state first go to the WAL. Each checkpoint copies them to the file
  * `state`, so that old WAL files can be removed. The latest snapshot has a file of its own.
  */
-import { type Deadline, invariant, type Io } from "../io/mod.ts";
+import { type Deadline, DeadlineExceeded, invariant, type Io } from "../io/mod.ts";
 import { readInt32, writeInt32 } from "../protocol/records/mod.ts";
 import type { Entry, HardState, SnapshotMeta } from "../raft/types.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
@@ -30,6 +30,7 @@ export class StoredRaft implements RaftStore {
   readonly #io: Io;
   readonly #directory: string;
   #record: WalRecorder | null = null;
+  #isDiskFull = (): boolean => false;
   /** The durable state, which the next checkpoint saves. */
   readonly #durable = new RaftImage();
   /** State after all writes that Raft has requested. Some of them may not be durable yet. */
@@ -73,7 +74,15 @@ export class StoredRaft implements RaftStore {
       },
       () => this.#take(this.#durable, hardState, list),
     );
-    await this.#io.deadlines.guard(deadline, "wal", written);
+    try {
+      await this.#io.deadlines.guard(deadline, "wal", written);
+    } catch (error) {
+      // The WAL retries its commits until there is space, so a full disk shows up here as a timeout.
+      if (!(error instanceof DeadlineExceeded && this.#isDiskFull())) throw error;
+      throw new Error("Cannot write the WAL: ENOSPC. The disk is completely full: free some space, then start the node again", {
+        cause: error,
+      });
+    }
   }
 
   async saveSnapshot(meta: SnapshotMeta, data: Uint8Array, deadline: Deadline): Promise<void> {
@@ -155,7 +164,8 @@ export class StoredRaft implements RaftStore {
   }
 
   /** Ends recovery. @param record adds entries to the next group commit and calls `becameDurable` synchronously after that commit. */
-  start(record: WalRecorder): void {
+  start(record: WalRecorder, isDiskFull: () => boolean): void {
+    this.#isDiskFull = isDiskFull;
     this.#record = record;
     const { hardState, entries, agrees } = this.#durable;
     this.#restarts = !agrees;

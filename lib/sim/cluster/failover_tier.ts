@@ -22,7 +22,7 @@ const PAUSE_MS_MAX = 7_000;
 
 type Make = (draws: Draws, at: number, forMs: number) => readonly Fault[];
 
-const ofNode = (kind: "kill" | "powerLoss" | "stop" | "pause" | "syncStalls"): Make => (draws, at, forMs) => [
+const ofNode = (kind: "kill" | "powerLoss" | "stop" | "pause" | "syncStalls" | "diskFull"): Make => (draws, at, forMs) => [
   { kind, at, node: 1 + draws.below(NODES), forMs },
 ];
 
@@ -37,14 +37,11 @@ const cut = (count: number): Make => (draws, at, forMs) => {
   ]);
 };
 
+const once = (kind: "reset" | "syncFails"): Make => (draws, at) => [{ kind, at, node: 1 + draws.below(NODES) }];
+
 const FAULTS: readonly Make[] = [
-  ofNode("kill"),
-  ofNode("powerLoss"),
-  ofNode("stop"),
-  ofNode("pause"),
-  ofNode("syncStalls"),
-  cut(1),
-  cut(2),
+  ...(["kill", "powerLoss", "stop", "pause", "syncStalls", "diskFull"] as const).map(ofNode),
+  ...[once("reset"), once("syncFails"), cut(1), cut(2)],
 ];
 
 function drawFaults(draws: Draws): readonly Fault[] {

@@ -41,7 +41,7 @@ export interface Cut {
 
 /**
  * Returns all complete frames at the start of `bytes`.
- * @throws {FrameError} as `frameLength`, even if there are complete frames before the invalid length.
+ * @throws {FrameError} if a frame has an invalid length, even if complete frames come before it.
  */
 export function cutFrames(bytes: Uint8Array, bytesMax: number, bytesMin = REQUEST_BYTES_MIN): Cut {
   const frames: Uint8Array[] = [];

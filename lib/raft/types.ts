@@ -38,10 +38,9 @@ export interface Ready {
     readonly hardState: HardState | null;
     readonly entries: readonly Entry[];
     /**
-     * Identifies this write. Null if there is nothing to write.
-     * Once `persist` and `snapshot` are durable, the driver passes `term` and `index` back in a `persisted` input, in the order of the
-     * writes.
-     * `term` is the node's current term. `index` is the index of the last written entry, or 0 if only the hard state is written.
+     * Identifies this write by the node's current term and the index of the last entry (0 if only the hard state is written).
+     * When the write is durable, the driver reports both values in a `persisted` input, in the order of the writes.
+     * Null if there is nothing to write.
      */
     readonly mark: { readonly term: number; readonly index: number } | null;
   };

@@ -198,7 +198,7 @@ export class Checkpoint {
     if (this.#bytes > 0) this.#plan();
   }
 
-  /** Records in the checkpoint file where the replayed WAL ends, so that the next start can detect lost WAL frames. Runs only once. */
+  /** Writes the end of the replayed WAL to the checkpoint file, so that the next start can detect lost WAL frames. Runs only once. */
   confirm(): Promise<void> {
     return this.#confirmed ??= this.#confirm().catch((error: unknown) => this.#dependencies.failed(error));
   }

@@ -125,7 +125,7 @@ export class DirectoryTree {
     return node?.kind === "directory" ? node : null;
   }
 
-  /** Sequence number of the latest change. Pass the number from the start of a sync to `endSync`. */
+  /** Sequence number of the latest change. Read it when a sync starts, and pass it to `endSync` later. */
   get lastChange(): number {
     return this.#order;
   }

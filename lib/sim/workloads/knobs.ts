@@ -23,10 +23,10 @@ const SPAN_MS_MAX = 7_000;
 const SPREAD_CHANCE = 0.7;
 
 /**
- * Returns a random pause between two operations. Usually the pause spreads the operations over the fault period, because faults reveal
- * little while the broker is idle.
+ * Returns the pause between two operations of a client. In most runs, the pause is chosen so that the client stays busy while faults happen.
+ * In the other runs, the pause is random.
  * @param rounds number of operations.
- * @param longestMs maximum pause in runs that do not spread the operations.
+ * @param longestMs maximum of the random pause.
  */
 export function paceMs(draws: Draws, rounds: number, longestMs: number): number {
   const span = draws.between(SPAN_MS_MIN, SPAN_MS_MAX);

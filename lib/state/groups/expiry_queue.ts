@@ -8,7 +8,7 @@ export interface Expiry<Target> {
   readonly target: Target;
   /** Monotonic ms at which the timer expires. Only valid while the timer is scheduled. */
   at: number;
-  /** Sort key in the heap. Equals `at`, except that a postponed timer keeps its old deadline here until `popDue` reaches it. */
+  /** Time by which the heap is sorted. May be earlier than the deadline `at`, because postponing a timer does not reorder the heap at once. */
   orderedAt: number;
   /** Position in the heap, or -1 if the timer is not scheduled. Only the queue changes it. */
   index: number;

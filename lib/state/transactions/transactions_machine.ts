@@ -37,7 +37,7 @@ import type {
   TransactionsEffects,
 } from "./types.ts";
 
-/** Maximum number of requests that wait for the end of a transaction. A producer has only a few. */
+/** Maximum number of requests that may wait for the same transaction to end. Normal producers stay far below this limit. */
 const WAITING_MAX = 100;
 /** Delay before a retry when the commit or abort of a transaction could not be written to `__transaction_state`. */
 const RETRY_MS = 1_000;

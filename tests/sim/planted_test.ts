@@ -15,7 +15,7 @@ test("wrongText() refuses a bug whose line is missing, occurs twice or is not ch
   const bug: PlantedBug = { name: "x", tier: "raft", file: "lib/sim/tiers.ts", line: "TIERS", wrong: "y" };
   expect(await wrongText(bug)).toContain("const y:");
   await expect(wrongText({ ...bug, line: "no such line" })).rejects.toThrow("its line occurs 0 times in lib/sim/tiers.ts");
-  await expect(wrongText({ ...bug, line: "import" })).rejects.toThrow(/its line occurs [2-9] times/);
+  await expect(wrongText({ ...bug, line: "import" })).rejects.toThrow(/its line occurs ([2-9]|\d\d+) times/);
   await expect(wrongText({ ...bug, wrong: "TIERS" })).rejects.toThrow("it changes nothing");
 });
 

@@ -13,6 +13,10 @@ export const TICK_MS = 10;
 const SLOTS = 256;
 const SPANS = [1, SLOTS, SLOTS * SLOTS] as const;
 const HORIZON = SLOTS * SLOTS * SLOTS;
+/** If the system timer fires this late, the process or its machine was paused. */
+const PAUSE_MS = 1_000;
+/** Delay of all timers after a pause. Disk writes and requests were paused too, and would otherwise time out just before they complete. */
+const AFTER_PAUSE_MS = 250;
 
 /** A pending timer. The timers in one slot of the wheel form a circular linked list. */
 export class Waiter {
@@ -38,8 +42,13 @@ export class Wheel {
   #armed: Timer | null = null;
   /** Tick at which the system timer fires. Infinity if no system timer is set. */
   #armedTick = Infinity;
+  /** Time at which the system timer should fire. Later than `#armedTick` if that tick had already passed when the timer was set. */
+  #armedUntil = 0;
   #isResting = false;
-  readonly #onTimer = () => this.#advance();
+  readonly #onTimer = (): void => {
+    if (this.#clock.mono() - this.#armedUntil < PAUSE_MS) this.#advance();
+    else this.#armed = this.#timers.after(AFTER_PAUSE_MS, () => this.#advance(), false);
+  };
 
   constructor(clock: Clock, timers: Timers) {
     this.#clock = clock;
@@ -116,7 +125,9 @@ export class Wheel {
     if (tick >= this.#armedTick) return;
     this.#armed?.cancel();
     this.#armedTick = tick;
-    this.#armed = this.#timers.after(Math.max(0, tick * TICK_MS - this.#clock.mono()), this.#onTimer, false);
+    const now = this.#clock.mono();
+    this.#armedUntil = Math.max(now, tick * TICK_MS);
+    this.#armed = this.#timers.after(this.#armedUntil - now, this.#onTimer, false);
   }
 
   #advance(): void {

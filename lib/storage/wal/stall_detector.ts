@@ -13,6 +13,9 @@ export interface StallEvents {
   probe(): void;
 }
 
+/** Length of the second wait for a commit, as a share of `wal.sync.stall.ms`. */
+const SECOND_WAIT_SHARE = 0.2;
+
 export class StallDetector {
   readonly #io: Pick<Io, "clock" | "deadlines" | "coveragePoint">;
   readonly #stalledMs: number;
@@ -42,7 +45,7 @@ export class StallDetector {
     this.#probeTimer?.cancel();
     this.#probeTimer = null;
     // Many commits share one timer. When it fires, it checks the commit that runs at that time.
-    this.#stallTimer ??= this.#io.deadlines.wake({ op: "wal.stall", at: now + this.#stalledMs }, this.#check);
+    if (this.#stallTimer === null) this.#watch(now);
   }
 
   commitEnded(): void {
@@ -67,13 +70,21 @@ export class StallDetector {
     this.#probeTimer?.cancel();
   }
 
-  readonly #check = (): void => {
-    this.#stallTimer = null;
-    if (this.#startedAt === null) return;
-    const stalledAt = this.#startedAt + this.#stalledMs;
-    if (this.#io.clock.mono() >= stalledAt) return this.#set(true);
-    this.#stallTimer = this.#io.deadlines.wake({ op: "wal.stall", at: stalledAt }, this.#check);
-  };
+  /**
+   * Reports a stall if the commit that began at `startedAt` is still running after two waits. After a single wait, the commit could be complete
+   * without this process knowing it yet: the event loop may have been blocked until the timer was due.
+   */
+  #watch(startedAt: number): void {
+    const { deadlines } = this.#io;
+    const ifRunning = (next: () => void) => (): void => {
+      this.#stallTimer = null;
+      if (this.#startedAt === startedAt) next();
+      else if (this.#startedAt !== null) this.#watch(this.#startedAt);
+    };
+    const secondMs = this.#stalledMs * SECOND_WAIT_SHARE;
+    const waitAgain = () => this.#stallTimer = deadlines.wake(deadlines.in("wal.stall", secondMs), ifRunning(() => this.#set(true)));
+    this.#stallTimer = deadlines.wake({ op: "wal.stall", at: startedAt + this.#stalledMs - secondMs }, ifRunning(waitAgain));
+  }
 
   #set(isStalled: boolean): void {
     if (this.#isStalled === isStalled) return;

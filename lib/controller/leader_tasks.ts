@@ -1,7 +1,7 @@
 /** Background tasks of the Raft leader: fencing unresponsive brokers and electing preferred leaders. */
 import type { Io } from "../io/mod.ts";
 import type { Raft } from "../raft/mod.ts";
-import type { MetadataDelta, MetadataImage } from "../state/mod.ts";
+import type { MetadataDelta, MetadataImage, PartitionKey } from "../state/mod.ts";
 import { BrokerSessions } from "./broker_sessions.ts";
 import type { Peers } from "./peers.ts";
 import { PreferredLeaders } from "./preferred_leaders.ts";
@@ -42,8 +42,8 @@ export class LeaderTasks {
       leaseMs: voteRefusalMs,
       isStepping,
     });
-    const election = { kind: "electLeaders", partitions: null, isUnclean: false } as const;
-    const elect = () => proposals.propose(election, io.deadlines.in("elect preferred leaders", persistMs));
+    const elect = (partitions: readonly PartitionKey[]) =>
+      proposals.propose({ kind: "electLeaders", partitions, isUnclean: false }, io.deadlines.in("elect preferred leaders", persistMs));
     this.#preferredLeaders = new PreferredLeaders({ io, raft, image, elect, delayMs });
   }
 

@@ -4,17 +4,23 @@
  */
 import type { Io, Timer } from "../io/mod.ts";
 import type { Raft } from "../raft/mod.ts";
-import type { Election, MetadataImage, TopicImage } from "../state/mod.ts";
+import type { Election, MetadataImage, PartitionKey, TopicImage } from "../state/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 
 export interface PreferredLeadersOptions {
   readonly io: Io;
   readonly raft: Raft;
   readonly image: () => MetadataImage;
-  readonly elect: () => Promise<readonly Election[]>;
+  readonly elect: (partitions: readonly PartitionKey[]) => Promise<readonly Election[]>;
   /** Delay after which an in-sync preferred leader is elected. */
   readonly delayMs: number;
 }
+
+/**
+ * Maximum number of leaders that change at once, as in Apache Kafka. The rest follows after another delay. More changes at once can overload
+ * the nodes, so that they miss heartbeats and fence each other.
+ */
+const ELECTIONS_MAX = 1_000;
 
 const log = logOf("controller");
 
@@ -29,7 +35,7 @@ export class PreferredLeaders {
 
   /** Schedules an election if the preferred leader of a partition could take over. @param topics the topics that have changed. */
   check(topics: Iterable<TopicImage>): void {
-    if (this.#timer !== null || this.#isClosed || this.#options.raft.role !== "leader" || !isImbalanced(topics)) return;
+    if (this.#timer !== null || this.#isClosed || this.#options.raft.role !== "leader" || withOtherLeader(topics, 1).length === 0) return;
     this.#timer = this.#options.io.timers.after(this.#options.delayMs, () => void this.#elect());
   }
 
@@ -40,9 +46,10 @@ export class PreferredLeaders {
 
   async #elect(): Promise<void> {
     const { raft, elect, image } = this.#options;
-    if (raft.role === "leader") {
+    const partitions = raft.role === "leader" ? withOtherLeader(image().topics.values(), ELECTIONS_MAX) : [];
+    if (partitions.length > 0) {
       try {
-        const elected = await elect();
+        const elected = (await elect(partitions)).filter(({ row }) => row.ok);
         if (elected.length > 0) log("info", "Preferred leaders lead their partitions again", { partitions: elected.length });
       } catch (error) {
         log("warn", "Cannot elect the preferred leaders", { cause: String(error) });
@@ -53,9 +60,14 @@ export class PreferredLeaders {
   }
 }
 
-function isImbalanced(topics: Iterable<TopicImage>): boolean {
-  for (const { partitions } of topics) {
-    for (const { leader, replicas, isr } of partitions) if (leader !== replicas[0] && isr.some((id) => id === replicas[0])) return true;
+/** Returns up to `countMax` partitions whose preferred leader is in sync but does not lead. */
+function withOtherLeader(topics: Iterable<TopicImage>, countMax: number): readonly PartitionKey[] {
+  const found: PartitionKey[] = [];
+  for (const { name, partitions } of topics) {
+    for (const { partition, leader, replicas, isr } of partitions) {
+      if (leader === replicas[0] || !isr.some((id) => id === replicas[0])) continue;
+      if (found.push({ topic: name, partition }) === countMax) return found;
+    }
   }
-  return false;
+  return found;
 }

@@ -1,5 +1,5 @@
 /** Handles changes of in-sync replicas that partition leaders propose (KIP-497), and elections that administrators request (KIP-460). */
-import type { NodeId } from "../../protocol/mod.ts";
+import type { NodeId, Uuid } from "../../protocol/mod.ts";
 import type { Decision } from "../machine.ts";
 import { done, type Election, type InSyncChange, type MetadataCommand, type PartitionKey, refused, type Row } from "./commands.ts";
 import { changePartitions, isActive } from "./decide_brokers.ts";
@@ -12,12 +12,26 @@ import type { MetadataState } from "./state.ts";
 type ChangeInSync = Extract<MetadataCommand, { readonly kind: "changeInSync" }>;
 type ElectLeaders = Extract<MetadataCommand, { readonly kind: "electLeaders" }>;
 
+/** Collects changed partitions in one record per topic. Applying a record copies all partitions of its topic, so many records would be slow. */
+class ChangedPartitions {
+  readonly #byTopic = new Map<Uuid, PartitionImage[]>();
+
+  add({ topicId }: TopicImage, partition: PartitionImage): void {
+    if (!this.#byTopic.has(topicId)) this.#byTopic.set(topicId, []);
+    this.#byTopic.get(topicId)!.push(partition);
+  }
+
+  records(): MetadataRecord[] {
+    return Array.from(this.#byTopic, ([topicId, partitions]) => ({ type: "partitionsChanged", topicId, partitions }));
+  }
+}
+
 export function changeInSync(
   state: MetadataState,
   { leader, changes }: ChangeInSync,
   rules: MetadataRules,
 ): Decision<MetadataRecord, readonly Row<PartitionImage>[]> {
-  const records: MetadataRecord[] = [];
+  const changed = new ChangedPartitions();
   const reply = changes.map((change): Row<PartitionImage> => {
     const topic = state.topicById(change.topicId);
     const partition = topic?.partitions[change.partition];
@@ -30,15 +44,15 @@ export function changeInSync(
     if (refusal !== null) return refusal;
     const minInSync = rules.minInSync(topic.configs);
     // A damaged leader that was the last in-sync replica must not stay eligible: it could be elected again at once.
-    const changed = change.isr.length === 0
+    const withIsr = change.isr.length === 0
       ? forgetReplica(partition, leader, minInSync)
       : withInSync(partition, partition.replicas.filter((id) => change.isr.includes(id)), minInSync);
     // Elect a new leader if the current one has removed itself from the ISR, because its log is damaged.
-    const next = electLeader(changed, (id) => isActive(state, id), minInSync);
-    records.push({ type: "partitionsChanged", topicId: topic.topicId, partitions: [next] });
+    const next = electLeader(withIsr, (id) => isActive(state, id), minInSync);
+    changed.add(topic, next);
     return done(next);
   });
-  return { records, reply };
+  return { records: changed.records(), reply };
 }
 
 const isSame = (one: readonly NodeId[], other: readonly NodeId[]): boolean =>
@@ -75,17 +89,17 @@ export function electLeaders(
     });
     return { records, reply: elected };
   }
-  const records: MetadataRecord[] = [];
+  const changed = new ChangedPartitions();
   const reply = partitions.map((key): Election => {
     const topic = state.topics.get(key.topic);
     const partition = topic?.partitions[key.partition];
     if (topic === undefined || partition === undefined) return { ...key, row: unknown(key, topic) };
     const next = elect(partition);
     if (next === partition) return { ...key, row: notElected(partition, isUnclean, isRetry) };
-    records.push({ type: "partitionsChanged", topicId: topic.topicId, partitions: [next] });
+    changed.add(topic, next);
     return { ...key, row: done(next) };
   });
-  return { records, reply };
+  return { records: changed.records(), reply };
 }
 
 function unknown({ topic, partition }: PartitionKey, image: TopicImage | undefined): Row<never> {

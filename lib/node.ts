@@ -266,7 +266,7 @@ export async function startNode(
     if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId, settings });
     await unlessInterrupted(createMissing(controller, topics, deadline));
 
-    const readiness = new Readiness(storage, controller);
+    const readiness = new Readiness(storage, controller, server);
     const followerLags = () => links?.replicator.lags() ?? [];
     const peerConnectionsCreated = () => links?.network.connectionsCreated ?? 0;
     admin?.serve({ services, server, readiness, logs, peerConnectionsCreated, followerLags });

@@ -122,6 +122,11 @@ export class KafkaServer {
     return this.#shared.router;
   }
 
+  /** The reason why this broker refuses all clients, as passed to `refuseClients`. Null if it accepts clients. */
+  get refusal(): string | null {
+    return this.#refusals.values().next().value ?? null;
+  }
+
   get stats(): KafkaServerStats {
     const { pool, budget, router } = this.#shared;
     return {
@@ -210,7 +215,12 @@ export class KafkaServer {
     if (reason !== null) {
       this.#refused++;
       this.#io.coveragePoint("broker.connection.refused");
-      this.#log.log("tooManyConnections", socket.remote, "Refused a connection", reason);
+      this.#log.log(
+        this.#isStopping || this.refusal !== null ? "unavailable" : "tooManyConnections",
+        socket.remote,
+        "Refused a connection",
+        reason,
+      );
       socket.destroy();
       return IGNORE_SOCKET;
     }
@@ -225,7 +235,7 @@ export class KafkaServer {
   #refusalFor(ip: string): string | null {
     const { connectionsMax, connectionsPerIpMax, acceptsPerSecondMax } = this.#limits;
     if (this.#isStopping) return "the broker is stopping";
-    for (const why of this.#refusals) return why;
+    if (this.refusal !== null) return this.refusal;
     if (this.#connections.size >= connectionsMax) return `${connectionsMax} are open`;
     if ((this.#perIp.get(ip) ?? 0) >= connectionsPerIpMax) return `${connectionsPerIpMax} are open from this address`;
     if (!this.#rate.take(this.#io.clock.mono())) return `more than ${acceptsPerSecondMax} were opened within a second`;

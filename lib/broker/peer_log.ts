@@ -18,6 +18,7 @@ export type PeerEvent =
   | "notReading"
   | "noMemory"
   | "tooManyConnections"
+  | "unavailable"
   | "closedByHandler"
   | "internalError";
 

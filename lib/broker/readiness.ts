@@ -1,11 +1,20 @@
 /** Determines whether the node can serve clients, for `/readyz`, metrics and health checks. */
 import type { Controller } from "../controller/types.ts";
 import type { Storage } from "../storage/types.ts";
+import type { KafkaServer } from "./listener.ts";
 
 export type Phase = "starting" | "serving" | "draining";
 
 /** Reasons why a node cannot serve clients, in the order in which `reasons()` returns them. */
-export const UNREADY_CODES = ["starting", "draining", "storage_stalled", "storage_full", "storage_failed", "no_metadata_leader"] as const;
+export const UNREADY_CODES = [
+  "starting",
+  "draining",
+  "storage_stalled",
+  "storage_full",
+  "storage_failed",
+  "no_metadata_leader",
+  "refusing_clients",
+] as const;
 
 export interface Unready {
   readonly code: (typeof UNREADY_CODES)[number];
@@ -21,8 +30,10 @@ export class Readiness {
   phase: Phase = "starting";
   readonly #storage: Pick<Storage, "health">;
   readonly #controller: Pick<Controller, "leaderlessMs">;
+  readonly #server: Pick<KafkaServer, "refusal">;
 
-  constructor(storage: Pick<Storage, "health">, controller: Pick<Controller, "leaderlessMs">) {
+  constructor(storage: Pick<Storage, "health">, controller: Pick<Controller, "leaderlessMs">, server: Pick<KafkaServer, "refusal">) {
+    this.#server = server;
     this.#storage = storage;
     this.#controller = controller;
   }
@@ -39,8 +50,13 @@ export class Readiness {
     const { state, reason } = this.#storage.health;
     if (state !== "ok") reasons.push({ code: `storage_${state}`, message: `Storage is ${state}: ${reason ?? "the reason is unknown"}` });
     if (this.#controller.leaderlessMs >= ELECTION_MS) {
-      reasons.push({ code: "no_metadata_leader", message: "The metadata has no leader: a majority of the nodes must run" });
+      reasons.push({
+        code: "no_metadata_leader",
+        message: "The metadata has no leader: a majority of the nodes must run and reach each other",
+      });
     }
+    const { refusal } = this.#server;
+    if (refusal !== null) reasons.push({ code: "refusing_clients", message: `The node refuses Kafka clients: ${refusal}` });
     return reasons;
   }
 }

@@ -6,7 +6,7 @@ export class NotController extends Error {
   override readonly name = "NotController";
   constructor(readonly leader: NodeId | null, readonly outcomeUnknown: boolean) {
     const reason = leader === null
-      ? "the metadata has no leader, because a majority of the nodes must run"
+      ? "the metadata has no leader. To elect one, a majority of the nodes must run and reach each other"
       : `node ${leader} is the leader`;
     super(`Cannot change the metadata on this node: ${reason}${outcomeUnknown ? ", the outcome is unknown" : ""}`);
   }

@@ -69,6 +69,8 @@ export class OutgoingConnection implements FrameHandler {
   /** Time at which the latest connection was lost. Before the first connection, the time at which this object was created. */
   #downSince: number;
   #isStopped = false;
+  /** Whether a handshake has ever succeeded, which proves that the address is right. */
+  #hasOpened = false;
   /** Number of connections that were opened since the start. */
   created = 0;
   /** Number of connections that were closed because of an invalid response. */
@@ -197,6 +199,7 @@ export class OutgoingConnection implements FrameHandler {
   #opened(socket: FramedSocket, version: number): void {
     const { pingMs, missedPingsMax, messageBytesMax } = this.#context.settings;
     this.#version = version;
+    this.#hasOpened = true;
     this.problem = null;
     this.#attempts = 0;
     socket.frameBytesMax = messageBytesMax;
@@ -230,7 +233,7 @@ export class OutgoingConnection implements FrameHandler {
       this.#owner.onClose(byPeer);
     }
     for (const { onLost } of lost.values()) onLost();
-    const hint = ". If this address is for Kafka clients, replace it by the one for other nodes";
+    const hint = this.#hasOpened ? "" : ". If this address is for Kafka clients, replace it by the one for other nodes";
     this.#failed(wasOpen || !byPeer ? why : `${why} during the handshake${hint}`);
   }
 

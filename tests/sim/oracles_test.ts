@@ -13,6 +13,7 @@ import type {
   Produced,
   Read,
 } from "../../lib/sim/mod.ts";
+import { withUnconfirmedDeletions } from "../../lib/sim/cluster/outdated_reads.ts";
 import { judge, ORACLES } from "../../lib/sim/oracles/mod.ts";
 import { consumerWaits, producerWaits } from "../../lib/sim/oracles/waits.ts";
 
@@ -660,4 +661,14 @@ test("consumerWaits() reports acknowledged records that were first read too late
   const sent = [produced("a", 0), produced("b", 1), produced("c", 2)];
   const events = history(sent, read("a", 0), read("a", 0, { completedAt: 500 }), read("b", 1));
   expect(consumerWaits(100)(events)).toEqual([expect.stringMatching(/b, .* read after 499 ms/), expect.stringMatching(/c, .* never read/)]);
+});
+
+test("in a cluster, the log start may go back only if its deletion was not confirmed", () => {
+  const problemsAfter = (outcome: Changed["outcome"]) => {
+    const deletion: Changed = { ...op, ...place, kind: "changed", change: "deleteRecords", detail: "3", outcome };
+    const seen = (offset: number): LogStartSeen => ({ ...op, ...place, kind: "logStartSeen", offset });
+    return ORACLES["log-start"](withUnconfirmedDeletions(history(deletion, seen(3), seen(0)), 1_000));
+  };
+  expect(problemsAfter("unknown")).toEqual([]);
+  expect(problemsAfter("ok")).toContainEqual(expect.stringContaining("had already seen 3"));
 });

@@ -19,7 +19,7 @@ import { workloadOf } from "../workloads/mod.ts";
 import type { Workload, WorkloadContext } from "../workloads/types.ts";
 import { ClusterChecks } from "../cluster/checks.ts";
 import { injectOneAtATime } from "../cluster/one_at_a_time.ts";
-import { withOutdatedReads } from "../cluster/outdated_reads.ts";
+import { withOutdatedReads, withUnconfirmedDeletions } from "../cluster/outdated_reads.ts";
 import { heldForClients } from "./resource_leak_check.ts";
 import { networkOptionsOf } from "./knobs.ts";
 import { ADMIN_PORT, clientName, nodeName, PORT } from "./names.ts";
@@ -129,7 +129,9 @@ export class BrokerRun {
   }
 
   #judge(): void {
-    const history = this.#clusterChecks === null ? this.#history : withOutdatedReads(this.#history, this.#equalAt, this.#hasDrift);
+    const history = this.#clusterChecks === null
+      ? this.#history
+      : withOutdatedReads(withUnconfirmedDeletions(this.#history, this.#equalAt), this.#equalAt, this.#hasDrift);
     for (const { workload } of this.#workloads) {
       for (const oracle of workload.oracles) {
         // Reading may fail at the end of the run if the disk has damaged the data. Records that were read must still be correct.

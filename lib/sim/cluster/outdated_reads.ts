@@ -5,6 +5,7 @@
  * - Reads of records and offsets through Kafka's protocol, but only if clocks drift, which makes leader leases unreliable.
  */
 import type { History, HistoryEvent } from "../history.ts";
+import { changesOf, partitionName } from "../oracles/facts.ts";
 
 type Kinds = ReadonlySet<HistoryEvent["kind"]>;
 
@@ -24,4 +25,21 @@ export function withOutdatedReads(history: History, healedAt: number, hasDrift: 
       ? { ...event, invokedAt: 0 }
       : event
   );
+}
+
+/**
+ * Returns a copy of the history in which a log start offset counts as seen only once its DeleteRecords request has succeeded. As in Apache
+ * Kafka, the leader shows a new log start before its followers have it. If the leader fails in between, the records are visible again.
+ * @param healedAt time from which all replicas have the same records.
+ */
+export function withUnconfirmedDeletions(history: History, healedAt: number): History {
+  const confirmed = changesOf(history, "deleteRecords").filter(({ outcome }) => outcome === "ok");
+  return history.map((event) => {
+    if (event.kind !== "logStartSeen" || event.offset === 0) return event;
+    const causes = confirmed.filter((deletion) =>
+      partitionName(deletion) === partitionName(event) && Number(deletion.detail) >= event.offset
+    );
+    const confirmedAt = Math.min(healedAt, ...causes.map(({ completedAt }) => completedAt));
+    return { ...event, completedAt: Math.max(event.completedAt, confirmedAt) };
+  });
 }

@@ -29,7 +29,7 @@ test("one stalled disk does not stop the cluster", async () => {
 });
 
 test("a node whose disk stalls while it is being unfenced is fenced again", async () => {
-  await using cluster = await TestCluster.start({ settings: { "wal.sync.stall.ms": "100", "wal.sync.exit.ms": "600000" } });
+  await using cluster = await TestCluster.start({ settings: { "wal.sync.exit.ms": "600000" } });
   const { controller, services: { io } } = cluster.node(cluster.controllerId);
   const { id, brokerEpoch } = [...controller.image.brokers.values()].find((broker) => broker.id !== cluster.controllerId)!;
   const untilFenced = ({ controller }: { controller: Controller }, fenced: boolean) =>

@@ -1,4 +1,4 @@
-import { describe, expect, spyOn, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { deleteRecords } from "../../../lib/broker/handlers/delete_records.ts";
 import { describeLogDirs } from "../../../lib/broker/handlers/describe_log_dirs.ts";
 import { describeProducers } from "../../../lib/broker/handlers/describe_producers.ts";
@@ -191,7 +191,7 @@ describe("InitProducerId", () => {
 
   test("lets the producer try again if the cluster has no controller to reserve ids", async () => {
     const setup = broker();
-    spyOn(setup.context(5).services.controller, "nextProducerId").mockRejectedValue(new NotController(null, false));
+    setup.context(5).services.controller.nextProducerId = () => Promise.reject(new NotController(null, false));
     expect(await init({}, setup)).toEqual(["COORDINATOR_LOAD_IN_PROGRESS", -1, -1]);
   });
 

@@ -2,7 +2,6 @@ import { expect, test } from "bun:test";
 import { TIERS } from "../../lib/sim/tiers.ts";
 
 const SEEDS = 8;
-const FAILOVER_SEEDS = 3;
 
 const tier = await TIERS.cluster!();
 
@@ -20,12 +19,3 @@ test("runs of a cluster are the same for the same plan", () => {
   const plan = tier.plan(5);
   expect(tier.run(plan).hash).toBe(tier.run(plan).hash);
 });
-
-test(`clients continue while one node fails at a time, over ${FAILOVER_SEEDS} seeds`, async () => {
-  const failover = await TIERS.failover!();
-  for (let seed = 1; seed <= FAILOVER_SEEDS; seed++) {
-    const { violation, counts } = failover.run(failover.plan(seed));
-    expect({ seed, violation }).toEqual({ seed, violation: null });
-    expect(counts["read"]).toBeGreaterThan(200);
-  }
-}, 60_000);

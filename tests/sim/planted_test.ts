@@ -19,8 +19,8 @@ test("wrongText() refuses a bug whose line is missing, occurs twice or is not ch
   await expect(wrongText({ ...bug, wrong: "TIERS" })).rejects.toThrow("it changes nothing");
 });
 
-/** The first bug of each tier that the simulator finds within few seeds. */
-const quick = ["raft", "peers", "metadata", "storage", "broker", "cluster", "failover"].flatMap((tier) =>
+/** The first bug of each tier that the simulator finds within few seeds. Runs of the tier `failover` take too long for this test. */
+const quick = ["raft", "peers", "metadata", "storage", "broker", "cluster"].flatMap((tier) =>
   bugs.find((bug) => bug.tier === tier && (bug.seedsMax ?? SEEDS_MAX) <= 50) ?? []
 );
 

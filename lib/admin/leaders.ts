@@ -18,7 +18,7 @@ export interface RemoteLeader {
 }
 
 /**
- * Returns the partition if this node leads it, or else an error. The error is NOT_LEADER_OR_FOLLOWER if another node is the leader, and
+ * Returns the partition if this node leads it. Fails with NOT_LEADER_OR_FOLLOWER if another node is the leader, and with
  * LEADER_NOT_AVAILABLE if there is no working leader.
  */
 export function ledHere(services: Services, { topic, partition }: PartitionName): Row<Partition> {
@@ -31,7 +31,7 @@ export function ledHere(services: Services, { topic, partition }: PartitionName)
   return leader === services.nodeId ? noLeader(led.message) : led;
 }
 
-/** Returns the local partition if this node leads it, or else the remote leader. Returns an error if no leader is reachable. */
+/** Returns the partition if this node leads it. Otherwise returns the node that leads it, or an error if that node is unreachable. */
 export function leaderOf(services: Services, { topic, partition }: PartitionName): Row<Partition | RemoteLeader> {
   const led = ledHere(services, { topic, partition });
   if (led.ok || led.error !== "NOT_LEADER_OR_FOLLOWER") return led;

@@ -1,6 +1,6 @@
 /**
- * Entry point of `admin`: the HTTP server of a node. The server already responds while the node recovers, so that a long recovery does not
- * look like a dead process. Most routes and their libraries are loaded when the node is ready.
+ * The HTTP server of a node, and the entry point of the `admin` module. The server answers health checks during recovery, so that a
+ * recovering node is not mistaken for a dead one. The other routes are loaded once the node is ready.
  */
 import type { KafkaServer, Readiness, Services } from "../broker/mod.ts";
 import type { Address, Deadline, Io } from "../io/mod.ts";
@@ -21,7 +21,7 @@ export interface AdminDependencies {
   readonly logs: LogRing | null;
   /** Returns how many connections this node has opened to other nodes. */
   readonly peerConnectionsCreated: () => number;
-  /** Returns how far other nodes are behind in the partitions that this node leads. */
+  /** Returns the replication lag of each follower of this node. */
   readonly followerLags: () => readonly FollowerLag[];
 }
 
@@ -36,7 +36,7 @@ export interface AdminContext extends AdminDependencies {
 
 export interface AdminNode {
   readonly address: Address;
-  /** Sets the function that explains why the node is still starting. The text completes "The node is starting: ". */
+  /** Sets a callback that describes the current startup step. Responses show its result as "The node is starting: <reason>". */
   explainStart(reason: () => string): void;
   /** Enables all routes. Called when the node is ready. */
   serve(needs: AdminDependencies): void;

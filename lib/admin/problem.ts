@@ -32,7 +32,7 @@ interface Sort {
   readonly meaning: string;
 }
 
-/** Problems without a Kafka error. `v1/status.ts` defines the others. */
+/** Problem types that have no matching Kafka error. Problem types for Kafka errors are in `v1/status.ts`. */
 export const HTTP_PROBLEMS = {
   "invalid-request": {
     status: 400,

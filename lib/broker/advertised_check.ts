@@ -1,7 +1,6 @@
 /**
- * Logs a warning if the broker advertises a loopback address to a client on another machine, because that client cannot connect. Logs at
- * most one warning per listener and hour. The client still gets the address, because a loopback address can work through a proxy or a
- * tunnel (docs/traps.md).
+ * Warns when the broker advertises a loopback address to a client on another machine, which usually cannot connect to it. The address is
+ * advertised anyway, because it may work through a proxy or a tunnel (docs/traps.md). Each listener logs at most one warning per hour.
  */
 import type { Address, Clock } from "../io/mod.ts";
 import { formatAddress, isLoopback } from "../config/mod.ts";
@@ -21,8 +20,8 @@ export class AdvertisedCheck {
   readonly #warnings = new Map<string, { at: number; suppressed: number }>();
 
   /**
-   * @param gateways gateway IP addresses of container networks. A client that connects from one of them may be running on this machine, so
-   * no warning is logged.
+   * @param gateways gateway IP addresses of container networks. Clients on this machine can appear to connect from these addresses, so such
+   * connections never cause a warning.
    */
   constructor(clock: Clock, gateways: readonly string[], warn: WriteWarning = (text, properties) => log("warn", text, properties)) {
     this.#clock = clock;

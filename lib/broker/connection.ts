@@ -1,6 +1,7 @@
 /**
- * A client connection: passes received requests to the router and sends the replies in the same order. Stops reading while there are too
- * many requests in progress, unsent replies or request bytes. Closes if the client is too slow or does not speak the Kafka protocol.
+ * A client connection. Passes requests to the router and sends the replies in request order.
+ * - Pauses reading while too many requests are in progress, or while requests or unsent replies use too much memory.
+ * - Closes if the client is too slow or does not speak the Kafka protocol.
  * Source: docs/architecture.md "Produce", HAZARDS N2, N3, N7.
  */
 import type { Piece, Socket, SocketHandler, TimerHandle } from "../io/mod.ts";
@@ -37,7 +38,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   #frameTimer: TimerHandle | null = null;
   /** Timer that closes the connection if the client does not read its replies. Null unless replies are waiting for the client. */
   #drainTimer: TimerHandle | null = null;
-  /** Timer that closes the connection if the rest of its request arrives too slowly while other connections wait for memory. */
+  /** Timer that disconnects a client that is slow to finish sending a request while other connections are waiting for memory. */
   #turnTimer: TimerHandle | null = null;
   /** Callbacks that run when the connection closes. At most one per request in progress. */
   readonly #closeListeners = new Set<() => void>();
@@ -201,7 +202,10 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     this.#watchDrain();
   }
 
-  /** Pauses the socket and queues this connection for memory if the broker is over its request memory limit. Returns true if it did. */
+  /**
+   * Returns true if the connection must wait because requests use too much memory. In that case, pauses the socket and adds the connection
+   * to the wait queue.
+   */
   #queueForMemory(): boolean {
     const { budget, io } = this.#shared;
     if (!budget.shouldWait(this, this.#frames.isMidFrame || this.#frames.hasBacklog)) return false;
@@ -213,8 +217,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   }
 
   /**
-   * Removes this connection from the queue of connections that wait for request memory. Called when the connection stops reading for
-   * another reason, such as unsent replies, so that it does not block the queue.
+   * Removes this connection from the queue for request memory. A connection that is paused for another reason, such as unsent replies, must
+   * leave the queue, or it would block the connections behind it.
    */
   #leaveMemoryQueue(): void {
     const { budget } = this.#shared;
@@ -224,8 +228,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   }
 
   /**
-   * Current limit of unsent reply bytes for this connection. The limit drops while the total of all connections exceeds `unsentBytesTotal`,
-   * so that slow readers cannot use up the memory.
+   * Returns this connection's limit on unsent reply bytes. A lower limit applies while all connections together exceed `unsentBytesTotal`,
+   * so that slow readers cannot exhaust memory.
    */
   get #unsentBytesMax(): number {
     const { limits, unsent } = this.#shared;
@@ -254,7 +258,10 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     }
   }
 
-  /** Resumes reading in a new event-loop turn, because the caller may be in the middle of releasing a buffer or completing a request. */
+  /**
+   * Schedules reading to resume in a later event-loop turn. Resuming at once could start new requests while the caller is still releasing a
+   * buffer or completing a request.
+   */
   #scheduleContinue(): void {
     if (this.#isContinueScheduled) return;
     this.#isContinueScheduled = true;
@@ -318,7 +325,9 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     }
   }
 
-  /** Closes the connection if the rest of its request arrives too slowly while other connections wait for memory. */
+  /**
+   * Starts a timer that disconnects the client if it is slow to finish sending a request while other connections are waiting for memory.
+   */
   #watchTurn(): void {
     const { io, limits, budget } = this.#shared;
     const hasTurn = budget.isExempt(this) && this.#frames.isMidFrame && !this.#isPaused;

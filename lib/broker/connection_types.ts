@@ -26,7 +26,7 @@ export interface ConnectionState {
   readonly info: ConnectionInfo;
   /** Milliseconds since 1970. */
   readonly openedAtMs: number;
-  /** Milliseconds since the connection was last active: since it received data or answered its last pending request. */
+  /** Milliseconds since the connection last received data or finished answering its requests, whichever is later. */
   readonly idleMs: number;
   readonly receivedBytes: number;
   readonly sentBytes: number;

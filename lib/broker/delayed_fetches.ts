@@ -17,10 +17,7 @@ interface FetchClient {
   whenGone(fire: () => void): { cancel(): void };
 }
 
-/**
- * All delayed fetches of a node. They need no limit of their own, because the number of requests in progress is limited for each
- * connection.
- */
+/** Tracks the delayed fetches of a node. Their number needs no separate limit, because each connection limits its requests in progress. */
 export class DelayedFetches {
   readonly #deadlines: Deadlines;
   readonly #waiting = new Set<DelayedFetch>();

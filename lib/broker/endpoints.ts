@@ -31,8 +31,8 @@ export function reachableBrokers(image: MetadataImage, { listener, gateway }: Vi
 }
 
 /**
- * Returns the id and address at which the client can reach `broker`, or null if there is none. On a forwarding listener, returns the single
- * broker that the client sees instead.
+ * Returns the id and address that the client should use to reach `broker`, or null if there is no such address. A client on a forwarding
+ * listener sees only one broker, so it always gets that broker.
  */
 export function reachableBroker(image: MetadataImage, broker: number, viewpoint: Viewpoint): ReachableBroker | null {
   const brokers = reachableBrokers(image, viewpoint);
@@ -40,8 +40,8 @@ export function reachableBroker(image: MetadataImage, broker: number, viewpoint:
 }
 
 /**
- * Returns the leader id to report to the client, or -1 if there is no leader. Normally this is `leader`. On a forwarding listener, it is
- * the id of the single broker that the client sees.
+ * Returns the leader id to report to the client: normally `leader`, or -1 if there is no leader. A client on a forwarding listener sees
+ * only one broker, so that broker is reported as the leader.
  */
 export function visibleLeader(image: MetadataImage, leader: number, viewpoint: Viewpoint): number {
   return viewpoint.gateway === null || leader === -1 ? leader : reachableBrokers(image, viewpoint)[0]?.nodeId ?? -1;

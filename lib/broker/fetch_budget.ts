@@ -11,21 +11,21 @@ import type { Lease } from "../io/buffers.ts";
 import { invariant } from "../io/mod.ts";
 import type { Deadline, Deadlines } from "../io/deadline.ts";
 
-/** Memory limit for fetched records that wait to be sent. The reserve (`RESERVE_SHARE`) comes on top. */
+/** Default memory limit for fetched records that have not been sent yet. `RESERVE_SHARE` allows some extra memory beyond this limit. */
 export const FETCH_BUDGET_BYTES = 64 * 1024 * 1024;
 /**
- * Smallest amount of memory granted to a fetch, unless it requests less. A fetch always reads its first batch whole, so smaller grants
- * would often be exceeded.
+ * Minimum memory to grant to a fetch, unless the fetch requests less. A smaller amount often could not hold the first record batch, which
+ * is always read in full.
  */
 const GRANT_BYTES_MIN = 1024 * 1024;
-/** Share of the budget that one client can use. Above this, the client's fetches wait until its earlier replies have been sent. */
+/** Fraction of the fetch memory limit that one client may use. A client at this limit must wait until its earlier replies are sent. */
 const CLIENT_SHARE = 1 / 8;
 /**
- * Size of the reserve, as a share of the budget. The reserve is extra memory for clients that have no unsent records, so that slow readers
- * cannot starve them.
+ * Size of the reserve, as a fraction of the fetch memory limit. The reserve is extra memory beyond that limit. Only clients with no unsent
+ * records may use it, so they can still fetch when slow readers hold all other memory.
  */
 const RESERVE_SHARE = 1 / 2;
-/** Maximum memory that one fetch may take from the reserve, as a fraction of the whole budget. With the default budget, this is 64 KiB. */
+/** Limit for a single fetch once the regular fetch memory is used up, as a fraction of that memory. 64 KiB by default. */
 const RESERVE_GRANT_SHARE = 1 / 1024;
 
 /** Identifies the client of a fetch. Can be any object, but must be the same one for all fetches of a connection. */
@@ -40,11 +40,9 @@ interface QueuedFetch {
 export class FetchBudget {
   readonly #deadlines: Deadlines;
   readonly #limit: number;
-  /**
-   * Free bytes of the budget. Can be negative, because fetches can also use the reserve, and can read more bytes than they were granted.
-   */
+  /** Bytes still available. Negative while fetches exceed the limit, which `RESERVE_SHARE` and oversized first batches allow. */
   #free: number;
-  /** Bytes that each client uses: bytes granted to fetches in progress, and fetched bytes that have not been sent yet. */
+  /** Bytes in use per client: memory reserved for its fetches in progress, plus its unsent records. */
   readonly #used = new Map<FetchClient, number>();
   readonly #queue: QueuedFetch[] = [];
 
@@ -54,10 +52,7 @@ export class FetchBudget {
     this.#free = limitBytes;
   }
 
-  /**
-   * Fetched bytes that have not been sent. Can exceed the budget, because fetches can also use the reserve and can read more than they were
-   * granted.
-   */
+  /** Returns the bytes held by fetches in progress and by unsent records. Can exceed the memory limit, which is not strict. */
   get usedBytes(): number {
     return this.#limit - this.#free;
   }
@@ -73,8 +68,8 @@ export class FetchBudget {
   }
 
   /**
-   * Waits for memory. Returns the granted bytes, or 0 if the deadline passes first. Fetches are served in order, but a client that is at
-   * its own limit is skipped.
+   * Waits until memory is available and returns the number of bytes granted, or 0 on timeout. Fetches are served in arrival order, skipping
+   * clients that have reached the per-client limit.
    */
   take(wanted: number, client: FetchClient, deadline: Deadline): Promise<number> {
     const now = this.tryTake(wanted, client);
@@ -99,9 +94,9 @@ export class FetchBudget {
   }
 
   /**
-   * Charges the client for the bytes that a fetch actually read, instead of the bytes that `take` granted. A read can exceed its grant,
-   * because the first batch is always read whole.
-   * @returns a handle to release when the bytes have been sent. Releasing it returns them to the budget.
+   * Adjusts a client's memory usage after a read, from the `grantedBytes` reserved by `take` to the `usedBytes` actually read. Usage can
+   * grow, because the first batch is always read in full.
+   * @returns a handle that the caller must release once the records are sent, to free their memory.
    */
   settle(grantedBytes: number, usedBytes: number, client: FetchClient): Lease {
     this.#release(grantedBytes - usedBytes, client);

@@ -59,8 +59,8 @@ export function errorRow(target: FetchTarget, error: KafkaErrorName): FetchRow {
 }
 
 /**
- * Returns one entry per partition in `candidates`: null if its log must be read, or the final result if the partition has an error or no
- * new records.
+ * Builds the results that need no log read: errors, and partitions without new records. Returns one entry per candidate, with null for each
+ * partition that still has to be read.
  */
 function rowsWithoutRecords(candidates: readonly FetchCandidate[], reader: Reader): (FetchRow | null)[] {
   return candidates.map(({ target, partition }) => {
@@ -135,8 +135,8 @@ export async function readRecords(
 }
 
 /**
- * Returns true if a partition has more records than this fetch has read, because the read stopped at the end of a segment or at a size
- * limit. The response must then be sent without delay.
+ * Returns true if the read left records unread in any partition, because it hit a size limit or the end of a segment. In that case the
+ * fetch must respond at once instead of waiting for new records.
  */
 export function hasMore(result: FetchResult, candidates: readonly FetchCandidate[], reader: Reader): boolean {
   return result.byteLength > 0 && result.rows.some(({ target, chunks }, at) => {

@@ -36,13 +36,13 @@ export interface SessionRequest {
   readonly forgotten: readonly { readonly topic: string; readonly topicId: Uuid; readonly partition: number }[];
 }
 
-/** A fetch request, including the partitions that its session remembers. */
+/** A fetch request combined with the partitions cached in its fetch session. */
 export interface SessionFetch {
   /** All partitions to read. Partitions that returned records recently come last. */
   readonly targets: readonly FetchTarget[];
   /**
-   * Updates the session with the results of the read. Returns the results that belong in the response: an incremental response omits
-   * unchanged partitions. Call it once per fetch.
+   * Stores the read results in the session and returns those to send to the client. An incremental response omits unchanged partitions.
+   * Call this once per fetch.
    */
   complete<T extends FetchOutcome>(
     outcomes: readonly T[],
@@ -51,13 +51,14 @@ export interface SessionFetch {
 
 export interface FetchSessionLimits {
   /**
-   * Maximum number of sessions (`max.incremental.fetch.session.cache.slots`). At the limit, an old session is evicted, or the new fetch
-   * gets no session.
+   * Maximum number of cached sessions (`max.incremental.fetch.session.cache.slots`). When the cache is full and no session can be evicted,
+   * new fetches run without a session.
    */
   readonly slots: number;
   /**
-   * Determines which sessions may be evicted when the cache is full. A session that has been idle for this long can always be evicted. An
-   * active session that is older than this can be evicted only for a new session with more partitions.
+   * Time threshold for evicting sessions from a full cache. A session can be evicted in two cases:
+   * - It has been idle for this long.
+   * - It has been in use for this long, and the new session has more partitions.
    */
   readonly evictionMs: number;
   /** Maximum number of partitions in a session. A larger session is deleted, and its client sends full fetch requests again. */
@@ -87,7 +88,7 @@ function keyOf(at: { readonly topic: string; readonly topicId: Uuid; readonly pa
 interface CachedPartition {
   readonly key: string;
   target: FetchTarget;
-  /** High watermark in the last response. -1 after an error, so that the next response contains the partition. */
+  /** High watermark sent in the last response. Reset to -1 after an error, so that the partition counts as changed in the next one. */
   highWatermark: number;
   logStartOffset: number;
 }
@@ -205,8 +206,9 @@ export class FetchSessions {
   }
 
   /**
-   * Evicts a session to make room for a new one with `size` partitions. Returns false if no session can be evicted. Prefers a session that
-   * has been idle for `evictionMs`. Otherwise the evicted session must be older than `evictionMs` and smaller than the new one.
+   * Evicts one session to make room for a new session with `size` partitions. Returns false if no session qualifies.
+   * - First choice: a session that has been idle for `evictionMs`.
+   * - Second choice: a session that has been in use for `evictionMs` and has fewer than `size` partitions.
    */
   #evictFor(size: number): boolean {
     const { evictionMs } = this.#limits;

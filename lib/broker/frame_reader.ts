@@ -24,8 +24,8 @@ export interface FrameSink extends ByteReader {
   /** Receives a complete frame. The receiver must release the frame once. */
   onFrame(frame: Piece): void;
   /**
-   * Returns whether to stop reading. Called between frames and when the API key of a frame is known, before memory is reserved for the
-   * frame. The unread bytes are kept until `FrameReader.proceed`.
+   * Returns true to pause the reader, which then buffers its input until `FrameReader.proceed` is called. The reader calls this between
+   * frames, and again after reading a frame's API key, before it allocates the frame's buffer.
    */
   shouldStop(): boolean;
 }
@@ -39,8 +39,8 @@ export class FrameReader {
   /** Buffer that collects a frame's length prefix and API key if they are split across chunks. */
   readonly #head = new Uint8Array(HEAD_BYTES);
   /**
-   * Number of bytes in the frame's head (length prefix and API key) that have arrived, from 0 to 6. Drops back to 4 when the body is read,
-   * because the API key is then counted as part of the body.
+   * Number of bytes received of the frame's 4-byte length prefix and 2-byte API key. The API key belongs to the frame's body, so this drops
+   * from 6 to 4 once the key is copied there.
    */
   #headFilled = 0;
   /** Length of the frame that is arriving, or -1 between frames. */
@@ -92,7 +92,7 @@ export class FrameReader {
     if (used < chunk.length && !this.#closed) this.#backlog.push(this.#copy(chunk.subarray(used)));
   }
 
-  /** Processes the backlog until `shouldStop` returns true. @throws the same errors as `push`. */
+  /** Processes the bytes buffered during a pause, until `shouldStop` returns true again. @throws the same errors as `push`. */
   proceed(): void {
     while (this.#backlog.length > 0 && !this.#sink.shouldStop()) {
       const piece = this.#backlog[0]!;
@@ -107,7 +107,7 @@ export class FrameReader {
     }
   }
 
-  /** Releases the backlog and the incomplete frame. */
+  /** Closes the reader and releases all buffered bytes, including any incomplete frame. */
   close(): void {
     this.#closed = true;
     for (const piece of this.#backlog) {

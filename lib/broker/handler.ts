@@ -17,8 +17,8 @@ export interface ConnectionInfo {
   /** Name of the listener that accepted the connection. */
   readonly listener: string;
   /**
-   * On a forwarding listener (`forwarding.listeners`): id of the node that the client is connected to and sees as the only broker. Null on
-   * other listeners.
+   * Id of the node that the client is connected to, if the client uses a forwarding listener (`forwarding.listeners`). Otherwise null. Such
+   * a client sees that node as the only broker.
    */
   readonly gateway: NodeId | null;
   /** Whether the client is connected to another node, which forwards its requests to this one. */
@@ -51,8 +51,8 @@ export interface RequestContext {
   /** True after the connection has closed. */
   readonly isGone: boolean;
   /**
-   * Calls `fire` once if a waiting request must respond early, because the connection has closed or the forwarding node needs the response
-   * now. If that is already the case, calls `fire` immediately.
+   * Registers a callback that runs once when the handler should stop waiting: the connection has closed, or the node that forwarded the
+   * request needs the response now. Runs the callback immediately if that has already happened.
    */
   whenGone(fire: () => void): { cancel(): void };
   /** Closes the connection. This is how a request without a response (acks=0) reports an error. */
@@ -78,8 +78,8 @@ export interface Handler<Request, Response> {
   budgetMs?(request: Request): number;
   handle(request: Request, context: RequestContext): Response | typeof NO_REPLY | Promise<Response | typeof NO_REPLY>;
   /**
-   * Returns the response to an unsupported version, encoded in version 0. Only ApiVersions has such a response (KIP-511). For all other
-   * APIs the connection is closed, because the client could not decode a response.
+   * Returns the response to send, in version 0, if the request's version is unsupported. Only ApiVersions implements this (KIP-511). For
+   * other APIs, an unsupported version closes the connection.
    */
   unsupportedVersion?(): Response;
   /** Returns a response with `error` for every item of the request. Used for exceptions and timeouts. */
@@ -107,8 +107,6 @@ export function refusingHandler<Request, Response>(
   };
 }
 
-/**
- * A handler of any API, for the router's table. The router decodes each request with the handler's own `api`, so the types always match.
- */
+/** A handler with its request and response types erased. Safe, because the router decodes each request with that handler's `api`. */
 // deno-lint-ignore no-explicit-any -- no other type is compatible with all handlers
 export type AnyHandler = Handler<any, any>;

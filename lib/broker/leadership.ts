@@ -1,6 +1,6 @@
 /**
- * Prevents stale reads by checking after a read that this broker is still the leader. A paused or isolated broker may not know that it has
- * been replaced. The check uses the read lease, a time-limited guarantee that no other broker takes over (`controller/read_lease.ts`).
+ * Prevents stale reads. A paused or isolated broker may have lost leadership without noticing, so it rechecks leadership after each read.
+ * The check relies on the read lease: while the lease is valid, no other broker can become the leader (`controller/read_lease.ts`).
  */
 import type { Partition } from "../replication/types.ts";
 import type { RequestContext } from "./handler.ts";
@@ -17,9 +17,9 @@ export const leadershipOf = (partition: Partition): Leadership => ({ partition, 
 const continues = ({ partition, leaderEpoch }: Leadership): boolean => partition.isLeader && partition.leaderEpoch === leaderEpoch;
 
 /**
- * Returns a function that checks whether this broker still leads a partition that it has read. Call this right before responding, and
- * answer NOT_LEADER_OR_FOLLOWER where the check fails. If the read lease has expired, first waits up to two seconds for its renewal, so
- * that short pauses cause no errors.
+ * Rechecks leadership of the partitions in `read`. Call this right before responding. If the leader's read lease has expired, waits up to
+ * two seconds for a renewal, so that short pauses cause no errors.
+ * @returns a predicate that is true for each partition that this broker still leads. Answer NOT_LEADER_OR_FOLLOWER for the rest.
  */
 export async function confirmLeadership(
   read: readonly Leadership[],

@@ -32,8 +32,8 @@ export interface BrokerLimits {
   readonly frameWindowMs: number;
   readonly frameBytesPerWindowMin: number;
   /**
-   * Period for detecting a slow client whose incomplete request holds memory that other connections wait for. The client is disconnected if
-   * it sends fewer than `turnBytesMin` bytes in one period. This rule is stricter than that of `frameWindowMs`.
+   * While other connections are waiting for memory, a client with an incomplete request must send at least `turnBytesMin` bytes in each
+   * period of this length. Otherwise it is disconnected. This is a stricter version of the `frameWindowMs` rule.
    */
   readonly turnMs: number;
   readonly turnBytesMin: number;

@@ -152,8 +152,8 @@ export class KafkaServer {
   }
 
   /**
-   * Closes all connections and refuses new ones until `acceptClients` is called with the same reason. This makes clients switch to other
-   * brokers while this one cannot respond or has outdated metadata.
+   * Closes all client connections and refuses new ones, so that clients switch to other brokers. Used while this broker cannot respond or
+   * has stale metadata. To undo this, call `acceptClients` with the same `why`.
    */
   refuseClients(why: string): void {
     this.#refusals.add(why);
@@ -174,8 +174,8 @@ export class KafkaServer {
   }
 
   /**
-   * Disconnects clients without interrupting a request. Stops accepting connections, and closes each open connection the next time that it
-   * finishes all its requests. Resolves when all connections are closed, or at the deadline.
+   * Disconnects clients gracefully. Stops accepting connections, and closes each open connection once it next finishes answering its
+   * requests. Resolves when all connections are closed, or at the deadline.
    */
   async release(deadline: Deadline): Promise<void> {
     this.#refuseAll();

@@ -1,6 +1,6 @@
 /**
- * Logs and counts connections that were refused or closed because of the client. Writes a limited number of lines per kind of event and
- * period, so that clients cannot fill the log. The number of suppressed lines is logged later.
+ * Logs and counts connections that were refused or closed because of the client. Each kind of event is rate-limited, so that clients cannot
+ * flood the log. A later line reports how many lines were suppressed.
  */
 import type { Address, Clock } from "../io/mod.ts";
 import { logOf, type Properties } from "../telemetry/mod.ts";
@@ -45,8 +45,8 @@ export class PeerLog {
   }
 
   /**
-   * Counts an event and logs it, unless there were too many log lines.
-   * @param text action of the broker, for example `Closed a connection`.
+   * Counts an event, and logs it unless the log rate limit is reached.
+   * @param text the log message, for example `Closed a connection`.
    */
   log(event: PeerEvent, peer: Address, text: string, cause: string): void {
     this.#counts.set(event, (this.#counts.get(event) ?? 0) + 1);

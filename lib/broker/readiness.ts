@@ -22,7 +22,7 @@ export interface Unready {
   readonly message: string;
 }
 
-/** A node without a known Raft leader is still ready for this long, because it can serve clients during a normal election. */
+/** How long a node stays ready without a known Raft leader. Long enough that a normal election does not make the node unready. */
 const ELECTION_MS = 5_000;
 
 export class Readiness {

@@ -13,7 +13,7 @@ export interface ReplySlot {
    * @param leases references to the buffers of `chunks`, released after sending. The chunks must not change until then.
    */
   answer(chunks: readonly Uint8Array[], leases: readonly Lease[]): void;
-  /** Gives up the position, for requests without a reply (acks=0). */
+  /** Completes the request without sending a reply (acks=0), so that later replies can be sent. */
   skip(): void;
 }
 
@@ -32,7 +32,7 @@ export class ReplyWriter {
   sentBytes = 0;
 
   /**
-   * @param total counter of unsent bytes that all connections share. This writer keeps its part up to date.
+   * @param total count of unsent bytes, shared by all connections. This writer adds and subtracts its own bytes.
    * @param onProgress called when the number of unanswered requests or unsent bytes drops.
    */
   constructor(socket: Socket, scratch: Uint8Array, total: UnsentTotal, onProgress: () => void) {
@@ -92,7 +92,7 @@ export class ReplyWriter {
     this.#first = this.#last = null;
   }
 
-  /** Called by a slot that was answered or skipped. @internal */
+  /** Called by a `Slot` once its request has a reply or needs none. Schedules sending of the replies that are now ready. @internal */
   settled(slot: Slot): void {
     this.#open--;
     if (this.#closed) {

@@ -26,7 +26,7 @@ import { type WaitingProducer, WaitingProducers } from "./waiting_producers.ts";
 
 /** Upper limit for timeouts that clients choose. */
 const BUDGET_MS_MAX = 3_600_000;
-/** Time after a request's deadline at which the router responds with an error, if the handler has not responded. */
+/** Grace period after a request's deadline. If the handler has not responded by then, the router responds with an error. */
 const GRACE_MS = 1_000;
 /** Exit code after a broken invariant (EX_SOFTWARE). */
 const EXIT_SOFTWARE = 70;
@@ -184,7 +184,7 @@ class ActiveRequest implements RequestContext {
   readonly connection: ConnectionInfo;
   readonly services: Services;
   readonly #slot: ReplySlot;
-  /** Buffer references to release when the response has been sent. Empty once the reply writer has taken them over. */
+  /** References that keep the response's buffers allocated until it is sent. Handed to the reply writer together with the response. */
   #held: Lease[] = [];
   /** True after the request was answered. A later result of the handler is ignored. */
   #isAnswered = false;

@@ -20,7 +20,7 @@ export interface Services {
   readonly nodeId: NodeId;
   /** Current broker settings. Their values can change while the broker runs. */
   readonly settings: BrokerSettings;
-  /** The same settings with their sources, for DescribeConfigs. */
+  /** The broker settings together with the source of each value, for DescribeConfigs. */
   readonly nodeSettings: NodeSettings;
   readonly controller: Controller;
   readonly partitions: Partitions;

@@ -32,7 +32,7 @@ export function settingsOf(type: ConfigResourceType, name: string, services: Ser
   }
 }
 
-/** Returns the dynamic cluster-wide broker defaults. Omits settings without such a default, and ignores this broker's overrides. */
+/** Returns the dynamic config values that were set for all brokers, ignoring any overrides for this broker. */
 function defaultsOfAll(rows: readonly ConfigRow[]): ConfigRow[] {
   return rows.flatMap((row) => {
     const ofAll = row.synonyms.find(({ source }) => source === "dynamic-default-broker");

@@ -1,15 +1,16 @@
 /**
- * Tracks brokers that have just stopped or failed, so that Metadata responses keep listing them briefly. This works around a delay in
- * librdkafka 2: if one response both removes a broker and moves its partitions, the client ignores the new leaders and waits 250 ms before
- * it requests metadata again.
+ * Tracks recently stopped or failed brokers, so that Metadata responses can list them a little longer.
+ *
+ * This is a workaround for librdkafka 2. If a single response removes a broker and also moves its partitions, librdkafka ignores the new
+ * leaders and waits 250 ms before it refreshes the metadata.
  */
 import type { Controller } from "../controller/types.ts";
 import type { Clock } from "../io/io.ts";
 import type { MetadataImage } from "../state/mod.ts";
 
 /**
- * Time for which a stopped broker is still listed. It can be short, because clients request the metadata as soon as they lose their
- * connection.
+ * How long Metadata responses keep listing a stopped broker. A short time is enough, because clients refresh their metadata as soon as they
+ * are disconnected.
  */
 const LISTED_MS = 1_000;
 

@@ -1,6 +1,6 @@
 /**
- * Asks the transaction coordinator to add a partition to a transaction when the transaction's first batch arrives there (KIP-890). Older
- * producers send AddPartitionsToTxn themselves, so for them this node only verifies that the partition was added.
+ * Adds a partition to a transaction when the partition receives that transaction's first batch (KIP-890). Older producers add partitions
+ * themselves with AddPartitionsToTxn. For them, this node only checks with the coordinator that they did.
  */
 import type { Controller } from "../controller/types.ts";
 import { type TransactionCoordinator, TRANSACTIONS_TOPIC } from "../coordinator/mod.ts";
@@ -29,7 +29,7 @@ export class TransactionPartitions {
   readonly #nodeId: NodeId;
   readonly #controller: Pick<Controller, "image">;
   readonly #transactions: TransactionCoordinator;
-  /** Null on a single node. */
+  /** Sends requests to transaction coordinators on other nodes. Null in a single-node cluster. */
   readonly #requests: NodeRequests | null;
 
   constructor(nodeId: NodeId, controller: Pick<Controller, "image">, transactions: TransactionCoordinator, requests: NodeRequests | null) {
@@ -40,8 +40,8 @@ export class TransactionPartitions {
   }
 
   /**
-   * Adds the partitions to the producer's transaction, or checks that they belong to it. Waits until the producer's previous transaction
-   * has ended. Returns NONE or the error.
+   * Adds the partitions to the producer's transaction. For older producers, only verifies that they were already added. If the producer's
+   * previous transaction is still completing, waits for it first. Returns NONE on success.
    */
   async join(joining: Joining, deadline: Deadline): Promise<KafkaErrorName> {
     const { topics } = this.#controller.image;

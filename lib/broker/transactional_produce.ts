@@ -1,6 +1,6 @@
 /**
- * Adds the partitions of a transactional Produce request to the transaction before the records are appended (KIP-890). Later transactional
- * requests on the same connection wait meanwhile, so that records stay in order.
+ * Handles transactional Produce requests: adds their partitions to the transaction, then appends the records (KIP-890). Each connection's
+ * transactional requests go through these steps one at a time, so that records stay in order.
  */
 import type { KafkaErrorName, ProduceRequest, ProduceResponse } from "../protocol/mod.ts";
 import { isTransactional, readBatchHeader, wholeBatchAt, ZERO_UUID } from "../protocol/mod.ts";
@@ -8,9 +8,9 @@ import type { Partition } from "../replication/types.ts";
 import type { TransactionJoin } from "../replication/types.ts";
 import type { ConnectionInfo, NO_REPLY, RequestContext } from "./handler.ts";
 
-/** First version of Produce whose clients get a new epoch for each transaction (KIP-890). */
+/** First Produce version in which the producer epoch is bumped for every transaction (KIP-890). */
 export const NEW_EPOCHS_SINCE = 12;
-/** First version of Produce whose clients know TRANSACTION_ABORTABLE. */
+/** First Produce version that supports the error TRANSACTION_ABORTABLE. */
 const ABORTABLE_SINCE = 11;
 
 /** Outcome of adding a request's partitions to the transaction. `refused` has the error of each partition that could not be added. */
@@ -23,8 +23,8 @@ type Response = ProduceResponse | typeof NO_REPLY;
 
 const NO_JOINS: Joins = { joined: new Map(), refused: new Map() };
 /**
- * For each connection: a promise that resolves when its last pending transactional Produce request has been appended. The next such request
- * waits for this promise, to keep the order.
+ * Keeps transactional Produce requests in order. Maps each connection to a promise that resolves once its latest transactional request has
+ * been appended. The next request waits for that promise.
  */
 const appending = new WeakMap<ConnectionInfo, Promise<void>>();
 
@@ -98,7 +98,7 @@ interface Producer {
   readonly partitions: Partition[];
 }
 
-/** Returns the request's partitions that are not in the transaction yet, grouped by producer. Usually there is only one producer. */
+/** Returns the partitions that still have to be added to a transaction, grouped by producer. A request usually has only one producer. */
 function producersToJoin(request: ProduceRequest, context: RequestContext): ReadonlyMap<string, Producer> {
   const producers = new Map<string, Producer>();
   for (const { partition, producerId, producerEpoch } of partitionsOf(request, context)) {
@@ -111,7 +111,7 @@ function producersToJoin(request: ProduceRequest, context: RequestContext): Read
   return producers;
 }
 
-/** Yields the partitions of this node for which the request has transactional records. */
+/** Yields each local partition to which the request writes transactional records. */
 function* partitionsOf({ topicData }: ProduceRequest, { services, apiVersion }: RequestContext) {
   for (const { name, topicId, partitionData } of topicData) {
     for (const { index, records } of partitionData) {
@@ -129,7 +129,7 @@ function isInTransaction(records: Uint8Array | null): boolean {
   return records !== null && wholeBatchAt(records, 0) > 0 && isTransactional(readBatchHeader(records));
 }
 
-/** Converts an error of the transaction coordinator to one that the producer of a Produce request can handle. */
+/** Maps a transaction coordinator error to an error that clients expect in a Produce response. */
 function errorFor(error: KafkaErrorName, apiVersion: number): KafkaErrorName {
   switch (error) {
     case "CONCURRENT_TRANSACTIONS":

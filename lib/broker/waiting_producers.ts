@@ -29,7 +29,7 @@ export class WaitingProducers {
     return true;
   }
 
-  /** Makes all producers wait until `resume`, while other nodes take over the partitions of this one. */
+  /** Blocks all producers until `resume` is called. Used while this node hands its partitions over to other nodes. */
   hold(): void {
     this.#isHeld = true;
   }

@@ -16,7 +16,7 @@ export async function confirm({ host, common }: Context, what: string): Promise<
   if (!/^y(?:es)?$/i.test(answer?.trim() ?? "")) throw new CommandFailed("Nothing was changed: the answer was not yes");
 }
 
-/** Returns `2 topics: a, b`, with at most ten names. */
+/** Formats a count and a list of names, such as `2 topics: a, b`. Shows at most ten names. */
 export function listed(noun: string, names: readonly string[]): string {
   const shown = names.length > NAMES_SHOWN
     ? `${names.slice(0, NAMES_SHOWN).join(", ")} and ${names.length - NAMES_SHOWN} more`

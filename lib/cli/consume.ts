@@ -183,7 +183,8 @@ async function hasFinalAssignment(
 const WAIT_MS = 250;
 
 /**
- * Reads and prints records until the stop offsets or the count are reached, or the user presses Ctrl-C. Calls `between` after each batch.
+ * Prints records until it reaches the stop offsets, has printed `reading.count` records, or is interrupted by Ctrl-C.
+ * @param between called between polls.
  */
 async function read(
   context: Context,

@@ -74,7 +74,7 @@ export async function listData(io: Io, directory: string, timeoutMs: number): Pr
   };
 }
 
-/** Returns the start of a small file, after its checksum. */
+/** Returns up to `META_BYTES_MAX` bytes from the start of a file as text, skipping the leading checksum. */
 async function head(io: Io, path: string, deadline: Parameters<Io["disk"]["list"]>[1]): Promise<string> {
   const file = await io.disk.open(path, { mode: "read" }, deadline);
   try {
@@ -85,7 +85,7 @@ async function head(io: Io, path: string, deadline: Parameters<Io["disk"]["list"
   }
 }
 
-/** Returns the part of a checkpoint before the partitions. */
+/** Parses the header fields of a checkpoint's JSON text, ignoring the list of partition logs that follows them. */
 function checkpointHead(text: string): unknown {
   return JSON.parse(`${text.slice(0, text.indexOf(',"logs":['))}}`) as unknown;
 }

@@ -98,7 +98,7 @@ async function writeNew({ host }: Context, path: string, bytes: Uint8Array): Pro
   }
 }
 
-/** Adds the responses of the HTTP API to `texts`. Omits records and all paths that contain a topic or group name. */
+/** Queries the broker's HTTP API and adds the responses to `texts`. Skips endpoints for records and for individual topics or groups. */
 async function askNode({ host }: Context, admin: string, waitMs: number, texts: Map<string, string>, problems: string[]): Promise<void> {
   const base = (/^https?:\/\//.test(admin) ? admin : `http://${admin}`).replace(/\/+$/, "");
   const get = async (path: string): Promise<string | null> => {

@@ -141,7 +141,7 @@ export function flagsOf(command: Pick<Command, "flags" | "connects" | "destroys"
   };
 }
 
-/** Values of the common flags, which `flagsOf` adds to those that a command declares. */
+/** Parsed values of the flags that commands share, such as --json and --bootstrap. */
 export type CommonValues = FlagValues<
   typeof COMMON_FLAGS & typeof CONNECT_FLAGS & typeof YES_FLAG & { json: { type: "boolean"; help: "" } }
 >;

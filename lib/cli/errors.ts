@@ -53,7 +53,7 @@ export function endOf(error: unknown, bootstrap: string): End {
   };
 }
 
-/** Returns the message for a missing permission in Deno, with the flags that grant all permissions that Barnabas needs. */
+/** Returns the error message for a missing Deno permission. The message lists the `deno run` flags that Barnabas needs. */
 function missingPermission(error: Error): string {
   const [cause] = error.message.split(", run again");
   return `${cause}. Run Barnabas with "deno run ${DENO_PERMISSIONS}"`;

@@ -48,7 +48,7 @@ function defaultUrl(listener: string | undefined): string {
   return adminUrl(parsed.value);
 }
 
-/** Returns the reasons why the broker is not ready; empty if it is ready. */
+/** Queries `/readyz` and returns the reasons why the broker is not ready. An empty list means that it is ready. */
 async function byHttp({ host }: Context, url: string, timeoutMs: number): Promise<readonly string[]> {
   if (!/^https?:\/\/./.test(url)) throw new UsageError(`Invalid "--url ${url}": write http://HOST:PORT`);
   const address = `${url.replace(/\/+$/, "")}/readyz`;

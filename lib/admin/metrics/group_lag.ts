@@ -12,8 +12,8 @@ export interface GroupLagRow {
 const ANSWER_MS = 1_000;
 
 /**
- * Returns the lag of each group on each topic, up to `metrics.group.lag.max` values. `omitted` counts the values that are missing because
- * of that limit, a timeout or an unknown end offset. A group that was not examined at all adds one to `omitted`.
+ * Returns the lag per group and topic, at most `metrics.group.lag.max` values.
+ * `omitted` counts the values left out because of that limit, a timeout or an unknown end offset. A skipped group counts as one value.
  */
 export async function groupLag(services: Services): Promise<{ readonly rows: readonly GroupLagRow[]; readonly omitted: number }> {
   const max = services.settings.metricsGroupLagMax;

@@ -7,7 +7,7 @@ export const BODY_BYTES_MAX = 1024 * 1024;
 
 const JSON_TYPE = /^application\/json\s*(?:;\s*charset\s*=\s*"?utf-?8"?\s*)?$/i;
 
-/** Middleware for operations with a body. */
+/** Middleware that rejects a request unless its body is valid JSON within the size limit. */
 export const jsonBody: MiddlewareHandler = async ({ req }, next) => {
   const type = req.header("content-type") ?? "";
   if (!JSON_TYPE.test(type)) {

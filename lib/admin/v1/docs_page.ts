@@ -227,7 +227,7 @@ function problems(): string {
 const escape = (text: string): string =>
   text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;").replaceAll('"', "&quot;").replaceAll("'", "&#39;");
 
-/** Escapes text and formats `code`. */
+/** Escapes text for HTML, and wraps anything between backticks in a `<code>` element. */
 const words = (text: string): string => escape(text).replaceAll(/`([^`]+)`/g, "<code>$1</code>");
 
 const STYLE = `

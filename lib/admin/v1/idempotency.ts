@@ -15,7 +15,7 @@ const KEPT_BYTES_MAX = 8 * 1024 * 1024;
 const KEPT_MS = 10 * 60_000;
 
 interface StoredResponse {
-  /** Method, path, query and body of the request. Detects different requests with the same key. */
+  /** Method, path, query and body of the request. Used to detect when a client reuses a key for a different request. */
   readonly fingerprint: string;
   readonly keptAt: number;
   /** Response for repeated requests. Null while the first request is in progress. */
@@ -33,7 +33,7 @@ export class IdempotencyKeys {
     this.#clock = clock;
   }
 
-  /** Must run after the body was checked and before the operation. */
+  /** Middleware that replays the stored response for a repeated key. Must run after the body check and before the route's handler. */
   readonly middleware: MiddlewareHandler = async (context, next) => {
     const { req } = context;
     const key = req.header("idempotency-key");

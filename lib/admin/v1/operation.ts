@@ -1,6 +1,6 @@
 /**
- * Declares an operation once: path, checks, documentation and handler. The whole request is checked before the handler runs, and each
- * handler has a deadline.
+ * Defines each HTTP operation in one place: its path, request schemas, documentation and handler. Requests are validated before the handler
+ * runs, and each handler has a deadline.
  */
 import { createRoute, OpenAPIHono, type RouteConfig, z } from "@hono/zod-openapi";
 import type { Deadline, Deadlines } from "../../io/mod.ts";

@@ -62,7 +62,7 @@ export const int64 = (description: string, example: number) =>
     `${description}. A string of digits beyond 2^53`,
     example,
   );
-/** Returns the schema of a 64-bit integer in a request body that must not be negative. */
+/** Returns the schema of a non-negative 64-bit integer in a request body. */
 export const unsignedInt64 = (description: string, example: number) =>
   int64(description, example).transform(int64FromJson).refine((value) => value >= 0, "at least 0");
 export const count = (description: string, example = 3) => field(z.int().min(0), description, example);

@@ -50,7 +50,7 @@ const STATUS: Readonly<Partial<Record<KafkaErrorName, number>>> = {
   KAFKA_STORAGE_ERROR: 507,
 };
 
-/** All Kafka errors with their own HTTP status, for the documentation page. */
+/** Names of the Kafka errors that are explicitly mapped to an HTTP status. The documentation page lists them. */
 export const KAFKA_PROBLEMS = Object.keys(STATUS) as readonly KafkaErrorName[];
 
 /** Seconds after which a client should retry. */

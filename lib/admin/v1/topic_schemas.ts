@@ -1,4 +1,4 @@
-/** Schemas of topics and partitions, with functions that read them from the metadata and the logs of this node. */
+/** Response schemas for topics and partitions, and functions that build these responses from this node's metadata and logs. */
 import { z } from "@hono/zod-openapi";
 import type { Services } from "../../broker/mod.ts";
 import { suggestion } from "../../config/mod.ts";
@@ -9,7 +9,7 @@ import { Refused } from "./status.ts";
 
 const nodeId = field(z.int().min(0), "Id of a node", 1);
 
-/** Accepts JSON numbers and booleans as values of settings. */
+/** Schema of a setting's value. Accepts a string, number or boolean, and converts it to a string. */
 const configValue = z.union([z.string().max(32_768), z.number(), z.boolean()]).transform(String)
   .openapi({
     type: ["string", "number", "boolean"],

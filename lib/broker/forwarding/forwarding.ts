@@ -14,8 +14,8 @@ import { type Leaders, splitOf, type TopicKey } from "./split.ts";
 
 export class Forwarding {
   /**
-   * True to forward requests on all listeners, not only on `forwarding.listeners`. Set during shutdown, once other nodes lead this node's
-   * partitions, so that connected clients do not get errors and back off.
+   * If true, every listener forwards requests, not only those in `forwarding.listeners`. Set during shutdown after this node has handed
+   * over its partitions, so that clients that are still connected get no errors.
    */
   isForAll = false;
   readonly #leaders: CurrentLeaders;
@@ -51,8 +51,8 @@ export class Forwarding {
 }
 
 /**
- * Looks up partition leaders and coordinators in this node's metadata. Falls back to this node if the leader is missing or unreachable, so
- * that the local handler responds with a retriable error.
+ * Looks up partition leaders and coordinators in the local metadata. If there is no reachable leader, returns this node, whose own handler
+ * then responds with a retriable error.
  */
 class CurrentLeaders implements Leaders {
   readonly own: NodeId;

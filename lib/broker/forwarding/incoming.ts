@@ -25,7 +25,7 @@ export class IncomingRequests implements PurposeHandler {
     network.handle(PURPOSE, this);
   }
 
-  /** Sets the router that executes the requests. Until then, they are refused, because this node is still starting. */
+  /** Starts executing forwarded requests with `router`. Requests that arrive before this call are refused. */
   serve(router: Router): void {
     this.#router = router;
   }
@@ -60,14 +60,11 @@ class Sender implements WaitingProducer {
   /** Forwarded requests by id. A request stays here until it has been answered and the memory of its response has been released. */
   readonly requests = new Map<number, ForwardedRequest>();
   /**
-   * Clients with requests in progress, by connection id. All requests of a client must share one `ConnectionInfo` object, because the
-   * per-client limit on fetch memory identifies the client by that object.
+   * Clients with requests in progress, by connection id. Each client's requests share one `info` object, because the fetch memory limit
+   * uses that object as its per-client key.
    */
   readonly clients = new Map<number, { readonly info: ConnectionInfo; requests: number }>();
-  /**
-   * Produce requests that wait because the disk is slower than the producers. Each function starts its request and returns true, or returns
-   * false if the request must wait longer.
-   */
+  /** Produce requests delayed by disk backpressure. Each entry is a function that tries to start a request and returns true on success. */
   readonly #delayed: (() => boolean)[] = [];
   readonly #early = new EarlyRequests();
 
@@ -190,8 +187,8 @@ class ForwardedRequest implements Origin {
   onDiskReady(): void {}
 
   /**
-   * Registers a pending reply. The response is sent to the forwarding node when all registered replies are complete. Most requests register
-   * one reply. An acks=0 Produce request adds a placeholder reply, which delays the response until the records are readable.
+   * Registers a pending reply. The forwarding node gets its response only when no reply is pending. An acks=0 Produce request registers an
+   * extra, empty reply to delay the response until its records are readable.
    */
   #open(): ReplySlot {
     this.replies.unanswered++;

@@ -12,7 +12,7 @@ import {
   string,
 } from "../../protocol/mod.ts";
 
-/** Name that identifies connections for forwarded client requests in the handshake between nodes. */
+/** Connection type that a node announces in the handshake when it opens a connection for forwarding client requests. */
 export const PURPOSE = "clients";
 
 const FORWARD_KEY = 10_030;
@@ -37,9 +37,7 @@ export const Forward = api(
       isGateway: bool,
       host: string,
       port: int32,
-      /**
-       * Raft index up to which the sender has applied the metadata. The receiver executes the request when it has applied this entry, too.
-       */
+      /** Raft index of the last metadata entry that the sender has applied. The receiver delays the request until it has caught up. */
       metadataIndex: int64,
       /** Time limit for the request: milliseconds until the sender's deadline. */
       budgetMs: int32,
@@ -56,8 +54,8 @@ export const Forward = api(
       /** The Kafka response, including its length and header. Null for acks=0, or if `problem` is set. */
       response: nullable(records),
       /**
-       * True if the forwarding node must send `Release` when it is done with the response. Until then, the responding node counts the
-       * response against its memory limits.
+       * True if the response still counts against the memory limits of the node that produced it. The forwarding node must then send
+       * `Release` when it no longer needs the response.
        */
       isCounted: bool,
       /** Why the client must be disconnected, or null. */
@@ -70,7 +68,7 @@ export const Forward = api(
 export const Proceed = message({ name: "PeerProceed", apiKey: PROCEED_KEY, versions, flexible: 0, fields: { id: int32 } });
 
 /**
- * Tells the node that produced a response to stop counting it against its memory limits. Sent when the client has received the response or
- * has disconnected. `Release` itself is not answered.
+ * Frees the memory that the receiving node still has reserved for a response. The forwarding node sends this message once its client has
+ * received the response or has disconnected. There is no reply.
  */
 export const Release = message({ name: "PeerRelease", apiKey: RELEASE_KEY, versions, flexible: 0, fields: { id: int32 } });

@@ -1,4 +1,4 @@
-/** Sends requests of this node's clients to other nodes, over one connection to each of them. */
+/** Forwards client requests to other nodes, using one connection per node. */
 import type { OutgoingConnection, PeerNetwork } from "../../controller/peers/mod.ts";
 import type { Controller } from "../../controller/types.ts";
 import { Closed, type Io, IoFailed, type Lease } from "../../io/mod.ts";
@@ -22,10 +22,7 @@ export type ForwardedBy = Pick<RequestContext, "apiVersion" | "clientId" | "dead
   readonly services: { readonly io: Io; readonly controller: Pick<Controller, "image"> };
 };
 
-/**
- * The part of a client request that one node is executing, either this node or another. If the request was not split, there is only one
- * part.
- */
+/** A request in progress on one node, local or remote. A client request that is split across several nodes has one part per node. */
 export interface RunningPart {
   /** The node's response. The promise rejects if it is unknown whether the request was executed. */
   readonly response: Promise<unknown>;
@@ -35,8 +32,8 @@ export interface RunningPart {
 
 const ID_MAX = 0x7fffffff;
 /**
- * API keys of JoinGroup and SyncGroup. These requests wait for other group members and cannot be answered early, so they fail when this
- * node stops.
+ * API keys of requests that wait for other group members: JoinGroup and SyncGroup. Unlike a fetch, they cannot return early, so they fail
+ * when this node stops.
  */
 const GROUP_WAITS: ReadonlySet<number> = new Set([JoinGroup.key, SyncGroup.key]);
 

@@ -8,7 +8,7 @@ import type { UnansweredAppends } from "../unanswered_appends.ts";
 import type { OutgoingRequests, RunningPart } from "./outgoing.ts";
 import type { AnyMessage, Leaders, Split } from "./split.ts";
 
-/** Returns a response with the error for every item of a request. */
+/** Builds a response that reports `error` for every item in `request`. */
 type Refuse = (request: AnyMessage, error: KafkaErrorName, message: string) => AnyMessage;
 
 export class PartRunner {
@@ -77,7 +77,7 @@ export class PartRunner {
   }
 }
 
-/** The context of a request, for the part that this node executes itself. */
+/** Request context for the local part of a request that was split across nodes. */
 class PartContext implements RequestContext {
   readonly connection: ConnectionInfo;
   readonly clientId: string | null;
@@ -110,8 +110,8 @@ class PartContext implements RequestContext {
   }
 
   /**
-   * Registers `fire`, which ends the wait of a delayed fetch. It runs when `proceed` is called: after another leader has responded, or
-   * after the client has disconnected.
+   * Registers a callback that makes a delayed fetch respond early. The callback runs when another node has answered its part of the fetch,
+   * or when the client disconnects.
    */
   whenGone(fire: () => void): { cancel(): void } {
     if (this.#isUrgent) fire();

@@ -51,7 +51,7 @@ export interface TopicKey {
   readonly topicId: Uuid;
 }
 
-/** A request or response of any API. The functions below know the names of its fields. */
+/** A request or response of any API. Untyped, because this file accesses the fields by name. */
 // deno-lint-ignore no-explicit-any -- the fields of 14 APIs have different types
 export type AnyMessage = any;
 

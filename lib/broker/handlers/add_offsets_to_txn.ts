@@ -1,4 +1,4 @@
-/** AddOffsetsToTxn, versions 0-4: adds the offsets of a group to a transaction, before TxnOffsetCommit commits them (KIP-98). */
+/** AddOffsetsToTxn, versions 0-4: adds a consumer group to a transaction. Producers send it before TxnOffsetCommit (KIP-98). */
 import { AddOffsetsToTxn, type AddOffsetsToTxnRequest, type AddOffsetsToTxnResponse, errorCode } from "../../protocol/mod.ts";
 import { OFFSETS_TOPIC } from "../../coordinator/mod.ts";
 import { handler } from "../handler.ts";

@@ -16,7 +16,7 @@ const SOFTWARE = /^[a-zA-Z0-9](?:[a-zA-Z0-9.-]*[a-zA-Z0-9])?$/;
 /** First version of the request that contains the name and version of the client's software. */
 const SOFTWARE_SINCE = 3;
 
-/** First version whose clients accept 0 as the minimum level of a feature (KIP-1022). */
+/** First ApiVersions version in which a feature's minimum level may be 0 (KIP-1022). */
 const LEVEL_0_SINCE = 4;
 
 /** Creates the ApiVersions handler. @param handlers returns all handlers. Called lazily, because the list includes this handler. */

@@ -1,7 +1,7 @@
 /**
- * DescribeQuorum, versions 0-2: the state of the metadata's Raft group (KIP-595).
- * - Every broker answers with the state that the leader knows, because only the leader knows the progress of the followers.
- * - Only partition 0 of `__cluster_metadata` exists. As in Kafka, a request with any other partition gets an error for all its partitions.
+ * DescribeQuorum, versions 0-2: the state of the metadata quorum (KIP-595).
+ * - Every broker reports the Raft leader's view, because only the leader tracks the progress of the followers.
+ * - Only partition 0 of `__cluster_metadata` exists. As in Kafka, naming any other partition fails every partition in the request.
  * - Offsets are Raft indexes. The log end offset is the index after the last entry.
  * - Directory ids (v2, KIP-853) are zero, because a node has only one directory.
  */
@@ -18,7 +18,7 @@ import { handler, type RequestContext } from "../handler.ts";
 
 type PartitionRow = DescribeQuorumResponse["topics"][number]["partitions"][number];
 
-/** Value reported as the log end offset and timestamps of a voter that has not responded to the leader yet. */
+/** Placeholder for a voter's log end offset and timestamps, used until the voter first responds to the leader. */
 const UNKNOWN = -1;
 const METADATA_TOPIC = "__cluster_metadata";
 

@@ -116,8 +116,8 @@ export function sessionRequest(request: FetchRequest, byId: boolean): SessionReq
 interface Resolved {
   readonly candidates: readonly FetchCandidate[];
   /**
-   * Error results for the requested partitions that this node does not host. These errors do not make the fetch respond early: it still
-   * waits for records in the other partitions.
+   * Errors for requested partitions that this node does not host. Despite these errors, the fetch waits for records in its other
+   * partitions.
    */
   readonly unknown: readonly FetchRow[];
 }
@@ -164,7 +164,7 @@ async function fetchRecords(request: FetchRequest, candidates: readonly FetchCan
   return read(candidates, reader, maxBytes, until, context);
 }
 
-/** Rechecks leadership after the read. Partitions that this broker may no longer lead get NOT_LEADER_OR_FOLLOWER instead of records. */
+/** Rechecks leadership after the read. Replaces a partition's records with NOT_LEADER_OR_FOLLOWER if leadership cannot be confirmed. */
 async function confirmed(rows: readonly FetchRow[], context: RequestContext): Promise<readonly FetchRow[]> {
   const isStillLed = await confirmLeadership(rows.flatMap(({ led }) => led ?? []), context);
   return rows.map((row) => row.led === null || isStillLed(row.led) ? row : errorRow(row.target, "NOT_LEADER_OR_FOLLOWER"));

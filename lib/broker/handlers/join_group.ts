@@ -12,7 +12,7 @@ import { handler } from "../handler.ts";
 const KNOWN_MEMBER_ID_SINCE = 4;
 const NULLABLE_PROTOCOL_SINCE = 7;
 const SKIP_ASSIGNMENT_SINCE = 9;
-/** A request may take this much longer than the rebalance timeout, because the coordinator responds only after the rebalance. */
+/** Added to the rebalance timeout to get the request's time limit, because the coordinator responds only when the rebalance ends. */
 const GRACE_MS = 10_000;
 const BUDGET_MS_MIN = 30_000;
 

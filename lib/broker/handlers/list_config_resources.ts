@@ -1,8 +1,8 @@
 /**
- * ListConfigResources, versions 0-1: the resources that have configs (KIP-1142).
- * - v0 is ListClientMetricsResources and returns only client metrics subscriptions. In v1, an empty list of types means all.
- * - Lists all topics and brokers. Lists groups and client metrics subscriptions only if configs were set for them. For unsupported types,
- *   the error is UNSUPPORTED_VERSION, as in Kafka.
+ * ListConfigResources, versions 0-1: lists the resources that have configs (KIP-1142).
+ * - v0 is called ListClientMetricsResources and lists only client metrics subscriptions.
+ * - v1 filters by resource type. An empty filter means all types. An unsupported type gets UNSUPPORTED_VERSION, as in Kafka.
+ * - Topics and brokers are always listed. Groups and client metrics subscriptions are listed only if they have configs of their own.
  */
 import { errorCode, ListConfigResources, type ListConfigResourcesRequest, type ListConfigResourcesResponse } from "../../protocol/mod.ts";
 import type { ConfigResourceType, MetadataImage } from "../../state/mod.ts";

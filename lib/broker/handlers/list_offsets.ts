@@ -23,7 +23,7 @@ import { confirmLeadership, leadershipOf } from "../leadership.ts";
 import { missingPartition } from "../missing_partition.ts";
 import { EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING_UPLOAD, LATEST, LATEST_TIERED, MAX_TIMESTAMP, offsetAt } from "../offset_lookup.ts";
 
-/** First version of ListOffsets that supports each special timestamp. */
+/** Maps each special timestamp to the first ListOffsets version that supports it. */
 const SINCE: ReadonlyMap<Int64, number> = new Map([
   [LATEST, 1],
   [EARLIEST, 1],

@@ -90,7 +90,7 @@ function response(
 interface Visible {
   /** Ids of the brokers that the client can reach, directly or through a node that forwards its requests. */
   readonly reachable: ReadonlySet<number>;
-  /** Id of the broker that appears as the leader of all partitions. Null if the client sees the actual leaders. */
+  /** On a forwarding listener, the id of the only broker that the client sees, shown as the leader of every partition. Otherwise null. */
   readonly only: number | null;
 }
 

@@ -63,8 +63,8 @@ interface Resolved {
 }
 
 /**
- * Looks up a requested topic. Returns its name and id, the requested partitions that exist (`known`), and the error for those that do not
- * (`missing`).
+ * Looks up a requested topic. In the result, `known` lists the requested partitions that exist, and `missing` is the error to report for
+ * the rest.
  */
 function resolve(topic: TopicRequest, { services, apiVersion }: RequestContext) {
   const byId = apiVersion >= TOPIC_IDS_SINCE;

@@ -1,7 +1,9 @@
 /**
- * OffsetForLeaderEpoch, versions 2-4: the end offset of a leader epoch. Consumers and followers use it to detect a diverging log. Returns
- * the largest known epoch that is not above the requested epoch, and its end offset. Both are -1 if the requested epoch is newer than the
- * current epoch (KIP-101, KIP-279, KIP-320). Nodes that do not lead the partition return an error.
+ * OffsetForLeaderEpoch, versions 2-4: returns the end offset of a leader epoch, so that clients can detect log truncation.
+ * - If the requested epoch is not in the log, the response describes the closest earlier epoch.
+ * - If the requested epoch is newer than the current one, the returned epoch and offset are -1.
+ * - Only the partition's leader answers. Other nodes return an error.
+ * Source: KIP-101, KIP-279, KIP-320.
  */
 import {
   errorCode,

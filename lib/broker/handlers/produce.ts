@@ -28,7 +28,7 @@ type Topic = ProduceRequest["topicData"][number];
 type TopicResponse = ProduceResponse["responses"][number];
 type PartitionResponse = TopicResponse["partitionResponses"][number];
 
-/** The response for one partition. The error fields are mutable, because an append can still fail while it waits to be acknowledged. */
+/** The response for one partition. The error fields are mutable, because the write can still fail after this object is created. */
 interface Row extends PartitionResponse {
   errorCode: number;
   errorMessage: string | null;
@@ -183,10 +183,7 @@ async function replyLater(
   return reply(responses, leaders, context);
 }
 
-/**
- * Waits until the appends of one Produce request are acknowledged, and records failures in the partition responses (`Row`). Uses one
- * promise for all partitions.
- */
+/** Waits until all appends of one Produce request are acknowledged. If an append fails, sets the error in that partition's response. */
 class PendingRows implements AcknowledgementWaiter {
   readonly #rows: Row[] = [];
   readonly #topics: Topic[] = [];

@@ -80,8 +80,8 @@ export const txnOffsetCommit = handler<TxnOffsetCommitRequest, TxnOffsetCommitRe
 });
 
 /**
- * Adds the group's `__consumer_offsets` partition to the transaction. Before v5, only verifies that the producer has added it. Returns the
- * error for the client, or NONE.
+ * Adds the group's `__consumer_offsets` partition to the transaction. Before v5, the producer adds the partition itself, and this function
+ * only verifies that. Returns the error for the client, or NONE.
  */
 async function join(
   { transactionalId, producerId: id, producerEpoch }: TxnOffsetCommitRequest,

@@ -3,7 +3,7 @@
 /** Ratio between two neighbouring bucket bounds. The error of a percentile is at most 0.5 %. */
 const STEP = 1.01;
 const LOG_STEP = Math.log(STEP);
-/** Range of the buckets. Durations outside of this range count in the first or last bucket. */
+/** Bounds of the histogram. Shorter durations are counted in the first bucket, and longer ones in the last. */
 const MIN_MS = 0.001;
 const MAX_MS = 3_600_000;
 const STEPS = Math.ceil(Math.log(MAX_MS / MIN_MS) / LOG_STEP) + 1;

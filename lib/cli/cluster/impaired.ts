@@ -1,4 +1,4 @@
-/** Finds partitions that are not fully replicated, and the replicas that could lead them. */
+/** Finds under-replicated and leaderless partitions, together with their eligible leader replicas. */
 import { DescribeTopicPartitions } from "../../protocol/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
 import type { Cluster, TopicView } from "../../client/mod.ts";

@@ -12,7 +12,7 @@ const LISTEN_MS = 5_000;
 
 const PURPOSES = ["kafka", "http", "peers"] as const;
 type Ports = Readonly<Record<(typeof PURPOSES)[number], number>>;
-/** Ports of the first node. Each further node uses ports that are higher by one. */
+/** Default ports of node 1. Node 2 adds 1 to each port, and node 3 adds 2. */
 const FIRST_PORTS: Ports = { kafka: 9092, http: 9644, peers: 9192 };
 
 export interface LocalNode {
@@ -24,7 +24,7 @@ export interface LocalNode {
 
 export const addressOf = (port: number): string => formatAddress(HOST, port);
 
-/** Returns whether the node has the ports that the documentation names. */
+/** Returns whether the node uses its default Kafka and HTTP ports. */
 export const hasUsualPorts = ({ id, ports }: LocalNode): boolean =>
   ports.kafka === FIRST_PORTS.kafka + id - 1 && ports.http === FIRST_PORTS.http + id - 1;
 
@@ -104,8 +104,8 @@ async function storedPorts(host: HostProcess, path: string): Promise<Ports | nul
 }
 
 /**
- * Finds a port for a node: `wanted`, or any free port if another program uses `wanted`. Listens on the port until `release` is called, so
- * that no other node gets it.
+ * Reserves the port `wanted`, or any free port if `wanted` is in use. Keeps the port bound until `release` is called, so that it is not
+ * chosen for another node.
  */
 async function freePort(io: Io, wanted: number): Promise<{ readonly port: number; release(): void }> {
   const listen = async (port: number) => {

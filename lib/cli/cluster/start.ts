@@ -102,7 +102,7 @@ async function runCluster(host: HostProcess, data: string): Promise<void> {
   host.exit(failed === null ? ExitCode.ok : ExitCode.failed);
 }
 
-/** Removes the pid file of an ended node, because the system may give its process id to another program. */
+/** Removes a node's pid file after its process has exited. A stale file could point to an unrelated process that reuses the pid. */
 async function removePidFile(io: Io, { path }: LocalNode): Promise<void> {
   try {
     await io.disk.removeFile(`${path}.pid`, io.deadlines.in("remove a pid file", LOCK_MS));

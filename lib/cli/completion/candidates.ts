@@ -62,7 +62,10 @@ interface Walked {
   readonly isRest: boolean;
 }
 
-/** Parses the words before the one being completed: collects the flags and counts the arguments. The last flag may lack its value. */
+/**
+ * Parses the command line up to the word being completed. Returns the flags, the number of arguments, and any flag that still needs a
+ * value.
+ */
 function walked(flags: Flags, words: readonly string[]): Walked {
   const byShort = new Map(Object.entries(flags).flatMap(([name, { short }]) => short === undefined ? [] : [[short, name] as const]));
   const given = new Map<string, string>();

@@ -27,8 +27,7 @@ export interface ShownGroup extends Omit<ListedGroup, "type"> {
 const OFFSETS_TOPIC = "__consumer_offsets";
 
 /**
- * Checks the error code of a group lookup. Returns true if there is no error, and false if the offsets topic does not exist yet, which
- * means that there are no groups.
+ * Returns true if a group lookup succeeded. Returns false if it failed only because the offsets topic has not been created yet.
  * @throws {Refused} for any other error.
  */
 function isThere(services: Services, groupId: string, error: KafkaErrorName): boolean {

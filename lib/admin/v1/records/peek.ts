@@ -26,8 +26,8 @@ export interface PeekedRecord {
   /** Whether the broker set the timestamp, not the producer. */
   readonly isAppendTime: boolean;
   /**
-   * Key, value and headers are views into the buffer of the batch. Copy them to keep them longer, because each view keeps the whole buffer
-   * in memory.
+   * Record key. Like the value and the headers, it points into the batch's buffer and keeps that whole buffer in memory. Copy it before
+   * storing it.
    */
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;

@@ -27,7 +27,7 @@ import { topicNamed } from "../topic_schemas.ts";
 
 const tag = "groups";
 const STATES = ["Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Stable", "Dead"] as const;
-/** Width to which partition numbers are padded with zeros in text sort keys, so that partition 2 sorts before 10. */
+/** Partition numbers in sort keys are zero-padded to this many digits, so that partition 2 sorts before partition 10. */
 const DIGITS = 10;
 
 const state = field(z.enum(STATES), "State of the group. Its members consume records only in `Stable`", "Stable");

@@ -10,7 +10,7 @@ import { PartitionView, partitionView } from "../topic_schemas.ts";
 
 const tag = "cluster";
 const PARTITIONS_AT_ONCE_MAX = 10_000;
-/** Width to which partition numbers are padded with zeros in text sort keys, so that partition 2 sorts before 10. */
+/** Partition numbers in sort keys are zero-padded to this many digits, so that partition 2 sorts before partition 10. */
 const DIGITS = 10;
 
 const UnderReplicatedPage = z.object({

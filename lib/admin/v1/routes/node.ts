@@ -8,7 +8,7 @@ import { nextCursor, pageByNumber, pageByText, pageQuery } from "../paging.ts";
 import { count, field, partitionIndex, text, topicName } from "../params.ts";
 
 const tag = "node";
-/** Width to which partition numbers are padded with zeros in text sort keys, so that partition 2 sorts before 10. */
+/** Partition numbers in sort keys are zero-padded to this many digits, so that partition 2 sorts before partition 10. */
 const DIGITS = 10;
 
 const LogDirs = z.object({

@@ -4,15 +4,13 @@
 export async function* untilInterrupted<T>(source: AsyncIterable<T>, signal: AbortSignal): AsyncIterable<T> {
   if (signal.aborted) return;
   const items = source[Symbol.asyncIterator]();
-  /**
-   * Resolves the pending wait for an item; called on abort. Used instead of `Promise.race` with a long-lived abort promise, which would
-   * keep every item in memory.
-   */
+  /** Ends the current wait for an item when the signal is aborted. */
   let waiting: ((next: null) => void) | null = null;
   const onAbort = () => waiting?.(null);
   signal.addEventListener("abort", onAbort, { once: true });
   try {
     while (true) {
+      // `Promise.race` with one long-lived abort promise would keep every item in memory.
       const next = await new Promise<IteratorResult<T> | null>((resolve, reject) => {
         waiting = resolve;
         items.next().then(resolve, reject);

@@ -1,4 +1,4 @@
-/** Detects a cluster that has lost the majority of its nodes, and names this cause when a command fails. */
+/** Checks whether a command failed because a majority of the cluster's nodes is down, and adds this cause to the error message. */
 import type { Context } from "./context.ts";
 import { type End, endOf, explained, isKafkaError } from "./errors.ts";
 import { CommandFailed, ExitCode } from "./exit.ts";

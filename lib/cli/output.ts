@@ -36,7 +36,7 @@ export class Output {
     return this.#options.quiet;
   }
 
-  /** Prints the result of the command: `value` with --json, otherwise the result of `text`. */
+  /** Prints the command's result. With --json, prints `value` as JSON. Otherwise prints the string that `text` returns. */
   async result(value: unknown, text: () => string): Promise<void> {
     await this.data(this.#options.json ? `${JSON.stringify(value, null, 2)}\n` : text());
   }
@@ -82,7 +82,7 @@ export class Output {
   }
 }
 
-/** Escapes control characters as `\x1b`, so that names from a cluster cannot control the terminal. */
+/** Escapes control characters (ESC becomes `\x1b`), so that text received from a cluster cannot inject terminal escape sequences. */
 export function visible(text: string): string {
   // deno-lint-ignore no-control-regex
   return text.replace(/[\x00-\x1f\x7f-\x9f]/g, (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`);

@@ -45,8 +45,9 @@ export async function endsOf(admin: AdminApi, partitions: readonly TopicPartitio
 const offsetOf = (row: PartitionOutcome<number | null> | undefined): number | null => row?.ok ? row.value : null;
 
 /**
- * Resolves `place` to an offset in each partition, clamped to the log's start and end. A time after the last record gives the end offset.
- * @param isolation isolation level for counting records if `place` is "the last N records".
+ * Returns the offset of `place` in each partition, clamped to the log's start and end offsets. A timestamp after the last record resolves
+ * to the end offset.
+ * @param isolation isolation level, used only if `place` is "the last N records".
  * @throws {KafkaError} if a partition has no leader.
  */
 export async function offsetsAt(

@@ -25,7 +25,7 @@ export class Progress {
   #done = 0;
   #drawnAt: number;
   #isDrawn = false;
-  /** Totals at earlier updates of the line, oldest first. Used to calculate rates. */
+  /** Recent samples of the progress counters, oldest first. Used to calculate the displayed rates. */
   #marks: { readonly at: number; readonly records: number; readonly bytes: number; readonly done: number }[] = [];
 
   constructor(host: HostProcess, clock: Clock, options: ProgressOptions) {
@@ -47,7 +47,7 @@ export class Progress {
     return this.#clock.mono() - this.#startedAt;
   }
 
-  /** Adds the work completed since the last call. @param done amount of that work, in the unit of `total`. */
+  /** Adds newly processed records and bytes to the counters. @param done progress since the last call, in the same unit as `total`. */
   step(records: number, bytes: number, done: number): void {
     this.#records += records;
     this.#bytes += bytes;

@@ -60,8 +60,8 @@ async function closed(context: Context, out: Output): Promise<void> {
 }
 
 /**
- * Handles Ctrl-C and SIGTERM by ending the process. With `endsByItself`, the first Ctrl-C or SIGTERM only aborts the returned
- * `AbortSignal`, so that the command can stop cleanly.
+ * Installs a handler that exits the process on Ctrl-C or SIGTERM. If `endsByItself` is true, the first signal triggers the returned
+ * `AbortSignal` instead, so that the command can stop cleanly.
  */
 function stopSignals(host: HostProcess, endsByItself: boolean): { readonly signal: AbortSignal; exitCode(): number | null } {
   const controller = new AbortController();

@@ -167,15 +167,15 @@ function warnOfSlowChecksums(): void {
 }
 
 /**
- * Returns whether to print the startup log lines of Apache Kafka, because Kafka test harnesses wait for these lines. True if the broker is
- * configured like Kafka: with a properties file or a `KAFKA_*` variable.
+ * Returns whether to imitate Apache Kafka's startup log lines, which Kafka test harnesses wait for. True if any setting comes from a
+ * properties file or a `KAFKA_*` environment variable.
  */
 const wantsKafkaLines = ({ loaded }: ServeSettings): boolean =>
   [...loaded.configured.values()].flat().some(({ source, where }) => source === "file" || where.startsWith("KAFKA_"));
 
 /**
- * Prints the addresses, and then that the broker is ready. Writes all lines at once, because the reader of a pipe may close it after the
- * first line.
+ * Prints the listener addresses, followed by "Barnabas is ready". Uses a single write, because later writes would fail if output is piped
+ * to a program such as `head -1`.
  */
 function announce(host: HostProcess, { services: { nodeId }, listeners, adminAddress }: RunningNode, withKafkaLines: boolean): void {
   const lines = listeners.map(({ name, bound, advertised }) => {

@@ -40,7 +40,7 @@ export const SERVE_FLAGS = {
   "check": { type: "boolean", help: "print the effective settings without starting the broker; exit code 78 if they are invalid" },
 } as const satisfies Flags;
 
-/** Flags of `serve` that `config explain` also accepts, so that users can see the effect of these flags on all settings. */
+/** The `serve` flags that change broker settings. `config explain` accepts them too, to preview their effect. */
 export const SETTING_FLAGS = Object.fromEntries(
   Object.entries(SERVE_FLAGS).filter(([name]) => name !== "topic" && name !== "insecure" && name !== "check"),
 ) as Omit<typeof SERVE_FLAGS, "topic" | "insecure" | "check">;

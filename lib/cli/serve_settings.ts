@@ -60,8 +60,8 @@ export async function loadFor(
 }
 
 /**
- * Returns an error for each listener on a non-loopback address. The broker has no authentication, so every machine that can connect could
- * delete all data (HAZARDS S3).
+ * Returns an error message for each listener on a non-loopback address. Such listeners are unsafe because the broker has no authentication
+ * (HAZARDS S3).
  */
 function exposed(config: NodeSettings): readonly string[] {
   const { listeners, adminListener } = config.values;
@@ -79,10 +79,7 @@ function exposed(config: NodeSettings): readonly string[] {
 
 const log = logOf("config");
 
-/**
- * Logs the applied settings in one line, and each setting without effect in a line of its own. Omits settings from flags, because the user
- * has just typed them.
- */
+/** Logs the configured settings at startup, including those that have no effect. Omits settings given as command-line flags. */
 export function logSettings({ loaded, notes }: ServeSettings): void {
   const given = loaded.understood.filter(({ where }) => where !== "the flags");
   const applied = given.filter(({ note }) => note === undefined).map(({ name, value }) => `${name}=${value}`);

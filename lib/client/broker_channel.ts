@@ -162,8 +162,8 @@ export class BrokerChannel implements ConnectionOwner {
   }
 
   /**
-   * Shortens the timeout of a sent request to `requestTimeoutMs` if its deadline is later. Does not apply to fetches and group joins, which
-   * wait at the broker by design.
+   * Limits the wait for a response to `requestTimeoutMs`, even if the request's deadline is later. Fetch and JoinGroup requests are exempt,
+   * because brokers delay their responses on purpose.
    */
   #watchReply(call: AnyCall, now: number): void {
     if (call.isSettled || this.#allowsLateReplies || call.deadline.at <= now + this.#settings.requestTimeoutMs) return;
@@ -188,8 +188,8 @@ export class BrokerChannel implements ConnectionOwner {
   }
 
   /**
-   * Called when a request has timed out. Closes the connection if the response is still missing `requestTimeoutMs` after sending, because a
-   * missing response blocks all later ones. A connection for fetches or group joins is closed at once.
+   * Closes the connection if a timed-out request stays unanswered, because a missing response blocks all later ones. Waits until the
+   * request is `requestTimeoutMs` old. Connections used for Fetch or JoinGroup are closed without waiting.
    */
   #closeIfStuck(call: AnyCall): void {
     const connection = this.#connection;

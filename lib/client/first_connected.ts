@@ -1,11 +1,8 @@
-/**
- * Connects to the first available broker. Starts the next candidate after a short delay, without waiting for a slow one to fail. Source:
- * RFC 8305 (staggered connection attempts).
- */
+/** Connects to whichever broker responds first. Connection attempts start a short delay apart and run in parallel (RFC 8305). */
 import type { Deadline, Timer, Timers } from "../io/mod.ts";
 import { KafkaError } from "./errors.ts";
 
-/** Delay before the next candidate is tried in parallel. */
+/** Delay between starting one connection attempt and starting the next. */
 const STAGGER_MS = 250;
 
 export interface Candidate {

@@ -21,9 +21,9 @@ interface CachedTopic {
   loadedAt: number;
 }
 
-/** Topic lookups that are queued or in flight. Lookups that may auto-create topics are tracked separately from the others. */
+/** Queued and in-flight requests for topic metadata. There is one instance for requests that allow auto-creation, and one for the rest. */
 interface TopicLookups {
-  /** Topics of the next metadata request, which is sent at the end of this event-loop turn. */
+  /** The metadata request that will be sent at the end of this event-loop turn, or null if none is queued. */
   next: { readonly names: Set<string>; readonly results: Promise<TopicResults> } | null;
   readonly inFlight: Map<string, Promise<TopicResults>>;
 }
@@ -136,8 +136,8 @@ export class MetadataCache {
   }
 
   /**
-   * Adds the topic to the metadata request that is sent at the end of this event-loop turn. The request has its own timeout, so one
-   * caller's short deadline does not fail the others.
+   * Adds the topic to the metadata request that is sent at the end of this event-loop turn. Several callers share the request, so it uses
+   * its own timeout rather than any caller's deadline.
    */
   #join(lookups: TopicLookups, name: string, allowAutoCreate: boolean): Promise<TopicResults> {
     const { names, results } = lookups.next ??= this.#nextRequest(lookups, allowAutoCreate);

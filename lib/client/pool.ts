@@ -170,8 +170,8 @@ class Pool implements Cluster {
   }
 
   /**
-   * Returns the channel to `target` if it is a node id in the metadata cache, otherwise null. This lookup is synchronous, so that requests
-   * to the node are sent in the order of the calls.
+   * Returns the channel to `target`, or null unless `target` is the id of a cached broker. Must stay synchronous to keep requests to that
+   * broker in order.
    */
   #knownChannel(target: Target, { channel = "default" }: CallOptions): BrokerChannel | null {
     return typeof target === "number" && this.#metadata.nodeById(target) !== null ? this.#channel(target, channel) : null;

@@ -1,4 +1,4 @@
-/** Output formats of `consume`: format strings and named formats. Writes bytes, so binary values stay unchanged. */
+/** Output formats of `barnabas consume`, given by name or as a format string. Output is raw bytes, so binary values are not altered. */
 import type { IncomingRecord } from "../../client/mod.ts";
 import { UsageError } from "../exit.ts";
 import { visible } from "../output.ts";

@@ -35,7 +35,10 @@ type Fields = Omit<OutgoingRecord, "topic">;
 
 const JSON_FORM = 'an object like {"key":"a","value":"b","headers":{"c":"d"},"partition":0,"timestamp":1767225600000}';
 
-/** Parses a line of `consume --format json`. Values that are not strings are sent as JSON. @throws {CommandFailed} */
+/**
+ * Parses a line of `consume --format json` output into a record. A key or value that is not a string is encoded as JSON text.
+ * @throws {CommandFailed}
+ */
 export function recordOfJson(line: string): Fields {
   const from = parsed(line);
   const partition = wholeNumber(from, "partition");
@@ -77,7 +80,7 @@ function wholeNumber(from: Readonly<Record<string, unknown>>, name: string): num
   throw new CommandFailed(`"${name}" is ${JSON.stringify(value)}: expected a whole number`);
 }
 
-/** Returns an integer field, or null if it is missing. Numbers beyond 2^53 are strings, as `jsonLine` writes them. */
+/** Returns a 64-bit integer field, or null if it is missing. Values above 2^53 must be given as JSON strings to stay exact. */
 function int64(from: Readonly<Record<string, unknown>>, name: string): Int64 | null {
   const value = from[name];
   const exact = typeof value === "string" ? parseInt64(value) : null;

@@ -9,7 +9,7 @@ import { durationText } from "../values.ts";
 
 export type Isolation = NonNullable<ConsumerOptions["isolation"]>;
 
-/** The offsets of a partition from `start` to `end`, without `end`. */
+/** A range of offsets in a partition, from `start` (inclusive) to `end` (exclusive). */
 interface Range extends TopicPartition {
   readonly start: number;
   readonly end: number;
@@ -18,7 +18,7 @@ interface Range extends TopicPartition {
 /** Minimum and maximum number of offsets that the backward search reads from a partition at a time. */
 const STEP_MIN = 100;
 const STEP_MAX = 100_000;
-/** Timeout of one read. Kept short, because a read that finds only transaction markers waits for the full timeout. */
+/** Timeout of each `poll` call. It is short because `poll` blocks for the whole timeout if only transaction markers are left. */
 const WAIT_MS = 20;
 
 /** Returns, for each range, the offset at which its last `count` records begin. Returns the range's start if it has fewer records. */

@@ -13,7 +13,7 @@ export class Printer {
   readonly #out: Output;
   readonly #write: RecordWriter;
   readonly #sink = new ByteSink();
-  /** Per partition: the offset to commit once the buffered output is written. `flush` moves the entries to `#flushed`. */
+  /** Offset to commit for each partition whose records are buffered but not yet written to the output. */
   readonly #waiting = new Map<string, Next>();
   readonly #flushed = new Map<string, Next>();
 

@@ -9,7 +9,7 @@ export interface WindowLimits {
   readonly bytes: number;
 }
 
-/** Limits of unacknowledged records. They are below the producer's buffer size, so that `send` never waits. */
+/** Maximum number and total size of unacknowledged records. The size fits in the producer's buffer, so `send` never blocks. */
 export const WINDOW_LIMITS: WindowLimits = { records: 20_000, bytes: 16 * 1024 * 1024 };
 
 /** Called when a record is acknowledged. @param mark the value that the caller passed to `send` with the record. */
@@ -56,7 +56,7 @@ export class SendWindow<Mark> {
 
   /**
    * Sends a record without waiting for the result.
-   * @param mark any value of the caller, such as the input position. It is passed back with the acknowledgement or the failure.
+   * @param mark a value that identifies the record to the caller, such as its input line. Reported back with the record's result.
    */
   send(record: OutgoingRecord, mark: Mark): void {
     const bytes = sizeOf(record);

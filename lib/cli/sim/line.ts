@@ -17,7 +17,11 @@ export class SimLine {
   readonly #startedAt: number;
   #drawnAt = -Infinity;
 
-  /** @param count number of seeds, or Infinity. @param forMs time limit, or Infinity. */
+  /**
+   * Creates a progress line.
+   * @param count number of seeds to run, or Infinity for no limit.
+   * @param forMs time limit of the simulation, or Infinity for no limit.
+   */
   constructor(host: HostProcess, clock: Clock, isQuiet: boolean, name: string, count: number, forMs: number) {
     this.#host = host;
     this.#clock = clock;

@@ -166,8 +166,8 @@ class Session {
   }
 
   /**
-   * Checks a script before it is replayed, and prints its description (`why`).
-   * @throws {CommandFailed} if the script contains a workload or a fault that this version does not know.
+   * Validates a simulation script before it is replayed, and prints `why`, the script's description.
+   * @throws {CommandFailed} if the script contains an unknown workload or fault.
    */
   #introduce(plan: Plan, why: string): void {
     const { workloads, faults, knobs } = findUnknownNames(this.#tier, plan);

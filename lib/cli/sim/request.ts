@@ -5,7 +5,7 @@ import { parseScript, type Plan, ScriptRefused, type TierName, TIERS } from "../
 export type SimulationRequest =
   | { readonly kind: "plan"; readonly plan: Plan; readonly why: string }
   | { readonly kind: "seed"; readonly seed: number }
-  /** A range of seeds. `count` is Infinity if a time limits the run. */
+  /** `count` consecutive seeds, starting at `first`. `count` is Infinity if the run is limited only by time. */
   | { readonly kind: "seeds"; readonly first: number; readonly count: number };
 
 export interface SimulationFlags {
@@ -17,8 +17,8 @@ export interface SimulationFlags {
 }
 
 /**
- * Returns which simulations to run, according to the flags.
- * @param fresh first seed if the flags contain none.
+ * Converts the command-line flags into a description of the simulations to run.
+ * @param fresh seed to start from if the flags do not specify one.
  * @throws {UsageError} if the flags are invalid or contradict each other.
  * @throws {CommandFailed} if the script is invalid.
  */

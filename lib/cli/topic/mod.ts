@@ -1,4 +1,4 @@
-/** The commands of `barnabas topic`, in the order of the help. */
+/** The subcommands of `barnabas topic`, in the order in which --help lists them. */
 import type { CommandGroup } from "../declare.ts";
 import { addPartitions, alter } from "./alter.ts";
 import { create } from "./create.ts";

@@ -3,8 +3,8 @@ import type { Deadline, Io } from "../../io/mod.ts";
 import type { Cluster } from "../types.ts";
 
 /**
- * Fraction of the call's remaining time that a request sends as its `timeoutMs`. The broker then times out before the client does, so that
- * the client still receives the broker's error.
+ * A request's `timeoutMs` field is set to this fraction of the time left until the client's deadline. The broker thus times out first, and
+ * its error response still reaches the client.
  */
 const BROKER_SHARE = 0.9;
 

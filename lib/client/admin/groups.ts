@@ -1,5 +1,5 @@
 /**
- * Lists, describes and deletes groups, and removes members. Lists are merged from all brokers; everything else goes to the group's
+ * Lists, describes and deletes groups, and removes group members. Listing queries all brokers. The other requests go to the group's
  * coordinator.
  */
 import { DecodeError, DeleteGroups, DescribeGroups, type Infer, LeaveGroup, ListGroups } from "../../protocol/mod.ts";

@@ -22,9 +22,9 @@ export const retryIfRetriable: Again = ({ error, retriable }, tries) =>
   retriable && (error !== "UNKNOWN_TOPIC_OR_PARTITION" || tries < UNKNOWN_TRIES_MAX);
 
 /**
- * Calls `attempt` for all items. Then repeats the failed items until the deadline, as long as `again` returns true for their errors. If
- * `attempt` throws a `KafkaError`, all items of that attempt fail with it.
- * @param attempt returns the outcomes in the order of the items.
+ * Calls `attempt` with all items, then retries the failed ones until the deadline. Returns one outcome per item.
+ * @param attempt returns one outcome per item, in order. If it throws a `KafkaError`, all items passed to it fail with that error.
+ * @param again decides whether to retry an item after a retriable error.
  */
 export async function eachOutcome<Item, T>(
   cluster: Cluster,

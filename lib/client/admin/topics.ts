@@ -11,8 +11,8 @@ import type { AdminContext } from "./context.ts";
 import { type Again, byName, eachOutcome, failedWith, noAnswer, outcomeOf, succeeded } from "./outcomes.ts";
 
 /**
- * Returns whether to retry a failed topic change. The first attempt may have taken effect despite the error. A retry is still safe: it then
- * fails with a clear error such as "topic already exists".
+ * Returns whether to retry a failed topic change. Retrying is safe: if the first attempt did take effect, the retry fails with an error
+ * such as "topic already exists".
  */
 const changeAgain: Again = ({ error }) =>
   error === "NOT_CONTROLLER" || error === "THROTTLING_QUOTA_EXCEEDED" || error === "NETWORK_EXCEPTION";

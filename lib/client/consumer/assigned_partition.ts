@@ -25,7 +25,7 @@ export class AssignedPartition implements TopicPartition {
   readonly key: string;
   /** Target of a pending seek, such as `"earliest"`. Null once its offset has been looked up. */
   seekTarget: "committed" | Position | null = "committed";
-  /** Incremented by every seek. Responses to earlier requests are then ignored. */
+  /** Number of seeks so far. Used to detect and ignore responses to requests that were sent before the latest seek. */
   seekCount = 0;
   isPaused = false;
   route: Route | null = null;
@@ -48,7 +48,7 @@ export class AssignedPartition implements TopicPartition {
   /** Offset to commit: all records before it are processed. Null if the position is not known yet. */
   committable: number | null = null;
   committableEpoch = -1;
-  /** Latest committed offset that this consumer knows. */
+  /** The offset that this consumer last committed or fetched from the group coordinator. */
   committedOffset: number | null = null;
   /** The batch whose records are currently being returned. */
   opened: OpenedBatch | null = null;
@@ -96,9 +96,7 @@ export class AssignedPartition implements TopicPartition {
     this.discard();
   }
 
-  /**
-   * Moves the position to a place whose offset is not known yet, such as the end of the log. The offset is looked up before the next fetch.
-   */
+  /** Starts a seek to a target such as the end of the log. The target's offset is looked up before the next fetch. */
   seek(sought: "committed" | Position): void {
     this.seekCount++;
     this.seekTarget = sought;
@@ -135,7 +133,7 @@ export class AssignedPartition implements TopicPartition {
     return this.#chunks[0];
   }
 
-  /** Called when a batch leaves the buffer. Subtracts its size, and drops the oldest fetch response if it has no batches left. */
+  /** Subtracts a consumed batch's size from the buffered bytes. Releases the oldest fetch response once all its batches are consumed. */
   batchTaken(bytes: number): void {
     this.#bufferedBytes -= bytes;
     if (this.#chunks[0]?.isEmpty) this.#chunks.shift();

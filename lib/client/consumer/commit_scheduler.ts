@@ -1,6 +1,7 @@
 /**
- * Decides which offsets to commit and when: on request, at an interval, and before partitions are revoked. Commits only processed records.
- * A record counts as processed when the application reads again after it. `OffsetCommits` sends the requests.
+ * Decides when to commit offsets: on request, periodically, and before partitions are revoked. `OffsetCommits` sends the requests.
+ *
+ * Only offsets of processed records are committed. A record counts as processed once the application asks for more records.
  */
 import type { Deadline, Io, Timer } from "../../io/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";

@@ -1,11 +1,11 @@
 /**
- * The consumer: reads records, alone or as a member of a group. Delivery is at least once: a record counts as processed only when the
- * application reads again or calls `commit`.
+ * The consumer: reads records, alone or as a member of a group. Delivery is at least once: a record counts as processed only after the next
+ * read or `commit`. A "read" is a call to `poll` or one step of the iterator.
  *
- * A "read" is a call of `poll` or one step of the iterator. Rebalance callbacks run, and background errors are thrown, only during a read.
+ * Rebalance callbacks and errors from background work are deferred until the next read.
  *
- * Its parts: `Membership` and `Assignment` decide which partitions to read, `PositionResolver` finds where to start, `Fetcher` loads
- * records, `RecordQueue` returns them, and `CommitScheduler` commits offsets.
+ * `Membership` and `Assignment` decide which partitions to read, `PositionResolver` finds the start offsets, `Fetcher` loads records,
+ * `RecordQueue` returns them, and `CommitScheduler` commits offsets.
  */
 import type { Deadline, Io } from "../../io/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
@@ -351,7 +351,7 @@ export class Consumer implements ConsumerApi {
     if (failures.length > 0) throw failures[0];
   }
 
-  /** Commits, runs the callbacks and leaves the group. */
+  /** Commits offsets if auto-commit is on, runs the `onRevoked` callback, and leaves the group. */
   async #leave(deadline: Deadline, failures: unknown[]): Promise<void> {
     this.#signal.notifyAll();
     // Waits for callbacks that a read has already started.

@@ -46,9 +46,9 @@ export class ConsumerGroupMember implements Membership {
   #timer: Timer | null = null;
   /** Time of the next regular heartbeat. */
   #nextAt = -Infinity;
-  /** True from the first heartbeat until the member leaves. The coordinator may have registered it, so leaving needs a request. */
+  /** Whether the coordinator may have registered this member, because a heartbeat was sent. If false, no leave request is needed. */
   #mayBeMember = false;
-  /** Monotonic time at which joining first failed because another member has the same instance id. Null if no such attempt has failed. */
+  /** Monotonic time at which this member began waiting for another member to release the same instance id. Null if it is not waiting. */
   #unreleasedSince: number | null = null;
   #topicIds: ReadonlyMap<string, Uuid> = new Map();
   /** An assignment with topics whose names are not known yet. */
@@ -168,10 +168,7 @@ export class ConsumerGroupMember implements Membership {
     return now - this.#unreleasedSince < 2 * sessionTimeoutMs;
   }
 
-  /**
-   * Translates the topic ids of an assignment to names and passes the result to the member's state machine. Returns false if a name is
-   * still unknown.
-   */
+  /** Resolves an assignment's topic ids to names, and passes the assignment to `session`. Returns false if any id is still unknown. */
   async #resolve({ membership, partitions }: { readonly membership: number; readonly partitions: TopicPartitions }): Promise<boolean> {
     const { io, cluster, settings } = this.#context;
     const { topics } = this.session;

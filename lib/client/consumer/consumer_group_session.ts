@@ -14,8 +14,8 @@ import { without } from "./partitions.ts";
 /** Content of a heartbeat. A field is null if it has not changed since the last heartbeat. */
 export interface HeartbeatContent {
   /**
-   * Identifies the membership that this heartbeat belongs to. The number increases each time the member leaves or is removed from the
-   * group, so that late responses can be ignored.
+   * Counter that increases each time the member leaves or is removed from the group. A response is ignored if the counter has changed since
+   * the heartbeat was sent.
    */
   readonly membership: number;
   /** Epoch of the member, or 0 to join the group. */
@@ -25,8 +25,8 @@ export interface HeartbeatContent {
 }
 
 /**
- * State of the member. `lost` means that it is outside the group and needs to join. It joins when the application next asks for records,
- * after the `onLost` callback has run for any partitions that it owned.
+ * State of the member. `lost` means that it is outside the group and will join when the application next polls. If the member still has
+ * partitions, the `onLost` callback runs before the join.
  */
 type Phase = "left" | "lost" | "member" | "failed";
 
@@ -38,7 +38,7 @@ export class ConsumerGroupSession implements MemberSession {
   #epoch = 0;
   #membership = 0;
   #version = 0;
-  /** Partitions that the application owns. Assigning a new map to this field makes the next heartbeat report them to the coordinator. */
+  /** Partitions that the application owns. Replace the map instead of mutating it, or heartbeats will not report the change. */
   #owned: PartitionsByTopic = NOTHING;
   /** New assignment that still has to be applied, or null if there is none. */
   #target: PartitionsByTopic | null = null;
@@ -49,7 +49,7 @@ export class ConsumerGroupSession implements MemberSession {
   #confirmed: { readonly topics: readonly string[]; readonly owned: PartitionsByTopic } | null = null;
   #failure: { readonly error: KafkaErrorName; readonly why: string | null } = { error: "NONE", why: null };
 
-  /** Number of `leave` calls so far. Used to ignore the completion of a rebalance callback that started before the member left. */
+  /** Number of `leave` calls so far. If it changes while a rebalance callback runs, the callback's completion is ignored. */
   get version(): number {
     return this.#version;
   }
@@ -99,7 +99,7 @@ export class ConsumerGroupSession implements MemberSession {
     };
   }
 
-  /** Handles a successful heartbeat. Returns false if the membership has ended meanwhile. */
+  /** Handles a successful heartbeat response. Returns false if the member has left or been removed since the heartbeat was sent. */
   accepted({ membership, topics, owned }: HeartbeatContent, epoch: number): boolean {
     if (membership !== this.#membership) return false;
     this.#epoch = epoch;
@@ -113,7 +113,7 @@ export class ConsumerGroupSession implements MemberSession {
   }
 
   /**
-   * Handles an error response of the coordinator. Ignores it if the member has left the group since the request was sent.
+   * Handles an error from the coordinator. Ignores the error if the member has left the group since sending the request.
    * @param why the coordinator's error message, or null.
    */
   refused(membership: number, error: KafkaErrorName, why: string | null = null): void {

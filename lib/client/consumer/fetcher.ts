@@ -1,11 +1,9 @@
 /**
  * Fetches records for the assigned partitions. Keeps one fetch request in flight per broker, using an incremental fetch session.
  *
- * Fetching from a broker pauses while any of its partitions has `partitionBytes` or more buffered. Fetching only the other partitions would
- * be worse: that request could wait at the broker for a long time and delay the next fetch of the omitted partition.
- *
- * `bufferBytes` limits all buffers together. A large batch can exceed the limit, because brokers always return at least one whole batch
- * (KIP-74).
+ * Two settings limit the buffered records:
+ * - `partitionBytes`: when one partition reaches this size, all fetching from its broker pauses.
+ * - `bufferBytes`: limits the total. A large batch can exceed it, because brokers always return at least one whole batch (KIP-74).
  */
 import type { Io, Timer } from "../../io/mod.ts";
 import { AbortedTransactions, errorName, Fetch, type Infer, type KafkaErrorName, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
@@ -88,6 +86,8 @@ export class Fetcher {
         this.#kickIn(broker.pausedUntil - now);
         continue;
       }
+      // Skip the whole broker if one partition is full. A request for only the other partitions could wait at the broker for a long time,
+      // and would delay the next fetch of the full partition.
       if (partitions.some((partition) => partition.bufferedBytes >= this.#context.settings.partitionBytes)) continue;
       const maxBytes = this.#requestBytes(brokers.size);
       if (maxBytes > 0) void this.#request(node, broker, partitions, maxBytes);

@@ -7,7 +7,7 @@ import type { GroupMemberContext } from "./membership.ts";
 
 export class GroupCoordinator {
   readonly #context: GroupMemberContext;
-  /** Whether the member has closed. If so, `ask` throws every error instead of returning its name. */
+  /** Set when the group member is closed. From then on, `ask` throws all errors, even retriable ones. */
   isClosed = false;
 
   constructor(context: GroupMemberContext) {

@@ -38,7 +38,7 @@ export class GroupMember implements Membership {
   readonly #log = logOf("client");
   #timer: Timer | null = null;
   #isSendingHeartbeat = false;
-  /** Group leader only: all topics of the group, with the partition counts on which the current assignment is based. */
+  /** Partition count of each subscribed topic when the current assignment was computed. Set only on the group leader. */
   #assignedCounts: ReadonlyMap<string, number> | null = null;
 
   constructor(context: GroupMemberContext) {
@@ -72,17 +72,16 @@ export class GroupMember implements Membership {
   }
 
   /**
-   * Handles the error code of an offset commit. Returns true to retry the commit, false to fail it, and null if the error is unrelated to a
+   * Handles the error code of an offset commit. Returns true to retry the commit, false to fail it, or null if the error is unrelated to a
    * rebalance.
-   *
-   * The commit fails if the rebalance still has to run a callback of the application. The callback cannot run while the application waits
-   * for the commit, so retries would never succeed.
    */
   onCommitError(error: KafkaErrorName, committer: Committer): boolean | null {
     const isNewer = committer.generation !== this.session.generation && this.session.generation >= 0;
     const wasRejoining = this.session.isRejoining;
     this.session.onResponse(error, committer.memberId, committer.generation);
     this.kick();
+    // Do not retry if the rebalance is waiting to run a callback. The callback cannot run while the application waits for this commit, so
+    // the retries would never succeed.
     if (error === "REBALANCE_IN_PROGRESS") return this.session.isRejoining || isNewer;
     return error === "ILLEGAL_GENERATION" ? wasRejoining || isNewer : null;
   }
@@ -181,8 +180,8 @@ export class GroupMember implements Membership {
   }
 
   /**
-   * Records the current partition counts, so that `checkTopics` can detect later changes. Needed only when this member is the group leader
-   * and the JoinGroup response tells it to skip the assignment (KIP-814).
+   * Saves the current partition counts if this member is the group leader but was told to skip the assignment (KIP-814). `checkTopics`
+   * compares against these counts to detect new partitions.
    */
   #watchTopicsAfterJoin(reply: Infer<typeof JoinGroup.response>): void {
     this.#assignedCounts = null;

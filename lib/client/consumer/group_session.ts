@@ -1,11 +1,11 @@
 /**
- * State machine of a member in a classic consumer group. `next` returns the next action, and the caller reports the result through methods
- * such as `joined`. Does no I/O: `GroupMember` sends the requests and runs the timers.
+ * State machine of a member in a classic consumer group. Does no I/O: `GroupMember` gets each action from `next`, performs it, and reports
+ * the result through methods such as `joined`.
  *
- * The application's callbacks (actions `revoke` and `apply`) run only while the application waits for records, so they never interrupt the
- * processing of a record. All other steps run in the background.
+ * Rebalance callbacks run only while the application is polling, so they never interrupt the processing of a record. All other steps run in
+ * the background.
  *
- * Source: Kafka's consumer group protocol, KIP-394 (member id first), KIP-345 (static members), KIP-429 (cooperative), KIP-814.
+ * Source: Kafka's consumer group protocol, KIP-394 (member id required), KIP-345 (static members), KIP-429 (cooperative), KIP-814.
  */
 import type { KafkaErrorName } from "../../protocol/mod.ts";
 import type { AssignorMember, Claims, GroupAssignment, PartitionsByTopic } from "./assignors/types.ts";
@@ -15,7 +15,7 @@ import { keyOf, listOf, without } from "./partitions.ts";
 export type GroupAction =
   /** Nothing to do until the next event. */
   | { readonly do: "wait" }
-  /** Wait for the application's next read. Then run the callbacks for the partitions to give up, and call `revoked`. */
+  /** When the application next polls, run its callbacks for the revoked and lost partitions. Then call `GroupSession.revoked`. */
   | { readonly do: "revoke"; readonly revoked: PartitionsByTopic; readonly lost: PartitionsByTopic }
   /** Send JoinGroup, then call `joined`. */
   | {
@@ -31,9 +31,7 @@ export type GroupAction =
   | { readonly do: "sync"; readonly assignment: GroupAssignment | null }
   /** Wait for the application's next read. Then run the callbacks for the new assignment, and call `applied`. */
   | { readonly do: "apply"; readonly revoked: PartitionsByTopic; readonly added: PartitionsByTopic }
-  /**
-   * Wait for the application's next read. Then run the callbacks for lost partitions and throw the error. `start` joins the group again.
-   */
+  /** When the application next polls, run its callback for the lost partitions and throw `error`. Call `start` to rejoin the group. */
   | { readonly do: "fail"; readonly error: KafkaErrorName; readonly why: string | null; readonly lost: PartitionsByTopic };
 
 export interface Joined {
@@ -50,8 +48,8 @@ type Phase = "left" | "revoke" | "join" | "assign" | "sync" | "apply" | "stable"
 
 const NOTHING: PartitionsByTopic = new Map();
 /**
- * A cooperative assignment moves a partition in two rebalances: the first revokes it, and the second assigns it. If the old owner does not
- * start the second one, the group leader starts it after this many heartbeats.
+ * Number of heartbeats after which the group leader starts the second round of a cooperative rebalance itself. This is a fallback: normally
+ * the member that revoked partitions in the first round starts the second.
  */
 const HEARTBEATS_BEFORE_REBALANCE = 3;
 
@@ -59,7 +57,7 @@ export class GroupSession implements MemberSession {
   readonly #cooperative: boolean;
   #phase: Phase = "left";
   #topics: readonly string[] = [];
-  /** Incremented by every state change. Results of earlier actions are then ignored. */
+  /** Incremented on every state change. Used to ignore the result of an action that was started in an earlier state. */
   #version = 0;
   #memberId = "";
   #generation = -1;
@@ -68,15 +66,14 @@ export class GroupSession implements MemberSession {
   /** Partitions that the application currently has. */
   #owned: PartitionsByTopic = NOTHING;
   #isLost = false;
-  /** The most recent assignment that was applied, with its generation. Sticky assignors need it even after the partitions were revoked. */
+  /** The last applied assignment and its generation. Kept after the partitions are revoked, so that sticky assignors can restore it. */
   #previous: Claims = { owned: NOTHING, generation: -1 };
   #target: PartitionsByTopic = NOTHING;
   #reason = "";
-  /** Generation in which this member last gave up partitions, or -1. Another rebalance must follow to assign them to other members. */
+  /** Generation in which this member last gave up partitions, or -1. Used to start the follow-up rebalance that reassigns them. */
   #revokedInGeneration = -1;
   /**
-   * Group leader only: heartbeats left until it starts another rebalance to assign the partitions that members gave up. 0 if no such
-   * rebalance is needed.
+   * Heartbeats left until this member, as group leader, starts a follow-up rebalance to reassign revoked partitions. 0 if none is needed.
    */
   #heartbeatsUntilRebalance = 0;
   /** Reason why another rebalance must follow the current one, or null. */
@@ -115,7 +112,7 @@ export class GroupSession implements MemberSession {
   get isRejoining(): boolean {
     return this.#phase === "join" || this.#phase === "assign" || this.#phase === "sync";
   }
-  /** True if a rebalance callback or an error is pending. The consumer handles either one when the application asks for records. */
+  /** Whether the member is waiting for the application to poll, in order to run a rebalance callback or throw an error. */
   get needsRead(): boolean {
     return this.#phase === "revoke" || this.#phase === "apply" || this.#phase === "failed";
   }
@@ -166,7 +163,7 @@ export class GroupSession implements MemberSession {
 
   /**
    * Handles the response to JoinGroup.
-   * @param joined the content of the response. Null after any error except MEMBER_ID_REQUIRED, whose response carries the new member id.
+   * @param joined the response data. Set on success and for MEMBER_ID_REQUIRED, which returns a new member id. Otherwise null.
    */
   joined(version: number, error: KafkaErrorName, joined: Joined | null): void {
     if (version !== this.#version || this.#phase !== "join") return;
@@ -226,21 +223,22 @@ export class GroupSession implements MemberSession {
   }
 
   /**
-   * Handles the error code of a heartbeat or commit that was sent as `memberId` in `generation`. During a join, ignores UNKNOWN_MEMBER_ID
-   * and ILLEGAL_GENERATION, because the join response will show whether the membership is still valid.
+   * Handles the error code of a heartbeat or offset commit. Ignores the response if the member id or generation has changed since the
+   * request was sent.
    */
   onResponse(error: KafkaErrorName, memberId: string, generation: number): void {
     if (memberId !== this.#memberId || generation !== this.#generation) return;
     if (error === "NONE") this.#countHeartbeat();
     else if (error === "REBALANCE_IN_PROGRESS" && !this.isRejoining) this.rejoin("the group rebalances");
     else if (error === "UNKNOWN_MEMBER_ID" || error === "ILLEGAL_GENERATION") {
+      // During a join, ignore these errors: the join response will show whether the membership is still valid.
       if (!this.isRejoining) this.#membershipLost(error);
     } else if (error === "FENCED_INSTANCE_ID" || error === "GROUP_AUTHORIZATION_FAILED") this.#fail(error);
   }
 
   /**
-   * Counts a heartbeat, and starts a rebalance when `#heartbeatsUntilRebalance` reaches 0. Normally, a member that gives up partitions
-   * starts this rebalance itself (KIP-429). The countdown covers a static member that restarts before it can do so (KIP-345).
+   * Decrements `#heartbeatsUntilRebalance` and starts a rebalance at 0. This covers a static member (KIP-345) that revokes partitions and
+   * then restarts before triggering the follow-up rebalance (KIP-429).
    */
   #countHeartbeat(): void {
     if (this.#heartbeatsUntilRebalance === 0 || this.#phase !== "stable" || --this.#heartbeatsUntilRebalance > 0) return;
@@ -290,8 +288,8 @@ export class GroupSession implements MemberSession {
   }
 
   /**
-   * Starts a rebalance. If a rebalance callback must run first, the member waits until the application asks for records. Otherwise it joins
-   * at once, so that the group does not have to wait.
+   * Starts a rebalance. The member rejoins at once, unless a rebalance callback must run first. In that case it rejoins when the
+   * application next polls.
    */
   #startRebalance(reason: string): void {
     if (this.#phase === "failed") this.#owned = NOTHING;
@@ -316,7 +314,7 @@ export class GroupSession implements MemberSession {
   }
 }
 
-/** Returns whether the assignment withholds partitions from their new owners until the old owners have given them up. */
+/** Returns whether the assignment leaves a currently owned partition unassigned. Cooperative assignors do this to move a partition. */
 function withholdsPartitions(members: readonly AssignorMember[], assignment: GroupAssignment): boolean {
   const wanted = new Set(members.flatMap(({ subscription }) => subscription.topics));
   const given = new Set([...assignment.values()].flatMap((topics) => listOf(topics).map(keyOf)));

@@ -14,12 +14,9 @@ export interface GroupMemberContext {
   readonly cluster: Cluster;
   readonly settings: ConsumerSettings;
   readonly groupId: string;
-  /**
-   * Returns how often the application has asked for records, and whether it is waiting for some now. Used to detect that the application
-   * has stopped polling.
-   */
+  /** Returns how many times the application has polled, and whether a poll is in progress. Used to enforce `maxPollIntervalMs`. */
   progress(): { readonly reads: number; readonly isReading: boolean };
-  /** Called when a rebalance callback or an error is pending. The consumer handles either one when the application asks for records. */
+  /** Notifies the consumer that its next poll must run a rebalance callback or throw an error. */
   onChange(): void;
   onError(error: unknown): void;
 }
@@ -38,7 +35,7 @@ export interface Membership {
   kick(): void;
   /** Restarts the member's background loop if an error has stopped it. */
   resume(): void;
-  /** Handles the error code of a commit. Returns whether to retry the commit, or null to leave that decision to the caller. */
+  /** Handles the error code of an offset commit. Returns true to retry, false to fail the commit, or null to let the caller decide. */
   onCommitError(error: KafkaErrorName, committer: Committer): boolean | null;
   /** Leaves the group. The member joins again when `start` is called. */
   leave(deadline: Deadline): Promise<void>;
@@ -46,9 +43,9 @@ export interface Membership {
   close(deadline: Deadline): Promise<void>;
 }
 
-/** The part of a group member's state machine that the consumer uses to run rebalance callbacks and to throw errors. */
+/** The consumer's view of a group member's state machine. Tells the consumer which rebalance callback to run or which error to throw. */
 export interface MemberSession {
-  /** True if a rebalance callback or an error is pending. The consumer handles either one when the application asks for records. */
+  /** Whether the member is waiting for the application to poll, in order to run a rebalance callback or throw an error. */
   readonly needsRead: boolean;
   readonly version: number;
   next(): GroupAction;

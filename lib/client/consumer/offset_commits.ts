@@ -32,8 +32,8 @@ export class OffsetCommits {
 
   /**
    * Commits offsets and resolves when the coordinator has stored them.
-   * @param currentCommitter called for each attempt, because a rebalance may have changed the generation.
-   * @param onError returns whether to retry after an error, or null to decide by the error alone.
+   * @param currentCommitter returns the member id and generation. Called before each attempt, because a rebalance can change them.
+   * @param onError returns true to retry, false to fail, or null to retry only if the error is retriable.
    * @throws {KafkaError}
    */
   async commit(

@@ -1,9 +1,8 @@
 /**
- * Looks up the leader and the start position of each partition, so that its records can be fetched. After a leader change, checks that the
- * position still exists in the log. Runs in the background until all partitions are ready.
+ * Looks up the leader and start offset of each assigned partition in the background, so that fetching can begin.
  *
- * If the log was truncated below the position (KIP-320), reading continues at the point of truncation, unless `autoOffsetReset` is
- * `"none"`.
+ * Also detects log truncation after a leader change (KIP-320). The consumer then continues from the truncation point, unless
+ * `autoOffsetReset` is `"none"`.
  */
 import type { Deadline, Io } from "../../io/mod.ts";
 import { errorName, type Int64, type KafkaErrorName, ListOffsets, OffsetForLeaderEpoch, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
@@ -28,7 +27,7 @@ export interface PositionResolverContext {
   assigned(): Iterable<AssignedPartition>;
   /** Called if a topic was deleted and created again. */
   onNewTopic(): void;
-  /** Called after each attempt to look up leaders and positions, even if some lookups have failed and will be retried. */
+  /** Called after each round of leader and offset lookups, whether or not all of them succeeded. */
   onFound(): void;
   /** Called with an error that the next read must throw. */
   onError(error: unknown): void;
@@ -37,10 +36,7 @@ export interface PositionResolverContext {
 export class PositionResolver {
   readonly #context: PositionResolverContext;
   readonly #loop: Loop;
-  /**
-   * Partitions that have no valid position and wait for the application to call `seek`. The value is the partition's `seekCount` when it
-   * lost its position.
-   */
+  /** Partitions that cannot be fetched until the application calls `seek`. Each maps to its `seekCount` at the time it was added. */
   readonly #awaitingSeek = new Map<AssignedPartition, number>();
 
   constructor(context: PositionResolverContext) {
@@ -79,15 +75,12 @@ export class PositionResolver {
     );
   }
 
-  /** Whether the partition has no valid position and the application has not called `seek` since the error. */
+  /** Returns whether the partition has no valid position and cannot be fetched until the application calls `seek`. */
   awaitsSeek(partition: AssignedPartition): boolean {
     return this.#awaitingSeek.get(partition) === partition.seekCount;
   }
 
-  /**
-   * Retries the lookups that ended with an error. Called whenever the application asks for records, so that the application gets the error
-   * again if the problem persists.
-   */
+  /** Retries failed leader and offset lookups. Called on every poll, so a persistent error is thrown to the application each time. */
   retryBlocked(): void {
     this.#loop.resume();
     if (this.#awaitingSeek.size === 0) return;
@@ -144,8 +137,8 @@ export class PositionResolver {
   }
 
   /**
-   * Seeks to the start of the partition if the topic was deleted and created again, because the old offset is then meaningless. Ignores
-   * `autoOffsetReset`: the consumer has not seen any record of the new topic.
+   * Seeks to the start of the partition if the topic id has changed, which means that the topic was deleted and recreated. This ignores
+   * `autoOffsetReset`, because all records of the new topic are unread.
    */
   #checkTopicId(partition: AssignedPartition, topicId: Uuid): void {
     if (partition.topicId === null || topicId === ZERO_UUID || topicId === partition.topicId) return;

@@ -2,7 +2,7 @@
 import type { Deadline } from "../../io/mod.ts";
 import type { Cluster, ConsumerOptions } from "../types.ts";
 
-/** First level of the feature `group.version` with the consumer protocol (KIP-848). */
+/** Lowest `group.version` feature level that supports the consumer protocol (KIP-848). */
 const CONSUMER_PROTOCOL_SINCE = 1;
 
 /**

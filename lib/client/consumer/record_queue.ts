@@ -80,8 +80,8 @@ export class RecordQueue {
   }
 
   /**
-   * Opens the next batch with records, taking partitions in turn. Returns false if nothing is buffered.
-   * @throws {KafkaError} `CORRUPT_MESSAGE`: the partition's buffer was discarded and is fetched again.
+   * Prepares the next batch for `pop`, choosing partitions round-robin. Returns false if no records are available.
+   * @throws {KafkaError} `CORRUPT_MESSAGE` if a batch is corrupt. The partition's buffered records are then discarded and fetched again.
    */
   async fill(): Promise<boolean> {
     for (const partition of this.#partitionsInTurn()) {
@@ -149,7 +149,7 @@ export class RecordQueue {
     throw error;
   }
 
-  /** Returns all partitions in round-robin order. The one that was read last comes last. */
+  /** Returns all assigned partitions in round-robin order, starting after the most recently read one. */
   #partitionsInTurn(): readonly AssignedPartition[] {
     const all = [...this.#context.assigned().values()];
     const at = this.#current === null ? -1 : all.indexOf(this.#current);

@@ -106,9 +106,8 @@ export function expectTopics(topics: readonly string[] | RegExp): void {
 }
 
 /**
- * Checks that the wait time of `poll` is a number, and returns it. A negative time becomes 0. Without this check, a JavaScript caller that
- * omits the argument would wait forever.
- * @throws {KafkaError} `INVALID_CONFIG`
+ * Validates the wait time passed to `poll`, and returns it. Negative values become 0.
+ * @throws {KafkaError} `INVALID_CONFIG` if it is missing or not a number, because `poll` would otherwise wait forever.
  */
 export function expectWaitTime(waitMs: number): number {
   if (typeof waitMs === "number" && !Number.isNaN(waitMs)) return Math.max(0, waitMs);

@@ -30,8 +30,8 @@ export class Signal {
 }
 
 /**
- * A background loop that `kick` starts. Calls `step` until it returns `"done"`, with exponential backoff after a failed step. A `kick`
- * while the loop is running causes one more step.
+ * A background loop, started by calling `kick`. Runs `step` until it returns `"done"`, with exponential backoff after failures. Calling
+ * `kick` while the loop is running schedules one more step.
  */
 export class Loop {
   readonly #io: Io;
@@ -45,8 +45,8 @@ export class Loop {
   #hasCrashed = false;
 
   /**
-   * @param step runs one step and returns whether there is more to do. If it throws, `onCrash` gets the error and the loop stops until the
-   * next `kick`.
+   * @param step performs one iteration of the loop.
+   * @param onCrash called if `step` throws. The loop then stops until the next call to `kick`.
    */
   constructor(io: Io, settings: ClientSettings, step: () => Promise<"done" | "again" | "failed">, onCrash: (error: unknown) => void) {
     this.#io = io;

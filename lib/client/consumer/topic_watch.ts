@@ -1,6 +1,6 @@
 /**
- * Watches for topic changes: matches pattern subscriptions against new topics, and lets the group leader check partition counts.
- * `GroupMember` starts the rebalance.
+ * Periodically checks for new topics that match a pattern subscription, and for changed partition counts. Reports changes through
+ * callbacks, and leaves starting a rebalance to `GroupMember`.
  */
 import type { Deadline, Io, Timer } from "../../io/mod.ts";
 import type { Cluster } from "../types.ts";
@@ -15,9 +15,9 @@ export interface TopicWatchContext {
   readonly settings: ConsumerSettings;
   /** Called when the pattern matches a different set of topics. */
   onTopics(topics: readonly string[]): void;
-  /** Called regularly. If this member is the group leader, it must check whether partition counts have changed. */
+  /** Called periodically, so that the group leader can check for changed partition counts. */
   checkTopics(deadline: Deadline): Promise<void>;
-  /** Returns whether the group subscribes to a missing topic. If so, the next check is sooner than usual. */
+  /** Returns whether the group subscribes to a topic that does not exist yet. While it does, topics are checked more often. */
   hasMissingTopics(): boolean;
   onError(error: unknown): void;
 }

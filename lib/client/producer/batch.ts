@@ -50,7 +50,7 @@ export const byteLength = (bytes: Bytes | null): number =>
 const NO_HEADERS: readonly RecordHeader[] = [];
 const CAPACITY_BYTES_MIN = 1024;
 
-/** @throws {KafkaError} `INVALID_RECORD` if a field has the wrong type, which is possible in JavaScript. */
+/** Validates a record and measures its key, value and headers. @throws {KafkaError} `INVALID_RECORD` if a field has the wrong type. */
 export function partsOf(record: OutgoingRecord): RecordParts {
   const key = record.key ?? null;
   const { value } = record;
@@ -93,11 +93,9 @@ export class Batch {
   lastFailure: string | null = null;
   /** Sort key that orders the batches of a partition. */
   ordinal = 0;
-  /** Gap between this batch's sort key (`ordinal`) and the next batch's. A split halves the gap: batch 4 becomes batches 4 and 4.5. */
+  /** Distance from this batch's sort key (`ordinal`) to the next batch's. Halved by a split: batch 4 is split into batches 4 and 4.5. */
   ordinalWidth = 1;
-  /**
-   * Whether the results of all records have been reported. After a delivery timeout, this can be true while the batch is still in flight.
-   */
+  /** Whether every record has been reported as delivered or failed. A timed-out batch is settled even if it is still in flight. */
   isSettled = false;
   readonly #buffers: BufferPool;
   /** The pooled buffer that contains `#bytes`, or null after its release. */
@@ -113,8 +111,8 @@ export class Batch {
   halves: readonly Batch[] = [];
   #maxTimestamp: Int64 = -1;
   /**
-   * Size of the keys, values and headers, which counts against the producer's `bufferBytes`. When a batch is split, the size stays with the
-   * original batch, and its halves have 0.
+   * Total size of the keys, values and headers, counted against the producer's `bufferBytes`. It is 0 for the halves of a split batch,
+   * because the original batch still accounts for their bytes.
    */
   payloadBytes = 0;
   /** The encoded batch. Null until `seal` is called. */

@@ -3,11 +3,11 @@ import type { KafkaError } from "../errors.ts";
 import type { RecordMetadata } from "../types.ts";
 import type { Delivery } from "./batch.ts";
 
-/** The transaction of a record. */
+/** The transaction that a record belongs to. */
 export interface RecordOwner {
   /** Error for new records once the transaction has failed or ended. Null while the transaction accepts records. */
   readonly refusal: KafkaError | null;
-  /** Called synchronously when a record fails. Returns the error for the application. */
+  /** Called synchronously when a record fails. Returns the error to report to the application. */
   fail(error: KafkaError): KafkaError;
 }
 
@@ -57,7 +57,7 @@ export class ListDelivery implements Delivery {
     });
   }
 
-  /** Sets the number of records, after the last one was added. `result` settles when all of them have a result. */
+  /** Called after the last record was added, with the total number of records. `result` cannot settle before this call. */
   finish(count: number): void {
     this.#expected = count;
     this.#settle();

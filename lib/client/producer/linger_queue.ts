@@ -7,9 +7,9 @@ import type { Batch } from "./batch.ts";
 import type { PartitionQueue } from "./partition_queue.ts";
 import type { Topic } from "./topic.ts";
 
-/** Size above which a batch stops waiting for more records if `lingerMs` is not set. Growing beyond this size gains little throughput. */
+/** If `lingerMs` is not set, a batch larger than this is sent without waiting for more records. Larger batches barely add throughput. */
 const SMALL_BYTES_MAX = 16 * 1024;
-/** If `lingerMs` is not set: maximum time that a small batch waits while the broker has unanswered requests. */
+/** Maximum time that a small batch waits for more records while its broker is busy. Applies only if `lingerMs` is not set. */
 const BUSY_BROKER_MS_MAX = 5;
 
 interface Entry {
@@ -41,7 +41,7 @@ export class LingerQueue {
     this.#callbacks = callbacks;
   }
 
-  /** Starts the waiting time of an open batch. If `lingerMs` is 0, the batch still collects all records of the current event-loop turn. */
+  /** Starts a batch's linger time. Even with `lingerMs` 0, the batch accepts records until the end of the current event-loop turn. */
   add(topic: Topic, queue: PartitionQueue, batch: Batch): void {
     this.#entries.push({ topic, queue, batch, dueAt: this.#io.clock.mono() + (this.#lingerMs ?? BUSY_BROKER_MS_MAX) });
     if (this.#lingerMs === null) this.check();
@@ -49,8 +49,8 @@ export class LingerQueue {
   }
 
   /**
-   * Marks batches as ready to send if they are large or their broker is idle. Runs in the next event-loop turn, so that pending callbacks
-   * can still add records. Does nothing if `lingerMs` is set.
+   * Schedules a check that marks each batch as ready to send if it is large or its broker is idle. The check runs in the next event-loop
+   * turn, so that more records can be added first. Does nothing if `lingerMs` is set.
    */
   check(): void {
     if (this.#lingerMs !== null || this.#isCheckPlanned || this.#entries.length === 0) return;

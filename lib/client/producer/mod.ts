@@ -32,14 +32,14 @@ export function openProducer(io: Io, options: ProducerOptions, cluster: Cluster 
 const CLOSED = new KafkaError("NETWORK_EXCEPTION", "Cannot send: the producer is closed", { retriable: false });
 const OUTSIDE = new KafkaError("INVALID_TXN_STATE", `Cannot send outside of a transaction: the producer has a "transactionalId"`);
 
-/** Times that are fixed when `send` or `sendAll` receives a record: its default timestamp and its delivery deadline. */
+/** A record's default timestamp and delivery deadline, both computed when it is passed to `send` or `sendAll`. */
 interface SendTime {
   /** Default timestamp, used if the record has none of its own. */
   readonly timestamp: number;
   readonly deadlineAt: number;
 }
 
-/** Maximum total size of free batch buffers that are kept for reuse. About enough for the full batches in flight to one broker. */
+/** Maximum total size of unused batch buffers kept for reuse. Roughly the amount of data that can be in flight to one broker. */
 const IDLE_BYTES_MAX = 2 * 1024 * 1024;
 
 export class Producer implements ProducerApi {
@@ -249,7 +249,7 @@ export class Producer implements ProducerApi {
     topic.batchClosed(queue.partition);
   }
 
-  /** Marks the open batch as ready to send. The batch accepts more records until the broker can take another request. */
+  /** Marks the open batch as ready to send. The batch keeps accepting records until it is actually sent. */
   #markDue(topic: Topic, queue: PartitionQueue): void {
     if (queue.open === null) return;
     queue.isDue = true;

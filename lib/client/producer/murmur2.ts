@@ -25,5 +25,5 @@ export function murmur2(bytes: Uint8Array, from = 0, to = bytes.length): number 
   return h ^ (h >>> 15);
 }
 
-/** Returns the partition for a hash. Like Java, clears the sign bit instead of negating. */
+/** Returns the partition for a hash. To match the Java client, clears the sign bit instead of taking the absolute value. */
 export const partitionOfHash = (hash: number, partitions: number): number => (hash & 0x7fffffff) % partitions;

@@ -1,9 +1,9 @@
 /**
- * The batches of one partition (open, waiting and in flight) and their sequence numbers. Keeps the batches in order across retries, and
- * never renumbers a batch that may already be in the log. Does no I/O. Source: KIP-98, KIP-360.
+ * Holds the batches of one partition and assigns their sequence numbers (KIP-98, KIP-360). Keeps the batches in order across retries, and
+ * never renumbers a batch that may already be in the log. Does no I/O.
  *
- * Each queue has its own producer epoch, because the broker tracks idempotent producers per partition. A queue restarts its sequence
- * numbers by raising that epoch, which also makes the broker reject late batches of the old epoch.
+ * Brokers track producer epochs per partition, so each queue has its own epoch. To restart its sequence numbers, a queue bumps its epoch.
+ * The broker then rejects delayed batches from the old epoch.
  */
 import type { Batch } from "./batch.ts";
 
@@ -16,10 +16,10 @@ export interface Identity {
 }
 
 /**
- * How to repair the sequence numbers after a failure. The repair is delayed while any batch is in flight or has an unknown outcome.
- * - `renumber`: closes the gap in the sequence numbers. Used after dropping a batch that was never written.
- * - `epoch`: starts a new epoch at sequence 0. Used after dropping a batch that may have been written.
- * - `identity`: starts over with a new producer id. Used after the broker has rejected the old one.
+ * How to repair the sequence numbers after a failure:
+ * - `renumber`: reuse the sequence numbers of a dropped batch that was never written.
+ * - `epoch`: bump the epoch and restart at 0, because a dropped batch may have been written.
+ * - `identity`: restart with a new producer id, because the broker rejected the old one.
  */
 type Reset = "none" | "renumber" | "epoch" | "identity";
 const STRENGTH: Readonly<Record<Reset, number>> = { none: 0, renumber: 1, epoch: 2, identity: 3 };
@@ -29,7 +29,7 @@ export class PartitionQueue {
   readonly partition: number;
   /** The batch that accepts new records, or null. It is sent after all other batches. */
   open: Batch | null = null;
-  /** Whether the open batch is ready to send. The batch accepts records until it is sent. */
+  /** Whether the open batch is ready to send. Even when it is ready, it keeps accepting records until it is actually sent. */
   isDue = false;
   /** Sealed batches that are not in flight. Batches to retry come first, in their original order. */
   readonly waiting: Batch[] = [];
@@ -74,9 +74,8 @@ export class PartitionQueue {
   }
 
   /**
-   * Takes the next batch and marks it as in flight. Call only if `isSendable` returns true. If `waiting` is empty, close the open batch
-   * first.
-   * @param current the producer's id, or null for a producer without idempotence, whose batches have no sequence numbers.
+   * Returns the first waiting batch and marks it as in flight. `isSendable` must be true, and `waiting` must not be empty.
+   * @param current the current producer id and epoch, or null if idempotence is off.
    */
   take(current: Identity | null): Batch {
     if (current !== null) this.#applyReset(current);
@@ -91,8 +90,8 @@ export class PartitionQueue {
   }
 
   /**
-   * Sets the producer id and epoch of the current transaction. If they have changed, restarts the sequence numbers at 0. This is safe
-   * because the previous transaction waited for all its batches.
+   * Sets the producer id and epoch for the current transaction, and restarts the sequence numbers at 0 if the id or epoch is new. All
+   * batches of the previous transaction must have completed.
    */
   adopt(identity: Identity): void {
     if (this.#identity === identity) return;
@@ -156,11 +155,9 @@ export class PartitionQueue {
     return this.#reset === "none" && this.waiting.every(isLater) && this.inFlight.every(isLater);
   }
 
-  /**
-   * True if the sequence numbers can be reset: no batch is in flight, and all waiting batches are certainly not in the log. Checking the
-   * first waiting batch is enough, because the broker cannot have appended a later batch without it.
-   */
+  /** Whether the sequence numbers can be reset. False while any batch is in flight, or while a waiting batch may already be in the log. */
   get #canReset(): boolean {
+    // Checking the first waiting batch is enough, because the broker cannot have appended a later batch without it.
     return this.inFlight.length === 0 && this.waiting[0]?.mayBeWritten !== true;
   }
 

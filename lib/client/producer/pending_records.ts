@@ -28,7 +28,7 @@ export class PendingRecords {
   #list: PendingRecord[] = [];
   #head = 0;
   #timer: TimerHandle | null = null;
-  /** Pending `whenDrained()` callers, ordered by the queue position they wait for. Positions count from the first record ever queued. */
+  /** Unresolved `whenDrained()` calls, oldest first. Each waits for the record at `position`, counted from the first ever queued. */
   #drainCallers: { readonly position: number; readonly resolve: () => void }[] = [];
   #removedCount = 0;
 

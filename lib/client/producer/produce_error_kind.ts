@@ -47,20 +47,15 @@ const MAY_BE_WRITTEN: ReadonlySet<KafkaErrorName> = new Set([
   "KAFKA_STORAGE_ERROR",
   "UNKNOWN_SERVER_ERROR",
 ]);
-/**
- * Errors that prove that the batch is not in the log, even after retries: every earlier attempt would have got the same error.
- *
- * INVALID_TIMESTAMP and INVALID_RECORD are not listed, because they depend on the broker's clock and the topic's settings, which can change
- * between attempts.
- *
- * MESSAGE_TOO_LARGE also depends on a setting, but is listed so that the batch can be split and sent again. This can write records twice if
- * the size limit is lowered between two attempts.
- */
+/** Errors that prove that the batch is not in the log, even if it was retried: any earlier attempt would have failed the same way. */
 const NEVER_WRITTEN: ReadonlySet<KafkaErrorName> = new Set([
   "OUT_OF_ORDER_SEQUENCE_NUMBER",
   "UNKNOWN_PRODUCER_ID",
   "INVALID_PRODUCER_EPOCH",
   "INVALID_PRODUCER_ID_MAPPING",
+  // INVALID_TIMESTAMP and INVALID_RECORD are not listed: they depend on the broker's clock and the topic's settings, which can change
+  // between attempts. MESSAGE_TOO_LARGE also depends on a setting, but is listed so that the batch can be split and sent again. This can
+  // write records twice if the size limit is lowered between two attempts.
   "MESSAGE_TOO_LARGE",
   "RECORD_LIST_TOO_LARGE",
   "UNSUPPORTED_COMPRESSION_TYPE",

@@ -24,10 +24,7 @@ export type ProduceRow = ProduceReply["responses"][number]["partitionResponses"]
 const BY_NAME_MAX = 12;
 /** First version of Produce that allows zstd compression (KIP-110). */
 const ZSTD_SINCE = 7;
-/**
- * First version of Produce that implicitly adds its partitions to the transaction (KIP-890). Must not be used with version 1 of the
- * transaction protocol.
- */
+/** First Produce version that implicitly adds partitions to the transaction (KIP-890). Transaction protocol 1 needs an older version. */
 const JOINS_TRANSACTION_SINCE = 12;
 
 export function produceRequest(
@@ -69,8 +66,8 @@ export function rowsOf(batches: readonly OutgoingBatch[], { responses }: Produce
 }
 
 /**
- * Returns whether the broker is a new leader that does not know of its election yet. This is the case if its response has an older leader
- * epoch than the client's metadata.
+ * Returns whether the broker has not yet learned that it is the new leader. Such a broker responds with an older leader epoch than the one
+ * in the client's metadata.
  */
 export const isNewLeader = ({ leaderEpoch }: OutgoingBatch, { currentLeader }: ProduceRow): boolean =>
   currentLeader.leaderEpoch >= 0 && currentLeader.leaderEpoch < leaderEpoch;

@@ -171,8 +171,8 @@ export class Sender {
   }
 
   /**
-   * Returns whether these queues have a valid producer id. If not, requests a new id and resumes sending when it arrives. A transactional
-   * producer delegates this check to `Transactions.isReady`.
+   * Returns whether the producer id is valid for these queues. If not, requests a new id and resumes sending when it arrives. For a
+   * transactional producer, returns the result of `Transactions.isReady` instead.
    */
   #hasIdentity(queues: readonly (readonly [PartitionQueue, Topic])[]): boolean {
     if (this.#transactions !== null) return this.#transactions.isReady(queues.map(([queue]) => queue), () => this.#offerAgain());
@@ -249,8 +249,8 @@ export class Sender {
   }
 
   /**
-   * Fails all records of the batch. Records that the broker rejected fail with the broker's reason. The other records fail because the
-   * batch contains a rejected record (KIP-467).
+   * Fails all records in the batch. If the broker rejected individual records (KIP-467), each of them gets its own error message, and the
+   * rest get "another record of the same batch was rejected".
    */
   #fail({ queue, batch }: OutgoingBatch, error: KafkaErrorName, row: ProduceRow | undefined): void {
     const action = `send to "${queue.topic}-${queue.partition}"`;

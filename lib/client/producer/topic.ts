@@ -26,7 +26,7 @@ export class Topic {
   readonly #settings: ProducerSettings;
   readonly #random: Random;
   readonly #scratch = Buffer.alloc(SCRATCH_BYTES);
-  /** Partition for all records without a key until the current batch is closed; -1 if not chosen yet. */
+  /** Partition that currently receives all records without a key, or -1 if none is chosen. Reset when that partition's batch closes. */
   #sticky = -1;
 
   constructor(name: string, settings: ProducerSettings, random: Random, pendingRecords: PendingRecords) {

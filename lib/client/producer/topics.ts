@@ -34,7 +34,9 @@ export class Topics {
     return this.#known.values();
   }
 
-  /** Returns the topic, and adds it on first use. Until its metadata (`view`) is loaded, callers must queue records in `pendingRecords`. */
+  /**
+   * Returns the state of a topic, creating it on first use. Callers must queue records in `pendingRecords` until its metadata is loaded.
+   */
   get(name: string): Topic {
     return this.#known.get(name) ?? this.#create(name);
   }
@@ -47,7 +49,7 @@ export class Topics {
     void this.refresh(topic);
   }
 
-  /** Reloads the topic's metadata. Ignores errors, because records that need the metadata fail at their own deadline. */
+  /** Reloads the topic's metadata, ignoring Kafka errors. If the metadata never arrives, the records waiting for it time out. */
   async refresh(topic: Topic): Promise<void> {
     try {
       this.#update(topic, await this.#lookUp(topic.name));

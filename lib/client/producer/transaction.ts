@@ -27,11 +27,11 @@ export interface TransactionContext {
   sendAll(records: Iterable<OutgoingRecord> | AsyncIterable<OutgoingRecord>, owner: RecordOwner): Promise<readonly RecordMetadata[]>;
   /** Sends all records and waits for their results. */
   flush(): Promise<void>;
-  /** Fails all records that are not in flight with `error`, and waits for the responses to the others. */
+  /** Fails all unsent records with `error`, and waits for the requests in flight to finish. */
   discard(error: KafkaError): Promise<void>;
 }
 
-/** Errors that abort only the current transaction. The producer can start a new one. */
+/** Errors that the producer can recover from by aborting the transaction and starting a new one. */
 const SOLVED_BY_ABORT: ReadonlySet<KafkaErrorName> = new Set([
   "TRANSACTION_ABORTABLE",
   "OUT_OF_ORDER_SEQUENCE_NUMBER",
@@ -110,8 +110,9 @@ export class OpenTransaction implements Transaction, RecordOwner {
   /**
    * Returns whether batches can be sent to these partitions now. Always false after the transaction has failed.
    *
-   * Version 1 of the transaction protocol requires adding each partition first. If one is missing, sends AddPartitionsToTxn, returns false,
-   * and calls `resume` when that request has finished.
+   * With transaction protocol 1, each partition must first be added with AddPartitionsToTxn. This method sends that request if needed, and
+   * returns false in the meantime.
+   * @param resume called when that request has finished.
    */
   isReady(queues: readonly PartitionQueue[], resume: () => void): boolean {
     if (this.failure !== null) return false;
@@ -135,8 +136,8 @@ export class OpenTransaction implements Transaction, RecordOwner {
   }
 
   /**
-   * Marks the transaction as failed, so that it can only be aborted. Returns the error to report to the application. That error never has
-   * `isOutcomeUnknown`, because the abort discards any record that was written.
+   * Marks the transaction as failed, so that it can only be aborted. Returns the error to report to the application, with
+   * `isOutcomeUnknown` cleared: the abort will discard any records that were written.
    */
   fail(error: KafkaError): KafkaError {
     const retriable = error.retriable || SOLVED_BY_ABORT.has(error.error);
@@ -160,8 +161,8 @@ export class OpenTransaction implements Transaction, RecordOwner {
 }
 
 /**
- * Returns the consumer's current member id and generation, to retry an offset commit after a rebalance.
- * @throws {KafkaError} if the consumer no longer owns all partitions in `offsets`. The coordinator does not check ownership.
+ * Returns the consumer's current member id and generation, for retrying an offset commit after a rebalance.
+ * @throws {KafkaError} if the consumer has lost any partition in `offsets`. The client must check this, because the coordinator does not.
  */
 function membershipAfterRebalance(consumer: ConsumerApi, offsets: readonly TopicPartition[]): GroupMetadata {
   const { group } = consumer.offsetsForTransaction();
@@ -170,7 +171,10 @@ function membershipAfterRebalance(consumer: ConsumerApi, offsets: readonly Topic
   throw new KafkaError("REBALANCE_IN_PROGRESS", "Cannot commit offsets in a transaction: another member reads these partitions now");
 }
 
-/** Prevents an unhandled rejection if the application does not await the result. `Producer.transaction` reports the error anyway. */
+/**
+ * Returns `result` with its rejection marked as handled, so the application need not await it. Errors still surface through
+ * `Producer.transaction`.
+ */
 function reportedByTransaction<T>(result: Promise<T>): Promise<T> {
   void Promise.allSettled([result]);
   return result;

@@ -29,7 +29,7 @@ const VERSION_1_MAX = { addPartitions: 3, endTxn: 4, txnOffsetCommit: 4 };
 /** Errors with which the coordinator rejects an old producer epoch. Which of the two it returns depends on the API version. */
 const FENCED: ReadonlySet<KafkaErrorName> = new Set(["PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"]);
 
-/** Errors after a rebalance. The consumer may commit its offsets again if it still owns the partitions. */
+/** Offset commit errors caused by a rebalance. The commit can be retried if the consumer still owns the partitions. */
 const REBALANCING: ReadonlySet<KafkaErrorName> = new Set(["REBALANCE_IN_PROGRESS", "ILLEGAL_GENERATION"]);
 
 type OffsetRow = TopicPartition & OffsetAndMetadata;
@@ -58,9 +58,9 @@ export class TransactionRequests {
   }
 
   /**
-   * Returns a producer id with a new epoch.
-   * @param previous the current producer id and epoch, or null at first start. If null, the coordinator fences all other producers with the
-   * same transactional id and aborts their transaction.
+   * Sends InitProducerId and returns the producer id with its new epoch.
+   * @param previous the current producer id and epoch, or null on startup. Passing null fences other producers with the same transactional
+   * id and aborts their open transaction.
    */
   async initProducerId(previous: Identity | null, deadline: Deadline): Promise<Identity> {
     const { producerId, producerEpoch } = await this.#send(
@@ -96,9 +96,9 @@ export class TransactionRequests {
   }
 
   /**
-   * Commits offsets of a group as part of the transaction.
-   * @param rejoined called if a rebalance makes the commit fail. Returns the consumer's new member id and generation for the retry, or
-   * throws if the consumer has lost its partitions. If null, the commit is not retried after a rebalance.
+   * Commits a group's offsets as part of the transaction.
+   * @param rejoined returns the consumer's new member id and generation, for retrying the commit after a rebalance. It throws if the
+   * consumer has lost its partitions. Pass null to disable these retries.
    */
   async commitOffsets(
     identity: Identity,

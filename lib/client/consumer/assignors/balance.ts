@@ -1,8 +1,8 @@
 /**
- * The algorithm of both sticky assignors: keep existing assignments, assign free partitions, then balance the load by moving as few
- * partitions as possible.
+ * The balancing algorithm of both sticky assignors. Members keep the partitions that they already own, and unowned partitions are
+ * distributed. Then as few partitions as possible are moved to even out the load.
  *
- * If several members claim a partition, the member with the latest generation keeps it. In a tie, the partition counts as free (KIP-792).
+ * If several members claim to own a partition, the one with the highest generation wins. A tie leaves the partition unowned (KIP-792).
  */
 import { type AssignorMember, type Claims, inOrder, type PartitionsByTopic, subscribers } from "./types.ts";
 
@@ -13,7 +13,7 @@ interface Slot {
   readonly partition: number;
   /** Indexes of members that subscribe to the topic. */
   readonly subscribers: readonly number[];
-  /** Indexes of the members that claim the partition. Claims from older generations are ignored. */
+  /** Indexes of the members that claim to own the partition. Includes only the claims with the highest generation. */
   claimants: readonly number[];
   claimGeneration: number;
   owner: number;

@@ -13,7 +13,7 @@ export const ASSIGNORS: Readonly<Record<Assignor, PartitionAssignor>> = {
 };
 
 /**
- * Returns whether members keep their partitions while they rejoin. This needs all configured assignors to be cooperative, because the group
- * may choose any of them (KIP-429).
+ * Returns whether all named assignors are cooperative (KIP-429). The group may choose any of them, so a member can keep its partitions
+ * during a rebalance only if this is true.
  */
 export const isCooperative = (names: readonly Assignor[]): boolean => names.every((name) => ASSIGNORS[name].cooperative);

@@ -1,6 +1,6 @@
 /**
- * Sticky (KIP-54) and cooperative sticky (KIP-429) assignors: balance the load and move as few partitions as possible. The cooperative one
- * withholds a partition from its new owner until the old owner has given it up.
+ * The sticky (KIP-54) and cooperative sticky (KIP-429) assignors. Both balance the load while moving as few partitions as possible. The
+ * cooperative assignor reassigns a partition only after its old owner has revoked it.
  */
 import { array, decode, DecodeError, encode, int32, message, Reader, since, string, Writer } from "../../../protocol/mod.ts";
 import { balance, partitionsByTopic } from "./balance.ts";
@@ -16,7 +16,7 @@ const StickyUserData = message({
   fields: { previousAssignment: array({ topic: string, partitions: array(int32) }), generation: since(1, int32, -1) },
 });
 
-/** User data of a `cooperative-sticky` member. The owned partitions are in the subscription itself. */
+/** Schema of the user data that `cooperative-sticky` members send in JoinGroup. It contains only the member's generation. */
 const CooperativeUserData = message({ name: "CooperativeUserData", versions: [0, 0], fields: { generation: int32 } });
 
 const NO_CLAIMS: Claims = { owned: new Map(), generation: -1 };
@@ -51,8 +51,8 @@ export const cooperativeSticky: PartitionAssignor = {
 };
 
 /**
- * Returns the partitions that a `sticky` member owned before the rebalance. Reads them from the user data: the member revokes all
- * partitions before it joins, so its subscription lists none.
+ * Returns the partitions that a `sticky` member owned before the rebalance, as listed in its user data. The subscription's `owned` field is
+ * always empty, because the member revokes all partitions before joining.
  */
 function stickyClaims({ subscription: { userData } }: AssignorMember): Claims {
   const read = readUserData(userData, (reader) => decode(StickyUserData, 1, reader)) ??
@@ -67,8 +67,8 @@ function stickyClaims({ subscription: { userData } }: AssignorMember): Claims {
 }
 
 /**
- * Returns the partitions that a `cooperative-sticky` member owns, and the generation in which it got them. Reads the generation from the
- * user data if the subscription has none, as with clients before KIP-792.
+ * Returns the partitions that a `cooperative-sticky` member owns, and the generation in which they were assigned. Clients older than
+ * KIP-792 send the generation in the user data instead of the subscription.
  */
 function cooperativeClaims({ subscription: { owned, generation, userData } }: AssignorMember): Claims {
   if (generation >= 0) return { owned, generation };

@@ -64,8 +64,8 @@ export const Admin = {
 };
 
 /**
- * Creates a client with `open`, and closes all connections if that fails.
- * @param open must wait for a broker's response, so that `connect` fails if the cluster is unreachable.
+ * Creates a connection pool and passes it to `open`, which builds the client. Closes the pool if `open` fails.
+ * @param open must contact a broker before it resolves, so that an unreachable cluster is detected at once.
  */
 async function connected<Client>(
   options: ClientOptions,

@@ -33,8 +33,9 @@ export interface RetryClock {
 }
 
 /**
- * Calls `attempt` until it succeeds. Throws if the error is not retriable or no time is left for another attempt. If the deadline cuts the
- * last attempt short, throws the error of the attempt before it, which is more informative than a timeout.
+ * Calls `attempt` until it succeeds, with backoff between attempts.
+ * @throws the last error, if it is not retriable or the deadline leaves no time for a retry. If the last attempt merely ran into the
+ *   deadline, throws the previous attempt's error, which is more informative.
  */
 export async function retry<T>(clock: RetryClock, backoff: Backoff, deadline: Deadline, attempt: () => Promise<T>): Promise<T> {
   let previous: KafkaError | null = null;

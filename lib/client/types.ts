@@ -11,7 +11,7 @@ export interface ClientOptions {
   readonly bootstrapServers: string | readonly string[];
   /** Name of the client in requests and broker logs. Default `"barnabas"`. */
   readonly clientId?: string;
-  /** Timeout for one response, and for a whole call of `Admin`. Default 30 000. */
+  /** Timeout for each request. Also limits the total duration of an `Admin` call, including retries. Default 30 000. */
   readonly requestTimeoutMs?: number;
   /** Timeout for opening a connection. Default 10 000. */
   readonly connectTimeoutMs?: number;
@@ -73,8 +73,8 @@ export interface CallOptions {
 }
 
 /**
- * Connection pool shared by all requests of a client. It opens one connection per broker and channel, pipelines requests, negotiates API
- * versions and respects throttle times. Callers handle the error codes inside responses.
+ * Connection pool shared by all requests of a client. It opens connections to brokers, pipelines requests, negotiates API versions and
+ * respects throttle times. Callers must check the error codes inside responses.
  */
 export interface Cluster extends AsyncDisposable {
   readonly options: Required<Omit<ClientOptions, "bootstrapServers">> & { readonly bootstrapServers: readonly string[] };
@@ -94,7 +94,7 @@ export interface Cluster extends AsyncDisposable {
   /** Returns all brokers of the cluster from the cache. Reloads the cache if it is old. */
   nodes(deadline: Deadline): Promise<readonly ClusterNode[]>;
   clusterId(deadline: Deadline): Promise<string | null>;
-  /** Returns topics from the cache. Loads missing or old ones with one request. Topics that cannot be loaded have their error as value. */
+  /** Returns the metadata of each topic, or an error if it cannot be loaded. Refreshes missing and stale cache entries with one request. */
   topics(names: readonly string[], deadline: Deadline, allowAutoCreate?: boolean): Promise<ReadonlyMap<string, TopicView | KafkaError>>;
   allTopics(deadline: Deadline): Promise<readonly TopicView[]>;
   /** Marks cached metadata of the topic as stale, so that the next `topics` call reloads it. */
@@ -142,8 +142,8 @@ export interface ProducerOptions extends ClientOptions {
   /** Compression of record batches. Default `"none"`. */
   readonly compression?: CompressionType;
   /**
-   * Time that a batch waits for more records before it is sent. By default, a batch waits only if it is small (up to 16 KiB) and its broker
-   * has unanswered requests, and then for at most 5 ms.
+   * How long a batch waits for more records before it is sent.
+   * Default: up to 5 ms if the batch is small (at most 16 KiB) and requests to its broker are in flight; otherwise no wait.
    */
   readonly lingerMs?: number;
   /** Maximum size of a batch in bytes. A full batch is sent at once. Default 262 144. */
@@ -161,7 +161,10 @@ export interface ProducerOptions extends ClientOptions {
   readonly transactionalId?: string;
   /** The broker aborts a transaction that is open for longer than this. Default 60 000. */
   readonly transactionTimeoutMs?: number;
-  /** Chooses a record's partition. Default: by key hash, as in Java. Records without a key fill a batch for one partition at a time. */
+  /**
+   * Chooses a record's partition. The default hashes the key like the Java client, and uses sticky partitioning (KIP-480) for records
+   * without a key.
+   */
   readonly partitioner?: (record: OutgoingRecord, partitions: number) => number;
 }
 
@@ -185,13 +188,13 @@ export interface ProducerApi extends AsyncDisposable {
 
 /** An open transaction. Its records and offsets take effect together, or not at all. */
 export interface Transaction {
-  /** Same as `send` of the producer. `transaction` waits for all records before it commits, so the result need not be awaited. */
+  /** Sends a record in this transaction. Awaiting the result is optional, because the commit waits for all records. */
   send(record: OutgoingRecord): Promise<RecordMetadata>;
   sendAll(records: Iterable<OutgoingRecord> | AsyncIterable<OutgoingRecord>): Promise<readonly RecordMetadata[]>;
   /**
    * Commits offsets of a consumer group as part of the transaction.
-   * @param source either a consumer without automatic commits, or the `GroupMetadata` of another client.
-   * @param offsets required for `GroupMetadata`. For a consumer, the default is the position after the last returned records.
+   * @param source the consumer that read the records, with auto-commit off. If another client library read them, pass its `GroupMetadata`.
+   * @param offsets defaults to the consumer's current positions. Required if `source` is a `GroupMetadata`.
    */
   commitOffsets(source: ConsumerApi | GroupMetadata, offsets?: readonly (TopicPartition & OffsetAndMetadata)[]): Promise<void>;
 }
@@ -277,7 +280,10 @@ export interface OffsetAndMetadata {
 /** Position to seek to: an offset, the start or end of the log, or the first record at or after a timestamp (milliseconds since 1970). */
 export type Position = number | "earliest" | "latest" | { readonly timestamp: Int64 };
 
-/** Allows one read at a time: `for await (const record of consumer)` or `poll`. The consumer stays usable after the loop ends. */
+/**
+ * A Kafka consumer. Read records with `poll` or `for await (const record of consumer)`, but never concurrently. Leaving the loop does not
+ * close the consumer.
+ */
 export interface ConsumerApi extends AsyncIterable<IncomingRecord>, AsyncDisposable {
   /** Subscribes to the given topics, or to all topics that match a pattern. Replaces the previous subscription. Needs `groupId`. */
   subscribe(topics: readonly string[] | RegExp): void;
@@ -293,7 +299,7 @@ export interface ConsumerApi extends AsyncIterable<IncomingRecord>, AsyncDisposa
   position(partition: TopicPartition): number | null;
   /** High watermark minus position, as of the last fetch, or null if not yet known. */
   lag(partition: TopicPartition): number | null;
-  /** Commits `offsets`, or if absent, those of all records returned so far. Resolves when they are stored. @throws {KafkaError} */
+  /** Commits offsets and waits until they are stored. By default, commits all records returned so far. @throws {KafkaError} */
   commit(offsets?: readonly (TopicPartition & OffsetAndMetadata)[]): Promise<void>;
   committed(partitions: readonly TopicPartition[]): Promise<readonly (OffsetAndMetadata | null)[]>;
   /**

@@ -4,7 +4,7 @@ import type { ConfigResourceType } from "../state/metadata/image.ts";
 import { settingsOf, suggestion } from "./names.ts";
 import { formatValue, parseValue } from "./setting.ts";
 
-/** Returns an error message if `value` is invalid, or null. */
+/** Validates a new value for a setting. Returns an error message, or null if the change is allowed. */
 export function checkConfig(type: ConfigResourceType, name: string, value: string): string | null {
   const known = settingsOf(type);
   const setting = known.get(name);
@@ -16,7 +16,7 @@ export function checkConfig(type: ConfigResourceType, name: string, value: strin
   return parsed.ok ? null : parsed.message;
 }
 
-/** Returns an error message if the settings of a resource contradict each other, or null. */
+/** Checks that the settings of a resource do not contradict each other. Returns an error message, or null if they are consistent. */
 export function checkConfigs(type: ConfigResourceType, overrides: ReadonlyMap<string, string>): string | null {
   if (type !== "topic") return null;
   const [min, max] = [overrides.get("min.compaction.lag.ms"), overrides.get("max.compaction.lag.ms")].map((text) =>
@@ -27,8 +27,8 @@ export function checkConfigs(type: ConfigResourceType, overrides: ReadonlyMap<st
 }
 
 /**
- * Returns the default of a list setting, or null for other types. IncrementalAlterConfigs appends to or subtracts from this default if the
- * setting has no override.
+ * Returns the default value of a list setting, or null if the setting is not a list. The APPEND and SUBTRACT operations of
+ * IncrementalAlterConfigs start from this value if the setting is unset.
  */
 export function listDefault(type: ConfigResourceType, name: string): string | null {
   const setting = settingsOf(type).get(name);

@@ -4,8 +4,9 @@ import type { Uuid } from "../protocol/ids.ts";
 const LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 /**
- * Returns the value of "cluster.id" as a UUID in canonical form, or null if it is invalid. Accepts URL-safe and standard base64. Clears the
- * four unused bits of the last character, because the popular example id `MkU3OEVBNTcwNTJENDM2Qk` has non-zero bits there.
+ * Parses the "cluster.id" setting, a UUID in URL-safe or standard base64. Returns its canonical form, or null if it is invalid.
+ * The last four bits of the base64 text are padding. They are cleared, not rejected, because the widely copied example id
+ * `MkU3OEVBNTcwNTJENDM2Qk` has non-zero padding.
  */
 export function clusterIdOf(text: string): Uuid | null {
   const letters = text.replace(/=+$/, "").replaceAll("+", "-").replaceAll("/", "_");

@@ -1,6 +1,5 @@
 /**
- * Functions that declare settings of each type. Each declaration keeps its name as a literal type, so that the compiler can look up a
- * setting's value type by name.
+ * Helpers for declaring settings, one per value type. They preserve the name as a literal type, so that access to settings is type-safe.
  */
 import { type Int64, INT64_MAX } from "../protocol/mod.ts";
 import { type Setting, type SettingValue } from "./setting.ts";

@@ -20,8 +20,8 @@ export interface ConfigRow {
 }
 
 /**
- * Describes all settings of a resource.
- * @param overrides values set on the resource. A broker's values are read from `settings` instead.
+ * Describes all settings of a resource, such as a topic.
+ * @param overrides the configs that were set on this resource. For a broker, the values come from `settings` instead.
  */
 export function describeConfigs(
   type: ConfigResourceType,
@@ -59,8 +59,8 @@ interface ConfiguredRow {
 }
 
 /**
- * Returns whether a setting has its default value. A cluster-wide override that equals the default also counts, because Apache Kafka
- * creates such an override for `min.insync.replicas` by itself.
+ * Returns whether a setting has its default value. A cluster-wide override with the default value counts as the default, because Apache
+ * Kafka automatically creates one for `min.insync.replicas`.
  */
 export const isDefault = ({ value, source, synonyms }: ConfiguredRow): boolean =>
   source === "default" || source === "dynamic-default-broker" && value === synonyms.find((one) => one.source === "default")?.value;
@@ -68,8 +68,8 @@ export const isDefault = ({ value, source, synonyms }: ConfiguredRow): boolean =
 const NO_EFFECT = "No effect in Barnabas: ";
 
 /**
- * Extracts the reason after "No effect in Barnabas: " from a setting's documentation in DescribeConfigs. Returns null if there is no such
- * note: the setting has an effect, or the response came from another broker, such as Apache Kafka.
+ * Returns the reason why a setting has no effect, parsed from its documentation in a DescribeConfigs response. Returns null if the
+ * documentation does not contain "No effect in Barnabas: ".
  */
 export function noEffectIn(documentation: string | null): string | null {
   return documentation?.split(NO_EFFECT)[1]?.split(". Accepted: ")[0] ?? null;

@@ -38,7 +38,7 @@ export interface Explanation {
   readonly from: string;
   /** Ignored values from sources with a lower precedence. */
   readonly overruled: readonly { readonly value: string; readonly where: string }[];
-  /** Texts about related settings: other names, and settings that override this one or are overridden by it. */
+  /** Notes for the user about this setting's aliases, and about its precedence relative to similar settings. */
   readonly related: readonly string[];
   /** Difference from Kafka's setting of the same name; null if there is no difference or no such setting. */
   readonly kafka: string | null;
@@ -61,7 +61,7 @@ export function explainSettings(loaded: LoadedSettings, name?: string): readonly
   ];
 }
 
-/** Describes a name that is neither a broker setting nor a topic setting. */
+/** Returns help text for a name that is not a broker or topic setting. `isKafkas` is true if Apache Kafka has a setting of this name. */
 export function explainUnknown(name: string): { readonly isKafkas: boolean; readonly text: string } {
   const setting = ([...groupSettings, ...clientMetricsSettings] as readonly Setting[]).find((one) => one.name === name);
   if (setting !== undefined) {

@@ -6,13 +6,12 @@
 import { flag, int, list, text } from "./declare.ts";
 import type { Synonym } from "./setting.ts";
 
-/** Returns the `synonyms` of a group setting: the broker setting that contains its default. */
+/** Returns the options for a consumer group setting whose default comes from the broker setting `brokerName`. */
 const consumer = (brokerName: string) => ({ synonyms: [{ name: brokerName, multiplier: 1 } satisfies Synonym] });
 
 /**
- * Returns a helper for declaring settings that have no effect.
- * @param noEffect reason to show to users.
- * @returns a function that takes the name of the broker setting that provides the default, if any.
+ * Returns a function that builds the options for a group setting that Barnabas ignores. `noEffect` is the reason shown to users, and
+ * `brokerName` is the broker setting that provides the default, if any.
  */
 const withoutEffect = (noEffect: string) => (brokerName?: string) => ({
   noEffect,

@@ -145,7 +145,7 @@ function advertisedBy(texts: readonly string[], problems: string[]): ReadonlyMap
   return advertised;
 }
 
-/** Returns the advertised address of a listener without an entry in "advertised.listeners". */
+/** Returns the address to advertise for a listener that "advertised.listeners" does not mention. */
 function fallback(
   { advertisedHostName: host }: ListenerSettings,
   { name, host: bound, port }: ListenerAddress,

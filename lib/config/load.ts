@@ -1,7 +1,6 @@
 /**
- * Merges and validates the settings of a broker. Flags override the environment, which overrides the properties file, which overrides the
- * settings of the installation (for example of the container image) and the defaults. Returns all warnings and errors. Reads no files
- * itself.
+ * Merges and validates the settings of a broker, and collects all warnings and errors. Does no I/O.
+ * Precedence, highest first: flags, environment, properties file, defaults of the container image or package, built-in defaults.
  */
 import { unsupportedRule } from "./unsupported_settings.ts";
 import { brokerSettingByName, suggestion, topicSettingByName } from "./names.ts";
@@ -24,7 +23,7 @@ export interface Understood {
 export interface Ignored {
   readonly name: string;
   readonly where: string;
-  /** Title under which similar settings are listed. `unknown` for unknown names. */
+  /** Heading under which the setting is listed in the log. `unknown` if the name is not recognized. */
   readonly group: string;
   readonly why: string;
 }

@@ -1,7 +1,4 @@
-/**
- * Shared declarations for settings that Barnabas accepts but ignores: why each has no effect, and which values are valid. Topic settings
- * and their broker-level defaults both use them.
- */
+/** Reasons why Barnabas ignores certain settings, and rules for validating their values. Shared by topic settings and broker settings. */
 
 export const SYNCED = { noEffect: "every batch is synced before it is acknowledged" };
 export const NO_REMOTE_STORAGE = { noEffect: "Barnabas has no remote storage, all records stay in the data directory" };

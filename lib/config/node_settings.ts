@@ -99,8 +99,8 @@ export class NodeSettings {
 }
 
 /**
- * Pairs of [fallback, setting]: if the setting is not configured, it takes its value from the fallback. If a setting has several configured
- * fallbacks, the last one wins: `log.retention.minutes` overrides `log.retention.hours`.
+ * Pairs of [fallback, setting]. A setting that is not configured takes its value from its fallback. Later pairs override earlier ones, so
+ * `log.retention.minutes` wins over `log.retention.hours`.
  */
 const COARSER = [
   ["log.retention.hours", "log.retention.ms"],
@@ -111,8 +111,8 @@ const COARSER = [
 ] as const;
 
 /**
- * Apache Kafka 4.3.1 stores a cluster-wide override for this setting when it creates a cluster (KIP-966). To match Kafka, DescribeConfigs
- * reports the default of this setting as such an override ("dynamic-default-broker").
+ * The setting that DescribeConfigs always reports as a cluster-wide override, even if none was set. This mimics Apache Kafka 4.3.1, which
+ * creates that override in every new cluster (KIP-966).
  */
 const CLUSTER_WIDE = "min.insync.replicas";
 

@@ -30,10 +30,7 @@ export interface Setting<T extends SettingValue = SettingValue> {
   readonly max?: Int64;
   /** Accepted values, or accepted items of a list. Absent if all are accepted. */
   readonly oneOf?: readonly string[];
-  /**
-   * Syntax of values such as addresses: a description for users, and a pattern for the normalized value. The pattern is absent if other
-   * code checks the value.
-   */
+  /** Required format of the value. `accepted` describes the format to users. If `matches` is given, the normalized value must match it. */
   readonly form?: { readonly accepted: string; readonly matches?: RegExp };
   /** Whether the setting can change while the broker runs. */
   readonly live?: boolean;
@@ -54,7 +51,7 @@ export interface Setting<T extends SettingValue = SettingValue> {
   readonly own?: true;
 }
 
-/** Another name for the same setting, possibly in another unit: one `log.retention.hours` is 3,600,000 `retention.ms`. */
+/** An equivalent setting. `multiplier` converts its unit: for example, 3,600,000 converts `log.retention.hours` to `retention.ms`. */
 export interface Synonym {
   readonly name: string;
   readonly multiplier: number;

@@ -27,7 +27,7 @@ export interface ConfiguredValue {
   readonly written: string;
   readonly value: string;
   readonly source: SettingsSource;
-  /** Place of the value: `KAFKA_NODE_ID`, `line 3 of the properties file`. */
+  /** Where the value was set, for use in messages. Examples: `KAFKA_NODE_ID`, `line 3 of the properties file`. */
   readonly where: string;
 }
 
@@ -55,8 +55,8 @@ const JAVA = { group: "Java", why: "Barnabas does not use Java; memory is limite
 const LOG4J = { group: "logging", why: "set logging.level instead; the log goes to standard error" };
 
 /**
- * Patterns of environment variables that are ignored because they are not settings, such as `KAFKA_HEAP_OPTS`. Each has an explanation for
- * the log, or null to ignore the variable silently.
+ * Environment variables that look like settings but are not, such as `KAFKA_HEAP_OPTS`. They are ignored. Each entry is a name pattern and
+ * the explanation to log (null to log nothing).
  */
 const VARIABLES: readonly (readonly [RegExp, { readonly group: string; readonly why: string } | null])[] = [
   [/^KAFKA_(?:HEAP_OPTS|OPTS|JVM_PERFORMANCE_OPTS|GC_LOG_OPTS|JMX_OPTS|JMX_PORT|JMX_HOSTNAME)$/, JAVA],
@@ -134,7 +134,7 @@ export function variableOf(name: string, prefix: "KAFKA_" | "BARNABAS_" = "KAFKA
   return prefix + name.replaceAll("_", "__").replaceAll("-", "___").replaceAll(".", "_").toUpperCase();
 }
 
-/** Sorts values so that a setting's own name comes after its aliases. Later values override earlier ones. */
+/** Moves values that were set through an alias to the front. The last value wins, so a setting's main name overrides its aliases. */
 const ownNamesLast = (layer: readonly ConfiguredValue[]): readonly ConfiguredValue[] => [
   ...layer.filter(({ name, written }) => name !== written),
   ...layer.filter(({ name, written }) => name === written),

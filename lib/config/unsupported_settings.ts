@@ -9,7 +9,7 @@ import { suggestion } from "./names.ts";
 export type Given = (name: string) => string | undefined;
 
 export type SettingSupport =
-  /** Barnabas already behaves the way this value asks for. */
+  /** The value matches what Barnabas does anyway. */
   | { readonly kind: "met" }
   /** The setting has no effect. */
   | { readonly kind: "ignored" }

@@ -22,7 +22,7 @@ export interface ClusterAddresses {
   readonly listen: { readonly host: string; readonly port: number };
 }
 
-/** Returns the cluster, null for a single node, or the first problem of the settings. */
+/** Parses the addresses of the cluster's nodes from the settings. The parsed value is null for a single node. Fails on the first error. */
 export function parseCluster({ nodeId, controllerQuorumVoters: texts, peerListener }: VoterSettings): Parsed<ClusterAddresses | null> {
   const problem = (message: string) => ({ ok: false as const, message });
   const voters: VoterAddress[] = [];

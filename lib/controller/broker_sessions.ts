@@ -21,8 +21,8 @@ export interface BrokerSessionsOptions {
   /** Fences brokers if this node is still the Raft leader. */
   readonly fence: (brokers: readonly BrokerInstance[]) => Promise<unknown>;
   /**
-   * Returns true while the Raft core is processing an input. No broker is fenced during that time, because the fencing proposal would be
-   * queued, and the broker could renew its read lease before the proposal is handled.
+   * Returns true while the Raft core is processing an input. Fencing is postponed until the core is idle. Otherwise the proposal would wait
+   * in a queue, and the broker could renew its read lease in the meantime.
    */
   readonly isStepping: () => boolean;
   /** Time without a response after which a broker is fenced. */
@@ -31,12 +31,12 @@ export interface BrokerSessionsOptions {
   readonly leaseMs: number;
 }
 
-/** Delay before sessions are checked again, after fencing brokers or while this node has no Raft leader lease. */
+/** Delay before the next session check. Used after brokers were fenced, and while this node's Raft leader lease is invalid. */
 const RECHECK_MS = 100;
 
 /**
- * Time after an election within which the previous Raft leader must respond, or it is fenced. Shorter than the session timeout, because
- * that node has usually been silent for a whole election timeout already.
+ * After an election, the previous Raft leader is fenced unless it responds within this time. This is shorter than the session timeout,
+ * because the previous leader has usually been silent for a whole election timeout already.
  */
 const PREVIOUS_LEADER_MS = 300;
 

@@ -24,9 +24,9 @@ const RETRY_MS = 100;
 
 export class CommandRouter {
   readonly #options: CommandRouterOptions;
-  /** Functions that check the conditions of pending `#until` calls. They run after each change. */
+  /** Callbacks of the pending `#until` calls. `changed` runs them, so that each call rechecks the condition that it waits for. */
   readonly #waiting = new Set<() => void>();
-  /** Counts the calls of `changed`. A command that waits to be retried watches this counter, and retries as soon as it increases. */
+  /** Incremented whenever the metadata, the leader or a connection changes. An increment makes failed commands retry at once. */
   #changes = 0;
   #isClosed = false;
 
@@ -36,9 +36,9 @@ export class CommandRouter {
 
   /**
    * Executes a command. By default, resolves when the result is visible in this node's metadata.
-   * @param isDryRun whether to only check the command (`validate_only`).
-   * @param untilVisible if false, resolves as soon as a remote leader has replied. Pass false if the local disk may hang.
-   * @throws {NotController} if no leader is reached before the deadline, if this node stops, or if it is the only voter and not the leader.
+   * @param isDryRun if true, validates the command without executing it (`validate_only`).
+   * @param untilVisible if false, does not wait for this node to apply the result. Pass false if the local disk may hang.
+   * @throws {NotController} if no leader is available before the deadline, or if this node stops.
    * @throws {Overloaded}
    * @throws {DeadlineExceeded} The outcome is then unknown.
    */
@@ -76,7 +76,7 @@ export class CommandRouter {
     throw new NotController(null, attempt !== command);
   }
 
-  /** Lets waiting commands check their conditions again. Call this after each change of the metadata, the leader or the connections. */
+  /** Wakes commands that wait for a retry or for their result. Call this when the metadata, the leader or a connection changes. */
   changed(): void {
     this.#changes++;
     for (const check of [...this.#waiting]) check();
@@ -88,7 +88,7 @@ export class CommandRouter {
     this.changed();
   }
 
-  /** Waits until `isDone` returns true, until the router is closed, or for `maxMs`. Checks the condition after each change. */
+  /** Waits until `isDone` returns true. Stops waiting after `maxMs`, or when the router is closed. */
   #until(isDone: () => boolean, deadline: Deadline, target: string, maxMs = Infinity): Promise<void> {
     if (this.#isClosed || isDone()) return Promise.resolve();
     const { deadlines, timers } = this.#options.io;

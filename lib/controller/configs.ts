@@ -7,7 +7,7 @@ import type { NodeId } from "../protocol/mod.ts";
 import type { MetadataRules } from "../state/mod.ts";
 import type { Controller } from "./types.ts";
 
-/** Replication factor of internal topics, unless a higher one is configured. In a smaller cluster, each broker has one replica. */
+/** Minimum replication factor of internal topics. If the cluster has fewer brokers than this, every broker holds a replica. */
 const INTERNAL_REPLICATION_FACTOR = 3;
 
 /**
@@ -36,7 +36,7 @@ export function metadataRules(settings: BrokerSettings): MetadataRules {
   };
 }
 
-/** Applies the broker settings stored in the metadata to this node, now and at every change until cancelled. */
+/** Keeps `settings` in sync with the dynamic broker configs in the cluster metadata, until `cancel` is called. */
 export function followBrokerConfigs(controller: Controller, id: NodeId, settings: NodeSettings): { cancel(): void } {
   const follow = (): void => settings.override(controller.image.configs("broker", String(id)), controller.image.configs("broker", ""));
   follow();

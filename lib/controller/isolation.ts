@@ -1,6 +1,6 @@
 /**
- * Detects that this node is on the minority side of a network partition, while the majority may have a Raft leader. Clients must then
- * switch to other nodes. If they stayed, their requests would time out, and this node's stale metadata would keep directing them here.
+ * Detects when a network partition cuts this node off from the majority, so that clients can be made to switch to other nodes. Otherwise
+ * this node's stale metadata would keep directing clients here, and their requests would time out.
  */
 import type { Io, Timer } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";

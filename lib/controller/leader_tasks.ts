@@ -14,8 +14,8 @@ export interface LeaderTasksOptions {
   readonly raft: Raft;
   readonly image: () => MetadataImage;
   /**
-   * Proposes changes to the Raft core of this node, without forwarding. Another leader must not execute these changes, because they are
-   * based on which brokers this node can reach.
+   * Proposes metadata changes on this node only. The changes depend on which brokers this node can reach, so they must never be forwarded
+   * to a new leader.
    */
   readonly proposals: Proposals;
   readonly peers: Peers | null;
@@ -48,8 +48,8 @@ export class LeaderTasks {
   }
 
   /**
-   * Checks the sessions of all brokers and the leaders of all partitions. Call this when the Raft leader, its lease or the connections have
-   * changed.
+   * Checks whether any broker must be fenced or any preferred leader elected. Call this when the Raft leader, the leader lease or a
+   * connection changes.
    */
   check(): void {
     this.#sessions.check();

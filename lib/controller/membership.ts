@@ -1,6 +1,6 @@
 /**
- * Registers this broker, fences it while it cannot serve clients, and unfences it afterwards. If the controller has fenced this broker for
- * not responding, the broker requests unfencing once it sees that in the metadata.
+ * Manages this broker's membership in the cluster. Registers the broker, and asks the controller to fence it while it cannot serve clients.
+ * Whenever the broker is healthy but fenced, for example after missed heartbeats, asks the controller to unfence it.
  */
 import type { Deadline, Io, Timer } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
@@ -25,16 +25,15 @@ export class Membership {
   #brokerEpoch: number | null = null;
   #isAvailable = true;
   /**
-   * True if the disk is full. The broker then asks to be fenced, and the controller agrees only if all partitions can accept writes without
-   * this broker.
+   * True if the disk is full. The broker then asks to be fenced. The controller refuses if a partition needs this broker to accept writes.
    */
   #isFull = false;
   /**
-   * True once the controller has confirmed this broker's own request to be fenced. The local metadata may not show the fencing, because a
-   * node with a stalled disk cannot apply metadata changes.
+   * True once the controller has fenced this broker at the broker's own request. Tracked here because the local metadata is not updated
+   * while the disk is stalled.
    */
   #isReplaced = false;
-  /** Whether this broker has requested fencing because its disk is full, and does not yet appear as fenced in the metadata. */
+  /** True while this broker waits to see in the metadata that it was fenced, after requesting fencing because of a full disk. */
   #mayBeReplaced = false;
   #isChanging = false;
   #timer: Timer | null = null;
@@ -81,8 +80,8 @@ export class Membership {
   }
 
   /**
-   * True if this broker must ask to be unfenced because it is available again, or to be fenced because it is unavailable. Always false once
-   * a newer process has registered with the same id.
+   * True if this broker must request a state change: it is available but fenced, or unavailable but possibly still unfenced. Always false
+   * once a newer process has registered with the same broker id.
    */
   get #isWrong(): boolean {
     const image = this.#controller.image.brokers.get(this.#id);

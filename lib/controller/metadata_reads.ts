@@ -17,12 +17,12 @@ export class MetadataReads {
   readonly #raft: Raft;
   readonly #confirm: (deadline: Deadline) => Promise<unknown>;
   #confirming: Promise<boolean> | null = null;
-  /** Number of calls of `current`. */
+  /** Number of times that the metadata was checked for being up to date (calls of `current()`). */
   total = 0;
-  /** Number of calls that resolved at once, because this node had heard from the leader recently. */
+  /** Number of `current()` calls that did not have to wait, because this node had recently heard from the Raft leader. */
   underLease = 0;
 
-  /** @param confirm resolves when this node has applied all entries that the leader had committed at the time of the call. */
+  /** @param confirm waits until this node has caught up with the leader's current commit index. */
   constructor(io: Io, raft: Raft, confirm: (deadline: Deadline) => Promise<unknown>) {
     this.#io = io;
     this.#raft = raft;

@@ -365,7 +365,7 @@ export class NodeController implements Controller, RaftHost {
     });
   }
 
-  /** Wakes everything that waits for an applied entry, a leader or a connection. */
+  /** Notifies the startup sequence and pending commands that the metadata, the Raft leader or a connection has changed. */
   #changed(): void {
     this.#start?.advance();
     this.#commands.changed();

@@ -11,16 +11,17 @@ export interface Peers {
   /** Registers the receiver of incoming messages. Messages from one peer arrive in order. */
   onMessage(receive: (message: Message) => void): void;
   /**
-   * Registers a listener that is called when another node has probably stopped, because it closed all its connections. This detects a
-   * process exit within milliseconds, but does not detect a power loss. A firewall that resets connections can cause a false alarm. The
-   * listener is called again when the exit is confirmed (`hasEnded`).
+   * Registers a listener for suspected crashes of other nodes. The listener is called when a node closes all its connections, and again
+   * when the crash is confirmed (see `hasEnded`).
+   * A process exit is detected within milliseconds, but a power loss is not detected. A firewall that resets connections can cause a false
+   * alarm.
    */
   onPeerDown(listener: (node: NodeId) => void): void;
-  /** Returns the time of the last `onPeerDown` for the node, or null if the node has connected again since. */
+  /** Returns the time at which the node closed all its connections, probably by crashing. Null if it never did, or has reconnected. */
   downSince(node: NodeId): number | null;
   /**
-   * Returns whether the process of a node has certainly ended: its connections were closed, and its machine then refused a new one. A
-   * network partition alone does not cause such a refusal.
+   * Returns true if the node's process has certainly exited: the node closed its connections, and an attempt to reconnect was refused. A
+   * network partition does not have this effect.
    */
   hasEnded(node: NodeId): boolean;
 }

@@ -42,7 +42,7 @@ export class Propagation {
     });
   }
 
-  /** Resolves the calls of `applied` for entries that all active brokers have now applied. Call this after each step of Raft. */
+  /** Wakes the callers whose entry has now been applied by all active brokers. Call this each time Raft has processed an input. */
   check(): void {
     if (this.#waiting.size === 0) return;
     const applied = this.#appliedByAll;

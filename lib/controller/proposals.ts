@@ -21,7 +21,7 @@ import type { Entry } from "../raft/mod.ts";
 interface Waiting {
   /** Index of the Raft entry. The proposal is answered when this entry is applied. */
   readonly index: number;
-  /** Raft term of the entry. Null if the command changed nothing, and only waits until the previous proposal's entry is applied. */
+  /** Raft term of the entry. Null if the command changed nothing and so has no entry. `index` then refers to the previous proposal. */
   readonly term: number | null;
   readonly records: readonly MetadataRecord[];
   readonly resolve: () => void;
@@ -29,8 +29,8 @@ interface Waiting {
 }
 
 /**
- * Commands that complete only after all active brokers have applied them. A client can then ask any broker at once for a new topic, or for
- * the new leaders of a fenced broker's partitions.
+ * Commands that complete only after all active brokers have applied them. This way, every broker already returns the new topics or leaders
+ * when a client next requests metadata.
  */
 const PROPAGATED: ReadonlySet<MetadataCommand["kind"]> = new Set(["createTopics", "createPartitions", "fenceBrokers"]);
 

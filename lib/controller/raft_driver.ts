@@ -1,6 +1,7 @@
 /**
- * Runs the Raft core. Each input is one step, whose result (`Ready`) lists the data to write and the messages to send. Only one disk write
- * runs at a time, and data that arrives meanwhile goes into the next write. If the outcome of a write is unknown, the node stops.
+ * Connects the Raft core to the disk, the network and timers. For each input, the core returns data to write and messages to send; this is
+ * called a step.
+ * Only one disk write runs at a time, and new data waits for the next write. If the outcome of a write is unknown, the node stops.
  */
 import { invariant } from "../io/mod.ts";
 import type { Deadline } from "../io/deadline.ts";
@@ -12,7 +13,7 @@ import type { Peers } from "./peers.ts";
 
 /** The state machine that Raft replicates. */
 export interface RaftHost {
-  /** Applies committed entries that are durable on this node. Called once per entry, in order. */
+  /** Applies committed entries that are durable on this node. Each entry is passed exactly once, in log order. */
   apply(entries: readonly Entry[]): void;
   /** Replaces the state with a snapshot from another node. */
   install(meta: SnapshotMeta, data: Uint8Array): void;
@@ -108,7 +109,7 @@ export class RaftDriver {
     this.submit({ kind: "tick", now: this.#io.clock.mono() });
   }
 
-  /** Proposes an entry. Call it only on the leader and outside of a step. @returns The entry's index. */
+  /** Proposes an entry and returns its index. Call this only on the leader, and not while the Raft core is processing an input. */
   propose(data: Uint8Array): number {
     invariant(!this.#stepping && this.#raft.role === "leader" && !this.#closed, "only a running leader proposes, between steps");
     const index = this.#raft.lastIndex + 1;
@@ -120,7 +121,7 @@ export class RaftDriver {
     return this.#stepping;
   }
 
-  /** Runs a step. If another step is still running, runs this one after it. */
+  /** Passes an input to the Raft core. If the core is still processing another input, queues this one. */
   submit(input: Input): void {
     if (this.#closed) return;
     if (this.#stepping) return void this.#inputs.push(input);

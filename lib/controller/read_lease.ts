@@ -5,7 +5,7 @@
 import { type Deadline, type Io, narrow } from "../io/mod.ts";
 import { defaultRaftSettings, type Raft } from "../raft/mod.ts";
 
-/** Upper bound on how long a broker's read lease can stay valid after the broker is fenced. */
+/** Maximum time for which a fenced broker may still hold its read lease, which allows it to serve consumers. */
 export const READ_LEASE_MS_MAX = defaultRaftSettings.voteRefusalMs + 100;
 
 /** How long requests wait for an expired lease to be renewed. Longer than a controller election, so that clients see no errors. */
@@ -14,11 +14,11 @@ const WAIT_MS = 2_000;
 export class ReadLease {
   readonly #io: Io;
   readonly #raft: Raft;
-  /** One callback per pending `confirmed` call. Each checks whether its call can stop waiting. */
+  /** Callbacks of the requests that wait for the lease in `confirmed()`. Each ends the wait if the lease is valid or no longer needed. */
   readonly #waiting = new Set<() => void>();
   /** Number of `suspend` calls still in effect. The lease is invalid while this is above 0. */
   #suspensions = 0;
-  /** Time at which a request first found no lease. Null while there is one. */
+  /** Time since which requests have been waiting for the lease to be renewed. Reset to null when the lease is valid again. */
   #missingSince: number | null = null;
 
   constructor(io: Io, raft: Raft) {
@@ -56,7 +56,7 @@ export class ReadLease {
     return this.isValid;
   }
 
-  /** Resolves the pending `confirmed` calls that can stop waiting. Call this after each step of Raft. */
+  /** Wakes waiting requests if the lease is valid again or they no longer need it. Call this each time Raft has processed an input. */
   check(): void {
     if (this.#missingSince === null) return;
     if (this.isValid) this.#missingSince = null;
@@ -64,8 +64,8 @@ export class ReadLease {
   }
 
   /**
-   * Gives up the lease until the returned function is called. Call this before the broker requests its own fencing, because the controller
-   * grants that request without waiting for the lease to expire.
+   * Invalidates the lease until the returned function is called. A broker must call this before it asks to be fenced, because the
+   * controller then fences it at once, without waiting for the lease to expire.
    */
   suspend(): () => void {
     this.#suspensions++;

@@ -1,6 +1,6 @@
 /**
- * Tracks a starting node until its metadata is usable, that is, until it has applied all entries committed before it started. The stored
- * commit index may be outdated, so the node must reach the leader's commit index and apply an entry of the current term.
+ * Tracks a starting node until it has applied all entries that were committed before its start. The commit index on disk may be stale, so
+ * the node waits until it has caught up with the leader and applied an entry of the current term.
  */
 import type { Deadline, Io } from "../io/mod.ts";
 import { DeadlineExceeded } from "../io/mod.ts";
@@ -9,7 +9,7 @@ import type { Raft } from "../raft/mod.ts";
 import type { MetadataImage } from "../state/mod.ts";
 import { NotController } from "./errors.ts";
 
-/** Phases in their usual order. A change of the leader can lead back to an earlier one. */
+/** The phases of a node's startup, in their usual order. After a leader change, the node may return to an earlier phase. */
 export type StartPhase = "electing a leader" | "applying committed entries" | "creating the cluster" | "usable";
 
 export interface StartOptions {
@@ -45,7 +45,7 @@ export class StartPhases {
     await this.#done.promise.finally(() => timer.cancel());
   }
 
-  /** Enters the next phase if the node has reached it. Call this after each applied entry and after each change of the leader. */
+  /** Recomputes the current startup phase. Call this after each applied entry and after each leader change. */
   advance(): void {
     if (this.#phase === "usable") return;
     this.#phase = this.#next();

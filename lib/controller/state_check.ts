@@ -19,7 +19,7 @@ export interface StateCheckOptions {
   /** Commits a request to check the state, if this node is the Raft leader. */
   readonly request: () => void;
   readonly report: (index: number, checksum: number) => void;
-  /** Called if the checksum of `node` differs from the majority. Every node calls this at the same Raft index. */
+  /** Called if the checksum of `node` differs from that of the majority. All nodes detect the difference at the same Raft index. */
   readonly differs: (node: NodeId) => void;
 }
 
@@ -29,7 +29,7 @@ const CHECK_AFTER_MS = 10_000;
 export class StateCheck {
   readonly #options: StateCheckOptions;
   #timer: Timer | null = null;
-  /** Raft index of the latest request to check the state. 0 if this node does not take part, because it was still starting. */
+  /** Raft index at which the current checksum comparison began. 0 if this node skips the comparison because it was still starting. */
   #index = 0;
   readonly #reports = new Map<NodeId, number>();
   readonly #different = new Set<NodeId>();
@@ -39,7 +39,8 @@ export class StateCheck {
   }
 
   /**
-   * Handles a replayed record: starts a check, compares a reported checksum, or schedules the next check after a change.
+   * Handles an applied metadata record. A check request starts a check, and a checksum report is compared with the other reports. Any other
+   * record is a metadata change, and schedules a future check.
    * @param index Raft index of the record's entry.
    */
   replayed(record: MetadataRecord, index: number): void {

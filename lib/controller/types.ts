@@ -57,8 +57,8 @@ export interface Controller {
   readonly stats: ControllerStats;
   readonly image: MetadataImage;
   /**
-   * Ensures that `image` is up to date. Call this before using `image` to answer a request. Without a valid Raft lease, this node first
-   * catches up with the leader.
+   * Ensures that the metadata in `image` is up to date, by catching up with the Raft leader if necessary. Call this before using `image` to
+   * answer a request.
    * @returns true if `image` is up to date, or false if catching up takes more than 500 ms.
    */
   current(deadline: Deadline): Promise<boolean>;
@@ -92,9 +92,10 @@ export interface Controller {
   /** Proposes new in-sync replicas for partitions that this node leads. Results have the order of `changes`. */
   changeInSync(changes: readonly InSyncChange[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]>;
   /**
-   * Makes the first replica of each partition the leader. With `isUnclean`, makes any available replica the leader of partitions without a
-   * leader, which may lose records.
+   * Elects the preferred (first) replica of each partition as its leader.
    * @param partitions null means all partitions that need an election.
+   * @param isUnclean if true, runs an unclean election instead: a leaderless partition gets any available replica as leader. May lose
+   *   records.
    */
   electLeaders(partitions: readonly PartitionKey[] | null, isUnclean: boolean, deadline: Deadline): Promise<readonly Election[]>;
   /** Changes the level of a feature (KIP-584). */

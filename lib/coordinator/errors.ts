@@ -1,7 +1,7 @@
 /** Converts errors of the partition that stores a coordinator's state to errors for the clients of the coordinator. */
 import { kafkaError, type KafkaErrorName } from "../protocol/mod.ts";
 
-/** Returns the error that Kafka's coordinator would send to clients. Retriable errors remain retriable. */
+/** Maps a partition error to the error that Kafka's coordinator would return to clients. Retriable errors map to retriable ones. */
 export function coordinatorError(error: KafkaErrorName): KafkaErrorName {
   switch (error) {
     case "UNKNOWN_TOPIC_OR_PARTITION":

@@ -3,8 +3,7 @@
 const INT32_MIN = -(2 ** 31);
 
 /**
- * Returns the absolute value of Java's `String.hashCode`, modulo `partitionCount`. The hash -2^31 has no absolute value in Java. Kafka uses
- * 0 instead.
+ * Returns `abs(key.hashCode()) % partitionCount` with Java's string hash. Like Kafka, treats the hash -2^31 as 0, since `abs` overflows.
  */
 export function partitionFor(key: string, partitionCount: number): number {
   let hash = 0;

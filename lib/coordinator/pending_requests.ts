@@ -11,7 +11,7 @@ export const UNKNOWN_OUTCOME = "REQUEST_TIMED_OUT" satisfies KafkaErrorName;
 interface PendingRequest {
   readonly errorReply: (error: KafkaErrorName) => unknown;
   readonly timeoutError: KafkaErrorName;
-  /** The reply, if the request was answered synchronously during `open`. This common case needs no promise and no timer. */
+  /** Holds the reply if it is produced synchronously, so that `open` can return it without a promise or a timer. */
   reply: unknown;
   /** Resolves the promise that `open` returned. Null until `open` has created that promise. */
   resolve: ((reply: unknown) => void) | null;

@@ -17,12 +17,14 @@ export interface ShardEffects<Append> {
 
 export interface Shard<Command, Append extends { readonly token: number }> {
   step(command: Command, now: Now): ShardEffects<Append>;
-  /** Called when an append is durable (`error` is null) or has definitely failed. `token` is the id of the append. */
+  /**
+   * Reports the outcome of the append whose id is `token`. `error` is null if the append is durable; otherwise it has definitely failed.
+   */
   appended(token: number, error: KafkaErrorName | null, now: Now): ShardEffects<Append>;
   tick(now: Now): ShardEffects<Append>;
   /** Called when all batches of the log were passed to `replay`. */
   loaded(now: Now): ShardEffects<Append>;
-  /** Writes an append to the partition, and yields the result of each batch. `ShardHost` stops the iteration after the first error. */
+  /** Writes the records of `append` to the partition, and yields one result per batch. The caller stops at the first error. */
   write(append: Append, partition: Partition, nowWallMs: number): Iterable<AppendResult>;
   /** Called after an append is written to the log, without waiting until it is durable. Returns the replies that can be sent now. */
   written?(append: Append): ShardEffects<Append>["replies"];
@@ -31,7 +33,7 @@ export interface Shard<Command, Append extends { readonly token: number }> {
    * @throws if a record is damaged.
    */
   replay(bytes: Uint8Array): number;
-  /** Called after `appended` if the append is durable. The shard can then notify its listeners. */
+  /** Called when an append is durable, right after `appended()`, so that the shard can notify its listeners. */
   committed?(append: Append): void;
   /** Called when the node no longer leads the partition, or stops. */
   closed?(): void;

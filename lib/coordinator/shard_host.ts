@@ -13,8 +13,8 @@ import type { Shard, ShardEffects } from "./shard.ts";
 import type { Awaitable } from "./types.ts";
 
 /**
- * Timeout for the acknowledgement of an append. After a timeout, `ShardHost` waits again instead of failing the append, because it must
- * know the outcome before it can apply later appends.
+ * Timeout of one wait for an append to be acknowledged. A timeout only restarts the wait: results must be applied in log order, so an
+ * append with an unknown outcome cannot be skipped.
  */
 const ACKNOWLEDGE_BUDGET_MS = 30_000;
 const FATAL_EXIT_CODE = 70;
@@ -43,7 +43,7 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
   readonly #inFlight: InFlight<Append>[] = [];
   /** Commands that arrived while the shard was loading. They run afterwards. */
   readonly #postponed: Command[] = [];
-  /** One callback per pending `drained()` call. A callback resolves its call and returns true once the awaited appends are applied. */
+  /** Callbacks of the callers that wait in `drained()` for earlier appends to be applied. Each returns true when its wait is over. */
   #drained: (() => boolean)[] = [];
   #isWaiting = false;
   #state: ShardState = "loading";
@@ -215,8 +215,8 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
   }
 
   /**
-   * Schedules the state machine's next `tick` at `wakeAt`, for example to expire a session. Does nothing if an earlier tick is scheduled,
-   * because each tick schedules the next one.
+   * Sets the timer that calls the state machine's `tick` at `wakeAt`, for example to expire a session. Keeps the existing timer if that
+   * fires earlier.
    */
   #arm(wakeAt: number | null): void {
     if (wakeAt === null || wakeAt >= this.#wakeAt || this.#state === "closed") return;

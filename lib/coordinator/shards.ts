@@ -28,7 +28,7 @@ export interface ShardsOptions<Command, Append extends { readonly token: number 
   /** Maximum size of each read while a partition is loading. */
   readonly loadBufferBytes: number;
   create(partition: Partition): S;
-  /** Called for each new shard. Commands that this function submits run when the shard is loaded. */
+  /** Called when a shard is created. Any commands that this callback submits are queued until the shard has loaded its log. */
   opened?(host: ShardHost<Command, Append, S>): void;
 }
 
@@ -38,15 +38,9 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
   readonly #toLoad: ShardHost<Command, Append, S>[] = [];
   readonly #retryAt = new Map<number, number>();
   readonly #watching: { cancel(): void };
-  /**
-   * Timers and subscriptions that will open a partition's shard later, by partition index. They ensure that the shard opens even if no
-   * client requests it.
-   */
+  /** Scheduled retries for shards that could not be opened yet, by partition index. Without them, only a client request would retry. */
   readonly #nextOpen = new Map<number, { cancel(): void }>();
-  /**
-   * Shards that are reading their log, at most `LOADS_MAX`. A shard that only waits for the high watermark leaves this set, so that another
-   * shard can start to load.
-   */
+  /** Shards that are currently reading their log, at most `LOADS_MAX`. A shard gives up its slot while it waits for the high watermark. */
   readonly #loading = new Set<ShardHost<Command, Append, S>>();
   #isClosed = false;
 

@@ -118,8 +118,7 @@ export interface GroupCoordinator {
   /** Handles a ConsumerGroupHeartbeat request, which members also use to join and leave the group (KIP-848). */
   consumerHeartbeat(request: CommandInput<ConsumerHeartbeatCommand>, deadline: Deadline): Awaitable<ConsumerHeartbeatReply>;
   /**
-   * Commits offsets and waits until they are durable. Generation -1 means that the client is not a member: such commits are accepted only
-   * while the group has no members.
+   * Commits offsets and waits until they are durable. A client outside the group (generation -1) can commit only while the group is empty.
    */
   commit(request: CommandInput<CommitCommand>, deadline: Deadline): Awaitable<CommitReply>;
   /**
@@ -130,7 +129,8 @@ export interface GroupCoordinator {
   /**
    * Returns committed offsets.
    * @param topics null for all topics.
-   * @param requireStable whether to wait for pending commits first, and to mark offsets that an open transaction may replace (KIP-447).
+   * @param requireStable if true, first waits for pending commits, and sets `isUndecided` on offsets that an open transaction may still
+   *   change (KIP-447).
    */
   fetch(
     groupId: string,
@@ -148,8 +148,7 @@ export interface GroupCoordinator {
   /** Describes a consumer group (KIP-848). If there is none with this id, returns `group: null` and error NONE. */
   describeConsumerGroup(groupId: string): { readonly error: KafkaErrorName; readonly group: DescribedConsumerGroup | null };
   /**
-   * Checks a member that wants to read committed offsets. Returns an error if its member id or epoch is outdated. Returns NONE for classic
-   * groups.
+   * Validates the member id and epoch of an OffsetFetch request. Returns an error if either is outdated. Classic groups always pass.
    * @param memberId null if the client is not a member.
    */
   refuseFetch(groupId: string, memberId: string | null, memberEpoch: number): KafkaErrorName;

@@ -22,7 +22,7 @@ export class Transactions {
   /** Whether the next transaction needs a new epoch from the coordinator. */
   #needsEpoch = true;
   #current: OpenTransaction | null = null;
-  /** The previous transaction, if its commit or abort has an unknown outcome. Its EndTxn request is resent before the next one starts. */
+  /** The previous transaction, if the outcome of its EndTxn request is unknown. That request is resent before a new transaction starts. */
   #unresolved: { readonly transaction: OpenTransaction; readonly isCommit: boolean } | null = null;
   /** The EndTxn request in progress. */
   #ending: { readonly transaction: OpenTransaction; readonly result: Promise<void> } | null = null;

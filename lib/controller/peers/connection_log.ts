@@ -12,10 +12,7 @@ const LINES_MAX = 50;
 const log = logOf("controller");
 
 export class ConnectionLog {
-  /**
-   * Whether the node is starting. Failed connection attempts are not logged during startup, because a separate message lists all
-   * unreachable nodes.
-   */
+  /** True during startup. Suppresses warnings about failed connection attempts, because startup logs its own list of unreachable nodes. */
   isStarting = false;
   readonly #clock: Clock;
   /** Messages logged in the last minute, each with its time and the number of repeats suppressed since. */

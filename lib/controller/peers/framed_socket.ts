@@ -52,7 +52,7 @@ export class FramedSocket implements SocketHandler {
   /** Pooled buffer of the frame that is arriving. */
   #piece: Piece | null = null;
   #unsentFrames = 0;
-  /** A dummy buffer reference that is queued with each frame. Sending the frame releases it, which decrements `#unsentFrames`. */
+  /** Counts sent frames. It poses as a pooled buffer of each frame, so that the write queue calls `release` once the frame is sent. */
   readonly #sentFrame: Lease = { retain() {}, release: () => void this.#unsentFrames-- };
   #isClosed = false;
   #timer: Timer | null = null;
@@ -90,9 +90,9 @@ export class FramedSocket implements SocketHandler {
   }
 
   /**
-   * Sends a frame after all earlier ones. The chunks are not copied.
-   * @param leases references to the buffers of `chunks`, released after sending. The chunks must not change until then. A caller that
-   * passes no leases must never change the chunks.
+   * Queues a frame for sending, without copying `chunks`. The caller must not modify the chunks until they are sent.
+   * @param leases references to the buffers behind `chunks`. They are released after sending. Without leases, the caller cannot tell when
+   *   that is, and must never modify the chunks.
    */
   write(chunks: readonly Uint8Array[], leases: readonly Lease[] = []): void {
     if (this.#isClosed) return releaseAll(leases);
@@ -102,7 +102,7 @@ export class FramedSocket implements SocketHandler {
     if (this.#unsentFrames > UNSENT_FRAMES_MAX) this.close("the other side does not read");
   }
 
-  /** Closes the connection after `ms` milliseconds, unless `watch` is called earlier. */
+  /** Closes the connection after `ms` milliseconds. Starting the liveness checks with `watch` cancels this timeout. */
   closeAfter(ms: number, why: string): void {
     this.#timer = this.#io.timers.after(ms, () => this.close(why));
   }

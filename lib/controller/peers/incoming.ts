@@ -1,4 +1,7 @@
-/** A connection that another node has opened. Answers the handshake and pings, and passes other requests to the handler for its purpose. */
+/**
+ * A connection that another node has opened. Answers the handshake and pings itself, and passes all other requests to a handler. The
+ * handshake selects the handler by naming the connection's purpose, such as `raft`.
+ */
 import { type BufferPool, invariant, type Lease, type Socket } from "../../io/mod.ts";
 import {
   decode,
@@ -28,7 +31,7 @@ export interface PurposeHandler {
   /**
    * Handles a request. `body` is positioned at the start of the request body.
    * @param lease reference to the request's buffer. Call `retain` to keep using the buffer after this call.
-   * @throws {DecodeError} closes the connection.
+   * @throws {DecodeError} if the request is malformed. The connection is then closed.
    */
   onRequest(connection: IncomingConnection, request: RequestPrefix, body: Reader, lease: Lease): void;
   /** @param byPeer true if the operating system of the other node closed the connection, probably because the process has ended. */
@@ -40,7 +43,7 @@ type PeerApi<Response> = HeaderOf & { readonly response: Message<unknown, Respon
 /** Maximum size of a request before the handshake is complete. */
 const HELLO_BYTES_MAX = 4 * 1024;
 
-/** Introduction of another node, with the purpose of its connection. */
+/** The handshake request of another node: its identity, what the connection is for (such as `raft`), and the node it wants to reach. */
 export type HelloRequest = Introduction & { readonly purpose: string; readonly receiverId: number };
 
 /** State after a successful handshake. */

@@ -142,7 +142,7 @@ export const Command = api(
       failure: nullable(string),
       /** Whether the command may have been executed despite the failure. */
       isUnknown: bool,
-      /** Node id of the controller, as far as the node that answers knows it, or -1. */
+      /** Node id of the controller according to the responding node, or -1 if unknown. */
       leader: int32,
       /** Raft index of the entry with the result. The node that sent the command waits until it has applied this entry. */
       index: int64,
@@ -161,7 +161,7 @@ export const DescribeQuorum = api(
     versions,
     flexible: 0,
     fields: {
-      /** Node id of the Raft leader, as far as the node that answers knows it, or -1. */
+      /** Node id of the Raft leader according to the responding node, or -1 if unknown. */
       leader: int32,
       term: int64,
       highWatermark: int64,
@@ -202,11 +202,11 @@ export const Append = message({
     commit: int64,
     /** Send time on the leader's clock, in fractional milliseconds. The follower must echo it unchanged in its reply. */
     sentAt: float64,
-    /** Id of a learner that becomes a voter with this message; 0 for none. */
+    /** Id of the learner (non-voting node) that this message promotes to voter, or 0 for none. */
     promotes: int64,
     /**
-     * Start of the read lease that the leader grants to the follower, on the follower's clock. The leader copies it from `repliedAt` in the
-     * follower's latest reply. 0 means no lease. See `raft/types.ts`.
+     * Start time of the read lease that this message grants to the follower, or 0 for no lease. The time is on the follower's clock: the
+     * leader echoes `repliedAt` from the follower's latest reply. See `raft/types.ts`.
      */
     leaseFrom: int64,
     /** Entries in order. Their indexes follow from `prevIndex`. */
@@ -226,10 +226,10 @@ export const AppendReply = message({
     index: int64,
     hintTerm: int64,
     sentAt: float64,
-    /** Random id that the sender uses while it is a non-voting learner. 0 if the sender is a voter. */
+    /** 0 if the sender is a voter. If it is a learner (non-voting node), a random id that identifies it until its promotion. */
     learner: int64,
     commit: int64,
-    /** Time of this reply on the follower's clock, or 0 if absent. The leader echoes it as `leaseFrom` to grant a lease. */
+    /** Send time of this reply on the follower's clock, or 0 if not set. The leader sends it back as the start time of a read lease. */
     repliedAt: int64,
   },
 });

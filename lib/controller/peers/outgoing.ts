@@ -43,7 +43,7 @@ export interface OutgoingOwner {
   onRefused?(): void;
 }
 
-/** An API whose requests are sent on these connections. */
+/** The header and the request and response schemas of an API between nodes. */
 type PeerApi<Draft, Response> = HeaderOf & { readonly request: Message<unknown, Draft>; readonly response: Message<Response, never> };
 
 /** Maximum size of the response to the handshake. */
@@ -137,8 +137,8 @@ export class OutgoingConnection implements FrameHandler {
   }
 
   /**
-   * Sends a request. Calls `onResponse`, or `onLost` if the connection is lost before the response arrives: the outcome is then unknown.
-   * @param leases keep the buffers of the request's record data allocated. They are released when the request has been sent.
+   * Sends a request, and passes the response to `onResponse`. If the connection is lost first, calls `onLost`: the outcome is then unknown.
+   * @param leases references to pooled buffers that the request uses. They are released once the request is sent.
    * @throws {TypeError} if the connection is not open.
    */
   request<Draft, Response>(

@@ -14,7 +14,7 @@ export const PURPOSE = "raft";
 /** Counters of the connections with one node, since the start of the process. */
 export interface PeerStats {
   readonly id: NodeId;
-  /** Connections that this node has opened. More than one means that connections have failed. */
+  /** Number of connections that this node has opened to the peer. A value above 1 means that it had to reconnect. */
   readonly connectionsCreated: number;
   /** Number of open connections. There is at most one in each direction. */
   readonly connectionsOpen: number;
@@ -32,12 +32,9 @@ export class Peer {
   readonly connection: OutgoingConnection;
   readonly snapshots: SnapshotReceiver;
   messagesReceived = 0;
-  /**
-   * Time at which the operating system of the other node closed all connections, probably because the process has ended. Null if the node
-   * has connected since.
-   */
+  /** Time at which the other node closed all its connections, probably by crashing. Reset to null when the node reconnects. */
   downSince: number | null = null;
-  /** Whether the other node's process has certainly ended: its connections closed, and its machine then refused a new one. */
+  /** True if the other node's process has certainly exited: it closed its connections, and an attempt to reconnect was refused. */
   hasEnded = false;
   readonly #id: NodeId;
   readonly #context: PeerContext;
@@ -96,8 +93,8 @@ export class Peer {
   }
 
   /**
-   * Drops a message above `messageBytesMax`, because the other node would reject it. Raft can send no later entries to that node until the
-   * limit is raised.
+   * Drops a message that exceeds `messageBytesMax`, because the other node would reject it. Replication to that node is then stuck until
+   * the limit is raised.
    */
   #refuse(kind: Message["kind"], bytes: number): void {
     this.#refused++;

@@ -45,7 +45,7 @@ export class PeerNetwork {
     return this.context.identity.nodeId;
   }
 
-  /** Sets the handler for the connections that other nodes open for a purpose. Call this before `start`. */
+  /** Sets the handler for incoming connections with the given purpose, such as `raft`. Call this before `start`. */
   handle(purpose: string, handler: PurposeHandler): void {
     this.#listener.handle(purpose, handler);
   }

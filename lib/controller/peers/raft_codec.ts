@@ -38,8 +38,8 @@ function frameOf<Draft>(request: Schema<unknown, Draft>, fields: Draft, version:
 }
 
 /**
- * Decodes the body of a message. Returns null if no Raft message has this API key.
- * @throws {DecodeError} if the message is malformed or impossible.
+ * Decodes the body of a Raft message. Returns null if `apiKey` is not a Raft API.
+ * @throws {DecodeError} if the message is malformed or has invalid field values.
  */
 export function decodeRaft(apiKey: number, version: number, reader: Reader, from: NodeId, to: NodeId): RaftMessage | null {
   const message = bodyOf(apiKey, version, reader, from, to);
@@ -88,8 +88,8 @@ function bodyOf(apiKey: number, version: number, reader: Reader, from: NodeId, t
 }
 
 /**
- * Rejects a negative, infinite or too large number in a Raft message. For example, an infinite `sentAt` would give the leader a lease that
- * never expires.
+ * Throws if a numeric field of a Raft message is negative or too large. Such values are dangerous: for example, an infinite `sentAt` would
+ * give the leader a lease that never expires.
  */
 function checkNumber(reader: Reader, apiKey: number, field: string, value: unknown): void {
   if (typeof value === "number" && !(value >= 0 && value <= Number.MAX_SAFE_INTEGER)) {

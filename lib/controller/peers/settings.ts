@@ -4,13 +4,13 @@ export interface PeerSettings {
   /** Timeout for opening a connection. */
   readonly connectMs: number;
   /**
-   * Timeout for the handshake. Must be longer than two ping intervals: if the node id is already connected, the receiver waits that long to
-   * see whether the old connection is still alive.
+   * Timeout for the handshake. Must exceed two ping intervals: when a node reconnects, the receiver may delay its answer that long to check
+   * whether the node's old connection is dead.
    */
   readonly helloMs: number;
   /**
-   * Interval between pings. Detecting an unreachable follower takes up to three intervals, and producers stall until it leaves the ISR. A
-   * shorter interval reduces this stall, but costs more CPU on idle nodes.
+   * Interval between pings. An unreachable node is detected after up to three intervals, and producers may stall during that time. A
+   * shorter interval detects failures sooner, but costs more CPU on idle nodes.
    */
   readonly pingMs: number;
   /** A connection is closed after this many pings in a row without any data from the other node. */
@@ -19,8 +19,8 @@ export interface PeerSettings {
   readonly backoffMinMs: number;
   readonly backoffMaxMs: number;
   /**
-   * Time without a connection after which failed connection attempts are logged. The delay avoids warnings while the nodes of a new cluster
-   * start one after another.
+   * Failed connection attempts are logged only after a node has been unreachable for this long. This avoids warnings while the nodes of a
+   * new cluster start one after another.
    */
   readonly logAfterMs: number;
   /** Maximum size of one message. */

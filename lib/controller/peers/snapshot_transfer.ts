@@ -11,7 +11,7 @@ export type SnapshotMessage = Extract<Message, { readonly kind: "snapshot" }>;
 type Chunk = Infer<typeof SnapshotChunk.request>;
 
 interface Transfer {
-  /** The latest Raft message that asked to send this snapshot. Raft repeats the message until the follower answers. */
+  /** The latest Raft message for this snapshot. The Raft core emits the message repeatedly until the follower answers. */
   message: SnapshotMessage;
   readonly checksum: number;
   offset: number;
@@ -90,7 +90,10 @@ export class SnapshotReceiver {
     this.#bytesMax = bytesMax;
   }
 
-  /** Adds a part. Returns the offset of the next one, and the snapshot if it is complete. @throws {DecodeError} for an impossible part. */
+  /**
+   * Stores one chunk of a snapshot. Returns the next expected offset, and the whole snapshot once all chunks have arrived.
+   * @throws {DecodeError} if the chunk has invalid field values.
+   */
   receive(chunk: Chunk): { readonly nextOffset: number; readonly snapshot: { meta: SnapshotMeta; data: Uint8Array } | null } {
     const { size, offset, data } = chunk;
     const isPossible = size >= 0 && size <= this.#bytesMax && offset >= 0 && offset + data.length <= size && chunk.lastIndex > 0 &&
@@ -110,12 +113,12 @@ export class SnapshotReceiver {
     return { nextOffset: size, snapshot: { meta: received.meta, data: received.data } };
   }
 
-  /** Releases the memory of a complete snapshot. Call this when the sender continues with later entries. */
+  /** Frees the received snapshot if it is complete. Call this once the leader has moved on to sending log entries. */
   release(): void {
     if (this.#received?.data !== null) this.#received = null;
   }
 
-  /** Returns the snapshot that the part belongs to. If it is a new snapshot, drops the previous one. */
+  /** Returns the partly received snapshot that the chunk belongs to. A chunk of a different snapshot discards it and starts a new one. */
   #continue({ lastIndex: index, lastTerm: term, voters, size, checksum }: Chunk): Received {
     const known = this.#received;
     const isSame = known?.meta.index === index && known.meta.term === term && known.size === size && known.checksum === checksum;

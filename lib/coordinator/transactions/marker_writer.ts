@@ -39,9 +39,9 @@ export class MarkerWriter {
   }
 
   /**
-   * Appends the marker to partitions of this node, without waiting for the disk. Returns false if a partition rejects the marker, or if the
-   * transaction includes `__consumer_offsets`. The caller must then fall back to `write`, which has no effect on partitions that already
-   * have the marker.
+   * Appends the marker to local partitions without waiting for the disk. Returns false if a partition rejects the marker or the transaction
+   * includes `__consumer_offsets`.
+   * After false, the caller must fall back to `write`. That is safe even if some partitions already have the marker.
    */
   append({ partitions, ...marker }: PartitionMarkers): boolean {
     if (partitions.has(OFFSETS_TOPIC)) return false;

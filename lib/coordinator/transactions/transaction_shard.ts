@@ -76,8 +76,9 @@ export class TransactionShard implements Shard<TransactionsCommand, Transactions
   }
 
   /**
-   * Fast path for transactions whose partitions are all on the same disk as this log: appends their markers right after the PrepareCommit
-   * or PrepareAbort record, so that one disk sync covers both. Returns the replies that can be sent before that sync.
+   * Appends a transaction's markers right after its PrepareCommit or PrepareAbort record, so that one disk sync covers both. This fast path
+   * applies only if all partitions of the transaction are on the same disk as this log.
+   * @returns the replies that need not wait for the sync.
    */
   written({ replies, markers }: TransactionsAppend): TransactionsEffects["replies"] {
     for (const marker of markers) {

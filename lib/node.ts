@@ -304,7 +304,7 @@ export async function startNode(
   }
 }
 
-/** Returns a function that waits for a promise, but throws `StartInterrupted` when the signal is aborted. */
+/** Returns a function that makes a promise interruptible: the wrapped promise rejects with `StartInterrupted` if `signal` is aborted. */
 function interruptible(signal: AbortSignal | undefined): <T>(work: Promise<T>) => Promise<T> {
   if (signal === undefined) return (work) => work;
   return (work) =>

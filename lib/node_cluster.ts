@@ -18,7 +18,7 @@ import { canBeSpared } from "./state/mod.ts";
 import type { Storage } from "./storage/types.ts";
 import { logOf } from "./telemetry/mod.ts";
 
-/** Time after which a starting node logs which nodes are missing. */
+/** Time that a starting node waits for the rest of the cluster before it logs the missing nodes. */
 const WAITING_MS = 3_000;
 /** Interval between two log lines about missing nodes. */
 const REPEAT_MS = 300_000;
@@ -51,7 +51,10 @@ export interface ClusterLinks {
 
 const log = logOf("controller");
 
-/** Creates the modules that talk to other nodes. Does not connect yet. @param clusterId null if this node has no cluster yet. */
+/**
+ * Creates the modules that communicate with other nodes, without connecting yet.
+ * @param clusterId null if this node does not know the cluster id yet.
+ */
 export function clusterLinks(
   io: Io,
   settings: BrokerSettings,
@@ -133,9 +136,9 @@ export interface HealthDependencies {
 
 /**
  * Watches this node's health and moves work to other nodes when needed:
- * - Disk stalled or failed: gives up leadership.
- * - Disk full: gives up partition leadership only if every partition has enough replicas without this node.
- * - Metadata outdated or node isolated: refuses clients, so that they use other nodes.
+ * - If the disk stalls or fails, the node gives up all leadership.
+ * - If the disk is full, the node gives up partition leadership, provided that every partition has enough other replicas.
+ * - If the node is isolated or its metadata is outdated, it refuses clients, so that they use other nodes.
  */
 export function followHealth({ storage, controller, membership, server, links, nodeId, settings }: HealthDependencies): void {
   const { minInSync } = metadataRules(settings);

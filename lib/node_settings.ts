@@ -45,9 +45,10 @@ export function controllerSettings(
 /** Memory limit for requests that applies if `queued.max.request.bytes` is -1. In Kafka, -1 means unlimited. */
 const DEFAULT_REQUEST_BYTES = 24 << 20;
 /**
- * Maximum share of the request memory that records may occupy until they are flushed to segment files. Connections pause when the request
- * memory is full, and resume when usage drops to 2/3. This share must be lower, or unflushed records alone could keep all connections
- * paused until the next checkpoint.
+ * Maximum fraction of the request memory for records that are not yet flushed to segment files.
+ *
+ * Must be below 2/3, because paused connections resume only when the request memory is at most 2/3 full. With a higher value, unflushed
+ * records alone could keep all connections paused until the next checkpoint.
  */
 const TAIL_SHARE = 1 / 6;
 

@@ -34,9 +34,9 @@ export interface NodeParts {
 const LEAVE_MS = 2_000;
 /** Maximum time to wait until the other replicas have all records of the partitions that this node leads. */
 const ACKNOWLEDGE_MS = 100;
-/** Maximum time to wait for client connections to close after leadership was handed over. Any that remain are closed later. */
+/** Maximum time that a stopping node waits for client connections to close after it has handed over leadership. */
 const RELEASE_MS = 100;
-/** Share of the shutdown timeout for draining connections. The rest is for the final disk writes. */
+/** Fraction of the shutdown timeout that may be spent draining connections. The rest is reserved for the final disk writes. */
 const DRAIN_SHARE = 0.5;
 
 const log = logOf("node");
@@ -68,8 +68,10 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
 }
 
 /**
- * Hands partition leadership to other nodes before this node stops. Holds back Produce requests meanwhile and then forwards them to the new
- * leaders, so that producers get no errors and do not back off. Finally closes the connections, which makes clients refresh their metadata.
+ * Hands partition leadership to other nodes before this node stops:
+ * 1. Holds back Produce requests while the leaders change.
+ * 2. Forwards those requests to the new leaders, so that producers get no errors and do not back off.
+ * 3. Closes client connections, which makes the clients refresh their metadata.
  */
 async function handOver({ services, controller, membership, replicas, server, forwarding }: NodeParts, deadline: Deadline): Promise<void> {
   const { clock } = services.io;

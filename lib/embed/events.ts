@@ -1,6 +1,6 @@
 /**
- * Events of an embedded broker: topics, appended records and rebalances. Subscribes to the node only while an event has listeners, so
- * unused events cost nothing. Listeners run in a later event-loop turn, never inside the broker's own work.
+ * Reports topic changes, appended records and rebalances of an embedded broker to listeners. Listeners run in a later event-loop turn, so
+ * they never interrupt the broker. Events without listeners are not tracked and cost nothing.
  */
 import { Closed, Overloaded } from "../io/mod.ts";
 import type { RunningNode } from "../node.ts";
@@ -44,7 +44,7 @@ export interface Subscription extends Disposable {
 
 const EVENT_NAMES: readonly BrokerEventName[] = ["topicCreated", "topicChanged", "topicDeleted", "recordsAppended", "groupRebalanced"];
 const TOPIC_EVENTS: readonly BrokerEventName[] = ["topicCreated", "topicChanged", "topicDeleted"];
-/** Default limit of unread events in an iteration. Above it, the iteration throws. */
+/** Default maximum number of unread events that an event iterator buffers. If more arrive, the iterator throws. */
 const BUFFER_MAX = 1024;
 
 type Listener = (event: never) => void;
@@ -171,7 +171,7 @@ export class Events {
     this.#onClose.clear();
   }
 
-  /** Subscribes to the node for events that have listeners, and unsubscribes from the others. */
+  /** Updates the subscriptions to the node's events, so that only events with listeners are tracked. */
   #follow(): void {
     const { services, controller } = this.#node;
     const has = (name: BrokerEventName) => this.#listeners[name].size > 0;

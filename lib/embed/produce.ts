@@ -31,7 +31,7 @@ export interface ProducedRecord {
 /** Target size of a batch, well below the default of `max.message.bytes`. */
 const BATCH_BYTES_TARGET = 512 * 1024;
 
-/** @throws {RequestRefused} for example if a record is too large. */
+/** Writes records to a topic and resolves when they are durable. @throws {RequestRefused} for example if a record is too large. */
 export async function produce(
   node: RunningNode,
   topic: string,

@@ -52,10 +52,7 @@ export class BufferPool {
   #idleBytes = 0;
   #usedBytes = 0;
   #leases = 0;
-  /**
-   * The shared buffer (slab) that serves new small allocations. The pool holds its own reference to this slab, so that it is kept even when
-   * none of its bytes are in use.
-   */
+  /** The shared buffer from which small allocations are currently taken. The pool keeps it even if none of its bytes are in use. */
   #current: Slab | null = null;
   /** Size in bytes of the next slab (shared buffer) to allocate. */
   #slabBytes = FIRST_SLAB_BYTES;
@@ -87,7 +84,7 @@ export class BufferPool {
     return { usedBytes: this.#usedBytes, idleBytes: this.#idleBytes, leases: this.#leases };
   }
 
-  /** Called when the last reference to an allocation in the shared buffer `slab` has been released. @internal */
+  /** Records that an allocation was freed, and drops its reference to the shared buffer `slab`. @internal */
   released(slab: Slab): void {
     this.#leases--;
     this.unclaim(slab);
@@ -105,7 +102,7 @@ export class BufferPool {
     else sameSize.push(bytes);
   }
 
-  /** Drops unused buffers of other sizes, so that the pool can keep a buffer of this size. Returns false if the buffer does not fit. */
+  /** Makes room in the pool for an unused buffer of `length` bytes, by dropping buffers of other sizes. Returns whether it now fits. */
   #makeRoom(length: number): boolean {
     for (const [size, buffers] of this.#idle) {
       while (this.#idleBytes + length > this.#idleBytesMax && size !== length && buffers.pop() !== undefined) this.#idleBytes -= size;
@@ -128,7 +125,7 @@ interface Slab {
   readonly bytes: Uint8Array;
   /** Offset in this shared buffer at which the next allocation starts. */
   cut: number;
-  /** Reference count: one per allocation in use, plus one while the pool allocates from this buffer. At 0 it returns to the pool. */
+  /** Reference count of this buffer. Each live allocation holds one reference, and the pool holds one while this is its current buffer. */
   claims: number;
 }
 

@@ -1,16 +1,16 @@
 /**
  * Limits the memory that requests use across all connections (HAZARDS X2). Above the soft limit, connections stop reading and wait in a
- * queue. Above the hard limit, new bytes are rejected. This module only counts: it does not touch sockets or buffers.
+ * queue. Above the hard limit, new bytes are rejected. This module only counts bytes and does not touch sockets or buffers.
  *
- * *Held* bytes belong to complete request frames and are released when the request is done. *Partial* bytes belong to frames that are still
- * arriving, so a slow client can occupy them for a long time. Three rules keep partial frames from blocking the broker:
- * - If connections wait only because of partial bytes, one connection at a time may exceed the soft limit to complete its frame.
- * - Partial bytes may use only half of the hard limit.
- * - Partial bytes count against the soft limit only for connections that are in the middle of a frame.
+ * Fully received requests ("held" bytes) are released when they are done. Partly received requests ("partial" bytes) can stay in memory for
+ * a long time if a client is slow. Three rules keep them from blocking the broker:
+ * - They may use only half of the hard limit.
+ * - They never cause a connection to pause between two requests.
+ * - If they alone keep connections paused, one connection at a time may exceed the soft limit to finish reading its request.
  */
 import { invariant } from "./errors.ts";
 
-/** Share of the hard limit that incomplete frames may use. */
+/** Fraction of the hard memory limit that partly received requests may use. */
 const PARTIAL_SHARE_MAX = 0.5;
 
 export interface ByteBudgetLimits {
@@ -35,21 +35,21 @@ export interface ByteBudgetStats {
   readonly heldBytes: number;
   readonly partialBytes: number;
   readonly waiting: number;
-  /** Number of times that a connection was paused. `refusals` counts the rejections at the hard limit. */
+  /** Number of times that a connection was paused because requests used too much memory. */
   readonly pauses: number;
   readonly refusals: number;
 }
 
 export class ByteBudget {
   readonly #limits: ByteBudgetLimits;
-  /** Bytes of complete frames. `#held + #partial` is at most `hardBytes`. */
+  /** Total size of the fully received requests that are still in memory. */
   #held = 0;
   #partial = 0;
   #pauses = 0;
   #refusals = 0;
   /** Connections that have stopped reading until memory is available, in the order in which they resume. */
   readonly #queue = new Set<ByteReader>();
-  /** The connection that may complete its frame despite the soft limit. */
+  /** The one connection that may exceed the soft memory limit to finish reading its current request. */
   #exempt: ByteReader | null = null;
   #waking = false;
 
@@ -76,7 +76,7 @@ export class ByteBudget {
     return (hasPartial ? this.#held + this.#partial : this.#held) > this.#limits.softBytes && reader !== this.#exempt;
   }
 
-  /** Returns whether the reader may complete its frame despite the soft limit. */
+  /** Returns whether this connection may exceed the soft memory limit to finish reading its current request. */
   isExempt(reader: ByteReader): boolean {
     return reader === this.#exempt;
   }
@@ -90,9 +90,9 @@ export class ByteBudget {
   }
 
   /**
-   * Counts received bytes of a frame. Returns false if they would exceed the hard limit. The bytes are then not counted, and the caller
-   * must drop the frame.
-   * @param isWhole whether the frame is complete with these bytes.
+   * Counts newly received request bytes against the hard memory limit. If they do not fit, counts nothing and returns false, and the caller
+   * must drop the request frame.
+   * @param isWhole true if these bytes complete the frame.
    */
   take(bytes: number, isWhole = false): boolean {
     const { hardBytes } = this.#limits;
@@ -105,8 +105,8 @@ export class ByteBudget {
   }
 
   /**
-   * Moves a frame's bytes from the count of incomplete frames to the count of complete frames. If the reader was allowed to exceed the soft
-   * limit to finish this frame, that exemption ends.
+   * Records that a request frame of `bytes` bytes has arrived in full. If `reader` was exempt from the soft memory limit, the exemption
+   * ends.
    */
   completed(bytes: number, reader: ByteReader): void {
     this.#partial -= bytes;
@@ -129,7 +129,7 @@ export class ByteBudget {
     if (this.#queue.size > 0) this.#wake();
   }
 
-  /** Adds a paused reader to the end of the queue. */
+  /** Queues a paused connection. Its `onRoom` is called when memory is available again. */
   waitForRoom(reader: ByteReader): void {
     if (this.#queue.has(reader)) return;
     this.#pauses++;

@@ -14,9 +14,9 @@ export const newScratch = (): Uint8Array => new Uint8Array(SCRATCH_BYTES);
 export class ChunkQueue {
   readonly #socket: Socket;
   #scratch: Uint8Array | null;
-  /** Chunks to send. `#head` is the index of the first unsent chunk, and `#sent` is the number of its bytes that are already sent. */
+  /** Chunks to send, in order. Sending continues at byte `#sent` of `#chunks[#head]`. */
   #chunks: Uint8Array[] = [];
-  /** For each chunk, the pooled buffers to release once that chunk has been sent. Has the same indexes as `#chunks`. */
+  /** `#leases[i]` holds the pooled buffers to release after `#chunks[i]` has been sent. */
   #leases: (readonly Lease[] | null)[] = [];
   #head = 0;
   #sent = 0;
@@ -41,8 +41,8 @@ export class ChunkQueue {
   }
 
   /**
-   * Queues chunks without sending them. The caller must not change the chunks until they are sent or the queue is closed. At that point the
-   * queue releases `leases`, the references to their pooled buffers.
+   * Queues chunks without sending them. The caller must not change the chunks until they are sent or the queue is closed.
+   * @param leases the pooled buffers that hold the chunks. The queue releases them when it no longer needs the chunks.
    */
   push(chunks: readonly Uint8Array[], leases: readonly Lease[] | null): void {
     if (chunks.length === 0) return releaseAll(leases);
@@ -69,7 +69,7 @@ export class ChunkQueue {
     return sent;
   }
 
-  /** Sends more after the socket was full. Returns the number of sent bytes. */
+  /** Resumes sending when the socket is writable again. Returns the number of bytes sent. */
   onDrain(): number {
     this.#isBlocked = false;
     return this.flush();

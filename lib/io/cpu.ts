@@ -10,8 +10,8 @@ const RUNNING_MAX = 2;
 export const CPU_QUEUE_MAX = 1024;
 
 /**
- * Creates the queue of CPU jobs. `run` throws {Overloaded} if `CPU_QUEUE_MAX` jobs are waiting. A job whose deadline passes in the queue
- * never runs.
+ * Creates the queue of CPU jobs. A job is skipped if its deadline passes while it is queued. If the queue is full (`CPU_QUEUE_MAX`), `run`
+ * throws `Overloaded`.
  */
 export function createCpu(deadlines: Deadlines): Cpu {
   const waiting = new Set<() => void>();

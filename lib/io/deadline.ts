@@ -1,8 +1,8 @@
 /**
- * Deadlines for all I/O calls. A deadline consists of a monotonic time and the name of the operation. Nested operations inherit the
- * deadline or use an earlier one. An operation is not cancelled when its deadline passes, so its outcome is then unknown.
+ * Deadlines for all I/O calls. A nested operation inherits its caller's deadline or uses an earlier one. An operation is not cancelled when
+ * its deadline passes, so its outcome is then unknown.
  *
- * One coarse timer serves all deadlines of a node.
+ * All deadlines of a node share one low-resolution timer.
  */
 import { DeadlineExceeded } from "./errors.ts";
 import type { Clock, Timers } from "./io.ts";
@@ -34,8 +34,8 @@ export interface Deadlines {
    */
   guard<T>(deadline: Deadline, target: string, work: Promise<T>, onLate?: (late: Late<T>) => void): Promise<T>;
   /**
-   * Applies a deadline to a callback-based operation, as `guard` does for a promise. Calls `begin` at once. `begin` must not throw, and
-   * must settle the resolver once.
+   * Like `guard`, but for a callback-based operation.
+   * @param begin starts the operation and is called at once. It must not throw, and must call `resolve` or `reject` exactly once.
    */
   call<T>(deadline: Deadline, target: string, begin: (resolver: Resolver<T>) => void, onLate?: (late: Late<T>) => void): Promise<T>;
   /** Calls `fire` once after the deadline has passed: never early, and usually at most one tick (10 ms) late. */
@@ -43,8 +43,8 @@ export interface Deadlines {
   /** Returns metrics for each operation name: how many operations exceeded their deadline, and how much of their time limit they used. */
   stats(): readonly DeadlineStats[];
   /**
-   * Makes the system timer stop whenever no deadline is pending. Call this when the broker closes, because a running timer would keep the
-   * broker from being garbage collected. Deadlines still work afterwards.
+   * From now on, cancels the underlying timer whenever no deadline is pending. Deadlines keep working. Call this when the broker closes, or
+   * the timer would prevent the broker from being garbage collected.
    */
   rest(): void;
 }
@@ -60,13 +60,13 @@ export type Late<T> = { readonly ok: T } | { readonly failed: unknown };
 export interface DeadlineStats {
   readonly op: string;
   readonly exceeded: number;
-  /** Cumulative histogram: the number of operations that used at most 1 %, 10 %, 50 % and 100 % of their time limit, then the total. */
+  /** Cumulative histogram of how much of their time limit operations used. The buckets are ≤ 1 %, ≤ 10 %, ≤ 50 %, ≤ 100 % and all. */
   readonly usedShare: readonly [number, number, number, number, number];
-  /** Sum for the `usedShare` histogram: each operation adds the fraction of its time limit that it used, or 1 if it timed out. */
+  /** Sum of the values in the `usedShare` histogram. Each value is an operation's duration divided by its time limit, capped at 1. */
   readonly shareSum: number;
 }
 
-/** Bucket bounds of the `usedShare` histogram, as fractions of the time limit. The histogram's last bucket has no bound. */
+/** Upper bounds of the buckets of the `usedShare` histogram, as fractions of an operation's time limit. A final bucket is unbounded. */
 export const SHARE_BOUNDS: readonly number[] = [0.01, 0.1, 0.5, 1];
 
 /**

@@ -1,9 +1,9 @@
 /**
- * The interface to the machine: clocks, timers, randomness, disk, network and CPU jobs. All other modules reach the machine only through an
- * `Io`. `lib/io/real` implements it with Bun and Node, `lib/io/memory` with a disk in memory, and the simulator has its own.
+ * The interface to the machine: clocks, timers, randomness, disk, network and CPU jobs. Other modules access the machine only through an
+ * `Io`. Implementations: `lib/io/real` (Bun and Node), `lib/io/memory` (in-memory disk) and the simulator.
  *
- * Every call that can wait takes a `Deadline`. The call rejects with `IoFailed` if the operation failed, and with `DeadlineExceeded` if the
- * outcome is unknown. The caller must not change a buffer until the operation has really ended, which can be after the deadline.
+ * Every call that can wait takes a `Deadline`. It rejects with `IoFailed` if the operation failed, and with `DeadlineExceeded` if the
+ * outcome is unknown. An operation can keep running after its deadline, and the caller must not change its buffer until it ends.
  */
 import type { Deadline, Deadlines } from "./deadline.ts";
 
@@ -83,7 +83,10 @@ export interface DirectoryEntry {
   readonly kind: "file" | "directory";
 }
 
-/** Paths are absolute, or relative to the working directory. Callers build them from ids and fixed names, never from user input. */
+/**
+ * Access to the file system. Paths are absolute or relative to the working directory. Callers must build paths from ids and fixed names,
+ * never from user input.
+ */
 export interface Disk {
   open(path: string, options: OpenOptions, deadline: Deadline): Promise<DiskFile>;
   /** Returns the entries in order of name. Rejects with `IoFailed` code `ENOENT` if the directory is missing. */
@@ -140,7 +143,7 @@ export interface Socket {
   /** Stops reading, so that the client has to wait. `onData` may be called once more with bytes that have already arrived. */
   pause(): void;
   resume(): void;
-  /** Sends the accepted bytes, then closes the connection. */
+  /** Closes the connection after all bytes that `write` has accepted are sent. */
   end(): void;
   /** Closes the connection at once and drops unsent bytes. */
   destroy(): void;

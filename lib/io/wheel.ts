@@ -1,31 +1,34 @@
 /**
- * A hierarchical timing wheel. Adding or cancelling a timer is equally fast with ten timers and with a hundred thousand. All timers share
- * one system timer. Never fires early. Source: Varghese and Lauck, "Hashed and Hierarchical Timing Wheels".
+ * A hierarchical timing wheel: runs many timers on a single system timer. Adding or cancelling a timer takes constant time. Timers never
+ * fire early. Source: Varghese and Lauck, "Hashed and Hierarchical Timing Wheels".
  */
 import type { Clock, Timer, Timers } from "./io.ts";
 
 /** Precision of all deadlines of a node. */
 export const TICK_MS = 10;
 /**
- * Slots per level. The three levels cover 2.56 s, 11 minutes and 46 hours. A timer that is further away is parked in the last slot and
- * rescheduled from there.
+ * Number of slots in each of the wheel's three levels. The levels cover 2.56 seconds, 11 minutes and 46 hours. A timer with a longer delay
+ * waits in the last slot and is then rescheduled.
  */
 const SLOTS = 256;
 const SPANS = [1, SLOTS, SLOTS * SLOTS] as const;
 const HORIZON = SLOTS * SLOTS * SLOTS;
-/** If the system timer fires this late, the process or its machine was paused. */
+/** If the system timer fires at least this late, the process is assumed to have been suspended. */
 const PAUSE_MS = 1_000;
-/** Delay of all timers after a pause. Disk writes and requests were paused too, and would otherwise time out just before they complete. */
+/**
+ * Extra delay for all timers after the process was suspended. It gives interrupted disk writes and requests time to complete before their
+ * timeouts fire.
+ */
 const AFTER_PAUSE_MS = 250;
 
 /** A pending timer. The timers in one slot of the wheel form a circular linked list. */
 export class Waiter {
   prev: Waiter | null = null;
-  /** Null after the timer has fired or was cancelled. */
+  /** Next timer in the linked list. Null after this timer has fired or was cancelled. */
   next: Waiter | null = null;
   level = 0;
 
-  /** @param dueTick first tick at or after the time at which the timer must fire. */
+  /** @param dueTick time at which the timer fires, rounded up to whole ticks of `TICK_MS`. */
   constructor(readonly dueTick: number, readonly fire: () => void) {}
 }
 
@@ -42,7 +45,7 @@ export class Wheel {
   #armed: Timer | null = null;
   /** Tick at which the system timer fires. Infinity if no system timer is set. */
   #armedTick = Infinity;
-  /** Time at which the system timer should fire. Later than `#armedTick` if that tick had already passed when the timer was set. */
+  /** Monotonic time at which the system timer is expected to fire. Used to detect that it fired late. */
   #armedUntil = 0;
   #isResting = false;
   readonly #onTimer = (): void => {
@@ -60,7 +63,7 @@ export class Wheel {
     return this.#size;
   }
 
-  /** Calls `fire` once, at `at` or up to one tick later. If `at` has passed, fires with the next tick, never within this call. */
+  /** Calls `fire` once at the monotonic time `at`, or up to `TICK_MS` later. Never calls it synchronously, even if that time has passed. */
   add(at: number, fire: () => void): Waiter {
     // An empty wheel does not advance. Skips to the current tick instead of processing all ticks since then.
     if (this.#size === 0) this.#tick = Math.max(this.#tick, this.#now());
@@ -79,7 +82,7 @@ export class Wheel {
     if (this.#isResting) this.#disarm();
   }
 
-  /** Makes the wheel cancel its system timer whenever no timers are pending, so that an unused wheel can be garbage collected. */
+  /** From now on, cancels the system timer whenever no timers are pending. This lets an unused `Wheel` be garbage collected. */
   rest(): void {
     this.#isResting = true;
     this.#disarm();
@@ -96,7 +99,7 @@ export class Wheel {
     return Math.floor(this.#clock.mono() / TICK_MS);
   }
 
-  /** Adds the timer to its slot and returns the tick at which the slot must be processed. */
+  /** Inserts the timer into the wheel slot for its due time. Returns the tick at which the wheel must process that slot. */
   #place(waiter: Waiter): number {
     const away = waiter.dueTick - this.#tick;
     const level = away <= SPANS[1] ? 0 : away <= SPANS[2] ? 1 : 2;
@@ -178,7 +181,7 @@ export class Wheel {
     }
   }
 
-  /** Returns the next tick with a slot to process. Requires at least one timer. */
+  /** Returns the next tick at which timers must fire or move to a finer level of the wheel. The wheel must not be empty. */
   #nextTick(): number {
     let next = Infinity;
     for (let level = 0; level < SPANS.length; level++) {

@@ -1,6 +1,6 @@
 /**
- * All error codes of Apache Kafka 4.3.1: whether clients may retry the request, and an explanation for users.
- * `broker/error_mapping.ts` selects the Kafka error for an internal error.
+ * All error codes of Apache Kafka 4.3.1. Each has an explanation for users and a flag for whether clients may retry.
+ * `broker/error_mapping.ts` maps internal errors to these codes.
  */
 
 const FATAL = false;

@@ -12,7 +12,7 @@ export const RESPONSE_BYTES_MIN = 4;
 /** Thrown for a frame length that is too small or too large. The connection must then close: the start of the next frame is unknown. */
 export class FrameError extends Error {
   override readonly name = "FrameError";
-  /** @param looksLike protocol that the other side seems to use instead of Kafka's, for the error message. */
+  /** @param looksLike the protocol that the peer appears to speak instead of Kafka's. Named in the error message. */
   constructor(readonly length: number, bytesMin: number, readonly bytesMax: number, readonly looksLike: "TLS" | "HTTP" | null) {
     const cause = looksLike === null ? "" : `, the bytes look like ${looksLike}`;
     super(`Cannot read a frame of ${length} bytes: ${bytesMin} to ${bytesMax} are accepted${cause}`);
@@ -35,7 +35,7 @@ export interface Cut {
   readonly frames: readonly Uint8Array[];
   /** Number of input bytes that the complete frames take, prefixes included. */
   readonly consumed: number;
-  /** Buffer capacity needed for the next, incomplete frame, including its length prefix. Equals 4 while the prefix itself is incomplete. */
+  /** Total size of the first incomplete frame, including its length prefix. 4 if the prefix itself has not fully arrived. */
   readonly needed: number;
 }
 

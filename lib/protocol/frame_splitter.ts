@@ -1,10 +1,10 @@
 /**
- * Splits received bytes into frames. Each frame has its own buffer, so that decoded values can be views into it. A large frame's buffer
- * grows as data arrives, so that a wrong length cannot allocate much memory.
+ * Splits received bytes into frames. Each frame has its own buffer, so that decoded values can be views into it. The buffer of a large
+ * frame grows only as data arrives, so a bogus length prefix cannot force a huge allocation.
  */
 import { FRAME_PREFIX_BYTES, frameLength } from "./frame.ts";
 
-/** Size up to which a frame gets its whole buffer at once. The buffer of a larger frame starts with this size and doubles as needed. */
+/** Maximum initial size of a frame's buffer. For a larger frame, the buffer doubles as more data arrives. */
 const WHOLE_BYTES_MAX = 16 * 1024 * 1024;
 
 export class FrameSplitter {
@@ -17,7 +17,7 @@ export class FrameSplitter {
   #prefixFilled = 0;
   /** Length of the current frame, -1 between frames. */
   #length = -1;
-  /** Buffer of the current frame. The first `#filled` bytes are received. */
+  /** Buffer of the frame that is being received. Its first `#filled` bytes have arrived so far. */
   #partial: Uint8Array | null = null;
   #filled = 0;
   #stopped = false;

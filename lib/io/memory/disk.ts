@@ -1,6 +1,6 @@
 /**
- * A disk in memory that loses power like a real one: after `crash()` only synced files and directories remain. Has a fixed capacity. Used
- * for fast tests and for embedded brokers without a data directory.
+ * An in-memory disk with a fixed capacity, for fast tests and for embedded brokers without a data directory. `crash()` simulates a power
+ * loss: only synced files and directories survive.
  */
 import type { Deadline } from "../deadline.ts";
 import { IoFailed } from "../errors.ts";
@@ -222,7 +222,7 @@ function release(node: Node): void {
   for (const inside of node.durable.values()) release(inside);
 }
 
-/** Restores the durable entries of a directory and everything in it. Also recounts references and used bytes. */
+/** Reverts a directory tree to its last synced state, as a crash would. Also recomputes the reference counts and the disk usage. */
 function revert(directory: Directory, seen: Set<Node>): void {
   directory.entries = new Map(directory.durable);
   for (const node of directory.entries.values()) {

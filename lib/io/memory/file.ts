@@ -1,9 +1,7 @@
-/**
- * The content of a file in memory. Each write since the last sync remembers the bytes that it replaced, so that a crash can restore them.
- */
+/** The content of an in-memory file. Keeps the old bytes of each unsynced write, so that a simulated crash can restore them. */
 import { IoFailed } from "../errors.ts";
 
-/** Pages are allocated when they are first written. Other pages read as zeros. */
+/** Size of a page of file content. A page is allocated on its first write, and reads as zeros until then. */
 const PAGE_BYTES = 64 * 1024;
 
 /** Counts and limits the space that the files of a disk use. */
@@ -19,7 +17,7 @@ export class Capacity {
   }
 }
 
-/** A write that is not durable yet, with the data that a crash restores. */
+/** Undo information for a write that is not durable yet. A simulated crash uses it to revert the write. */
 interface Pending {
   readonly offset: number;
   /** The bytes that the write replaced. Bytes after the old end of the file are not included. */
@@ -55,7 +53,7 @@ export class MemoryFile {
     return count;
   }
 
-  /** @throws {IoFailed} with code `ENOSPC`, before anything is written. */
+  /** Writes the chunks at `offset`. @throws {IoFailed} with code `ENOSPC` if the disk is full. Nothing is written in that case. */
   write(chunks: readonly Uint8Array[], offset: number, durable: boolean, path: string): void {
     const length = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
     if (length === 0) return;
@@ -81,8 +79,8 @@ export class MemoryFile {
   }
 
   /**
-   * Simulates a crash: reverts unsynced writes, newest first. Also adds this file's pages back to the disk's usage counter, which the crash
-   * has reset to zero.
+   * Simulates a crash: reverts unsynced writes, newest first. Also adds this file's size to the disk usage, which the caller must have
+   * reset to zero.
    */
   crash(): void {
     for (const page of this.#pages) if (page !== undefined) this.#capacity.usedBytes += PAGE_BYTES;
@@ -105,8 +103,8 @@ export class MemoryFile {
   }
 
   /**
-   * Copies the bytes of a durable write into the undo data of earlier unsynced writes that overlap it. Otherwise a simulated crash would
-   * erase the durable write when it undoes the earlier ones.
+   * Protects a durable write from a simulated crash. A crash reverts earlier unsynced writes, which may overlap the durable write. This
+   * method therefore copies the durable bytes into the undo data of those writes.
    */
   #overrule(offset: number, length: number): void {
     for (const pending of this.#pending) {
@@ -137,7 +135,7 @@ export class MemoryFile {
     });
   }
 
-  /** Allocates a page without checking the capacity. Needed after a crash, which restores pages that a truncation had freed. */
+  /** Allocates a page even if the disk is full. Used when a simulated crash undoes a truncation and must restore the freed pages. */
   #newPage(): Uint8Array {
     this.#capacity.usedBytes += PAGE_BYTES;
     return new Uint8Array(PAGE_BYTES);

@@ -14,8 +14,8 @@ export interface ChildProgram {
 }
 
 /**
- * Returns the command that starts this program again, without the arguments of this process. Usually the command contains the path of the
- * main script. An executable built with `bun build --compile` needs no script.
+ * Returns the command that starts this program: the runtime and the main script, or just the executable if it was built with
+ * `bun build --compile`. Does not include the program's own arguments.
  */
 function ownProgram(): readonly [string, ...string[]] {
   const file = process.argv[1]!;
@@ -23,7 +23,11 @@ function ownProgram(): readonly [string, ...string[]] {
   return deno === undefined ? [process.execPath, ...process.execArgv, file] : [process.execPath, "run", "--allow-all", file];
 }
 
-/** @param logFile receives the standard error of the process. @throws {Error} with the system's reason if the log cannot be written. */
+/**
+ * Starts this program again as a child process, with the arguments `args`.
+ * @param logFile receives the child's standard error.
+ * @throws {Error} if the log file cannot be opened.
+ */
 export function startAgain(args: readonly string[], logFile: string): ChildProgram {
   const log = openSync(logFile, "w", 0o600);
   const [program, ...own] = ownProgram();

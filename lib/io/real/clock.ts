@@ -10,7 +10,7 @@ export const realClock: Clock = {
 /** Maximum delay that `setTimeout` supports. A longer delay would fire at once, so longer timers are split into several steps. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
-/** Dummy value for timers with sub-millisecond precision. It never changes, so `Atomics.waitAsync` on it always waits for its timeout. */
+/** Dummy value on which `Atomics.waitAsync` waits. It never changes, so each wait times out and acts as a sub-millisecond timer. */
 const UNCHANGED = new Int32Array(new SharedArrayBuffer(4));
 
 export const realTimers: Timers = {

@@ -27,7 +27,7 @@ export class DirectBuffers {
     return this.#memory.subarray(this.#usedBytes - length, this.#usedBytes);
   }
 
-  /** Releases one buffer. The memory is used again when all buffers are released, which happens after each group commit. */
+  /** Releases a buffer that `take` returned. No memory is reused until all buffers are released, which happens after each group commit. */
   release(): void {
     if (--this.#users === 0) this.#usedBytes = 0;
   }

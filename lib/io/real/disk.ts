@@ -1,7 +1,8 @@
 /**
- * Reads and writes files on the runtime's thread pool. A call that exceeds its deadline fails, but the system call keeps running and still
- * uses the buffer. It also blocks a thread of the shared pool, which can delay unrelated reads by seconds. `SyncGate` therefore limits the
- * number of concurrent syncs.
+ * Reads and writes files on the runtime's thread pool.
+ *
+ * When a call exceeds its deadline, the caller gets an error, but the system call keeps running. It still uses the caller's buffer and
+ * occupies a pool thread. Occupied threads can delay unrelated reads by seconds, so `SyncGate` limits the number of concurrent syncs.
  */
 import fs from "node:fs";
 import type { Deadline, Deadlines } from "../deadline.ts";
@@ -20,7 +21,10 @@ const DIRECT_BYTES_MIN = 128 * 1024;
 const { O_RDONLY, O_RDWR, O_CREAT, O_EXCL, O_DSYNC, O_DIRECT } = fs.constants;
 const FLAGS = { read: O_RDONLY, write: O_RDWR, create: O_RDWR | O_CREAT, exclusive: O_RDWR | O_CREAT | O_EXCL } as const;
 
-/** @param relief triggers garbage collection after large reads if memory use is high. Null if the process has no soft memory limit. */
+/**
+ * Creates the `Disk` for the real file system.
+ * @param relief triggers garbage collection after large reads if memory use is high. Null if the process has no soft memory limit.
+ */
 export function createRealDisk(deadlines: Deadlines, relief: GarbageRelief | null = null): Disk {
   const syncs = new SyncGate(deadlines);
   const shared = { deadlines, syncs, relief, direct: new DirectBuffers() };
@@ -71,7 +75,7 @@ export function createRealDisk(deadlines: Deadlines, relief: GarbageRelief | nul
   };
 }
 
-/** The parts of a disk that all of its files use. */
+/** Objects that all open files of a disk share. */
 interface FileDependencies {
   readonly deadlines: Deadlines;
   readonly syncs: SyncGate;
@@ -157,7 +161,7 @@ class RealFile implements DiskFile {
     await this.#writeAll(dropBytes(chunks, position - offset), position);
   }
 
-  /** Returns the number of written bytes. This is 0 if direct I/O is not possible. */
+  /** Writes `blocks` with direct I/O. Returns the number of bytes written, or 0 if direct I/O is not possible. */
   async #writeDirect(blocks: Uint8Array, offset: number): Promise<number> {
     if (this.#isClosed) return 0;
     let fd: number | null = null;

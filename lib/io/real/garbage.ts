@@ -5,13 +5,13 @@
 import type { ProcessMeter } from "./process.ts";
 
 /**
- * Number of bytes read from sockets and files between two checks of memory use. Read buffers make up most of the garbage, so the interval
- * is measured in bytes instead of time.
+ * Memory use is checked each time this many bytes have been read from sockets and files. The interval is in bytes instead of time, because
+ * read buffers make up most of the garbage.
  */
 const LOOK_EVERY_BYTES = 4 * 1024 * 1024;
 /**
- * Amount by which memory must grow after a forced collection before the next one runs. Prevents constant collections if live data alone
- * exceeds the limit.
+ * Minimum memory growth between two forced garbage collections. Without it, the collector would run constantly whenever live data alone
+ * exceeds the memory limit.
  */
 const HEADROOM_BYTES = 24 * 1024 * 1024;
 

@@ -1,18 +1,21 @@
 /**
- * Reads the addresses of this machine's routers from the kernel's routing table. IPv4 only, because container ports are published over
- * IPv4.
+ * Reads this machine's default gateways from the kernel's routing table. They are used to recognize connections from a container's host.
+ * IPv4 is enough, because container ports are published over IPv4.
  */
 import { readProc } from "./proc.ts";
 
 const TABLE = "/proc/net/route";
 const DEFAULT_ROUTE = "00000000";
 
-/** Returns the routers' addresses. Empty if the system has no routing table in `/proc`. */
+/** Returns the IP addresses of this machine's default gateways. Empty if the system has no routing table in `/proc`. */
 export function defaultGateways(): readonly string[] {
   return gatewaysIn(readProc(TABLE) ?? "");
 }
 
-/** @param table content of `/proc/net/route`. Its addresses are hexadecimal, with the bytes reversed. */
+/**
+ * Returns the addresses of the default gateways in a routing table.
+ * @param table content of `/proc/net/route`, which lists addresses in little-endian hexadecimal.
+ */
 export function gatewaysIn(table: string): readonly string[] {
   const rows = table.split("\n").slice(1).map((line) => line.trim().split(/\s+/));
   const found = rows.flatMap(([, destination, gateway]) =>

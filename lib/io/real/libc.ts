@@ -13,7 +13,7 @@ interface Libc {
   readonly wouldBlock: number;
 }
 
-/** C libraries by platform, with their function for `errno` and the value of EWOULDBLOCK. The first library that loads is used. */
+/** C libraries to try, in order. Each entry also has the name of the function that locates `errno`, and the value of EWOULDBLOCK. */
 const LIBRARIES: readonly {
   readonly platform: string;
   readonly file: string;
@@ -37,8 +37,8 @@ export function flock(fd: number, path: string): boolean {
 }
 
 /**
- * Allocates page-aligned memory for direct I/O. Requests huge pages, so that a write reaches the disk in a few large pieces. Returns null
- * unless this is Bun on Linux.
+ * Allocates page-aligned memory for direct I/O. Uses huge pages if possible, so that the kernel splits a write into fewer disk requests.
+ * Works only in Bun on Linux, and returns null elsewhere.
  */
 export function hugePages(length: number): Uint8Array | null {
   if (!isBun || process.platform !== "linux") return null;

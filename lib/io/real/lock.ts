@@ -1,7 +1,8 @@
 /**
- * Exclusive file locks with flock(2). The lock belongs to the open file, so it also excludes a second broker in the same process, and the
- * kernel releases it when the process dies. Each runtime reaches flock in its own way: Bun through libc, Deno through its file API, and
- * Node.js, which has neither, through the `flock` command of util-linux or a macOS open flag.
+ * Exclusive file locks with flock(2). A lock also excludes a second broker in the same process. The kernel releases the lock when the
+ * process dies.
+ *
+ * Bun calls flock through libc, and Deno through its file API. Node.js uses the `flock` command on Linux and an open(2) flag on macOS.
  */
 import { spawnSync } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
@@ -9,7 +10,7 @@ import { IoFailed } from "../errors.ts";
 import { flock } from "./libc.ts";
 import { deno, isBun } from "./runtime.ts";
 
-/** Open flags of macOS: take an exclusive lock with the open call, without waiting for it. */
+/** Flags for open(2) on macOS, where the call can also take an exclusive file lock without blocking. */
 const [O_EXLOCK, O_NONBLOCK, O_RDWR, O_CREAT] = [0x20, 0x4, 0x2, 0x200];
 
 /**

@@ -3,7 +3,7 @@
  */
 import { bunModule, isBun } from "./runtime.ts";
 
-/** @throws {Error} outside of Bun: other runtimes have no such function. */
+/** Runs all pending microtasks synchronously. @throws {Error} in runtimes other than Bun, which do not support this. */
 export const drainMicrotasks: () => void = isBun ? bunModule("bun:jsc").drainMicrotasks : () => {
   throw new Error("The simulator needs Bun: run it with the executable, or with bun");
 };

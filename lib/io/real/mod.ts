@@ -12,7 +12,9 @@ import { isBun } from "./runtime.ts";
 export { realClock };
 
 export interface RealIoOptions {
-  /** Called by `io.fatal`. The executable logs and exits, an embedded broker stops. */
+  /**
+   * Handles a fatal error that was reported with `io.fatal`. A standalone broker logs the error and exits. An embedded broker only stops.
+   */
   readonly onFatal: (exitCode: number, why: string) => void;
   /**
    * Resident memory above which garbage is collected early. Set this limit only if the process runs nothing but the broker. Absent or 0

@@ -1,6 +1,6 @@
 /**
- * Network access through the runtime's sockets. A socket accepts only as many bytes as it can send soon. The caller keeps the remaining
- * bytes until `onDrain`. Does not limit the number of connections: the broker's listener does.
+ * Network access through the runtime's sockets. Writes apply backpressure: if a socket accepts only some of the bytes, the caller must keep
+ * the rest until `onDrain`. The number of connections is limited by the broker's listener, not here.
  */
 import { lookup } from "node:dns/promises";
 import type { Deadline, Deadlines } from "../deadline.ts";
@@ -44,7 +44,10 @@ export function createRealNet(deadlines: Deadlines, relief: GarbageRelief | null
   };
 }
 
-/** Resolves the host name within the deadline. Otherwise the listen call would resolve the name and block the process meanwhile. */
+/**
+ * Checks that the host name resolves within the deadline. Called before listening, because the runtime's listen call blocks the whole
+ * process while it waits for DNS.
+ */
 async function checkHost(address: Address, deadline: Deadline, deadlines: Deadlines): Promise<void> {
   if (isIpAddress(address.host) || address.host === "localhost") return;
   const found = lookup(address.host).catch((error: unknown) => {

@@ -1,4 +1,4 @@
-/** The process for the command line: arguments, environment, terminal, streams, signals and exit. Only this file uses `process`. */
+/** Gives command-line code access to the process: arguments, environment, terminal, streams, signals and exit. */
 import { readFile, stat, writeFile } from "node:fs/promises";
 import { closeSync, createReadStream, openSync, readdirSync, readSync } from "node:fs";
 import { resolve } from "node:path";
@@ -140,8 +140,8 @@ export interface ProcessMeter {
 }
 
 /**
- * Returns the metrics of this process. Keeps `/proc/self/statm` open, because the process may later have no free file descriptors (HAZARDS
- * X1).
+ * Creates the source of process metrics. Opens `/proc/self/statm` once, so that memory use can still be read when the process has run out
+ * of file descriptors (HAZARDS X1).
  */
 export function processMeter(): ProcessMeter {
   const statm = "/proc/self/statm";

@@ -1,6 +1,6 @@
 /**
- * Detects whether the runtime is Bun, Deno or Node.js, and loads modules that only one of them has. All runtimes can therefore import
- * Barnabas.
+ * Detects whether the runtime is Bun, Deno or Node.js. Loads runtime-specific modules on demand, so that Barnabas can be imported in any of
+ * the three.
  */
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Kills the process if the main thread hangs, for example in an endless loop. A watchdog thread checks for progress at intervals. It
- * measures a hang in number of checks instead of elapsed time, so that time in which the machine was suspended does not count.
+ * Kills the process if the main thread hangs, for example in an endless loop. A watchdog thread checks for progress at intervals. It counts
+ * checks instead of measuring elapsed time, so a suspended machine is not mistaken for a hang.
  */
 import { Worker } from "node:worker_threads";
 
@@ -15,12 +15,13 @@ export interface StallWatch {
 const LOOKS = 20;
 const TEXT_BYTES = 400;
 /**
- * Indexes of the integers that the main thread shares with the watchdog thread:
- * - `BEGUN`: number of operations started.
+ * Indexes into the integer array that the main thread shares with the watchdog thread:
+ * - `BEGUN`: number of operations started so far.
  * - `RUNS`: 1 while an operation is running.
- * - `LENGTH`: length of the message to print if it hangs.
- * - `WAITED_FOR`: a dummy value on which the watchdog sleeps.
- * `NUMBERS` is the count of these integers.
+ * - `LENGTH`: length of the message to print if the operation hangs.
+ * - `WAITED_FOR`: a dummy value that the watchdog passes to `Atomics.wait` to sleep.
+ *
+ * `NUMBERS` is the length of the array.
  */
 const [BEGUN, RUNS, LENGTH, WAITED_FOR, NUMBERS] = [0, 1, 2, 3, 4];
 
@@ -39,7 +40,7 @@ for (let last = -1, still = 0;;) {
   process.kill(process.pid, "SIGKILL");
 }`;
 
-/** Starts the thread that checks the main thread. @param afterMs time after which an operation counts as hung. */
+/** Starts a watchdog thread that kills the process if an operation on the main thread runs longer than `afterMs`. */
 export function watchStall(afterMs: number): StallWatch {
   const shared = new SharedArrayBuffer(NUMBERS * 4 + TEXT_BYTES);
   const numbers = new Int32Array(shared, 0, NUMBERS);

@@ -1,4 +1,4 @@
-/** The TCP functions of a runtime, as `net.ts` uses them. Implemented by `tcp_bun.ts` and `tcp_node.ts`. */
+/** The TCP interface that `net.ts` uses. `tcp_bun.ts` implements it for Bun, and `tcp_node.ts` for Node.js and Deno. */
 import { IoFailed } from "../errors.ts";
 import type { Address, Listener, Socket, SocketHandler } from "../io.ts";
 

@@ -5,10 +5,7 @@ import type { Address, Socket, SocketHandler } from "../io.ts";
 import { deno } from "./runtime.ts";
 import { type Accept, failed, KEEP_ALIVE_MS, plainIp, type Tcp } from "./tcp.ts";
 
-/**
- * Maximum bytes queued for sending on one socket. `node:net` has no limit of its own. The queued bytes are copies, because callers reuse
- * their buffers as soon as `write` returns.
- */
+/** Maximum number of bytes queued for sending on one socket. Without this limit, `node:net` would queue any amount. */
 const UNSENT_BYTES_MAX = 256 * 1024;
 /** Size of the buffer that an outgoing connection reuses for all received bytes. */
 const RECEIVE_BYTES = 256 * 1024;
@@ -70,7 +67,7 @@ class NodeSocket implements Socket {
   readonly #buffers: BufferPool;
   #error: Error | null = null;
   #isClosed = false;
-  /** True if the last write was not accepted in full. The handler then waits for `onDrain`. */
+  /** True if the send queue is full: `write` accepts no more bytes until `onDrain` is called. */
   #isFull = false;
   #isPaused = false;
   /** True if the peer will send no more bytes. */

@@ -1,6 +1,6 @@
 /**
- * Keys and values of the records in `__consumer_offsets` that store groups with the protocol of KIP-848. The keys start with their type,
- * and the values with their version, as in `consumer_offsets.ts`. Source: KIP-848, KIP-1101 (metadata hash), KIP-1251 (assignment epochs).
+ * Formats of the `__consumer_offsets` records that store KIP-848 consumer groups. Each key starts with its type, and each value with its
+ * version. Source: KIP-848, KIP-1101 (metadata hash), KIP-1251 (assignment epochs).
  */
 import {
   anyInt64,
@@ -124,7 +124,8 @@ export const ConsumerGroupCurrentMemberAssignmentKey = message({
 });
 
 /**
- * A member's partitions of one topic. `assignmentEpochs` lists the epoch in which each was assigned; older Kafka versions leave it empty.
+ * The partitions of one topic that a member owns. `assignmentEpochs` has the epoch in which each partition was assigned. Older Kafka
+ * versions omit that field.
  */
 const ownedPartitions = { topicId: uuid, partitions: array(int32), assignmentEpochs: tagged(0, 0, nullable(array(int32)), []) };
 

@@ -20,7 +20,7 @@ import {
   uuid,
 } from "../schema/mod.ts";
 
-/** Types of keys that contain an `OffsetCommitKey`. Old versions of Kafka wrote type 0, with the same layout. */
+/** Type codes that mark a record key as an `OffsetCommitKey`. Old Kafka versions wrote 0 instead of 1, with the same layout. */
 export const OFFSET_COMMIT_KEY_TYPES = { legacy: 0, current: 1 } as const;
 export const GROUP_METADATA_KEY_TYPE = 2;
 

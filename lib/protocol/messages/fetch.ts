@@ -59,7 +59,7 @@ export const FetchRequest = message({
         logStartOffset: since(5, anyInt64, -1),
         partitionMaxBytes: int32,
         replicaDirectoryId: tagged(0, 17, uuid),
-        /** High watermark that the follower knows, `INT64_MAX` if the follower does not send this field. */
+        /** The follower's current high watermark. `INT64_MAX` if the follower omits this field. */
         highWatermark: tagged(1, 18, anyInt64, INT64_MAX),
       }),
     }),

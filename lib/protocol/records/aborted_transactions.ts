@@ -14,7 +14,7 @@ export interface AbortedTransaction {
 export class AbortedTransactions {
   /** Aborted transactions that begin after the current read position, sorted by descending first offset. */
   readonly #ahead: AbortedTransaction[];
-  /** Producers that have an aborted transaction at the current read position. */
+  /** Ids of the producers whose aborted transaction has begun but not yet ended at the current read position. */
   readonly #open = new Set<number>();
 
   constructor(list: readonly AbortedTransaction[]) {

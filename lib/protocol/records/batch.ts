@@ -161,7 +161,7 @@ export function patchLogAppendTime(bytes: Uint8Array, at: number, nowMs: number)
   patchCrc(bytes, at);
 }
 
-/** Marks the records as having their own timestamps (CreateTime), sets the largest one in the header, and updates the checksum. */
+/** Sets the batch's timestamp type to CreateTime, sets its `maxTimestamp`, and updates the checksum. */
 export function patchCreateTime(bytes: Uint8Array, at: number, maxTimestamp: Int64): void {
   writeInt16(bytes, at + 21, readInt16(bytes, at + 21) & ~LOG_APPEND_TIME);
   writeInt64(bytes, at + 35, maxTimestamp);

@@ -9,7 +9,7 @@ import { CorruptRecords } from "./errors.ts";
 export type ControlType = "abort" | "commit";
 const TYPES: readonly ControlType[] = ["abort", "commit"];
 
-/** Returns whether a control record commits or aborts. Returns null if its type is unknown or its key is malformed. */
+/** Returns the type of a control record: commit or abort. Returns null if the type is unknown or the key is malformed. */
 export function readControlType(key: Uint8Array): ControlType | null {
   return key.length >= 4 && readInt16(key, 0) >= 0 ? TYPES[readInt16(key, 2)] ?? null : null;
 }
@@ -24,7 +24,10 @@ export interface TransactionMarker {
   readonly producerEpoch: number;
   /** Leader epoch of the coordinator's partition of `__transaction_state`. */
   readonly coordinatorEpoch: number;
-  /** True if the coordinator bumped `producerEpoch` for this marker. The bump keeps late batches out of the next transaction (KIP-890). */
+  /**
+   * True if the coordinator bumped `producerEpoch` for this marker. The new epoch prevents delayed batches of the ended transaction from
+   * becoming part of the next one (KIP-890).
+   */
   readonly isNewEpoch: boolean;
 }
 
@@ -38,7 +41,7 @@ export interface EndTransactionMarker {
   readonly aborted?: AbortedOffsets | null;
 }
 
-/** Offsets that an abort marker contains, so that the list of aborted transactions can be read from the markers alone. */
+/** Offsets that are stored in an abort marker. They allow the broker to rebuild its list of aborted transactions from the markers alone. */
 export interface AbortedOffsets {
   /** First offset of the transaction. */
   readonly firstOffset: number;
@@ -46,7 +49,10 @@ export interface AbortedOffsets {
   readonly firstOpenOffset: number;
 }
 
-/** Name of the record header with the `AbortedOffsets`. Clients and Apache Kafka ignore the headers of control records. */
+/**
+ * Name of the record header in which an abort marker stores its `AbortedOffsets`. The extra header is harmless, because clients and Apache
+ * Kafka ignore the headers of control records.
+ */
 const ABORTED_HEADER = "aborted";
 
 /** Maximum size of the decompressed records of a control batch. Valid ones are far smaller. */

@@ -9,9 +9,9 @@ import { once } from "../once.ts";
 
 type Checksum = (bytes: Uint8Array, seed: number) => number;
 
-/** Size from which the native module is faster than the lookup table. */
+/** Minimum input size for the native module. For shorter inputs the lookup table is faster. */
 const NATIVE_MIN_BYTES = 96;
-/** Bytes to checksum in JavaScript before loading the native module. Lets a broker with little data start without that slow load. */
+/** Number of bytes to checksum in JavaScript before the native module is loaded. Loading is slow, so a broker with little data skips it. */
 const BEFORE_NATIVE_BYTES = 32 * 1024;
 const POLYNOMIAL = 0x82f63b78;
 

@@ -10,7 +10,7 @@ export class CompressionUnavailable extends Error {
   override readonly name = "CompressionUnavailable";
 }
 
-/** Thrown if decompressed data would exceed the caller's limit, before memory beyond that limit is allocated (HAZARDS N5). */
+/** Thrown if decompressed data would exceed the caller's size limit. The check happens before the memory is allocated (HAZARDS N5). */
 export class DecompressionLimitExceeded extends Error {
   override readonly name = "DecompressionLimitExceeded";
   constructor(codec: string, readonly limitBytes: number) {

@@ -1,6 +1,6 @@
 /**
- * Validates the records of an uncompressed batch: their count, offsets, timestamps and keys. Creates no object per record, because brokers
- * validate most produced batches this way. Source: KIP-98, "Record" in Kafka's documentation.
+ * Validates the records of an uncompressed batch: their count, offsets, timestamps and keys. Most produced batches pass through this code,
+ * so it allocates no object per record. Source: KIP-98, "Record" in Kafka's documentation.
  */
 import { addInt64, type Int64, maxInt64 } from "../int64.ts";
 import type { BatchHeader } from "./batch.ts";
@@ -29,7 +29,7 @@ export interface Inspection {
   readonly badRecords: readonly BadRecord[];
 }
 
-/** Size of the shortest record without its length: attributes, two deltas, key length, value length and header count. */
+/** Minimum size of a record, excluding its length prefix. Each of the six mandatory fields takes at least one byte. */
 const RECORD_BYTES_MIN = 6;
 const BAD_RECORDS_LISTED_MAX = 1_000;
 const NO_BAD_RECORDS: readonly BadRecord[] = [];
@@ -48,19 +48,19 @@ export function inspectRecords(bytes: Uint8Array, start: number, header: BatchHe
   return { ...found, maxTimestamp: maxInt64(-1, addInt64(baseTimestamp, found.maxDelta)) };
 }
 
-/** `RecordRules` with the timestamp limits converted to deltas from the batch's base timestamp, so that the checks need no bigints. */
+/** A form of `RecordRules` whose timestamp limits are relative to the batch's base timestamp. This avoids bigint arithmetic. */
 interface DeltaRules {
   readonly keys: boolean;
   readonly baseTimestamp: Int64;
   readonly oldest: number;
   readonly newest: number;
-  /** Timestamp delta that means "no timestamp": added to the base timestamp, it gives -1. */
+  /** Timestamp delta of a record that has no timestamp (-1). Equals `-1 - baseTimestamp`. */
   readonly none: number;
 }
 
 /**
- * Fast path of `inspectRecords`: avoids bigint arithmetic, which costs 20 ns per record. Returns null if two timestamps are more than 2^53
- * apart. The caller then uses `inspectExactly`.
+ * Validates records without bigint arithmetic, which saves 20 ns per record. Returns null if two timestamps are more than 2^53 apart. In
+ * that case the caller must use the slower `inspectExactly`.
  */
 function inspectNear(bytes: Uint8Array, start: number, recordCount: number, rules: DeltaRules) {
   const { keys, oldest, newest, none } = rules;
@@ -176,7 +176,7 @@ function inspectNear(bytes: Uint8Array, start: number, recordCount: number, rule
   return { maxDelta, keyless, badTimestamps, badRecords: badRecords ?? NO_BAD_RECORDS };
 }
 
-/** Returns `to - from` as a number. Results beyond 2^53 are rounded, but still compare correctly with any safe integer. */
+/** Returns `to - from` as a number. A result beyond 2^53 is rounded, which does not affect comparisons with safe integers. */
 const distance = (from: Int64, to: Int64): number =>
   typeof to === "number" && (typeof from === "number" || !Number.isFinite(to)) ? to - Number(from) : Number(BigInt(to) - BigInt(from));
 

@@ -70,7 +70,7 @@ export type BatchCheck =
   }
   | { readonly ok: false; readonly error: KafkaErrorName; readonly message: string; readonly recordErrors: readonly BadRecord[] };
 
-/** The limit for a decompressed batch is four times `max.message.bytes`, but never below 1 MiB or above 64 MiB (HAZARDS N5). */
+/** Upper bound on the decompressed size of a batch, regardless of `max.message.bytes` (HAZARDS N5). */
 const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
 const DECOMPRESSED_BYTES_MIN = 1024 * 1024;
 const DECOMPRESSED_FACTOR = 4;
@@ -194,8 +194,8 @@ function recordRules(rules: BatchRules, nowMs: number): RecordRules {
 }
 
 /**
- * Returns whether the timestamp of each record must be checked. The batch header holds only the newest timestamp, so the records must be
- * read in two cases: the topic rejects old timestamps, or the newest timestamp is too far in the future.
+ * Returns whether the timestamp of each record must be checked. This is the case if the topic rejects old timestamps, because the batch
+ * header holds only the newest one. It is also the case if that newest timestamp is too far in the future.
  */
 function wantsTimestampsRead({ maxTimestamp }: BatchHeader, rules: BatchRules, nowMs: number): boolean {
   return rules.timestampType === "CreateTime" &&

@@ -13,7 +13,7 @@ export class BoundedOutput {
     this.bytes = new Uint8Array(Math.min(firstBytes, maxBytes));
   }
 
-  /** Makes room for `more` bytes after the first `length` bytes. @throws {DecompressionLimitExceeded} */
+  /** Grows the buffer if needed, so that `more` bytes can be appended. @throws {DecompressionLimitExceeded} */
   reserve(more: number): void {
     const needed = this.length + more;
     if (needed <= this.bytes.length) return;

@@ -32,8 +32,8 @@ function declared(block: Uint8Array): { readonly length: number; readonly elemen
 }
 
 /**
- * Returns the actual uncompressed length of a block, or -1 if the block is truncated. snappyjs does not check this and would return zeros
- * for the missing data.
+ * Computes the actual uncompressed length of a block. Returns -1 if the block is truncated. This check is needed because snappyjs accepts a
+ * truncated block and fills the missing data with zeros.
  */
 function elementBytes(block: Uint8Array, elementsAt: number): number {
   let total = 0;

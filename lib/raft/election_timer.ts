@@ -33,14 +33,14 @@ export class ElectionTimer {
     this.reset(now);
   }
 
-  /** Moves the next election up to a random time shortly after `time`. Used when the cluster has no leader. */
+  /** Schedules the next election for a random time shortly after `time`, unless one is due earlier. Used when there is no leader. */
   soonAfter(time: number): void {
     this.#at = Math.min(this.#at, time + this.#random() * 2 * this.#settings.heartbeatMs);
   }
 
   /**
-   * Schedules an early election after a probable split vote. The delay is random, up to four times the duration of the failed election.
-   * With such a wide range, one node can usually win before another one starts.
+   * Schedules an early retry of an election that probably ended in a split vote. The delay is random, up to four times the duration of the
+   * failed election, so that the candidates are unlikely to collide again.
    */
   votesSplit(now: number): void {
     const spreadMs = Math.max(2 * this.#settings.heartbeatMs, 4 * (now - this.#campaignedAt));

@@ -80,7 +80,11 @@ function accept(
   else state.ready.sendOncePersisted(reply);
 }
 
-/** Rejects a message. @param index Index of the last entry that may be the same in both logs. @param hintTerm Term of this entry. */
+/**
+ * Replies to the leader with a rejection, which includes a hint where to retry.
+ * @param index Index of the last entry that may match the leader's log.
+ * @param hintTerm Term of the entry at `index`.
+ */
 function reject(
   state: RaftState,
   { from: to, sentAt }: Append | Snapshot,

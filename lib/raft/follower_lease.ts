@@ -9,30 +9,34 @@
 /** A lease renewal from the leader that has not taken effect yet. */
 interface Confirmation {
   readonly startsAt: number;
-  /** The leader's last log index when it echoed the timestamp. The lease becomes valid once the follower has applied this entry. */
+  /** Index of the entry that the follower must apply before the renewal takes effect: the leader's last entry when it sent the renewal. */
   readonly index: number;
   readonly term: number;
 }
 
 export class FollowerLease {
-  /** Random value added to the timestamps in replies, so that a restarted follower ignores echoes meant for its previous process. */
+  /**
+   * Random value added to the timestamps that the leader echoes to renew the lease. It differs in each process, so that a restarted
+   * follower ignores renewals that were meant for its previous process.
+   */
   readonly #offset: number;
   #startsAt = -Infinity;
   #next: Confirmation | null = null;
 
-  /** @param offset a random integer. */
+  /** @param offset a random integer that is added to all timestamps, to tell them apart from those sent before a restart. */
   constructor(offset: number) {
     this.#offset = offset;
   }
 
-  /** Returns the time to send with a reply. */
+  /** Returns the timestamp to put in a reply to the leader. The leader echoes the timestamp to renew the lease. */
   stamp(now: number): number {
     return Math.floor(now) + this.#offset;
   }
 
   /**
-   * Handles the leader's echo of a timestamp from `stamp()`. The lease is renewed once the entry at `index` is applied. Call this after
-   * appending the entries of the same message.
+   * Records a lease renewal from the leader. The renewal takes effect once the entry at `index` is applied.
+   * Call this after appending the entries that arrived in the same message.
+   * @param stamp a timestamp from `stamp()` that the leader has echoed.
    */
   confirmed(stamp: number, index: number, term: number, now: number): void {
     const startsAt = stamp - this.#offset;

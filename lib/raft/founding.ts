@@ -20,8 +20,8 @@ export class Founding {
   readonly #empty = new Set<NodeId>();
 
   /**
-   * Handles a reply to a pre-vote. If this node is a learner, and all other voters have replied that they have no entries, makes this node
-   * a voter and returns true.
+   * Handles a reply to a pre-vote. Once all other voters have reported an empty log, the cluster must be new, so this node changes from
+   * learner to voter. Returns true if this reply caused that change.
    */
   answered({ from, isEmpty = false }: Answer, state: RaftState): boolean {
     if (state.learner === 0) return false;

@@ -1,6 +1,6 @@
 /**
- * Assertions of the Raft core. The driver stops the node if an assertion fails. `io/errors.ts` has an error with the same name, but this
- * module must not import `io`.
+ * Assertions of the Raft core. If one fails, the code that runs the core stops the node.
+ * `InvariantBroken` duplicates a class in `io/errors.ts`, because this module must not import `io`.
  */
 export class InvariantBroken extends Error {
   override readonly name = "InvariantBroken";

@@ -7,8 +7,8 @@ import type { NodeId } from "./types.ts";
 export class LeaderContact {
   readonly #voteRefusalMs: number;
   /**
-   * Nodes that may hold a leader lease: usually only the last leader. After a restart, the set has all other voters, because this node does
-   * not remember whose heartbeat it acknowledged last. `doesNotLead` removes nodes.
+   * Nodes that may hold a leader lease. Usually this is only the most recent leader. After a restart it is all other voters, because this
+   * node no longer knows which of them was the leader.
    */
   #leaseHolders: Set<NodeId>;
   #at = 0;
@@ -21,7 +21,8 @@ export class LeaderContact {
   }
 
   /**
-   * Call this at startup. Starts a period of refusing votes, because this node may have renewed a leader's lease just before it restarted.
+   * Call this at startup. The node then refuses to vote for a while: it may have acknowledged a heartbeat just before the restart, so a
+   * leader's lease may still be valid.
    */
   started(now: number): void {
     this.#at = now;
@@ -48,7 +49,7 @@ export class LeaderContact {
     return term === this.#term ? this.#leader : null;
   }
 
-  /** Time at which all leases have ended. */
+  /** Time by which any leader's lease has expired, so that this node may vote again. */
   get endsAt(): number {
     return this.#leaseHolders.size === 0 ? -Infinity : this.#at + this.#voteRefusalMs;
   }

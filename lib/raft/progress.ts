@@ -13,7 +13,7 @@ export class Progress {
   /** Index of the last entry that is certainly durable on the follower. Always less than `next`. */
   match = 0;
   next: number;
-  /** Send time of the latest message that the follower has accepted, or -Infinity. The leader's lease starts at this time. */
+  /** Send time of the latest message that the follower has accepted, or -Infinity. Used to calculate the start of the leader's lease. */
   ackedSentAt = -Infinity;
   /**
    * Send time of the latest message that the follower has answered, even with a rejection. Initially the time of the election, so that a
@@ -21,8 +21,8 @@ export class Progress {
    */
   contactAt: number;
   /**
-   * Arrival time of the follower's latest reply. The leader uses it to tell when the follower's read lease has expired. Initially the time
-   * of the election, because a lease from the previous leader may still be valid then.
+   * Arrival time of the follower's latest reply. Used to calculate when the follower's read lease expires.
+   * Initialized to the time of the election, because the follower may still hold a lease from the previous leader.
    */
   heardAt: number;
   /** The follower's timestamp in its latest reply, or 0. The leader echoes it to renew the follower's read lease. */
@@ -33,8 +33,8 @@ export class Progress {
   /** Random id that the follower uses while it is a learner, or 0 if it is a voter. Learners do not count toward a majority. */
   learner = 0;
   /**
-   * Index of the no-op entry that the leader has appended for this learner, or null. The learner becomes a voter once that entry is
-   * committed and in the learner's log.
+   * Index of the no-op entry that this learner needs to become a voter. The entry must be committed and in the learner's log.
+   * Null if the leader has not appended such an entry.
    */
   votesFrom: number | null = null;
   /** Highest commit index that was sent to the follower. Heartbeats send the commit index again, in case the message was lost. */

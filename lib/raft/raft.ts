@@ -72,8 +72,8 @@ export class Raft {
     return this.#state.commit;
   }
   /**
-   * Commit index in the first message from the current leader. A restarted follower has caught up once it has applied this index.
-   * Null if this node is the leader or knows no leader.
+   * The current leader's commit index when this follower first heard from it. Null if this node is the leader or knows no leader.
+   * A restarted follower counts as caught up once it has applied the entries up to this index.
    */
   get leaderCommit(): number | null {
     return this.#leaderCommit;
@@ -187,7 +187,7 @@ export class Raft {
     if (this.#replication === null && this.#role !== "candidate") this.#election.soonAfter(Math.max(now, this.#leaderContact.endsAt));
   }
 
-  /** Call this when another node certainly has no lease: it has asked for votes for a later term, or its process has ended. */
+  /** Call this when `node` can no longer hold a leader lease, because it has requested votes for a later term or has exited. */
   #doesNotLead(node: NodeId, now: number): void {
     if (!this.#leaderContact.doesNotLead(node)) return;
     if (this.#leader === node) this.#become("follower", null);

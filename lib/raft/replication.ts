@@ -25,8 +25,8 @@ export class Replication {
   readonly #values: number[] = [];
 
   /**
-   * @param now monotonic time of the election in milliseconds. Used as the initial time of each follower's last reply.
-   * @param deposed leader of the previous term, if known. It is the only follower that certainly holds no read lease.
+   * @param now monotonic time at which this node was elected, in milliseconds. All followers count as having replied at that time.
+   * @param deposed leader of the previous term, if known. Unlike the other followers, that node cannot still hold a follower's read lease.
    */
   constructor(state: RaftState, now: number, deposed: NodeId | null) {
     this.#state = state;

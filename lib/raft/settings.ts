@@ -11,8 +11,8 @@ export interface RaftSettings {
   readonly electionMinMs: number;
   readonly electionMaxMs: number;
   /**
-   * Delay between the start of a node and its first pre-vote.
-   * When all voters restart, their pre-votes show that none of them holds a leader lease, so they need not wait for a lease to expire.
+   * Delay between the start of a node and its first pre-vote. May be shorter than a leader lease: a node that sends a pre-vote shows that
+   * it is not the leader, so a cluster in which all voters have restarted can elect a leader at once.
    */
   readonly firstElectionMs: number;
   /** Limits for one append message. A single entry may exceed the byte limit. */
@@ -23,8 +23,8 @@ export interface RaftSettings {
 }
 
 /**
- * The default settings. Election timeouts are at least ten times the longest expected event-loop pause (50 ms). The lease can be shorter,
- * because an expired lease is cheap: the leader then confirms its leadership by committing an extra entry.
+ * The default settings. Election timeouts are at least ten times the longest expected event-loop pause (50 ms).
+ * The lease needs less margin: if it expires, the leader only has to commit an extra entry to confirm its leadership.
  */
 export const defaultRaftSettings: RaftSettings = {
   heartbeatMs: 100,

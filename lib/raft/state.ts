@@ -28,8 +28,8 @@ export interface RaftOptions {
   };
   readonly settings: RaftSettings;
   /**
-   * A positive random integer, different for each process. A node with an empty disk starts as a non-voting learner with this id
-   * (`founding.ts`). If the id is omitted, such a node may vote at once.
+   * Id that this node uses as a non-voting learner if it starts with an empty disk (see `founding.ts`). Must be a positive random integer,
+   * new for each process. If omitted, the node may vote at once, even with an empty disk.
    */
   readonly learnerId?: number;
   /** Returns a number in [0, 1) to randomize election timeouts. */
@@ -55,11 +55,11 @@ export class RaftState {
   #durable: number;
   /** Index of the last entry that the driver has received for writing. */
   #emitted: number;
-  /** Term in which the log was last truncated. Writes from earlier terms may contain removed entries, so their completion is ignored. */
+  /** Term in which the log was last truncated. `persisted` ignores writes from earlier terms, because their entries may be gone. */
   #truncatedInTerm = 0;
   /** Latest term that is on disk. Messages with a newer term wait until that term is on disk. */
   #durableTerm: number;
-  /** The term last handed to the driver for writing. The `#emitted…` fields let a step skip the write if the hard state is unchanged. */
+  /** The term most recently output for writing to disk. Used to skip the write if the hard state has not changed. */
   #emittedTerm: number;
   #emittedVote: NodeId | null;
   #emittedCommit: number;
@@ -132,8 +132,8 @@ export class RaftState {
   // ── writes to disk ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Call this when a write has completed. Returns false if the log was truncated after the write was requested, because the log may no
-   * longer contain the written entries.
+   * Marks the entries up to `index` as durable after a disk write has completed. If the log was truncated while the write was pending,
+   * those entries may be gone: the method then leaves the durable index unchanged and returns false.
    */
   persisted(term: number, index: number): boolean {
     this.#durableTerm = Math.max(this.#durableTerm, term);
@@ -143,8 +143,8 @@ export class RaftState {
   }
 
   /**
-   * Sends a message when the current term is on disk: at once, or after the pending write. Messages that also depend on a new vote or on
-   * new entries must use `ready.sendOncePersisted` instead.
+   * Sends a message as soon as the current term is on disk.
+   * Does not wait for a new vote or new entries to reach the disk: use `ready.sendOncePersisted` for that.
    */
   sendDurable(message: Message): void {
     if (this.term === this.#durableTerm) this.ready.send(message);
@@ -173,8 +173,8 @@ export class RaftState {
   }
 
   /**
-   * Returns committed entries to apply. Withholds entries that are not durable on this node yet, so that a restart cannot return to an
-   * older state.
+   * Returns the next entries to apply: those that are both committed and durable on this node. Waiting for durability ensures that an
+   * applied entry is never missing after a restart.
    */
   takeApply(): readonly Entry[] {
     const upTo = Math.min(this.commit, this.#durable);

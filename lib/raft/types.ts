@@ -29,7 +29,7 @@ export interface SnapshotMeta {
   readonly voters: readonly NodeId[];
 }
 
-/** Work that the driver must do after a step, in the order of the fields. Exception: store `snapshot` before `persist`. */
+/** Work that the caller must do after a Raft step. Handle the fields in the order of declaration, but store `snapshot` before `persist`. */
 export interface Ready {
   /** Messages that need not wait for the disk. Send them at once. */
   readonly send: readonly Message[];
@@ -38,9 +38,9 @@ export interface Ready {
     readonly hardState: HardState | null;
     readonly entries: readonly Entry[];
     /**
-     * Identifies this write by the node's current term and the index of the last entry (0 if only the hard state is written).
-     * When the write is durable, the driver reports both values in a `persisted` input, in the order of the writes.
-     * Null if there is nothing to write.
+     * Identifies this write. Null if there is nothing to write.
+     * `term` is the node's current term. `index` is that of the last entry written, or 0 if only the hard state is written.
+     * Once the write is durable, the driver passes both back in a `persisted` input. Writes must be reported in order.
      */
     readonly mark: { readonly term: number; readonly index: number } | null;
   };
@@ -75,7 +75,7 @@ export interface RaftStatus {
     /** Index of the last entry that the follower has certainly applied. */
     readonly applied: number;
     readonly contactAt: number;
-    /** Arrival time of the follower's latest reply. Any read lease of the follower started no later than this. */
+    /** Arrival time of the follower's latest reply. This is also the latest possible start time of the follower's read lease. */
     readonly heardAt: number;
     readonly caughtUpAt: number;
   }[];
@@ -106,7 +106,7 @@ export type Input =
    * If `hasEnded` is true, its process is known to have exited, so the election does not wait for the lease.
    */
   | { readonly kind: "peerDown"; readonly node: NodeId; readonly hasEnded: boolean; readonly now: number }
-  /** Reports that a write is durable. `term` and `index` are those of its `Ready.persist.mark`. */
+  /** Reports that a write is durable. Copy `term` and `index` from the `Ready.persist.mark` that came with the write. */
   | { readonly kind: "persisted"; readonly term: number; readonly index: number; readonly now: number }
   /** Reports that a snapshot of the state at `meta.index` is stored, so that the log can drop the entries up to this index. */
   | { readonly kind: "compacted"; readonly meta: SnapshotMeta; readonly data: Uint8Array; readonly now: number };
@@ -139,20 +139,20 @@ export type Message =
     readonly prevTerm: number;
     readonly entries: readonly Entry[];
     readonly commit: number;
-    /** Monotonic send time on the leader. The reply contains the same time, because the leader's lease starts then. */
+    /** Send time on the leader's monotonic clock. The follower echoes it in the reply, and the leader measures its lease from it. */
     readonly sentAt: number;
     /** Id of a learner that becomes a voter with this message. */
     readonly promotes?: number;
     /**
-     * Start time of a read lease that the leader grants to the follower. Copied from `repliedAt` in the follower's latest reply.
-     * Present only if the leader holds a lease itself, and has no further entries to send after this message.
+     * Grants the follower a read lease that starts at this time. The value is the timestamp (`repliedAt`) of the follower's latest reply.
+     * Absent if the leader has no lease itself, or still has more entries to send.
      */
     readonly leaseFrom?: number;
   })
   | (MessageBase & {
     readonly kind: "appendReply";
     readonly success: boolean;
-    /** `prevIndex` of the answered message. The leader uses it to recognize late rejections. */
+    /** `prevIndex` of the append message that this reply answers. Lets the leader detect and ignore stale rejections. */
     readonly prevIndex: number;
     /**
      * After success: index of the last matching entry that is durable on the follower. After a rejection: index of the last entry that may

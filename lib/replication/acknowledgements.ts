@@ -15,7 +15,7 @@ interface Wait {
   readonly tag: number;
 }
 
-/** Completed waits stay in the queue's array until there are this many. Removing them one by one would be slow. */
+/** Number of completed waits at which they are removed from the queue all at once. Removing them one by one would be slow. */
 const COMPACT_AT = 1024;
 
 export class Acknowledgements {
@@ -38,8 +38,8 @@ export class Acknowledgements {
   }
 
   /**
-   * Calls `waiter` with null when the record at `offset` is acknowledged, or with REQUEST_TIMED_OUT at the deadline. The record may still
-   * be written after that.
+   * Calls `waiter` with null when the record at `offset` is acknowledged, or with REQUEST_TIMED_OUT at the deadline.
+   * A record that has timed out may still be written later.
    */
   wait(offset: number, deadline: Deadline, waiter: AcknowledgementWaiter, tag: number): void {
     const waits = this.#waits;

@@ -12,9 +12,7 @@ export class RecordsNotDeletable extends Error {
   }
 }
 
-/**
- * Returns the Kafka error for a temporary failure of an append. Clients can retry, because nothing was appended. Throws all other errors.
- */
+/** Converts a temporary append failure to a Kafka error. Nothing was appended, so the client can retry. Rethrows any other error. */
 export function appendRefusal(error: unknown): { readonly error: KafkaErrorName; readonly message: string } {
   if (error instanceof Closed) return { error: "NOT_LEADER_OR_FOLLOWER", message: "its log is closed" };
   // Clients retry NOT_ENOUGH_REPLICAS on the same leader, without a metadata request.
@@ -34,7 +32,7 @@ export const SEQUENCE_ERRORS: Record<Exclude<SequenceCheck["kind"], "append" | "
   invalidTransaction: "INVALID_TXN_STATE",
 };
 
-/** Kafka errors for markers that the log rejects. */
+/** The Kafka error for each reason why the log can reject a transaction marker. */
 export const MARKER_ERRORS: Record<Exclude<MarkerCheck["kind"], "append" | "duplicate">, KafkaErrorName> = {
   invalidEpoch: "INVALID_PRODUCER_EPOCH",
   fencedCoordinator: "TRANSACTION_COORDINATOR_FENCED",

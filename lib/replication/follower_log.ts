@@ -44,9 +44,9 @@ export class FollowerLog {
   }
 
   /**
-   * Calls `done` when all records below `endOffset` are durable and all records below `logStart` are deleted. If one of the two fails,
-   * calls `done` with the error, and the outcome is unknown.
-   * @param logStart log start of the leader. All records before it were committed.
+   * Waits until the records below `endOffset` are durable, then deletes the records below `logStart` and calls `done`.
+   * If the sync or the deletion fails, `done` receives the error and the outcome is unknown.
+   * @param logStart the leader's log start offset. All records below it were committed.
    */
   complete(endOffset: number, logStart: number, done: (error: Error | null) => void): void {
     const synced = (error: Error | null): void => {
@@ -97,7 +97,9 @@ export class FollowerLog {
     return { result: "copied", endOffset, epoch: -1 };
   }
 
-  /** Compares both logs before `startOffset`. Returns null if they are equal there, or else the response for the leader. */
+  /**
+   * Checks that this log matches the leader's log below `startOffset`. Returns null if so, otherwise the response to send to the leader.
+   */
   #differenceBefore({ startOffset, previousEpoch, logStartOffset, records }: LeaderRecords): CopyResult | null {
     const { logEndOffset, logStartOffset: ownStart } = this.#log;
     // `startOffset` may be in the middle of a batch, because the log start can be there. The first batch then begins earlier.
@@ -117,8 +119,8 @@ export class FollowerLog {
   }
 
   /**
-   * Returns true if this log already has the leader's batch, that is, if it has the same leader epoch at the batch's offset.
-   * If the offset is below the log start, returns true unless the batch's epoch is newer than that of the log's first record.
+   * Returns whether this log already has the leader's batch, by comparing the leader epochs at the batch's offset.
+   * Below the log start there is no epoch to compare. A batch there counts as present unless its epoch is newer than the first record's.
    */
   #has(records: Uint8Array, at: number): boolean {
     const { logStartOffset } = this.#log;

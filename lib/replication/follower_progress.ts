@@ -7,11 +7,11 @@ import type { CopyResult } from "./messages.ts";
 export class FollowerProgress {
   /** Offset of the next record to send. */
   next: number;
-  /** The follower has all records below this offset on its disk. 0 until it reports this on the current connection. */
+  /** End offset of the records on the follower's disk. 0 until the follower has reported it on the current connection. */
   durableEnd = 0;
   /** The follower has deleted all records below this offset. */
   logStart = 0;
-  /** High watermark and log start that the leader has sent to the follower last. -1 if it must send them again. */
+  /** The high watermark and log start offset most recently sent to the follower. -1 forces the leader to send them again. */
   sentHighWatermark = -1;
   sentLogStart = -1;
   /**
@@ -19,10 +19,13 @@ export class FollowerProgress {
    * the next one.
    */
   isMatched = false;
-  /** Number of `restart` calls so far. Each request is tagged with it, so that responses from before a restart can be ignored. */
+  /**
+   * Counter that is incremented whenever `restart` rewinds the send position. Each request is tagged with the current value, so that
+   * responses to requests from before the rewind can be ignored.
+   */
   #round = 0;
   #inFlight = 0;
-  /** Offset that the follower must reach to reset its lag time: the leader's log end at the time `#behindSince`. */
+  /** The leader's log end offset when the current lag measurement began. The lag is reset when the follower reaches this offset. */
   #target = 0;
   #behindSince = Infinity;
 
@@ -46,7 +49,8 @@ export class FollowerProgress {
   }
 
   /**
-   * Handles the follower's response for this partition. Ignores it and returns false if the request was sent before the latest `restart`.
+   * Handles the follower's response for this partition. Returns false if the response is stale and was ignored, that is, if `restart` has
+   * rewound the send position since the request was sent.
    * @param epochEnd returns the offset at which a given epoch ends in the leader's log.
    * @param sentLogStart the log start offset that the leader sent in the request.
    */
@@ -71,8 +75,9 @@ export class FollowerProgress {
   }
 
   /**
-   * Returns true if the leader must send its high watermark even without new records.
-   * Always true while records are uncommitted: this node may have been replaced as leader, and the follower's response would reveal that.
+   * Returns whether the leader must send its high watermark even without new records.
+   * Always true while records are uncommitted, so that a deposed leader keeps sending requests and learns of its successor from the
+   * responses.
    */
   needsHighWatermark({ highWatermark, logEndOffset }: { readonly highWatermark: number; readonly logEndOffset: number }): boolean {
     if (highWatermark < logEndOffset) this.sentHighWatermark = -1;
@@ -98,7 +103,7 @@ export class FollowerProgress {
 
   /**
    * Returns how long the follower has been lagging, for comparison with `replica.lag.time.max.ms`.
-   * Each measurement takes the leader's current log end as its target. When the follower reaches the target, a new measurement starts.
+   * The lag restarts from 0 whenever the follower reaches the offset at which the leader's log ended when the lag began.
    */
   behindMs(now: number, leaderEnd: number): number {
     if (this.isMatched && this.durableEnd >= leaderEnd) this.#behindSince = Infinity;

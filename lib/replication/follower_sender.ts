@@ -1,6 +1,6 @@
 /**
- * Sends the records of all partitions that this node leads to one follower. Many partitions share one request. If the follower is slow, the
- * sender waits for it. Records that are no longer in memory are then read from the segments.
+ * Replicates this node's partitions to one follower, batching many partitions into each request. A slow follower is not flooded with
+ * requests: it falls behind, and later receives the missing records from the segment files if they are no longer in memory.
  */
 import type { OutgoingConnection, PeerNetwork, Voter } from "../controller/peers/mod.ts";
 import type { Io, Lease, Timer } from "../io/mod.ts";
@@ -94,8 +94,8 @@ export class FollowerSender {
   }
 
   /**
-   * Starts replicating a partition to this follower, or resumes if the leader epoch is unchanged. Call this after each change of the
-   * partition's metadata, so that a follower that has left the in-sync replicas can rejoin even without new records.
+   * Starts replicating a partition to this follower. Keeps the existing progress if the leader epoch is unchanged.
+   * Call this after each metadata change of the partition, so that a follower can rejoin the ISR even if no new records arrive.
    */
   follow(partition: LocalPartition): void {
     const known = this.#followed.get(partition);
@@ -297,7 +297,7 @@ export class FollowerSender {
     this.#allowRead();
   }
 
-  /** Lets the next waiting partition read records from the segments, unless too many are reading. */
+  /** Lets the next queued partition read from its segment files, unless the limit on concurrent catch-up reads is reached. */
   #allowRead(): void {
     if (this.#olderReads + this.#olderInFlight >= this.#settings.olderReads) return;
     for (const followed of this.#waitingToRead) {
@@ -363,7 +363,7 @@ export class FollowerSender {
     });
   }
 
-  /** Waits `readLeaseMs` before reporting the follower as too slow: it may be the previous leader and still be serving reads. */
+  /** Reports the follower as too slow only after `readLeaseMs`. If it was the previous leader, it may serve reads until then. */
   #awaitLeaseEnd(): void {
     if (this.#isAwaitingLeaseEnd) return;
     this.#isAwaitingLeaseEnd = true;

@@ -1,5 +1,5 @@
 /**
- * Calculates the high watermark from the offsets up to which the in-sync replicas have synced their logs. Pure.
+ * Pure functions that calculate the high watermark from the durable end offsets of the in-sync replicas.
  * Sources: KIP-966 (no progress below `min.insync.replicas`) and Kafka's `effectiveMinIsr`.
  */
 

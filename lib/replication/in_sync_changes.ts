@@ -20,7 +20,7 @@ export interface InSyncController {
 export type IsTooSlow = (partition: LocalPartition, follower: NodeId) => boolean;
 
 const RETRY_MS = 200;
-/** Maximum number of partitions in one command. */
+/** Maximum number of partitions in one ISR change request to the controller. */
 const CHANGES_MAX = 1_000;
 const log = logOf("replication");
 
@@ -29,8 +29,8 @@ export class InSyncChanges {
   readonly #controller: InSyncController;
   readonly #isTooSlow: IsTooSlow;
   /**
-   * Partitions whose in-sync replicas may have to change. The new replicas are chosen when the command is sent, so that it matches the
-   * state of the followers at that time.
+   * Partitions whose ISR may have to change. The new ISR is calculated only when the request to the controller is sent, so that it reflects
+   * the latest progress of the followers.
    */
   readonly #due = new Set<LocalPartition>();
   /** Partitions whose last ISR change got no response from the controller. They are submitted again until the outcome is known. */

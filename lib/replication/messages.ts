@@ -34,7 +34,7 @@ export const Replicate = api(
     versions,
     flexible: 0,
     fields: {
-      /** Results in the order of the request. The follower answers when all records are on its disk. */
+      /** One result per partition, in request order. The follower responds only after the records are on its disk. */
       partitions: array({
         /** Index in `COPY_RESULTS`. */
         result: int8,

@@ -1,11 +1,11 @@
 /**
- * Detects that this node's metadata is stale: another node has reported a later leader epoch, and the metadata does not catch up.
- * Clients must then use other nodes, because this one would direct them to former leaders.
+ * Detects stale metadata on this node. The metadata is stale if another node reports a newer leader epoch and this node does not receive
+ * that epoch soon. Clients must then use other nodes, because this node would direct them to former leaders.
  */
 import type { Io, Timer } from "../io/mod.ts";
 import type { LocalPartition } from "./partition.ts";
 
-/** The metadata of this node counts as outdated if it still lacks a leader epoch this long after another node reported that epoch. */
+/** Time that this node's metadata has to catch up after another node reports a newer leader epoch. After that, it counts as outdated. */
 const OUTDATED_MS = 700;
 
 export class OutdatedMetadata {
@@ -22,8 +22,8 @@ export class OutdatedMetadata {
   }
 
   /**
-   * Call this when another node knows a later leader epoch. If the metadata of this node does not reach that epoch soon, it counts as
-   * outdated.
+   * Call this when another node reports a newer leader epoch than this node's metadata has.
+   * The metadata counts as outdated unless it catches up within `OUTDATED_MS`.
    */
   foundLaterEpoch(partition: LocalPartition, leaderEpoch: number): void {
     const since = this.#later.get(partition)?.since ?? this.#io.clock.mono();
@@ -37,7 +37,7 @@ export class OutdatedMetadata {
     if (later !== undefined && partition.leaderEpoch >= later.leaderEpoch) this.removed(partition);
   }
 
-  /** Forgets the later leader epoch of a partition, for example because the partition was deleted or moved away. */
+  /** Stops checking a partition for stale metadata, for example because the partition was deleted or moved to another node. */
   removed(partition: LocalPartition): void {
     if (!this.#later.delete(partition) || this.#later.size > 0) return;
     this.#timer?.cancel();

@@ -263,7 +263,7 @@ export class LocalPartition implements Partition {
     return copied;
   }
 
-  /** Call this when another node knows a later leader epoch. Stops leading the partition at once, without waiting for the metadata. */
+  /** Call this when another node reports a newer leader epoch. This node stops leading at once, without waiting for a metadata update. */
   foundLaterEpoch(leaderEpoch: number): void {
     if (this.#isClosed || leaderEpoch <= this.leaderEpoch) return;
     this.#listener?.foundLaterEpoch(this, leaderEpoch);
@@ -273,7 +273,7 @@ export class LocalPartition implements Partition {
     this.#listener?.updated(this);
   }
 
-  /** Calls `done` once this follower has synced up to `endOffset` and deleted the records below `logStart`, or with an error. */
+  /** Calls `done` once this follower has synced up to `endOffset` and deleted the records below `logStart`. Passes any error to `done`. */
   whenCopied(endOffset: number, logStart: number, done: (error: Error | null) => void): void {
     this.#followerLog.complete(endOffset, logStart, done);
   }
@@ -299,7 +299,7 @@ export class LocalPartition implements Partition {
     this.#step({ kind: "followerLost", follower });
   }
 
-  /** Returns whether a follower may join the ISR: it has all committed records and has carried out all confirmed deletions. */
+  /** Returns whether a follower may join the ISR: it must have all committed records and have applied every completed DeleteRecords. */
   hasCommitted(follower: NodeId): boolean {
     const end = this.#state.followerEnd(follower);
     return end !== null && end >= Math.max(this.highWatermark, this.#epochStart) && this.#deletions.hasAll(follower);

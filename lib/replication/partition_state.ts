@@ -16,11 +16,13 @@ export type PartitionInput =
   | { readonly kind: "durable"; readonly end: number }
   /** A follower reports that its records below `end` are durable. */
   | { readonly kind: "followerDurable"; readonly follower: NodeId; readonly end: number }
-  /** The connection to a follower was lost. The follower may return without its records, so the leader forgets what it has reported. */
+  /**
+   * The connection to a follower was lost. The leader discards the follower's progress, because the follower may come back without data.
+   */
   | { readonly kind: "followerLost"; readonly follower: NodeId }
   /**
-   * This leader has asked the controller for these in-sync replicas. The controller may have accepted the request even if its response was
-   * lost (KIP-497). So until the metadata of the partition changes, the high watermark waits for the old and for the requested replicas.
+   * This leader has proposed `isr` to the controller (KIP-497). The controller may accept the proposal even if no response arrives.
+   * The high watermark therefore waits for both the old and the proposed ISR until the partition's metadata changes.
    */
   | { readonly kind: "inSyncRequested"; readonly isr: readonly NodeId[] }
   /** The controller has refused all ISR changes that this leader has proposed since the last metadata update. */
@@ -28,8 +30,8 @@ export type PartitionInput =
   /** The leader has sent its high watermark to this follower. Both logs are equal up to `end`. */
   | { readonly kind: "leaderCommitted"; readonly highWatermark: number; readonly end: number }
   /**
-   * Another node knows a later leader epoch. This node must not lead until its own metadata has reached that epoch. This may take long, for
-   * example if its disk does not respond or the controller cannot reach it.
+   * Another node has reported a newer leader epoch. This node must not lead until its own metadata has that epoch.
+   * The metadata can lag for a long time, for example if this node's disk hangs or the controller is unreachable.
    */
   | { readonly kind: "laterEpoch"; readonly leaderEpoch: number }
   /** This follower's log was truncated to `end`. */
@@ -60,9 +62,9 @@ export class PartitionState {
   /** The in-sync replicas without this node. */
   #inSyncFollowers: readonly NodeId[] = [];
   /**
-   * True if the partition has eligible leader replicas (KIP-966): replicas outside the ISR that may still become leader. The high watermark
-   * must not advance then, or such a leader could lack committed records.
-   * A check of `min.insync.replicas` cannot replace this flag, because the controller may use a different value for that setting.
+   * True if the partition has eligible leader replicas (KIP-966): replicas outside the ISR that may still become leader.
+   * While true, the high watermark must not advance, because those replicas would lack the newly committed records.
+   * Comparing the ISR size with `min.insync.replicas` is not enough: the controller may use a different value for that setting.
    */
   #hasEligibleReplicas = false;
   #replicaCount = 0;
@@ -81,8 +83,8 @@ export class PartitionState {
 
   /**
    * @param committedEnd initial high watermark.
-   * @param firstLedEpoch first leader epoch in which this node may lead. A restarted leader needs a new epoch: it may have lost records
-   * that its followers have, and would otherwise write different records with the same offsets and epoch.
+   * @param firstLedEpoch first leader epoch in which this node may lead. A restarted leader must wait for a new epoch, because it may have
+   * lost records. In the old epoch, it could reuse their offsets for different records, and the followers would not notice.
    */
   constructor(nodeId: NodeId, committedEnd: number, minInsyncReplicas: number, firstLedEpoch = 0) {
     this.#nodeId = nodeId;

@@ -30,12 +30,12 @@ export class ReadableBytes {
   }
 }
 
-/** Elements that are already counted stay in `#appends` until there are this many. Removing them one by one would be slow. */
+/** Number of processed elements at which they are removed from `#appends` all at once. Removing them one by one would be slow. */
 const COMPACT_AT = 1024;
-/** Maximum length of the array of appends that consumers cannot read yet. At this length, adjacent appends are merged. */
+/** Maximum length of the array that tracks appends until they become readable. When the array is full, adjacent appends are merged. */
 const ITEMS_MAX = 8192;
 
-/** Counts the appended bytes below an offset, for example the high watermark. The offset only advances. */
+/** Keeps a running total of the bytes appended below an advancing offset, such as the high watermark. */
 class BytesBelow {
   /** Appends that wait to be counted, in offset order. Each takes two elements: its end offset and its size in bytes. */
   #appends: number[] = [];
@@ -69,8 +69,8 @@ class BytesBelow {
   }
 
   /**
-   * Halves the array by merging adjacent appends in pairs. Each pair keeps the lower end offset, so its bytes may be counted early, but
-   * never late. Counting late could make a delayed fetch wait for records that are already readable.
+   * Halves the array by merging adjacent appends in pairs. A merged pair keeps the lower end offset, so some bytes count as readable too
+   * early. Counting them too late would be worse: a delayed fetch would keep waiting although records are available.
    */
   #addPairs(): void {
     const appends = this.#appends;

@@ -19,12 +19,12 @@ export class ReplicaReceiver implements PurposeHandler {
   readonly buffers = new BufferPool({ idleBytesMax: IDLE_BYTES_MAX });
   #partitionById: PartitionById = () => null;
 
-  /** Create the receiver before `network.start`. */
+  /** Registers the receiver with `network`. Must be called before `network.start`. */
   constructor(network: PeerNetwork) {
     network.handle(PURPOSE, this);
   }
 
-  /** Starts to accept records. Until then, the result for every partition is `busy`, so that the leaders try again. */
+  /** Starts accepting records. Before this call, the receiver answers `busy` for every partition, which makes the leaders retry. */
   serve(partitionById: PartitionById): void {
     this.#partitionById = partitionById;
   }

@@ -68,8 +68,8 @@ export class ReplicaSet implements Partitions {
   }
 
   /**
-   * Opens the partitions that the metadata assigns to this node, and deletes the logs of deleted topics. Call this once, after all entries
-   * that were committed before the start are applied.
+   * Opens the partitions that the metadata assigns to this node, and deletes the logs of deleted topics.
+   * Call this once at startup, after this node has caught up with the committed metadata log.
    */
   start(image: MetadataImage): void {
     for (const topic of image.topics.values()) this.#sync(topic, true);

@@ -8,6 +8,6 @@ export interface ReplicationListener {
   committed(partition: LocalPartition): void;
   /** Called after each change of the partition's metadata, and when a request finds that its log is damaged. */
   updated(partition: LocalPartition): void;
-  /** Called when another node knows a later leader epoch than this node's metadata. */
+  /** Called when another node reports a leader epoch that is newer than the one in this node's metadata. */
   foundLaterEpoch(partition: LocalPartition, leaderEpoch: number): void;
 }

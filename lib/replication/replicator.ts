@@ -17,7 +17,7 @@ export class Replicator implements ReplicationListener {
   /** Called with true when this node's metadata has fallen behind that of other nodes, and with false when it has caught up. */
   onOutdated: (isOutdated: boolean) => void = () => {};
 
-  /** Create the replicator before `network.start`. */
+  /** The replicator must be created before `network.start` is called. */
   constructor(network: PeerNetwork, inSync: InSyncController, settings: Partial<SenderSettings> = {}) {
     const all = { ...defaultSenderSettings, readLeaseMs: inSync.readLeaseMs, ...settings };
     this.#inSync = new InSyncChanges(network.context.io, inSync, (partition, follower) => this.#isTooSlow(partition, follower));
@@ -38,7 +38,7 @@ export class Replicator implements ReplicationListener {
     this.#senders = network.others.map((voter) => new FollowerSender(network, voter, all, events));
   }
 
-  /** Starts or stops to send records after a change of the partition's leader or replicas. */
+  /** Starts or stops replicating a partition after its leader or replicas have changed. */
   updated(partition: LocalPartition): void {
     for (const sender of this.#senders) {
       if (partition.isLeader && partition.image.replicas.includes(sender.id)) sender.follow(partition);

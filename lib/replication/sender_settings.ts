@@ -22,8 +22,8 @@ export interface SenderSettings {
   /** Time after which a follower that is behind is removed from the in-sync replicas (`replica.lag.time.max.ms`). */
   readonly lagMs: number;
   /**
-   * Time after which an unreachable follower is removed from the in-sync replicas. Shorter than `lagMs`, because producers wait during this
-   * time.
+   * Time after which an unreachable follower is removed from the in-sync replicas.
+   * Shorter than `lagMs`, because writes with `acks=all` are blocked until the follower is removed.
    */
   readonly unreachableMs: number;
   /** Duration of a read lease: how long the previous leader may still serve consumers after a leader change. */

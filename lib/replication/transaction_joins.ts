@@ -74,9 +74,9 @@ export class TransactionJoins {
   }
 
   /**
-   * Call this when a transaction marker is appended. Invalidates the producer's pending joins (permissions to write a transaction's first
-   * batch), so that late batches of the ended transaction are rejected.
-   * If the marker bumps the producer epoch (`isNewEpoch`), joins with the new epoch stay valid.
+   * Call this when a transaction marker is appended. Revokes the producer's pending permissions to write a first batch (`TransactionJoin`),
+   * so that late batches of the ended transaction are rejected.
+   * If the marker bumps the producer epoch, permissions for the new epoch stay valid: they belong to the next transaction.
    */
   ended({ producerId, producerEpoch, isNewEpoch }: Pick<TransactionMarker, "producerId" | "producerEpoch" | "isNewEpoch">): void {
     this.#postponed.delete(producerId);

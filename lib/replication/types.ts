@@ -56,8 +56,10 @@ export interface ReadRequest {
   readonly maxBytes: number;
   readonly atLeastOne: boolean;
   /**
-   * Determines where reads end: for a `consumer` at the high watermark, for `committed` at the last stable offset, for a `replica` at the
-   * end of the durable records.
+   * Determines where reads end:
+   * - `consumer`: at the high watermark.
+   * - `committed`: at the last stable offset.
+   * - `replica`: at the end of the durable records.
    */
   readonly reader: Reader;
 }
@@ -107,8 +109,8 @@ export interface Partition {
   /** Returns whether the record is synced to this node's disk (for `acks` 1) or below the high watermark (for `acks` -1). */
   isAcknowledged(lastOffset: number, acks: 1 | -1): boolean;
   /**
-   * Calls `waiter` exactly once when the append is acknowledged, possibly before this function returns. Passes an error instead if this
-   * node loses leadership or the deadline passes. After REQUEST_TIMED_OUT, the outcome is unknown.
+   * Calls `waiter` exactly once: when the append is acknowledged, or with an error if this node loses leadership or the deadline passes.
+   * The call may happen before this function returns. After REQUEST_TIMED_OUT, the outcome of the append is unknown.
    */
   whenAcknowledged(lastOffset: number, acks: 1 | -1, deadline: Deadline, waiter: AcknowledgementWaiter, tag: number): void;
   /** Reads records from `fetchOffset` on. @throws {OffsetOutOfRange} @throws {CorruptLog} */

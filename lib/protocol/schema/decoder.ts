@@ -44,8 +44,8 @@ function readTags(layout: Layout, functions: string[]): string[] {
 
 /**
  * Returns source code that decodes a value and assigns it to the variable `target`.
- * @param isPresent expression that reads a struct's null marker and is true if the struct follows. Tagged fields pass their own, because
- * their null marker is 0 instead of -1.
+ * @param isPresent expression that reads the marker byte before a nullable struct and is true if the struct is not null.
+ * The default treats -1 as null. Tagged fields need a different expression, because they encode null as 0.
  */
 function readValue(
   shape: Shape,

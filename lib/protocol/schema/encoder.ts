@@ -3,7 +3,7 @@ import type { Writer } from "../wire/mod.ts";
 import { type Layout, presentSlots, type Shape, type Slot, taggedSlots } from "./layout.ts";
 import { evaluate, identifier, literal, primitiveMethod } from "./source.ts";
 
-/** Marker byte that encodes a null struct: -1 in ordinary fields, but 0 in tagged fields. */
+/** Marker byte for a null struct in an untagged field. Tagged fields use 0 instead. */
 const PLAIN_NULL = -1;
 const TAGGED_NULL = 0;
 

@@ -32,7 +32,7 @@ export interface Codec<Read, Written> {
   readonly write: (writer: Writer, value: Written) => void;
 }
 
-/** Type of a decoded message. Every field is set: those that the version does not have contain their default. */
+/** Type of a decoded message. Every field is set. Fields that are missing from the decoded version have their default values. */
 export type Infer<M> = M extends Message<infer Read, infer _> ? Read : never;
 /** Type of a message to encode. Fields with a declared default are optional. */
 export type Draft<M> = M extends Message<infer _, infer Written> ? Written : never;

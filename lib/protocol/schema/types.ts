@@ -61,7 +61,7 @@ type ReadOf<F> = F extends Field<infer Read, infer _W, infer _O> ? Read : F exte
 type WrittenOf<F> = F extends Field<infer _R, infer Written, infer _O> ? Written : F extends Type<infer _, infer Written> ? Written : never;
 type OptionalNames<F extends Fields> = { [Name in keyof F]: F[Name] extends { readonly optional: true } ? Name : never }[keyof F];
 
-/** Type of a decoded struct. Every field is set: those that the version does not have contain their default. */
+/** Type of a decoded struct. Every field is set. Fields that are missing from the decoded version have their default values. */
 export type ReadStruct<F extends Fields> = { readonly [Name in keyof F]: ReadOf<F[Name]> };
 /** Type of a struct to encode. Fields with a declared default are optional. */
 export type WrittenStruct<F extends Fields> =

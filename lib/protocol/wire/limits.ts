@@ -1,4 +1,4 @@
-/** Limits that decoders check before they allocate memory. Source: HAZARDS N4, and the limits of Kafka 4.4. */
+/** Limits that decoders check before they allocate memory. Sources: Kafka 4.4, and entry N4 (malformed input) in docs/hazards.md. */
 
 export const ARRAY_ELEMENTS_MAX = 1_000_000;
 /** Maximum number of elements in all arrays of a message. Nested arrays could otherwise take many times the memory of the message. */

@@ -30,7 +30,7 @@ export class Reader {
   readonly #end: number;
   #at: number;
   #elements = 0;
-  /** Estimated memory that further array elements may use, in bytes. */
+  /** Remaining memory allowance for the decoded arrays of this message, in bytes. Each array subtracts its estimated size. */
   #memoryLeft: number;
   #utf8: TextDecoder | null = null;
 
@@ -221,7 +221,7 @@ export class Reader {
     return this.#at + size;
   }
 
-  /** Continues at an offset that `tagEnd` returned. */
+  /** Skips to the end of a tagged field. `offset` is the result of `tagEnd`. */
   skipTo(offset: number): void {
     this.#at = offset;
   }

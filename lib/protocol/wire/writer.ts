@@ -13,7 +13,7 @@ const NULL = -1;
 const SLAB_BYTES = 64 * 1024;
 /** Maximum size of a buffer that is reused for the next message. */
 const SLAB_KEPT_BYTES_MAX = 1024 * 1024;
-/** Maximum size of record data that is copied. For so few bytes, sending a separate chunk would be slower. */
+/** Record data up to this size is copied into the buffer, because that is faster than sending it as a separate chunk. */
 const COPIED_RECORDS_BYTES_MAX = 512;
 const UTF8_BYTES_PER_UNIT_MAX = 3;
 
@@ -35,7 +35,7 @@ export class Writer {
   #at = 0;
   /** Record data that is sent without being copied into the buffer. It belongs to the caller. */
   #foreign: Uint8Array[] = [];
-  /** Positions in the message at which the chunks of `#foreign` are inserted, in the same order. */
+  /** For each uncopied chunk of record data in `#foreign`: the byte position in the message where the chunk belongs. */
   #foreignMarks: number[] = [];
   #foreignBytes = 0;
   #utf8: TextEncoder | null = null;
@@ -271,8 +271,8 @@ export class Writer {
   }
 
   /**
-   * Starts the value of a tagged field. Pass the returned position to `endSized`, which inserts the size before the value. The value must
-   * not contain record batches: they are tracked by position, and the insertion can shift positions.
+   * Starts the value of a tagged field. After writing the value, pass the returned position to `endSized`, which inserts the size prefix.
+   * The value must not contain record batches: inserting the prefix can move bytes, which would invalidate the batches' saved positions.
    */
   beginSized(): number {
     const mark = this.#at - this.#start;

@@ -1,6 +1,6 @@
 /**
- * Chooses the faults of a run at random: first which kinds of faults occur at all, then how often, then when. Runs with few kinds of faults
- * find other bugs than runs with all of them (swarm testing).
+ * Chooses the faults of a run at random: first which kinds of faults occur, then how often, then when.
+ * Each run uses only some of the kinds, because different combinations expose different bugs (swarm testing).
  */
 import type { Fault, ProcessFault } from "../plan.ts";
 import type { Draws } from "../random.ts";

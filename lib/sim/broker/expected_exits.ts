@@ -1,6 +1,6 @@
 /**
- * Decides whether an injected fault explains why a broker process exited or could not start. Compares the error message with the faults.
- * Any other exit is a bug.
+ * Decides whether a broker's exit or failed start was caused by an injected fault, based on the error message.
+ * If no fault can have caused it, the simulation has found a bug.
  */
 import type { DiskFault } from "../plan.ts";
 
@@ -32,16 +32,16 @@ const EXPLAINS: Readonly<Partial<Record<Kind, RegExp>>> = {
   pause: DELAYED,
 };
 /**
- * Each fault kind with the pattern of the error messages that it can cause. An exit is attributed to the first active fault that matches.
- * Specific patterns come first, so that an exit is not attributed to the wrong fault.
+ * Pairs of a fault kind and a pattern for the error messages that the fault can cause.
+ * An error is attributed to the first active fault that matches, so specific patterns must come before general ones.
  */
 const EXPLAINED = Object.entries(EXPLAINS) as readonly (readonly [Kind, RegExp])[];
-/** Faults that affect exactly one disk call. Each of them explains only one exit. */
+/** Faults that make exactly one disk call fail, and so can cause at most one broker exit. */
 const SINGLE_CALL: ReadonlySet<Kind> = new Set<Kind>(["readFails", "writeFails", "syncFails"]);
 
 export class ExpectedExits {
   readonly #until = new Map<Kind, number>();
-  /** For each kind in `SINGLE_CALL`: how many more exits it can explain. Each injected fault allows one exit. */
+  /** For each fault kind in `SINGLE_CALL`: the number of injected faults that have not been matched to a broker exit yet. */
   readonly #unused = new Map<Kind, number>();
 
   /**
@@ -76,7 +76,7 @@ export class ExpectedExits {
     return false;
   }
 
-  /** Returns whether a fault explains that the process exited with this code and message. */
+  /** Returns whether an injected fault can have caused a process exit with this code and message. */
   explainExit(code: number, why: string, now: number): boolean {
     return code === EXIT_CODE && !why.includes("Invariant broken") && this.explain(why, now);
   }

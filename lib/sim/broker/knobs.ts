@@ -71,7 +71,7 @@ const CHOICES: Readonly<Record<string, (draws: Draws) => number>> = {
   "disk.syncMsRare": (draws) => draws.skewed(20, 300),
 };
 
-/** Settings of every run. With few partitions and small files, a broker with little data starts fast. */
+/** Settings that all runs use. Few partitions and small files make the simulated broker start faster. */
 export const ALWAYS: Knobs = {
   "offsets.topic.num.partitions": 2,
   "transaction.state.log.num.partitions": 2,
@@ -101,8 +101,8 @@ export function drawKnobs(draws: Draws): Knobs {
 }
 
 /**
- * Number of connections that the clients may need at the same time. The connection rate limit is raised so that this many can open within
- * one idle timeout. With a lower limit, the first connections would be closed as idle before the last ones are accepted.
+ * Number of connections that the clients may need at the same time. The connection rate limit must let this many open within one idle
+ * timeout. Otherwise the broker would close the first connections as idle before it has accepted the last ones.
  */
 const CONNECTIONS_WANTED = 30;
 
@@ -132,7 +132,7 @@ function withConsistentValues(knobs: Record<string, number>): Knobs {
  * Returns the settings of one broker, for `new NodeSettings()`.
  * @param id number of the broker, starting with 1.
  * @param nodes number of brokers in the cluster.
- * @throws {RangeError} if a broker could not start with them.
+ * @throws {RangeError} if the settings are invalid.
  */
 export function settingsOf(knobs: Knobs, id: number, nodes: number, hasAdminApi: boolean): ReadonlyMap<string, string> {
   const flags = new Map([

@@ -88,7 +88,7 @@ export class Nodes {
     }
   }
 
-  /** Triggers the pending "crash after the next election" fault, if any, on each node that leads a partition in this metadata change. */
+  /** Notifies the leaders of the changed partitions, which triggers any crash that was scheduled to follow an election. */
   #changed({ topicsChanged }: MetadataDelta): void {
     const leaders = new Set(topicsChanged.flatMap(({ partitions }) => partitions.map(({ leader }) => leader)));
     for (const [at, { targetedFaults }] of this.#nodes.entries()) if (leaders.has(at + 1)) targetedFaults.partitionsChanged();
@@ -149,7 +149,7 @@ const PROCESS_FAULTS: ReadonlySet<string> = new Set<ProcessFault["kind"]>(["kill
 const isOfProcess = (fault: ProcessFault | DiskFault): fault is ProcessFault => PROCESS_FAULTS.has(fault.kind);
 
 /**
- * Returns whether the `bitRot` fault may corrupt this file: true only for topic data. Corruption at the end of the write-ahead log would
+ * Returns whether the `bitRot` fault may corrupt this file. Only topic data qualifies. Corruption at the end of the write-ahead log would
  * look like a torn write, and corruption in other files would just keep the broker from starting.
  */
 const canRot = (path: string): boolean => path.includes("/topics/");

@@ -1,6 +1,6 @@
 /**
- * Checks the memory, connections and files that a broker uses, according to its own statistics and the simulated machine. It must never
- * exceed its limits. It must release everything that belongs to a disconnected client, and everything at all when it stops.
+ * Checks a broker's use of memory, connections and files, as reported by the broker's statistics and by the simulated machine.
+ * The broker must stay within its limits, release a client's resources when the client disconnects, and release everything when it stops.
  */
 import type { NodeSettings } from "../../config/mod.ts";
 import type { NodeTuning, RunningNode } from "../../node.ts";
@@ -8,9 +8,9 @@ import { kafkaLimits, storageSettings } from "../../node_settings.ts";
 import { Violation } from "../world.ts";
 
 const PARTIAL_REQUESTS = "bytes of incomplete requests";
-/** Maximum size of a batch. The commit queue may exceed its limit by one batch. */
+/** Maximum size of a record batch. An empty commit queue accepts a batch even if the batch exceeds the queue's limit. */
 const BATCH_BYTES_MAX = 1024 * 1024;
-/** Limit for fetched data in memory. Covers the broker's memory limit for fetches plus one extra batch per client. */
+/** Upper bound for fetched data in memory: large enough for the broker's fetch memory limit plus one extra batch per client. */
 const FETCHED_BYTES_MAX = 128 * 1024 * 1024;
 
 /** Checks each resource against the limit from the settings. */

@@ -27,7 +27,7 @@ import { Nodes } from "./nodes.ts";
 
 /** Time limit for pending operations after all faults have ended. Longer than any client timeout. */
 const COMPLETION_MS_MAX = 180_000;
-/** Time limit for reading all data, and for a restart. */
+/** Time limit for each slow step at the end of a run: reading all data, comparing replicas, restarting and stopping the brokers. */
 const FINAL_READ_MS_MAX = 120_000;
 /** Time limit for a cluster to serve all partitions again after all faults have ended. */
 const RECOVERY_MS_MAX = 20_000;
@@ -35,7 +35,7 @@ const RECOVERY_MS_MAX = 20_000;
 const REPLICATION_MS_MAX = 60_000;
 /** Polling interval while the run waits for all nodes to have the same data. */
 const COMPARISON_MS = 20;
-/** Time limit for the broker to release what it holds for disconnected clients. */
+/** Time limit for the broker to release the resources of disconnected clients. */
 const RELEASE_MS_MAX = 10_000;
 const RELEASE_CHECK_MS = 1_000;
 const AFTERMATH_MS = 10_000;
@@ -269,7 +269,10 @@ export class BrokerRun {
     };
   }
 
-  /** Tracks whether a workload has ended. An error ends the run with a violation, unless damaged data explains the error. */
+  /**
+   * Returns an object whose `isDone` becomes true when the workload succeeds.
+   * If the workload fails, the run fails too. Only Kafka errors in a run with injected data corruption are tolerated.
+   */
   #started(work: Promise<void>): { readonly isDone: boolean } {
     const state = { isDone: false };
     work.then(

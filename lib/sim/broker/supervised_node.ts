@@ -168,9 +168,7 @@ export class SupervisedNode {
     this.#expectedExits.add(fault.kind, this.#world.now, "forMs" in fault ? fault.forMs : Infinity);
   }
 
-  /**
-   * Ends all faults and starts the broker if it is down. The faults still explain exits for a short time, because errors may appear late.
-   */
+  /** Ends all faults and starts the broker if it is down. Errors can surface late, so exits are still tolerated for a grace period. */
   heal(): void {
     this.machine.resume();
     this.machine.clock.drift(1);

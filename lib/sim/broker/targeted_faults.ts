@@ -6,14 +6,14 @@ import type { PageCacheDisk } from "../disk/disk.ts";
 import type { HistoryEvent } from "../history.ts";
 import type { World } from "../world.ts";
 
-/** Maximum delay of a crash. After this time the crash happens in any case. */
+/** Maximum time that a crash is delayed to wait for a critical moment, such as a disk write. After this time, it happens anyway. */
 const DELAY_MS_MAX = 400;
-/** In a cluster: share of delayed crashes that happen just after the next change of leaders or in-sync replicas. */
+/** Chance that a delayed crash is timed to follow the next change of leaders or in-sync replicas. Applies only to clusters. */
 const AT_ELECTION_CHANCE = 0.4;
 const AFTER_ELECTION_MS_MAX = 50;
 /**
- * Chance that a delayed crash happens right after the next acknowledgement to a client, rather than during the next disk write. Crashes
- * that wait for an election are chosen first and do not count here.
+ * Chance that a delayed crash is timed to follow the next acknowledgement to a client, rather than to interrupt the next disk write.
+ * Applies only to crashes that were not already timed to follow an election.
  */
 const AT_CONFIRMATION_CHANCE = 0.5;
 
@@ -36,7 +36,10 @@ export class TargetedFaults {
     this.#share = share;
   }
 
-  /** Schedules a crash, which `hit` performs. It happens now, during the next disk write, or after the next acknowledgement or election. */
+  /**
+   * Schedules a crash for a randomly chosen moment: now, during the next disk write, or after the next acknowledgement or election.
+   * @param hit crashes the broker.
+   */
   schedule(hit: () => void): void {
     const draws = this.#world.draws("aim");
     if (!draws.chance(this.#share)) return hit();
@@ -54,8 +57,8 @@ export class TargetedFaults {
   }
 
   /**
-   * Triggers the crash scheduled for the next election, if any. Call this when this node becomes the leader of a partition, or when the
-   * in-sync replicas change for a partition that it leads.
+   * Triggers the crash that was scheduled to follow the next election, if any.
+   * Call this when this node becomes the leader of a partition, or when the ISR of a partition that it leads changes.
    */
   partitionsChanged(): void {
     const hit = this.#afterElection;
@@ -81,8 +84,8 @@ export class TargetedFaults {
   }
 
   /**
-   * Schedules the crash `hit` for `DELAY_MS_MAX` from now, as a fallback.
-   * @returns a function that replaces the fallback with a crash after the given delay.
+   * Arranges for the crash callback `hit` to run exactly once, by default after `DELAY_MS_MAX`.
+   * @returns a function that reschedules the crash to `delayMs` from now.
    */
   #once(kind: string, hit: () => void, onTimeout: () => void): (delayMs: number) => void {
     const timeout = this.#world.after(DELAY_MS_MAX, kind, null, () => {

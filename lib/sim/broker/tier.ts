@@ -20,7 +20,7 @@ const HORIZON_MS = 10_000;
 const GROUPS_HORIZON_MS = 20_000;
 /** Maximum number of workloads per run. With more, each would have too little time to get into interesting situations. */
 const WORKLOADS_MAX = 2;
-/** Share of runs with transactions instead of other workloads. */
+/** Fraction of runs that use the transaction workload instead of the other workloads. */
 const TRANSACTIONS_CHANCE = 0.15;
 /** Number of additional client machines that faults can target. Workloads create such machines for tasks like setting up topics. */
 const EXTRA_MACHINES = 2;

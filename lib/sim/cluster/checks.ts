@@ -19,7 +19,7 @@ export class ClusterChecks {
   readonly #hashes = new Map<number, string>();
   /** Leader by partition and leader epoch. */
   readonly #leaders = new Map<string, number>();
-  /** By partition: the highest high watermark so far, and the epoch of the leader that had it. */
+  /** For each partition: the largest high watermark seen so far, and the leader epoch in which it was seen. */
   readonly #highWatermarks = new Map<string, { readonly highWatermark: number; readonly leaderEpoch: number }>();
   /** Last known state of each partition. */
   readonly #partitions = new Map<string, PartitionImage>();
@@ -93,7 +93,7 @@ export class ClusterChecks {
     }
   }
 
-  /** Checks that a replica has all committed records if it may become leader. */
+  /** Checks that a replica that may become leader has all committed records. */
   #checkCopy(node: NodeId, { topicId, topic, partition, logEndOffset }: Partition): void {
     const key = `${topicId}-${partition}`;
     const { isr, elr } = this.#partitions.get(key)!;

@@ -1,6 +1,6 @@
 /**
- * Chooses the faults of a cluster at random. As for a single broker, it first chooses which kinds of faults occur at all. Faults hit single
- * nodes, the connection between two machines, or all nodes.
+ * Chooses the faults of a cluster run at random. Each run uses only some kinds of faults, as in the simulation of a single broker.
+ * A fault affects one node, all nodes, or the connection between two machines.
  */
 import type { DiskFault, Fault, ProcessFault } from "../plan.ts";
 import type { Draws } from "../random.ts";

@@ -13,11 +13,11 @@ const NODES = 3;
 /** Time for the cluster to start, and for the clients to connect. */
 const FIRST_FAULT_AT_MS = 4_000;
 /**
- * Shortest and longest duration of a fault. Even the shortest exceeds the time that clients may wait, so a failover is required. The
- * longest disk stalls exceed `wal.sync.exit.ms` and make the node exit.
+ * Shortest and longest duration of a fault. Every fault lasts longer than clients are allowed to wait, so a run passes only if the cluster
+ * fails over. The longest disk stalls also exceed `wal.sync.exit.ms`, which makes the node exit.
  */
 const FAULT_MS = [WAIT_MS_MAX + 2_000, 12_000] as const;
-/** Longest time between two faults. Long enough for the election of the preferred leaders. */
+/** Maximum pause between two faults. Long enough for leadership to move back to the preferred replicas. */
 const PAUSE_MS_MAX = 7_000;
 
 type Make = (draws: Draws, at: number, forMs: number) => readonly Fault[];
@@ -26,7 +26,7 @@ const ofNode = (kind: "kill" | "powerLoss" | "stop" | "pause" | "syncStalls" | "
   { kind, at, node: 1 + draws.below(NODES), forMs },
 ];
 
-/** Cuts the links between a node and `count` other nodes: incoming data, outgoing data or both. */
+/** Creates faults that cut the network links between one node and `count` others, in one or both directions. */
 const cut = (count: number): Make => (draws, at, forMs) => {
   const first = draws.below(NODES);
   const [node, ...others] = Array.from({ length: 1 + count }, (_, next) => nodeName(1 + (first + next) % NODES)) as [string, ...string[]];

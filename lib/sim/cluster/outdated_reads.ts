@@ -28,8 +28,9 @@ export function withOutdatedReads(history: History, healedAt: number, hasDrift: 
 }
 
 /**
- * Returns a copy of the history in which a log start offset counts as seen only once its DeleteRecords request has succeeded. As in Apache
- * Kafka, the leader shows a new log start before its followers have it. If the leader fails in between, the records are visible again.
+ * Returns a copy of the history in which each read of a log start offset is extended until the matching DeleteRecords has succeeded.
+ * The checks then allow deleted records to reappear before that time. This can happen in Apache Kafka too: the leader exposes the new log
+ * start offset before its followers have it, and may then fail.
  * @param healedAt time from which all replicas have the same records.
  */
 export function withUnconfirmedDeletions(history: History, healedAt: number): History {

@@ -34,11 +34,12 @@ const STEADY_COORDINATOR = { "wal.sync.stall.ms": 1_000, "wal.sync.exit.ms": 10_
  */
 const WINDOW_BYTES_MIN = 1_024;
 const ELECTIONS_CHANCE = 0.5;
-/** Share of runs with transactions instead of another workload. */
+/** Fraction of runs that use the transaction workload instead of another workload. */
 const TRANSACTIONS_CHANCE = 0.2;
 
 /**
- * Returns replication settings. Half of the runs use the defaults. The rest get small requests and short timeouts, so followers often lag.
+ * Returns random replication settings: the defaults in half of the runs, otherwise small requests and short timeouts that make followers
+ * lag.
  */
 function drawReplicationKnobs(draws: Draws): Plan["knobs"] {
   if (draws.chance(0.5)) return {};

@@ -1,7 +1,7 @@
 /**
- * The directories of a simulated disk. Each has two lists of entries: the current ones, and the durable ones, which survive a power loss.
- * Every change goes to a journal, as in the file system ext4. Syncing a directory makes its changes durable. A power loss keeps a random
- * number of the remaining changes, always the oldest ones.
+ * The directories of a simulated disk. Each directory has current entries and durable entries. Only the latter survive a power loss.
+ * As in ext4, every change goes to a journal, and syncing a directory makes its changes durable. On a power loss, the journal of unsynced
+ * changes is cut at a random point: earlier changes survive, later ones are lost.
  */
 import { type DirectoryEntry, IoFailed } from "../../io/mod.ts";
 import type { Draws } from "../random.ts";
@@ -20,8 +20,8 @@ interface Location {
   readonly name: string;
 }
 /**
- * One change of a directory: the entry `to` now refers to the file or directory `node`, or is removed if `node` is null. For a rename,
- * `from` is the old entry.
+ * A change to the directory entry `to`. `node` is the entry's new file or directory, or null if the entry is removed.
+ * For a rename, `from` is the old entry.
  */
 interface Change {
   readonly order: number;

@@ -64,7 +64,7 @@ export class SimFile {
   /** The smallest size to which the file was truncated since the last sync. Infinity if it was not truncated. */
   #truncatedTo = Infinity;
   #sizeOrder = 0;
-  /** Sequence number of the latest sync or O_DSYNC write. Used to order them, so that a slow sync cannot overwrite newer durable data. */
+  /** Sequence number of the latest sync or O_DSYNC write. These numbers keep a slow sync from overwriting newer durable data. */
   #lastOrder = 0;
 
   get size(): number {
@@ -141,8 +141,8 @@ export class SimFile {
   }
 
   /**
-   * Ends a sync that made nothing durable, because the disk only pretended to sync or the process was killed. The next sync writes its
-   * pages again.
+   * Ends a sync without making anything durable, and marks its pages as dirty again for the next sync.
+   * Used if the disk only pretended to sync, or if the process was killed.
    */
   abandonSync(sync: PendingSync): void {
     this.failSync(sync);
@@ -284,7 +284,7 @@ export class SimFile {
     if (this.#durable.length < this.#current.length) this.#durable = grown(this.#durable, this.#current.length);
   }
 
-  /** Makes one page durable. @param at index of the page in `bytes`. */
+  /** Makes one page of the file durable. @param at position of the page's content in `bytes`, counted in pages. */
   #makePageDurable(page: number, bytes: Uint8Array, at: number, version: number, order: number): void {
     copyPage(bytes, at, this.#durable, page);
     this.#durableVersion[page] = version;
@@ -351,7 +351,8 @@ function grown(bytes: Uint8Array<ArrayBuffer>, length: number): Uint8Array<Array
 }
 
 /**
- * Copies `bytes` from `offset` on to `into`, and pads with zeros past the end of `bytes`. Returns the number of bytes read.
+ * Fills `into` with the file content that starts at `offset`, and returns the number of bytes read.
+ * @param bytes the stored part of the file. Anything beyond it reads as zeros.
  * @param available number of bytes from `offset` to the end of the file.
  */
 function copyFrom(bytes: Uint8Array, into: Uint8Array, offset: number, available: number): number {
@@ -363,8 +364,8 @@ function copyFrom(bytes: Uint8Array, into: Uint8Array, offset: number, available
 }
 
 /**
- * Returns the content of a sector after an interrupted write: either `old` or the new `bytes`. With `garbage`, there is also a 10 % chance
- * that the bytes being changed end up as garbage.
+ * Returns the content of a sector after an interrupted write: either `old` or the new `bytes`.
+ * If `garbage` is true, there is a 10 % chance that the changed bytes are corrupted instead.
  */
 function tear(old: Uint8Array, bytes: Uint8Array, draws: Draws, garbage: boolean): Uint8Array {
   const what = draws.float();

@@ -46,9 +46,7 @@ export interface Produced extends Operation, PartitionId {
   readonly outcome: RequestOutcome;
   /** Offset of the record in the log, as reported by the broker. -1 if it is unknown. */
   readonly offset: number;
-  /**
-   * True for an idempotent producer: the log must contain the record at most once, and the records of one client in the order of sending.
-   */
+  /** True if the producer is idempotent. The record must then appear in the log at most once, and in the order in which it was sent. */
   readonly idempotent: boolean;
   /**
    * True if the producer has at most one request in flight to this partition. The log must then contain its acknowledged records in the
@@ -89,12 +87,13 @@ export interface Assigned extends Operation {
   readonly group: string;
   /** Stable name of the member: the instance id of a static member, otherwise the member id. */
   readonly member: string;
-  /** Group generation, or -1 with the consumer protocol (KIP-848). With that protocol, `partitions` lists only newly added partitions. */
+  /** Group generation, or -1 under the consumer protocol (KIP-848). */
   readonly generation: number;
+  /** The member's full assignment. Under the consumer protocol, only the newly added partitions. */
   readonly partitions: readonly string[];
 }
 
-/** A member with the consumer protocol sent a heartbeat. */
+/** A group member sent a ConsumerGroupHeartbeat request (KIP-848). */
 export interface Heartbeat extends Operation {
   readonly kind: "heartbeat";
   readonly group: string;

@@ -1,6 +1,6 @@
 /**
- * A simulated machine: a disk, a network address, a clock that drifts and jumps, and at most one process. Disk and address outlive the
- * process. `start()` gives each process its own `Io`. After the end of a process its callbacks never run, and its calls have no effect.
+ * A simulated machine with a disk, a network address and a clock that can drift and jump. It runs at most one process at a time, and gives
+ * each process its own `Io`. Once a process has ended, its callbacks never run and its I/O calls have no effect.
  */
 import { type Clock, createCpu, createDeadlines, type Io, type Timer, type Timers } from "../io/mod.ts";
 import type { SimDisk } from "./disk/types.ts";
@@ -182,7 +182,7 @@ export class MachineClock implements Clock {
     this.#wallOffset += deltaMs;
   }
 
-  /** Returns how long `ms` milliseconds of this clock take in virtual time. The two differ while the clock runs fast or slow. */
+  /** Converts a duration measured on this clock, which may run fast or slow, to the simulation's virtual time. */
   worldMs(ms: number): number {
     return ms / this.#rate;
   }
@@ -206,8 +206,8 @@ class MachineTimer implements Timer {
   readonly #dueAt: number;
   #event: ScheduledEvent;
   /**
-   * True after `cancel()`. Needed in addition to `#event.cancelled`, because a timer that expires while its process is paused is
-   * rescheduled as a new event.
+   * True after `cancel()`. Cancelling `#event` is not always enough: if the timer expires while its process is paused, it is queued again
+   * as a different event.
    */
   #isCancelled = false;
 

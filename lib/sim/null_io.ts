@@ -1,7 +1,4 @@
-/**
- * Replacements for the disk and the network of simulated machines that do not need them. A process that uses them gets an error, because
- * that is always a mistake in the simulator.
- */
+/** Stub disk and network for simulated machines that need none. Using a stub throws, because it indicates a bug in the simulator. */
 import type { Disk, Net } from "../io/mod.ts";
 import type { SimNet } from "./net/types.ts";
 

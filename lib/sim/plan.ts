@@ -41,7 +41,7 @@ interface Lasting {
 export type ProcessFault =
   /** The process is killed or paused, or its machine loses power. After `forMs` it starts again or continues. */
   | NodeFault & Lasting & { readonly kind: "kill" | "powerLoss" | "pause" }
-  /** The process gets SIGTERM and shuts down in order. It restarts `forMs` after its exit. */
+  /** The process gets SIGTERM and shuts down gracefully. It restarts `forMs` after it exits. */
   | NodeFault & Lasting & { readonly kind: "stop" }
   /** The wall clock jumps by `deltaMs`, forwards or backwards. */
   | NodeFault & { readonly kind: "wallJump"; readonly deltaMs: number }
@@ -59,7 +59,7 @@ export type DiskFault =
    * lost in a power loss.
    */
   | NodeFault & { readonly kind: "syncFails" }
-  /** For `forMs` milliseconds no sync and no write with O_DSYNC completes, not even those already in progress. */
+  /** All syncs and O_DSYNC writes hang for `forMs` milliseconds, including those already in progress. */
   | NodeFault & Lasting & { readonly kind: "syncStalls" }
   /** Syncs report success but make nothing durable. */
   | NodeFault & Lasting & { readonly kind: "syncLies" }
@@ -78,7 +78,7 @@ export type DiskFault =
 /** The machine fails, and returns after `forMs` with the same node id and an empty disk. */
 export type ReplacementFault = NodeFault & Lasting & { readonly kind: "newDisk" };
 
-/** Network faults. `from` and `to` are names of machines, because these faults can also affect clients. */
+/** Network faults. `from` and `to` are machine names rather than node ids, so that they can also refer to clients. */
 export type NetFault =
   /** All connections of the node are reset. */
   | NodeFault & { readonly kind: "reset" }
@@ -89,8 +89,8 @@ export type NetFault =
   | Timed & Lasting & { readonly kind: "throttle"; readonly from: string; readonly to: string; readonly bytesPerMs: number };
 
 /**
- * Isolates the next elected Raft leader from all other nodes once it has sent `messages` messages. If an earlier fault of this kind still
- * isolates a leader, that isolation ends at the same moment.
+ * Cuts the next elected Raft leader off from all other nodes after it has sent `messages` messages. At the same moment, reconnects any node
+ * that the previous `leaderCut` fault cut off.
  */
 export type LeaderFault = Timed & Lasting & { readonly kind: "leaderCut"; readonly messages: number };
 
@@ -103,10 +103,7 @@ export interface RunResult {
   readonly hash: string;
   readonly events: number;
   readonly virtualMs: number;
-  /**
-   * By coverage point: how often the run reached it. A coverage point is a branch in the code of Barnabas that calls
-   * `io.coveragePoint(name)`.
-   */
+  /** Number of times the run reached each coverage point. A coverage point is a call of `io.coveragePoint(name)` in the broker's code. */
   readonly coverage: ReadonlyMap<string, number>;
   /**
    * Number of completed operations by kind, for example `acknowledged`, `read` and `committed`. Low numbers show that the faults left no
@@ -121,13 +118,13 @@ export interface RunResult {
 export interface Tier {
   readonly name: TierName;
   /**
-   * Returns the plan for a seed. Chooses first which kinds of faults occur at all, then how often, then the settings. Runs with few kinds
-   * of faults find other bugs than runs with all of them (swarm testing).
+   * Generates the plan for a seed. Each plan enables only a random subset of the fault kinds, which finds more bugs than always enabling
+   * all of them (swarm testing).
    */
   plan(seed: number): Plan;
   /**
    * Runs the plan. Never throws: errors in the simulated code are returned as a violation.
-   * @param trace keeps the last events as text.
+   * @param trace if true, the result includes the run's most recent events as text.
    */
   run(plan: Plan, trace?: boolean): RunResult;
 }

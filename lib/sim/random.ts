@@ -1,7 +1,6 @@
 /**
- * Random numbers that follow from the seed of a run. Each kind of decision and each object has its own source of random numbers (stream),
- * for example `"net/2>3"` or `"disk/1/torn"`. If a fault is removed from a plan, all other streams still return the same numbers, so the
- * rest of the run changes little.
+ * Deterministic random numbers, derived from the seed of a run. Each use has its own named stream, such as `"net/2>3"` or `"disk/1/torn"`.
+ * The streams are independent, so removing one fault from a plan changes the rest of the run very little.
  */
 import type { Random } from "../io/mod.ts";
 

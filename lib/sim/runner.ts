@@ -23,7 +23,7 @@ export const NO_MONITOR: RunMonitor = { turnEventLoop: () => Promise.resolve(), 
 export interface RunOnceOptions {
   /** Runs the plan twice. A difference between the two results is a violation. */
   readonly twice?: boolean;
-  /** Keeps the last events as text. */
+  /** If true, the result includes the run's most recent events as text, for debugging. */
   readonly trace?: boolean;
 }
 

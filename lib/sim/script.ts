@@ -5,7 +5,7 @@
 import type { Fault, Plan, TierName, WorkloadPlan } from "./plan.ts";
 
 export interface Script {
-  /** The violation that the script reproduces, in one line. */
+  /** One-line description of the invariant violation that the script reproduces. */
   readonly why: string;
   readonly plan: Plan;
 }

@@ -100,11 +100,11 @@ class Search {
   }
 }
 
-/** Precision of the binary search for the shortest fault period with which the plan still fails. */
+/** Precision of the binary search that shortens a failing plan's `horizonMs`, the time at which all faults end. */
 const HORIZON_STEP_MS = 50;
 
 async function shortenHorizon(search: Search): Promise<void> {
-  /** Lower bound of the search: the longest fault period with which the plan has passed so far. */
+  /** Lower bound of the binary search: the largest `horizonMs` tried so far that did not reproduce the failure. */
   let passing = 0;
   while (search.plan.horizonMs - passing > HORIZON_STEP_MS && !search.ended) {
     const horizonMs = Math.ceil((passing + search.plan.horizonMs) / 2);
@@ -165,7 +165,7 @@ async function reduceOperations(search: Search): Promise<void> {
 /** Finds the smallest number of clients or operations with which the plan still fails: tries 1, then bisects. */
 async function minimize(search: Search, step: string, workload: number, field: "clients" | "operations"): Promise<void> {
   if (search.plan.workloads[workload]![field] > 1) await changeWorkload(search, step, workload, { [field]: 1 });
-  /** Lower bound of the search: the largest number of clients or operations with which the plan has passed so far. */
+  /** Lower bound of the binary search: the largest count tried so far that did not reproduce the failure. */
   let passing = 0;
   for (;;) {
     const now = search.plan.workloads[workload]![field];
@@ -197,8 +197,8 @@ async function removeKnobs(search: Search): Promise<void> {
 }
 
 /**
- * Rounds the times of all faults to whole milliseconds, which are easier to read. If the plan then no longer fails in the same way, tries
- * to round the times of one fault after the other.
+ * Rounds all fault times to whole milliseconds for readability. If the rounded plan does not reproduce the failure, tries each fault
+ * separately.
  */
 async function roundTimes(search: Search): Promise<void> {
   if (await search.tryChange("whole milliseconds", { faults: search.plan.faults.map(rounded) })) return;

@@ -18,10 +18,10 @@ export class Trace {
   }
 
   /**
-   * Adds an event.
-   * @param at virtual milliseconds.
+   * Adds an event to the trace.
+   * @param at virtual time in milliseconds.
    * @param owner id of the process.
-   * @param more a size or checksum to include in the hash, if later events depend on it.
+   * @param more an extra value to include in the trace's hash, such as a size or checksum.
    */
   add(kind: string, at: number, owner: number, more = 0): void {
     this.#mix(this.#codeOf(kind) ^ Math.imul(owner, 0x9e3779b1));

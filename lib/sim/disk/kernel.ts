@@ -1,6 +1,6 @@
 /**
- * Executes disk calls as an operating system does. Each call takes some time and then has its effect, even if the process has ended
- * meanwhile. If the process is killed or the power fails during a call, the call may take effect completely, partly or not at all.
+ * Simulates how the operating system executes disk calls. Each call takes some time and takes effect when it completes. If the process is
+ * killed or the power fails before then, the call may take effect fully, partly or not at all.
  */
 import type { Resolver } from "../../io/mod.ts";
 import type { Draws } from "../random.ts";
@@ -64,8 +64,8 @@ export class Kernel {
   }
 
   /**
-   * Calls `listener` once, at the start of the next call that waits for the disk, with the duration of that call. Used, for example, to
-   * crash the broker in the middle of a disk write. Null removes the listener.
+   * Registers a one-shot listener for the next I/O call that waits for the disk. The listener runs when that call starts and receives its
+   * duration, so it can, for example, schedule a crash in mid-write. Pass null to remove the listener.
    */
   onNextDeviceCall(listener: ((delayMs: number) => void) | null): void {
     this.#deviceCallListener = listener;

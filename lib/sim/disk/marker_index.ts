@@ -33,8 +33,8 @@ export class MarkerIndex {
   }
 
   /**
-   * Returns whether the record that contains the unique text `marker` would survive a power loss.
-   * @param isDurable returns whether the file itself would survive.
+   * Returns whether the test record identified by `marker` would survive a power loss.
+   * @param isDurable returns whether a given file would still exist after a power loss.
    */
   isDurable(marker: string, isDurable: (file: SimFile) => boolean): boolean {
     const id = idOf(marker);
@@ -44,7 +44,7 @@ export class MarkerIndex {
     );
   }
 
-  /** Registers a record marker (the record's unique text) that is split between this chunk and an earlier chunk or write. */
+  /** Indexes a record marker that begins before `chunk` and ends inside it. A marker is the unique text that identifies a test record. */
   #across(file: SimFile, at: number, chunk: Uint8Array): void {
     const before = Math.min(at, MARKER_BYTES - 1);
     if (!endsEarly(chunk)) return;
@@ -62,9 +62,7 @@ export class MarkerIndex {
   }
 }
 
-/**
- * Returns whether this chunk may start with the rest of a split record marker, that is, whether its first bytes include the closing `~`.
- */
+/** Returns whether the first bytes of `chunk` contain a `~`, which could close a record marker that began in the previous chunk. */
 function endsEarly(chunk: Uint8Array): boolean {
   for (let at = Math.min(MARKER_BYTES - 1, chunk.length) - 1; at >= 0; at--) if (chunk[at] === TILDE) return true;
   return false;

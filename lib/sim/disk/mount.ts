@@ -169,7 +169,7 @@ export class SimMount implements Disk {
 
   /**
    * Executes a disk call that only needs the page cache.
-   * @param interrupted may run instead of `effect` if the process dies during the call.
+   * @param interrupted a replacement for `effect`. If the process dies during the call, it runs with a probability of 50 %.
    */
   callWithoutDevice<T>(
     kind: string,

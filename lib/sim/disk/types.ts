@@ -11,7 +11,7 @@ export interface SimDisk {
   end(kind: EndKind): void;
   /** Starts a fault. */
   apply(fault: DiskFault): void;
-  /** Ends all faults. Damaged data stays damaged. */
+  /** Ends all disk faults, but does not repair data that is already damaged. */
   heal(): void;
   /**
    * Returns whether the record that contains the unique text `marker` would survive a power loss now. Used to check that acknowledged data

@@ -31,7 +31,7 @@ export class End implements Socket, Sender, Receiver {
   #out!: Stream;
   #handler: SocketHandler | null = null;
   #isPaused = false;
-  /** True if one more chunk may arrive although the socket is paused. */
+  /** True if this paused socket will still deliver one more chunk of received data, as real sockets sometimes do. */
   #hasLateChunk = false;
   #isClosed = false;
   #error: Error | null = null;

@@ -30,7 +30,7 @@ export class Link {
   readonly #transfers = new Set<Transfer>();
   #bytesPerMs: number;
   #throttles = 0;
-  /** Virtual time at which the link has sent all packets that it accepted so far. */
+  /** Virtual time at which the link will finish sending the packets queued so far. */
   #busyUntil = 0;
   #connections = 0;
 

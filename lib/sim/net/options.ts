@@ -4,7 +4,7 @@
  */
 
 export interface NetworkOptions {
-  /** Smallest and largest base delay in milliseconds. Each link between two machines gets a random value between them. */
+  /** Minimum base delay of a link between two machines. Each link gets a random base delay between this and `delayMsMax`. */
   readonly delayMsMin: number;
   readonly delayMsMax: number;
   /** Maximum random delay of a packet on top of the base delay, as a share of the base delay. */
@@ -14,8 +14,8 @@ export interface NetworkOptions {
   /** Bandwidth from one machine to another, shared by all connections between them. */
   readonly bytesPerMs: number;
   /**
-   * Smallest and largest TCP window: the number of bytes that a sender may write before the peer reads them. Each connection gets a random
-   * value between them.
+   * Minimum TCP window: how many bytes a sender may write before the peer reads them. Each connection gets a random window between this and
+   * `windowBytesMax`.
    */
   readonly windowBytesMin: number;
   readonly windowBytesMax: number;
@@ -45,7 +45,7 @@ export const NETWORK_DEFAULTS: NetworkOptions = {
 
 /** Maximum number of bytes that a reader gets at once. */
 export const CHUNK_BYTES_MAX = 64 * 1024;
-/** Lower and upper bound of the TCP retransmission timeout. */
+/** Minimum TCP retransmission timeout. */
 export const RETRANSMIT_MS = 200;
 export const RETRANSMIT_MS_MAX = 3_000;
 /** Time until an unanswered connection attempt is repeated. Doubles with each attempt. */

@@ -126,7 +126,10 @@ export class Stream implements Transfer {
     });
   }
 
-  /** Discards the data in transit from a random packet on. Called when the sender loses power or its connection is reset. */
+  /**
+   * Drops a random number of the most recently sent packets still in transit. Called when the sender loses power or its connection is
+   * reset.
+   */
   truncate(): void {
     this.#isTruncated = true;
     const kept = this.#draws.below(this.#queue.length + 1);
@@ -175,7 +178,7 @@ export class Stream implements Transfer {
     this.#schedule();
   }
 
-  /** Called when the receiver's machine has power again. Retries delivery, which the machine answers with a reset. */
+  /** Called when the receiver's machine powers up again. Retransmits the pending data, which triggers a TCP reset. */
   onPowerUp(): void {
     this.retry(this.#draws.between(0, 1000));
   }

@@ -8,8 +8,8 @@ export interface SimNet {
   /** Returns the network as a process on machine `host` sees it. Machines are addressed by name: `dial({ host: "node1", port: 9092 })`. */
   attach(owner: Owner, host: string, deadlines: Deadlines): Net;
   /**
-   * Handles the end of a process and frees its ports. If only the process has ended, the peers of its connections are notified. After a
-   * power loss they are not, and their ends of the connections stay open until a timeout.
+   * Frees the ports of a process that has ended. If the process exited or was killed, its peers are notified. If the machine lost power,
+   * the peers' connections stay open until they time out.
    */
   detach(owner: Owner, kind: EndKind): void;
   apply(fault: NetFault): void;

@@ -1,6 +1,6 @@
 /**
- * Checks the records that consumers return: in order, without skipped or repeated ones, and no deleted ones. Source: Jepsen's `poll-skip`
- * and `nonmonotonic-poll`.
+ * Checks that consumers return records in order, without skipping or repeating any, and never return deleted records.
+ * Source: Jepsen's `poll-skip` and `nonmonotonic-poll`.
  */
 import type { Oracle, Read } from "../history.ts";
 import { changesOf, eventsOf, happensBefore, lossesOf, mayHaveGaps, partitionName } from "./facts.ts";

@@ -24,7 +24,7 @@ export const changesOf = (history: History, change: Changed["change"]): readonly
 export const latestEffectAt = ({ outcome, completedAt }: { readonly outcome: string; readonly completedAt: number }): number =>
   outcome === "unknown" ? Infinity : completedAt;
 
-/** Returns whether `a` completed before `b` was invoked. Equal times count, because a client may invoke its next operation at once. */
+/** Returns whether `a` completed no later than `b` was invoked. */
 export const happensBefore = (a: { readonly completedAt: number }, b: { readonly invokedAt: number }): boolean =>
   a.completedAt <= b.invokedAt;
 
@@ -38,7 +38,7 @@ export function configsOf(detail: string): ReadonlyMap<string, string> {
   );
 }
 
-/** Topics and partitions from which the broker was allowed to delete records. A missing record is no bug there. */
+/** Topics and partitions in which records may legitimately be missing. */
 export interface AllowedLosses {
   /** Topics that a client has deleted, or may have deleted if the outcome is unknown. */
   readonly deleted: ReadonlySet<string>;

@@ -36,12 +36,12 @@ export const oneOwner: Oracle = (history) => {
 
 /**
  * Checks that a partition never has two owners under the consumer protocol (KIP-848). A member may get a partition only after the previous
- * owner has released it or left the group. If the previous owner's next heartbeat fails, that owner counts as having left.
+ * owner has released it or left the group. A member whose next heartbeat fails is assumed to have left.
  */
 export const exclusiveOwners: Oracle = (history) => {
   const problems: string[] = [];
   const gains = new Map<string, Heartbeat[]>();
-  /** By member and partition: the heartbeat whose response assigned the partition to the member. */
+  /** Maps each member to the partitions it owns, and each of those partitions to the heartbeat that assigned it. */
   const owned = new Map<string, Map<string, Heartbeat>>();
   for (const event of eventsOf(history, "heartbeat")) {
     const mine = event.isJoining ? new Map<string, Heartbeat>() : owned.get(event.member) ?? new Map<string, Heartbeat>();
@@ -65,8 +65,8 @@ export const exclusiveOwners: Oracle = (history) => {
 };
 
 /**
- * Checks that an older generation ends as soon as a member gets partitions in a newer one. From then on, no member may get partitions or
- * commit offsets in the older generation.
+ * Checks that old group generations are fenced. Once any member has an assignment in a newer generation, no member may get an assignment or
+ * commit offsets in an older one.
  */
 export const generations: Oracle = (history) => {
   const problems: string[] = [];
@@ -97,10 +97,10 @@ export const generations: Oracle = (history) => {
 };
 
 /**
- * Checks that clients see the latest committed offset of each group and partition, or -1 if there is none. `register.ts` has the rules for
- * concurrent operations.
+ * Checks that clients see the latest committed offset of each group and partition, or -1 if there is none. See `register.ts` for the rules
+ * on concurrent operations.
  *
- * As in Kafka, the offsets of a deleted topic may remain visible for a while. They must be gone once the topic is recreated.
+ * As in Kafka, the committed offsets of a deleted topic may stay visible, but only until the topic is recreated.
  */
 export const committedOffsets: Oracle = (history) => {
   const created = changesOf(history, "createTopic").filter(({ outcome }) => outcome === "ok");

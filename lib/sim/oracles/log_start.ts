@@ -31,8 +31,10 @@ function finalStarts(history: History): readonly string[] {
 }
 
 /**
- * Checks every log start offset that a client saw. The offset must never decrease, and must reflect all confirmed DeleteRecords requests.
- * Without retention, it also must not exceed the highest offset that such a request has asked for.
+ * Checks every log start offset that a client saw:
+ * - It never decreases.
+ * - It is at least the offset of every DeleteRecords request confirmed earlier.
+ * - It is at most the highest DeleteRecords offset requested so far, unless the topic has a retention limit.
  */
 function observedStarts(history: History): readonly string[] {
   const problems: string[] = [];
@@ -64,13 +66,13 @@ const leastOf = (deletions: readonly Changed[]): number =>
   Math.max(0, ...deletions.filter(({ outcome }) => outcome === "ok").map(({ detail }) => Number(detail)));
 
 /**
- * Returns the highest log start offset that could result from these DeleteRecords requests.
- * @param all offset to assume if a request to delete all records got no response.
+ * Returns the highest log start offset that these DeleteRecords requests could have produced.
+ * @param all fallback for a "delete all records" request whose resulting offset is unknown because no response arrived.
  */
 const mostOf = (deletions: readonly Changed[], all: number): number =>
   Math.max(0, ...deletions.map(({ detail }) => Number(detail) < 0 ? all : Number(detail)));
 
-/** Returns the highest log start that a client had seen before the event. */
+/** Returns the observation with the highest log start offset among those that completed before `event` began, or null if there is none. */
 function latestBefore(all: readonly LogStartSeen[], event: LogStartSeen): LogStartSeen | null {
   let latest: LogStartSeen | null = null;
   for (const other of all) if (happensBefore(other, event) && (latest === null || other.offset > latest.offset)) latest = other;

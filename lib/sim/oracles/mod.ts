@@ -1,6 +1,6 @@
 /**
- * All checks of a history (oracles) by name. They depend on no other code of Barnabas, so tests that start real broker processes use them,
- * too.
+ * Registry of the oracles, the functions that check a recorded history of client operations. They do not depend on the broker's code, so
+ * the tests that start real broker processes can use them too.
  */
 import type { History, Oracle } from "../history.ts";
 import { pollOrder, readsOfDeleted } from "./consumers.ts";

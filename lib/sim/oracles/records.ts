@@ -65,8 +65,7 @@ export const refusedWrites: Oracle = (history) => {
 };
 
 /**
- * Checks that the log contains the records of idempotent producers at most once. Also checks for all producers that each record is in the
- * partition to which it was sent.
+ * Checks that no record of an idempotent producer is duplicated in the log, and that no record of any producer is in the wrong partition.
  */
 export const duplicates: Oracle = (history) => {
   const problems: string[] = [];

@@ -12,8 +12,8 @@ export interface Write<Value> {
   readonly completedAt: number;
   readonly isCertain: boolean;
   /**
-   * Group generation of the writer, used as a fencing token. Set only for offset commits, which have no effect once a newer generation has
-   * committed.
+   * Fencing token of an offset commit: the member's group generation. The commit has no effect if a newer generation has already committed.
+   * Unset for other writes.
    */
   readonly fence?: number;
 }

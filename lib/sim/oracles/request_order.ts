@@ -1,14 +1,13 @@
 /**
- * Checks that the requests of a connection take effect in the order of sending, even if they are pipelined. A response must reflect all
- * earlier requests and no later one. The check observes partition end offsets and committed offsets, which only increase in this test.
+ * Checks that pipelined requests on a connection take effect in the order they were sent. A response must reflect all earlier requests and
+ * no later ones. The check uses end offsets and committed offsets, because these only increase in this test.
  */
 import type { HistoryEvent, Oracle } from "../history.ts";
 import { partitionName } from "./facts.ts";
 
 interface Request {
   /**
-   * Identifies the connection and the value that the request reads or writes: an end offset or a committed offset. Requests with the same
-   * key must take effect in order.
+   * Groups the requests that must take effect in order: those on the same connection that access the same end offset or committed offset.
    */
   readonly key: string;
   readonly position: number;

@@ -1,7 +1,6 @@
 /**
- * Checks the effects of topic changes: clients must find created topics until their deletion, and see confirmed changes of partitions and
- * settings. A topic that does not exist counts as one with 0 partitions. Concurrent changes and reads are judged by the rules of
- * `register.ts`.
+ * Checks that clients see the effects of confirmed topic changes: creation, deletion, added partitions and new settings. A missing topic is
+ * treated as having 0 partitions. See `register.ts` for the rules on reads that overlap a change.
  */
 import type { Changed, History, Oracle } from "../history.ts";
 import { changesOf, configsOf, eventsOf, happensBefore, latestEffectAt } from "./facts.ts";

@@ -27,7 +27,7 @@ export const committedReads: Oracle = (history) => {
   const committed = new Map(
     [...byPartition(eventsOf(history, "finalRead"))].map(([place, reads]) => [place, reads[0]!.records] as const),
   );
-  /** By client and partition: index of the committed record that the client must read next. */
+  /** Each client's next expected record in each partition, as an index into the partition's committed records. */
   const next = new Map<string, number>();
   for (const read of eventsOf(history, "read")) {
     const place = partitionName(read);

@@ -1,7 +1,6 @@
 /**
- * The network for simulations of Raft over TCP (peers tier): runs the connections that Barnabas uses between nodes (`lib/controller/peers`)
- * on simulated TCP. Checks that each message arrives unchanged, at most once and in order, and that the nodes neither lose nor leak
- * connections.
+ * The network for simulations of Raft over TCP: runs the real node-to-node transport (`lib/controller/peers`) on simulated TCP. Checks that
+ * messages arrive unchanged, at most once and in order, and that no connection is lost or leaked.
  */
 import type { Peers } from "../../controller/mod.ts";
 import type { Io } from "../../io/mod.ts";

@@ -1,6 +1,6 @@
 /**
- * Checks the guarantees of `Peers`: messages may be lost, but those that arrive are unchanged, in order and not repeated. Snapshots may
- * arrive out of order, because each is sent in several parts, with other messages in between.
+ * Checks that the transport between nodes (`Peers`) never corrupts, duplicates or reorders messages. It may lose them. Snapshots are exempt
+ * from the order check, because they are sent in chunks and other messages can overtake them.
  */
 import type { Message } from "../../raft/mod.ts";
 import { sameEntry } from "../raft/ledger.ts";

@@ -10,7 +10,7 @@ import { runRaft } from "../raft/run.ts";
 import { planRaft } from "../raft/swarm.ts";
 
 const METADATA_SHARE = 0.2;
-/** Settings for duplicated, reordered and stray messages. They do not apply to TCP, which delivers bytes once and in order. */
+/** Settings that make the network duplicate or reorder messages. They do not apply to TCP, which delivers bytes once and in order. */
 const NOT_TCP: ReadonlySet<string> = new Set(["duplicates", "reorder", "stray", "strayMs"]);
 
 function planPeers(seed: number): Plan {

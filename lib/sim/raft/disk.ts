@@ -252,9 +252,7 @@ export class ModelDisk implements SimDisk {
     return this.#draws.below(parts + 1);
   }
 
-  /**
-   * Stores a prefix of a write. `parts` is the number of items to store, where the hard state, each entry and a snapshot count as one item.
-   */
+  /** Persists the first `parts` items of a write. An item is the hard state, one entry or a snapshot. */
   #makeDurable({ hardState, entries, snapshot }: Write, parts: number): void {
     let left = parts;
     if (snapshot !== null) {

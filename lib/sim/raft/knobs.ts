@@ -24,10 +24,7 @@ const WORLD = {
   reorder: 0,
   /** Number of additional bytes in each proposal. */
   padding: 0,
-  /**
-   * Id of the only node that gets faults (the flapping node), or 0 if all nodes get faults. A flapping node must not cause a new leader or
-   * term on the other nodes.
-   */
+  /** Id of the only faulty node, or 0 if any node may have faults. A single faulty node must not force the others into a new election. */
   flap: 0,
   /**
    * Selects the Raft log store in simulations of the cluster metadata: 1 for the real storage on a simulated disk, 0 for the much faster
@@ -35,8 +32,9 @@ const WORLD = {
    */
   realStore: 0,
   /**
-   * Selects the replicated state in simulations of Raft over TCP. 1: the cluster metadata, which has larger snapshots. 0: a simple counter
-   * and hash (`ledger.ts`).
+   * Selects the state machine in simulations of Raft over TCP:
+   * - 0: a simple counter and hash (`ledger.ts`).
+   * - 1: the cluster metadata, which has larger snapshots.
    */
   metadata: 0,
 };

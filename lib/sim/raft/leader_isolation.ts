@@ -32,7 +32,7 @@ export class LeaderIsolation {
     this.#next = shot;
   }
 
-  /** Call this before each message is sent. Isolates a new leader once it has sent the number of messages that `isolateNext` has set. */
+  /** Counts the messages of a new leader, and isolates it when the limit set by `isolateNext` is reached. Call this before every send. */
   beforeSend({ kind, from, term }: Message): void {
     if (kind !== "append" && kind !== "snapshot" || term < this.#term) return;
     if (term > this.#term) {

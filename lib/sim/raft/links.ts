@@ -37,7 +37,7 @@ export class Links implements RaftNetwork, NodeIsolation {
   readonly #boxes: Mailbox[] = [];
   readonly #links: Link[] = [];
   #knobs: LinkKnobs;
-  /** Isolates newly elected leaders. Created only when the first `leaderCut` fault occurs, because it slows down every message. */
+  /** Cuts newly elected leaders off from the network. Null until the first `leaderCut` fault, to avoid its overhead on every message. */
   #leaderIsolation: LeaderIsolation | null = null;
 
   constructor(world: World, knobs: LinkKnobs) {

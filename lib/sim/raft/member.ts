@@ -22,7 +22,7 @@ export interface ClusterContext {
 /** Outcome of a proposal. It is `unknown` if the node lost its leadership or died first: the entry may or may not be committed. */
 export type ProposalOutcome = "committed" | "unknown";
 
-/** Called once for each run. Returns functions that create the nodes of the run and read their snapshots. */
+/** Creates the `StateMachine` of a run, which builds the run's nodes and decodes their snapshots. Called once per run. */
 export type StateMachineFactory = (world: World) => StateMachine;
 export interface StateMachine {
   member(id: NodeId, context: ClusterContext): Member;

@@ -39,7 +39,7 @@ export class Oracles implements DiskObserver {
   #nodes: readonly ObservedNode[] = [];
   #majority = 1;
   readonly #committedEntries: Entry[] = [];
-  /** For each entry index: the current term of the node that applied the entry first. The entry was committed in that term or earlier. */
+  /** Upper bound on the term in which each entry was committed, by entry index. Taken from the first node that applies the entry. */
   readonly #committedIn: number[] = [];
   /** State after each entry, by entry index. It must be the same on all nodes. */
   readonly #states: (number | string)[] = [];
@@ -50,8 +50,8 @@ export class Oracles implements DiskObserver {
   /** All entries that were ever on a disk, by index and term. `before` is the term of the previous entry. */
   readonly #knownEntries = new Map<number, { readonly entry: Entry; readonly before: number }>();
   /**
-   * Terms of the entries that leaders have sent, as `[leader's term][entry index]`. Only the last entry of each append message is recorded.
-   * Used to check that a follower has the right entry on disk when it acknowledges that index.
+   * Term of the last entry in each append message, indexed as `[leader's term][entry index]`. When a follower acknowledges an index, the
+   * entry on its disk must have the term recorded here.
    */
   readonly #sentTerms: number[][] = [];
   /** Highest term of each node, according to its messages. It must never decrease. */
@@ -59,8 +59,8 @@ export class Oracles implements DiskObserver {
   /** Latest acknowledgement that each node has sent to a leader: the term, and the last log index acknowledged in that term. */
   readonly #acknowledgedEnds: { term: number; index: number }[] = [];
   /**
-   * For each node whose disk was replaced: the last log index on the old disk. Entries up to this index may have been committed with the
-   * old disk's copy, so the majority check still counts that copy.
+   * Last log index on each node's old disk, if the disk was replaced. The check that a majority stores each committed entry still counts
+   * the node for entries up to this index, because they may have been committed before the replacement.
    */
   readonly #replaced: number[] = [];
   /** State of each node at the last check. */
@@ -69,8 +69,8 @@ export class Oracles implements DiskObserver {
   /** The newest term with a leader. */
   #newestTerm = 0;
   /**
-   * Term in which a healthy node first became leader, or 0 until then. Used only in runs where a single node (`#flappingNode`) has faults.
-   * There the healthy nodes must keep that leader, so electing a healthy node again is a violation.
+   * Term of the first leader elected among the healthy nodes, or 0 if there is none yet. Used only in runs where `#flappingNode` is the
+   * only faulty node. In these runs, it is a violation if a healthy node wins another election.
    */
   #settledTerm = 0;
   #flappingNode: number;
@@ -154,7 +154,7 @@ export class Oracles implements DiskObserver {
     }
   }
 
-  /** Forgets a node's term, votes and acknowledgements, as the node itself will. Call this before its disk is replaced by an empty one. */
+  /** Clears the recorded term, votes and acknowledgements of a node. Call this before the node's disk is replaced with an empty one. */
   diskReplaced({ node, lastIndex }: ModelDisk): void {
     this.#highestTerm[node] = 0;
     this.#acknowledgedEnds[node] = { term: 0, index: 0 };
@@ -177,8 +177,8 @@ export class Oracles implements DiskObserver {
   }
 
   /**
-   * A lagging node can accept a delayed append from an old leader, and so overwrite an entry that a newer leader has committed meanwhile.
-   * Checks that this is harmless: the node's copy did not count towards the commit, and a majority still has the entry.
+   * Checks that it is safe for a node to overwrite its copy of a committed entry. This can happen when a lagging node accepts a delayed
+   * append from an old leader. It is safe only if the commit did not rely on this copy and a majority still has the entry.
    */
   #checkOverwrite(node: number, { index, term }: Entry): void {
     const others = this.#nodes.filter(({ id, disk }) => id !== node && disk!.holds(index, term)).length;

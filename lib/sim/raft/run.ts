@@ -39,7 +39,7 @@ class Run {
   readonly #network: RaftNetwork;
   readonly #members: readonly Member[];
   readonly #chaos: Draws;
-  /** True once the faults have ended. Node restarts and resumes that the faults had scheduled are then skipped. */
+  /** True once all faults have ended. From then on, pending timers that would restart or resume a node do nothing. */
   #healed = false;
   #proposals = 0;
   readonly #outcomes = { committed: 0, unknown: 0 };
@@ -229,7 +229,7 @@ class Run {
     }
   }
 
-  /** Runs until the nodes in `core` have committed `more` new entries and each of them has applied all entries. */
+  /** Runs the simulation until the given nodes have committed `more` additional entries and are all fully caught up. */
   #converge(core: readonly Member[], more: number): void {
     const world = this.#world;
     const startedAt = world.now;

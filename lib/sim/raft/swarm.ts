@@ -62,7 +62,7 @@ function anything(draws: Draws, seed: number, nodes: number): Plan {
   return plan(draws, seed, nodes, knobs, faults);
 }
 
-/** Returns faults that replace disks. The node stays down long enough for all messages to or from its old process to arrive. */
+/** Returns faults that replace a node's disk. Each fault keeps the node down until none of its old messages can still be in transit. */
 function newDisks(draws: Draws, nodes: number, strayMs: number): Fault[] {
   if (!draws.chance(NEW_DISKS_SHARE)) return [];
   const faults: Fault[] = [];
@@ -85,8 +85,8 @@ function leaderCuts(draws: Draws, electionMinMs: number): Fault[] {
 }
 
 /**
- * Returns back-to-back network partitions, each of which isolates a random minority. An old leader can thus return just as the new leader
- * is cut off. The two leaders have different logs, which tests whether elections pick a node with the right log.
+ * Returns a series of back-to-back network partitions, each isolating a random minority. An old leader can then reconnect just as the new
+ * leader is cut off. Their logs differ, so this tests that the next election picks a node with an up-to-date log.
  */
 function rolling(draws: Draws, nodes: number, electionMaxMs: number): Fault[] {
   const faults: Fault[] = [];

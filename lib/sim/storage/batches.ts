@@ -20,8 +20,10 @@ const encoder = new TextEncoder();
 
 /**
  * Returns a random batch.
- * @param knobs `recordBytes`: usual maximum size of a record. `batchRecords`: maximum number of records. `keys`: number of different keys,
- * 0 for records without keys.
+ * @param knobs settings that shape the batch:
+ * - `recordBytes`: usual maximum size of a record.
+ * - `batchRecords`: maximum number of records.
+ * - `keys`: number of distinct keys, or 0 for records without keys.
  */
 export function makeBatch(draws: Draws, knobs: Knobs, nowMs: number, nextMarker: () => number, producer: ProducerState | null): NewBatch {
   const count = 1 + draws.below(knobs["batchRecords"] ?? 3);
@@ -43,7 +45,8 @@ export function makeBatch(draws: Draws, knobs: Knobs, nowMs: number, nextMarker:
 }
 
 /**
- * Wraps an encoded control batch (commit or abort) as a `NewBatch`. The checks treat the control record as a tombstone with an empty key.
+ * Wraps an encoded control batch (commit or abort) as a `NewBatch`, in which the control record is modeled as a tombstone with an empty
+ * key.
  */
 export function markerBatch(bytes: Uint8Array, marker: number, nowMs: number, transaction: TransactionPart): NewBatch {
   return { bytes, markers: [marker], keys: [""], timestamp: nowMs, isTombstone: true, transaction };

@@ -4,8 +4,10 @@ import type { PartitionModel } from "./partition_model.ts";
 import type { StoredBatch } from "./stored_batch.ts";
 
 /**
- * Checks a compacted log. A record may be missing only if it was aborted, or if a later record has the same key. A tombstone may be missing
- * only if its retention time has passed and all earlier records with its key are gone.
+ * Checks that compaction removed only what it was allowed to remove:
+ * - aborted records,
+ * - records superseded by a later record with the same key,
+ * - expired tombstones, once all earlier records with their key are gone.
  * @param seen the offsets of all records between `from` and `end` that are still in the log.
  * @param cleanedTo end of the compacted range. Below it, keys must be unique and aborted records must be gone.
  * @throws {Violation}

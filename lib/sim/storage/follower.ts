@@ -1,6 +1,6 @@
 /**
- * Acts as the follower of a partition whose leader is another node: copies batches of the leader, reports the high watermark, and truncates
- * the log as after a leader change. Sometimes replaces the log by an empty one, as if the leader had deleted its oldest records.
+ * Drives a partition log as a follower replica would. Appends batches from a simulated leader, advances the high watermark, and truncates
+ * the log as if the leader had changed. Sometimes it resets the log to empty, as if the leader had deleted its oldest records.
  */
 import { type Deadline, IoFailed } from "../../io/mod.ts";
 import { encodeEndTransactionMarker, patchBaseOffset, patchCrc, patchLeaderEpoch, writeInt32 } from "../../protocol/records/mod.ts";
@@ -253,8 +253,8 @@ export class Follower extends Actor {
   }
 
   /**
-   * Starts a checkpoint in the middle of a log change such as a truncation, near the end of the change's first disk sync. The in-memory
-   * state and the files differ at that moment, but the checkpoint must still be correct.
+   * Schedules a checkpoint for about the time when the next disk sync completes. This tests checkpoints in the middle of a log change, such
+   * as a truncation, when the in-memory state and the files disagree.
    */
   #checkpointMeanwhile({ storage, incarnation }: RunningNode): void {
     const { run, draws } = this;

@@ -7,8 +7,8 @@ import type { RunningNode, StorageRun } from "./run.ts";
 import type { TopicModel } from "./topics.ts";
 
 /**
- * Maximum number of maintenance passes. Maintenance is repeated until a pass changes nothing, and needing more passes than this is a bug.
- * The limit is high, because compaction with little memory needs many passes.
+ * Maximum number of retention and compaction passes until the logs stop changing. Exceeding it indicates a bug. The limit is high because
+ * compaction needs many passes when it has little memory.
  */
 const ROUNDS_MAX = 1_000;
 

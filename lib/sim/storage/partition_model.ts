@@ -101,14 +101,14 @@ export class PartitionModel {
   }
 
   /**
-   * True if the simulated leader should begin its next batch one offset before the start of this empty follower log. This tests a log that
-   * starts in the middle of a batch, as can happen after `restartAt`. Odd log start offsets are used for this test.
+   * True if the next batch from the simulated leader should straddle the log start offset, a case that can occur after `restartAt`. The
+   * simulation tests this case whenever a follower's log is empty and starts at an odd offset.
    */
   get isSplitAtStart(): boolean {
     return this.hasGaps && this.#batches.length === 0 && this.start === this.#emptyEnd && this.start % 2 === 1;
   }
 
-  /** Returns the batch as it is in the log, with its offset. Returns null if the log does not contain it. */
+  /** Looks up a batch in the log. Returns the stored batch, which includes its offset, or null if it is not there. */
   placeOf({ markers }: NewBatch): StoredBatch | null {
     return this.#byMarker.get(markers[0]!) ?? null;
   }
@@ -151,7 +151,7 @@ export class PartitionModel {
     if (!this.isUnknown && !this.isOffline && !this.isCutting) this.acknowledge(this.end);
   }
 
-  /** Call this before the log is truncated to `offset`. From then on, a restart may lose the records from `offset` on. */
+  /** Call this before truncating the log to `offset`. The model then tolerates the loss of records at or above `offset` in a restart. */
   truncationStarted(offset: number): void {
     this.#truncatingTo = offset;
     this.truncations++;
@@ -167,7 +167,9 @@ export class PartitionModel {
     if (logEnd !== end) this.#violated(`the log ends at ${logEnd} after a truncation to ${end}`);
   }
 
-  /** Call this before `restartAt(offset)`, which replaces the log by an empty one. After a crash, either of the two may exist. */
+  /**
+   * Call this before `restartAt(offset)` replaces the log with an empty one. Crash recovery may then find either the old or the new log.
+   */
   restartStarted(offset: number): void {
     this.#restartingAt = offset;
     this.truncations++;
@@ -193,8 +195,8 @@ export class PartitionModel {
   }
 
   /**
-   * Checks the start and end offsets of a log after a restart. Unacknowledged batches may be lost. The remaining batches must survive later
-   * restarts.
+   * Checks a log's start and end offsets after a restart: only unacknowledged batches may be missing. Then marks all recovered batches as
+   * acknowledged, so that they must survive later restarts.
    * @param epochAt returns the leader epoch of a record in the log.
    */
   recovered(start: number, end: number, epochAt: (offset: number) => number = (offset) => this.epochAt(offset)): void {
@@ -213,10 +215,10 @@ export class PartitionModel {
   }
 
   /**
-   * Updates the model if recovery restored an unacknowledged batch with an older leader epoch than expected. This can happen as follows:
-   * 1. A power loss tears the batch's WAL frame.
-   * 2. The batch is written again at the same offset, with a newer epoch.
-   * 3. Both frames end with the same bytes, so part of the second write can complete the torn frame and make it valid.
+   * Updates the model if recovery brought back an older copy of an unacknowledged batch, with an earlier leader epoch. This can happen:
+   * 1. A power loss leaves the batch's WAL frame partly written.
+   * 2. The batch is written again at the same offset, with a newer epoch, and only the end of this write reaches the disk.
+   * 3. Both frames end with the same bytes, so the old frame is now complete and valid.
    */
   #restoreCopies(epochAt: (offset: number) => number): void {
     for (let at = this.#batches.length - 1; at >= 0; at--) {
@@ -232,8 +234,8 @@ export class PartitionModel {
   }
 
   /**
-   * Resets the model to the content of the recovered log. Call this after the disk has lost data that it had reported as synced, so even
-   * acknowledged batches may be missing. Still checks that there are no gaps, and that each batch was really written at its offset.
+   * Resets the model to the content of the recovered log. Call this after the disk has lost data that it had reported as synced.
+   * Acknowledged batches may be missing, but the rest must have no unexpected gaps and must match what was written.
    */
   recoveredFromLies(start: number, end: number, chunks: readonly Uint8Array[]): void {
     this.#truncatingTo = this.#restartingAt = null;
@@ -307,7 +309,7 @@ export class PartitionModel {
     return next;
   }
 
-  /** Same as `checkRead`, for records that may not be durable yet. */
+  /** Checks the batches returned by a read, like `checkRead`, but also accepts records that are not durable yet. */
   checkContent(chunks: readonly Uint8Array[], from: number, seen: Set<number> | null = null): number {
     let next = from;
     for (const chunk of chunks) {

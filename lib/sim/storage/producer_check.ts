@@ -1,4 +1,4 @@
-/** Checks that a follower knows the idempotent producers of its records, because it may become the leader at any time. */
+/** Checks that a follower tracks the state of idempotent producers. It needs this state to detect duplicates if it becomes the leader. */
 import { readBatchHeader } from "../../protocol/records/mod.ts";
 import type { PartitionLog } from "../../storage/mod.ts";
 import { Violation } from "../world.ts";
@@ -10,7 +10,10 @@ export const PRODUCERS = [1, 2, 3];
 /** Number of batches that the storage remembers for each producer. */
 const BATCHES_KEPT = 5;
 
-/** Checks that the log knows the last sequence number of each producer, and recognizes retries of its last batches. @throws {Violation} */
+/**
+ * Checks that the log has the correct last sequence number for each producer, and detects retries of recent batches as duplicates.
+ * @throws {Violation}
+ */
 export function checkProducers(model: PartitionModel, log: PartitionLog): void {
   const states = new Map(log.producers().map((producer) => [producer.producerId, producer.lastSequence]));
   for (const [producerId, batches] of newestBatches(model)) {

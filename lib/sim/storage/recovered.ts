@@ -13,13 +13,13 @@ const READ_MS = 60_000;
 const PIECE_BYTES = 64 * 1024;
 
 /**
- * Allowance on top of the WAL replay limit for Raft entries, log start changes and truncations. These entries bypass the size limit of the
- * commit queue.
+ * Extra bytes that recovery may replay beyond the WAL replay limit. They cover Raft entries, log start changes and truncations, which are
+ * not subject to the size limit of the commit queue.
  */
 const OTHER_ENTRIES_BYTES = 8 * 1024;
 /**
- * Allowance on top of the WAL replay limit if `largeCommitBytes` is very small. Commits above that size write the state of each log to the
- * WAL instead of the batches, and this state can be larger than small batches.
+ * Extra bytes that recovery may replay beyond the WAL replay limit when `largeCommitBytes` is very small. A commit larger than
+ * `largeCommitBytes` writes each log's state to the WAL instead of its batches. With small batches, the state can take more space.
  */
 const STATES_BYTES = 4 * 1024;
 
@@ -85,7 +85,7 @@ function checkLog(run: StorageRun, model: PartitionModel, log: PartitionLog): vo
   }
 }
 
-/** Reads a log after the disk has lost data that it had reported as synced. Accepts the remaining content as the expected content. */
+/** Resets the model to whatever the log now contains. Used after the disk has lost data that it had reported as synced. */
 async function adopt(io: Io, model: PartitionModel, log: PartitionLog | null): Promise<void> {
   model.isOffline = false;
   if (log === null) return model.recoveredFromLies(0, 0, []);

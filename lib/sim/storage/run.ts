@@ -63,8 +63,8 @@ export class StorageRun {
    */
   readonly pastFaults = new Set<string>();
   /**
-   * Set after a power loss on a disk that had reported syncs without doing them. Acknowledged data may then be missing, but data that was
-   * never written must not appear.
+   * True if the disk has lost power after falsely reporting syncs as complete. The checks then tolerate missing acknowledged data, but
+   * still reject data that was never written.
    */
   mayMissData = false;
   /** True if the storage refuses to open because the disk has lost data that it had reported as synced. */
@@ -74,8 +74,8 @@ export class StorageRun {
   serving: RunningNode | null = null;
   largestBatchBytes = 0;
   /**
-   * True if the storage may drop a producer's state while the producer is still retrying, so that a batch can appear twice. This happens in
-   * runs with low limits for producer state, or with clock jumps.
+   * True if duplicate batches are tolerated, because the storage may drop the state of a producer that is still retrying. Set in runs with
+   * clock jumps, a short producer expiration or a low limit on producers per log.
    */
   readonly mayForgetProducers: boolean;
   /** True if the wall clock never jumps in this run. */
@@ -175,8 +175,8 @@ export class StorageRun {
   }
 
   /**
-   * Clears `pastFaults`, so that errors count as bugs again. Keeps `syncLies`, because the resulting data loss can show up at any later
-   * time.
+   * Clears `pastFaults`, so that errors are no longer tolerated. Keeps only the `syncLies` fault (syncs that persist nothing), whose data
+   * loss can surface at any later time.
    */
   forgetFaults(): void {
     const lied = this.pastFaults.has("syncLies");

@@ -7,7 +7,7 @@ export type Knobs = Readonly<Record<string, number>>;
 
 export const NODE_ID = 1;
 
-/** Returns the storage settings of a run. They have the names of `StorageSettings`. `walPreallocate: 1` means true. */
+/** Builds a run's storage settings from the entries of `knobs` that are named like a field of `StorageSettings`. */
 export function storageSettings(knobs: Knobs): Partial<StorageSettings> & { readonly nodeId: number } {
   const settings: Record<string, unknown> = { minFreeBytes: 0, retentionCheckMs: 0, idleBufferBytes: 0 };
   for (const [name, value] of Object.entries(knobs)) {

@@ -26,7 +26,7 @@ export interface StoredBatch extends NewBatch {
   readonly base: number;
   readonly last: number;
   readonly epoch: number;
-  /** An earlier copy of the same batch, or null. If the log no longer remembers the producer, a retry adds a second copy. */
+  /** An earlier copy of this batch in the log, or null. A retry creates a duplicate if the broker has dropped the producer's state. */
   readonly earlier: StoredBatch | null;
 }
 

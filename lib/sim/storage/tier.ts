@@ -107,7 +107,7 @@ function employ(run: StorageRun, { kind, clients, operations, knobs }: WorkloadP
   }
 }
 
-/** Calls `hit`, which crashes the process, during the next disk write. Without a disk write, calls it after `AIM_MS`. */
+/** Calls `hit` to crash the process in the middle of the next disk write. If no write starts within `AIM_MS`, calls `hit` anyway. */
 function aim({ world, plan, disk: { kernel } }: StorageRun, hit: () => void): void {
   const inTime = (): void => {
     if (world.now < plan.horizonMs) hit();

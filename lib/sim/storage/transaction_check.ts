@@ -39,7 +39,8 @@ export async function checkAborted(model: PartitionModel, log: PartitionLog): Pr
 const nameOf = ({ producerId, firstOffset }: AbortedTransaction): string => `${producerId}@${firstOffset}`;
 
 /**
- * Filters a read by its list of aborted transactions, as a consumer does, and checks that exactly the aborted records are dropped.
+ * Checks the list of aborted transactions that a read returned. A consumer that filters the records with this list must drop all aborted
+ * records and no others.
  * @param isCommitted true for a `read_committed` read, which must not return records of open transactions.
  * @throws {Violation}
  */

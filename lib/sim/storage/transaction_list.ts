@@ -56,8 +56,9 @@ export class TransactionList {
   }
 
   /**
-   * Returns the two offsets for this producer's abort marker: the start of its own open transaction, and the start of the oldest open
-   * transaction of any other producer. Returns null if the producer has no open transaction.
+   * Returns the offsets needed to abort this producer's open transaction, or null if it has none:
+   * - `firstOffset`: the start of that transaction.
+   * - `firstOpenOffset`: the start of the oldest other open transaction.
    */
   abortedOffsets(producerId: number): AbortedOffsets | null {
     const transaction = this.#open.get(producerId);

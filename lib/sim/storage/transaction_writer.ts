@@ -21,7 +21,7 @@ interface Step {
   /** Batch to append. Null for the last step, which appends the transaction marker. */
   readonly batch: NewBatch | null;
   readonly isCommit: boolean;
-  /** True if the transaction marker bumps the producer epoch. */
+  /** True if writing the commit or abort marker also bumps the producer epoch (KIP-890). */
   readonly isNewEpoch: boolean;
   isInFlight: boolean;
 }

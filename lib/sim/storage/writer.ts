@@ -21,7 +21,7 @@ interface PendingBatch {
   readonly epoch: number;
   /** True while the producer waits for the acknowledgement. */
   inFlight: boolean;
-  /** Counts the attempts to append the batch. Acknowledgements of earlier attempts are ignored, as after a lost connection. */
+  /** Number of the current attempt to append the batch. Acknowledgements of earlier attempts are ignored, to simulate a lost connection. */
   attempt: number;
 }
 
@@ -241,7 +241,7 @@ export class Writer extends Actor {
     this.#sequence = 0;
   }
 
-  /** Returns whether the broker may have forgotten the state of a producer that still retries. */
+  /** Returns whether the broker may have lost this producer's state, in which case it cannot detect a retry as a duplicate. */
   #mayForget(): boolean {
     return this.run.mayMissData || this.run.mayForgetProducers;
   }

@@ -119,10 +119,7 @@ function describeConfigs(client: Client) {
   };
 }
 
-/**
- * Handles the log start offset in a DeleteRecords response: adds it to the history, and reports a violation if it is below the requested
- * offset.
- */
+/** Adds the log start offset from a DeleteRecords response to the history. Reports a violation if it is below the requested offset. */
 export function recordStartAfterDeletion(
   client: Client,
   { topic, partition, requested, reported }: {

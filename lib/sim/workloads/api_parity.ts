@@ -1,6 +1,6 @@
 /**
- * Changes and reads the same topics, group offsets and log starts through Kafka's protocol and through the HTTP API. A change that one API
- * has confirmed must be visible through the other. A request that is repeated with the same idempotency key must not be executed again.
+ * A workload that checks that the Kafka protocol and the HTTP API agree on topics, committed offsets and log start offsets. A change
+ * confirmed by one API must be visible through the other. Also checks that HTTP idempotency keys prevent duplicate execution.
  */
 import { type AdminApi, type Cluster, KafkaError, openAdmin, openCluster } from "../../client/mod.ts";
 import { ApiVersions } from "../../protocol/mod.ts";
@@ -19,7 +19,7 @@ import { WireConnection } from "./wire.ts";
 
 /** Name of this workload in plans. Do not change it: saved scripts contain it, and it seeds the random numbers of a run. */
 const KIND = "doors";
-/** Topics of the workload: offsets are committed for `TOPIC`, and records are deleted from `TRUNCATED`. */
+/** Topic on which this workload commits offsets. Record deletion is tested on a separate topic, `TRUNCATED`. */
 const TOPIC = "doors";
 const TRUNCATED = "doors-cut";
 /** Name prefix of filler topics, which exist only to make topic listings longer. */
@@ -75,7 +75,7 @@ export const apiParity: Workload = {
 /** Share of confirmed changes that the client reads back immediately. */
 const CHECK_CHANCE = 0.5;
 
-/** Ignores errors from the broker, which are normal during faults. Throws all others. */
+/** Swallows a `KafkaError`, which is expected while faults are active. Rethrows any other error. */
 function mayFail(error: unknown): null {
   if (error instanceof KafkaError) return null;
   throw error;
@@ -148,7 +148,7 @@ class ParityClient {
     }
   }
 
-  /** Deletes records up to a random offset of the log. Sometimes reads from there, to check that they are gone. */
+  /** Deletes the records below a random offset. Sometimes then fetches at or just below that offset, to check the deletion. */
   async #deleteRecords(partition: number, deleteBefore: (offset: number) => Promise<unknown>): Promise<void> {
     const end = await this.#endOf(TRUNCATED, partition);
     if (end === null) return;
@@ -179,8 +179,8 @@ class ParityClient {
   }
 
   /**
-   * Sends an HTTP produce request twice with the same idempotency key, and checks that the second gets the saved response. Skips the check
-   * if the broker may have restarted in between, because saved responses are kept only in memory.
+   * Sends an HTTP produce request twice with the same idempotency key, and checks that the broker replays its first response. Skips the
+   * check if the broker may have restarted in between, because it caches responses only in memory.
    */
   async #repeatRequest(partition: number): Promise<void> {
     const restartDetector = await this.#openRestartDetector();

@@ -48,9 +48,9 @@ export class Client {
   }
 
   /**
-   * Starts recording an operation. Call this when the client sends the request.
-   * @param onUnknown builds the history entry if the process dies before the operation completes. Pass null to record nothing in that case.
-   * @returns a function that completes the operation. Pass it the history entry, or null to record nothing. Only the first call counts.
+   * Starts recording an operation in the history. Call this when the client sends the request.
+   * @param onUnknown builds the event to record if the process dies first. If null, nothing is recorded in that case.
+   * @returns a callback to call with the final event, or with null to record nothing. Repeated calls are ignored.
    */
   invoke(onUnknown: EventBuilder | null): (event: EventBuilder | null) => void {
     const invokedAt = this.world.now;
@@ -73,9 +73,9 @@ export class Client {
   }
 
   /**
-   * Reports a violation if a record that the client has seen is not on disk: after a power loss, it would be gone. Do not call this for
-   * topics from which records are deleted.
-   * @param how describes how the client saw the record, for the error message.
+   * Reports a violation if the record identified by `marker` would not survive a power loss. Do not call this for topics whose records may
+   * be deleted.
+   * @param how a phrase for the error message that describes how the client saw the record.
    */
   expectDurable(marker: string, how: string): void {
     if (!this.#isGone && !this.context.isDurable(marker)) {

@@ -13,7 +13,7 @@ const RECORDS_MAX = 10;
 /** Thrown inside a transaction to abort it. */
 class Abort extends Error {}
 
-/** Runs `budget.left` transactions. Reopens the producer whenever it is fenced. */
+/** Runs transactions until `budget.left` has counted down to 0. Reopens the producer whenever it is fenced. */
 export async function runClientTransactions(client: Client, options: TransactionalProducerOptions, budget: Budget): Promise<void> {
   const { context, draws, io } = client;
   const open = (): ProducerApi =>

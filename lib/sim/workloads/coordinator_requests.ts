@@ -1,6 +1,6 @@
 /**
- * Sends the requests of a transactional producer to the coordinators, and repeats them until a final response arrives. Sends some of them
- * again much later, as a slow network would.
+ * Sends a transactional producer's requests to the coordinators, with retries. Also resends some requests much later, to simulate
+ * duplicates that the network has delayed.
  * Source: KIP-98, KIP-890.
  */
 import { type Cluster, KafkaError, openCluster } from "../../client/mod.ts";
@@ -58,7 +58,9 @@ export class CoordinatorRequests {
   readonly #cluster: Cluster;
   readonly #transactionalId: string;
   readonly #isNewEpoch: boolean;
-  /** Separate connections for the requests of `sendLate`, so that these and the normal requests do not wait for each other. */
+  /**
+   * Separate connections for the delayed duplicates that `sendLate` sends, so that they never block normal requests or wait behind them.
+   */
   readonly #lateCluster: Cluster;
   readonly #late: Promise<void>[] = [];
 
@@ -105,10 +107,7 @@ export class CoordinatorRequests {
     });
   }
 
-  /**
-   * Adds a group to the transaction, before its offsets are committed. Needed only for older producers, which keep their epoch after a
-   * transaction.
-   */
+  /** Sends AddOffsetsToTxn, which adds a consumer group to the transaction. Only producers from before KIP-890 need this request. */
   async addGroup({ producerId, producerEpoch }: Identity, groupId: string): Promise<Answer<unknown>> {
     const request = { ...this.#producer(producerId, producerEpoch), groupId };
     return await this.#ask({
@@ -153,7 +152,7 @@ export class CoordinatorRequests {
     );
   }
 
-  /** Waits until all late requests have been sent. */
+  /** Waits for the delayed duplicate requests of `sendLate`, then closes their connections. */
   async close(): Promise<void> {
     await Promise.all(this.#late);
     await this.#lateCluster.close();

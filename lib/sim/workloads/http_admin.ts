@@ -99,9 +99,9 @@ export class HttpAdmin {
 
   /**
    * Produces one record.
-   * @param repeatKey idempotency key, if the caller plans to repeat the request. The checks then tolerate a duplicate record, because the
-   * broker may restart and forget the key before the repeat.
-   * @returns the request and its outcome, so that the caller can repeat the request.
+   * @param repeatKey idempotency key to use if the caller will send the request again. A duplicate record is then tolerated, because the
+   * broker loses its idempotency keys if it restarts in between.
+   * @returns the request, for sending again, and its outcome.
    */
   async produce(
     topic: string,
@@ -165,7 +165,7 @@ export class HttpAdmin {
 
   /**
    * Sends an admin request and adds its outcome to the history.
-   * @param isDone returns whether a successful response really changed something.
+   * @param isDone called for a successful response. Returns false if the request nevertheless changed nothing.
    */
   async #change(
     change: Pick<Changed, "change" | "topic" | "partition" | "detail">,

@@ -78,7 +78,10 @@ export class HttpClient {
     return response === "refused" ? null : response;
   }
 
-  /** Sends a change, up to `TRIES_MAX` times, until there is a response. @param key idempotency key that no other operation uses. */
+  /**
+   * Sends a mutating request, and retries until it gets a response or has tried `TRIES_MAX` times.
+   * @param key idempotency key, which must be unique to this operation.
+   */
   async change(operation: HttpOperation, key = this.newKey()): Promise<HttpResult> {
     const takesKey = operation.method === "POST" || operation.method === "PATCH";
     let lostResponses = 0;

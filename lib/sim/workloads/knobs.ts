@@ -23,10 +23,9 @@ const SPAN_MS_MAX = 7_000;
 const SPREAD_CHANCE = 0.7;
 
 /**
- * Returns the pause between two operations of a client. In most runs, the pause is chosen so that the client stays busy while faults happen.
- * In the other runs, the pause is random.
+ * Picks the pause between a client's operations. Usually it spreads the operations over a long period, so that they overlap with the
+ * faults. Otherwise it picks a random pause of at most `longestMs`.
  * @param rounds number of operations.
- * @param longestMs maximum of the random pause.
  */
 export function paceMs(draws: Draws, rounds: number, longestMs: number): number {
   const span = draws.between(SPAN_MS_MIN, SPAN_MS_MAX);

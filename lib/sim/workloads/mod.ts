@@ -16,7 +16,7 @@ export const WORKLOADS: ReadonlyMap<string, Workload> = new Map(
   [log, sequences, groups, topics, retention, pipeline, apiParity].map((workload) => [workload.kind, workload]),
 );
 
-/** Workloads that are not part of the random choice from `WORKLOADS`. The code that creates a plan adds them by name. */
+/** Workloads that are never picked at random, unlike `WORKLOADS`. A plan must add them explicitly by name. */
 const OTHERS: readonly Workload[] = [elections, transactions, consumerGroups, steady];
 
 /** Returns a workload by name. @throws {RangeError} if it does not exist. */

@@ -1,9 +1,9 @@
 /**
- * A workload whose clients pipeline requests of many types and sometimes close their connections. Each request must get one response, and
- * both responses and records must keep the order of sending.
+ * A workload whose clients pipeline requests of many types and sometimes close their connections. Each request must get exactly one
+ * response. Responses must arrive, and records must be appended, in request order.
  *
- * After the faults, it also checks that delayed requests, such as a fetch that waits for records, complete promptly and not at their
- * timeout.
+ * After the faults end, the workload also checks that delayed requests wake up promptly. For example, a waiting fetch must return when
+ * records arrive, not when it times out.
  */
 import { namedOracles, RECORD_ORACLES } from "../oracles/mod.ts";
 import { runClient } from "./client.ts";

@@ -49,7 +49,7 @@ export class PipelineClient {
     this.#topic = topic;
   }
 
-  /** Sends `budget.left` requests. Resolves when each of them has been answered or its connection is closed. */
+  /** Sends requests until `budget.left` has counted down to 0. Resolves when every request has got a response or lost its connection. */
   async run(budget: Budget): Promise<void> {
     const { context, draws } = this.#client;
     while (budget.left > 0) {
@@ -114,7 +114,7 @@ export class PipelineClient {
     this.#unsettled.add(settled);
   }
 
-  /** Returns the client name and the position that identify the next request in the history. */
+  /** Returns the ID of the next request for the history: the name of its connection and its sequence number. */
   #nextRequest(): SentRequest {
     return { client: `${this.#client.name}/${this.#connections}`, position: this.#sent++ };
   }

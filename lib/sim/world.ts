@@ -1,6 +1,6 @@
 /**
- * The core of the simulation: virtual time, the event queue, random numbers and the result of the run. Runs one event at a time. After each
- * event it runs all promise callbacks that are ready, so that the order of events depends only on the plan.
+ * The core of the simulation: virtual time, the event queue, random numbers and the result of the run. To keep runs deterministic, events
+ * run one at a time, and the microtask queue is drained after each event.
  */
 import { drainMicrotasks } from "../io/real/microtasks.ts";
 import type { RunResult } from "./plan.ts";
@@ -15,7 +15,7 @@ export interface Owner {
   readonly id: number;
   readonly alive: boolean;
   readonly paused: boolean;
-  /** Called for an event that is due while the process is paused. Keeps the event until the process continues. */
+  /** Holds back an event that became due while the process is paused. The event runs after the process resumes. */
   defer(event: ScheduledEvent): void;
 }
 
@@ -56,8 +56,8 @@ export class World {
   readonly seed: number;
   readonly trace = new Trace();
   /**
-   * By coverage point: how often the run has reached it. A coverage point is a branch in the code of Barnabas that calls
-   * `io.coveragePoint(name)`.
+   * Number of times that the run has reached each coverage point. A coverage point is a call to `io.coveragePoint(name)` in the code under
+   * test.
    */
   readonly coverage = new Map<string, number>();
   readonly #heap: Heap = new Heap();
@@ -100,7 +100,7 @@ export class World {
     return this.#schedule(delayMs, kind, owner, fire as (argument: unknown) => void, argument);
   }
 
-  /** Schedules an event again that became due while its process was paused. */
+  /** Reschedules an event that was held back while its process was paused. */
   reschedule({ kind, owner, fire, argument }: ScheduledEvent): void {
     this.#schedule(INSTANT_MS, kind, owner, fire, argument);
   }

@@ -1,10 +1,11 @@
 /**
- * Writes checkpoints in the background, so that recovery has less of the WAL to replay. A checkpoint writes records from memory to the
- * segments, syncs the changed segments, replaces the checkpoint file and releases old WAL files. Segments are synced one at a time, so that
- * group commits are not delayed.
+ * Writes checkpoints in the background, so that recovery has less of the WAL to replay. A checkpoint has four steps:
+ * 1. Write the records that are buffered in memory to their segments.
+ * 2. Sync the changed segments, one at a time to avoid delaying group commits.
+ * 3. Replace the checkpoint file.
+ * 4. Release the old WAL files.
  *
- * A checkpoint starts after a certain number of WAL bytes, or a certain time after the first change. Appends wait while the WAL since the
- * last checkpoint is too large.
+ * Checkpoints are triggered by WAL growth or by a timer. If they fall too far behind, appends wait.
  */
 import { Closed, type Deadline, type Io, IoFailed, type Timer } from "../io/mod.ts";
 import type { Uuid } from "../protocol/ids.ts";
@@ -42,24 +43,21 @@ const CHECKPOINT_MS = 60_000;
 /** Delay before a failed checkpoint is retried if appends are waiting for it. */
 const RETRY_MS = 1_000;
 
-/**
- * If the WAL to replay is larger than `recoveryWalBytesMax` times this factor, a starting node writes a checkpoint before it serves
- * clients.
- */
+/** Multiple of `recoveryWalBytesMax` above which a starting node must write a checkpoint before it serves clients. */
 const START_FACTOR = 1.25;
 
 const NOTHING = { bytes: 0, appends: 0, logs: 0 };
 
 export class Checkpoint {
   readonly #dependencies: CheckpointDependencies;
-  /** The state of each log in the most recent checkpoint, as JSON. The next checkpoint reuses the text for logs that have not changed. */
+  /** Cache of each log's JSON from the last checkpoint, so that unchanged logs need not be serialized again. */
   readonly #dumps = new Map<StoredLog, string>();
   readonly #changed = new Set<StoredLog>();
   /** WAL bytes written since the latest checkpoint began. */
   #bytes = 0;
   /** Appends written to the WAL since the latest checkpoint began. */
   #appends = 0;
-  /** WAL bytes, appends and logs that the checkpoint in progress covers. */
+  /** Size of the checkpoint in progress: its numbers of WAL bytes, appends and logs. */
   #saving = NOTHING;
   #timer: Timer | null = null;
   #running: Promise<boolean> | null = null;
@@ -78,8 +76,8 @@ export class Checkpoint {
     return this.#bytes + this.#saving.bytes;
   }
   /**
-   * Estimated work of replaying the WAL after a crash, in bytes. Each append adds `replayAppendBytes`, because many small appends take
-   * longer to replay than a few large ones.
+   * Estimated cost of replaying the WAL after a crash, in bytes: the bytes to replay, plus a fixed overhead (`replayAppendBytes`) per
+   * append.
    */
   get #replayWork(): number {
     return this.#unsavedBytes + (this.#appends + this.#saving.appends) * this.#dependencies.settings.replayAppendBytes;
@@ -89,17 +87,18 @@ export class Checkpoint {
     return this.#replayWork > this.#dependencies.settings.recoveryWalBytesMax;
   }
   /**
-   * Bytes by which the WAL since the last checkpoint exceeds `recoveryWalBytesMax`. The excess counts toward the size limit of the commit
-   * queue, so that appends are rejected if checkpoints fall far behind.
+   * Number of WAL bytes awaiting a checkpoint, beyond the limit `recoveryWalBytesMax`. The WAL counts these bytes as if they were queued
+   * appends, which applies backpressure to producers when checkpoints fall behind.
    */
   get excessBytes(): number {
     return Math.max(0, this.#unsavedBytes - this.#dependencies.settings.recoveryWalBytesMax);
   }
 
   /**
-   * True if the WAL is so far over its size limit that a starting node must write a checkpoint before it serves clients.
-   * The WAL can exceed the limit because Raft's appends never wait for checkpoints.
-   * A small excess is tolerated, because a supervisor might kill a node that starts slowly.
+   * Whether a starting node must write a checkpoint before it serves clients, because the WAL to replay is far over its size limit.
+   *
+   * The WAL can outgrow the limit because Raft appends never wait for checkpoints. A small excess does not delay startup, because a process
+   * supervisor might kill a node that starts slowly.
    */
   get delaysStart(): boolean {
     return this.#replayWork > START_FACTOR * this.#dependencies.settings.recoveryWalBytesMax;
@@ -184,7 +183,7 @@ export class Checkpoint {
     await this.#save(wal, false, dumps);
   }
 
-  /** Remembers the checkpoint that recovery started from and the end of the replayed WAL, so that `confirm` can write them later. */
+  /** Stores the result of recovery for `confirm`: the checkpoint that was loaded, and the position at which WAL replay ended. */
   restore(manifest: Manifest, end: WalPosition): void {
     // Look up the logs now: a log that is deleted and created again before `confirm` must not get the old state.
     const logs = manifest.logs.map(({ topicId, partition }) => this.#dependencies.find(topicId, partition));
@@ -198,7 +197,7 @@ export class Checkpoint {
     if (this.#bytes > 0) this.#plan();
   }
 
-  /** Writes the end of the replayed WAL to the checkpoint file, so that the next start can detect lost WAL frames. Runs only once. */
+  /** Records in the checkpoint file where WAL replay ended, so that the next recovery can detect a truncated WAL. Runs only once. */
   confirm(): Promise<void> {
     return this.#confirmed ??= this.#confirm().catch((error: unknown) => this.#dependencies.failed(error));
   }

@@ -1,8 +1,8 @@
 /**
  * Decides which records survive the compaction of a log. Sources: KIP-58, KIP-534 (delete horizon), KIP-98 (transactions).
  *
- * Records of aborted transactions are removed. A transaction marker is removed `delete.retention.ms` after the last record of its
- * transaction, so that a consumer that has read the records also sees the marker.
+ * Records of aborted transactions are removed. Once all records of a transaction are gone, its commit or abort marker stays for another
+ * `delete.retention.ms`. This gives consumers that have already read those records time to reach the marker.
  */
 import {
   baseOffsetOf,
@@ -31,8 +31,10 @@ export class TooLarge extends Error {
 }
 
 /**
- * Returns the records of a batch, or null if they cannot be decoded. The log may contain such batches, because the broker does not
- * decompress the batches that clients send (HAZARDS N5). Compaction keeps them unchanged. @throws {TooLarge}
+ * Returns the records of a batch, or null if they are corrupt. Compaction keeps a corrupt batch unchanged.
+ *
+ * Corrupt records can reach the log because the broker normally stores compressed batches without decompressing them (HAZARDS N5).
+ * @throws {TooLarge} if the batch is too large to decompress.
  */
 export function recordsOf(bytes: Uint8Array, at: number, { decompressedBytesMax }: StorageSettings): readonly DecodedRecord[] | null {
   try {
@@ -47,7 +49,7 @@ export function recordsOf(bytes: Uint8Array, at: number, { decompressedBytesMax 
 export class AbortedBatches {
   /** Aborted transactions with records in this segment, ordered by first offset. */
   readonly #transactions: readonly AbortedEntry[];
-  /** Maps each producer id to the offset of the abort marker of its latest aborted transaction seen so far. */
+  /** For each producer id: the offset at which its most recent aborted transaction ends. Updated as the scan advances. */
   readonly #markers = new Map<number, number>();
   #next = 0;
 

@@ -1,4 +1,4 @@
-/** Locks the data directory and checks its format version, node id and cluster id. Every error message says what to do. */
+/** Locks the data directory and checks its format version, node id and cluster id. Error messages include advice for the operator. */
 import { type Deadline, type Io, IoFailed } from "../io/mod.ts";
 import { type Uuid, uuidFromBytes } from "../protocol/mod.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";

@@ -1,5 +1,5 @@
 /**
- * Functions that send a single request without retries, to fetch or produce records or to list topics, and add its outcome to the history.
+ * Helpers that fetch records, produce records or list topics. Each sends one request, without retries, and adds the outcome to the history.
  */
 import { type Cluster, KafkaError, type Target } from "../../client/mod.ts";
 import {
@@ -29,7 +29,7 @@ const BATCH_BYTES_MAX = 1_000_000;
 
 const deadlineOf = ({ io, context }: Client, op: string) => io.deadlines.in(op, knob(context, "requestTimeoutMs"));
 
-/** Ignores errors from the broker, which are normal during faults. Throws all others. */
+/** Returns null for a `KafkaError`, which is expected while faults are injected. Rethrows any other error. */
 function ignoreKafkaError(error: unknown): null {
   if (error instanceof KafkaError) return null;
   throw error;
@@ -100,7 +100,7 @@ interface FetchPosition {
   readonly topic: string;
   readonly partition: number;
   readonly offset: number;
-  /** True if nothing is deleted from the topic. Then every returned record must be on disk. */
+  /** Whether the topic retains all its records. If true, the simulator verifies that every fetched record is on disk. */
   readonly isKept?: boolean;
 }
 
@@ -191,7 +191,7 @@ export function produceRequest(
   return { acks, timeoutMs, topicData: [{ name: topic, topicId: ZERO_UUID, partitionData: [{ index: partition, records }] }] };
 }
 
-/** Errors after which the record may still be in the log: a new leader keeps the records that it has received from the previous one. */
+/** Produce errors with an unknown outcome. The record may already have been replicated, and then it can survive a leader change. */
 const UNCLEAR: ReadonlySet<KafkaErrorName> = new Set([
   "KAFKA_STORAGE_ERROR",
   "NOT_LEADER_OR_FOLLOWER",

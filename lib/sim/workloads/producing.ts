@@ -13,7 +13,7 @@ import { valueOf } from "./values.ts";
 /** Share of runs in which the producers have very short timeouts. */
 const HURRIED_CHANCE = 0.35;
 
-/** Largest `lingerMs` that a producer gets. A higher value in the plan means "use the producer's default". */
+/** Largest `lingerMs` that is passed to a producer. If the randomly chosen value is higher, the producer uses its default instead. */
 const LINGER_MS_MAX = 19;
 
 /** Returns random settings for the producers of a run. @param operations number of records that each producer sends. */
@@ -41,8 +41,8 @@ export function producerKnobs(draws: Draws, operations: number): Knobs {
 }
 
 /**
- * Returns random settings for impatient producers: short delivery timeouts, long retry backoffs and a slow clock. Such a producer often
- * times out between two attempts, which tests whether it reports the outcome of its records correctly.
+ * Returns random producer settings that make records time out between retries: a short delivery timeout, a long retry backoff and a slow
+ * clock. This tests whether the producer reports the correct outcome for those records.
  */
 function hurriedKnobs(draws: Draws, lingerMs: number): Knobs {
   const requestTimeoutMs = atLeastOne(draws.skewed(200, 1_000));
@@ -55,8 +55,8 @@ function hurriedKnobs(draws: Draws, lingerMs: number): Knobs {
 }
 
 /**
- * Returns whether records are compressed. If so, the run does not check that they are durable, because the simulator cannot find them on
- * the disk.
+ * Returns whether the producers compress their records. The simulator cannot find compressed records on disk, so it skips their durability
+ * check.
  */
 export const isCompressed = (context: WorkloadContext): boolean => COMPRESSION_TYPES[knob(context, "compression")] !== "none";
 
@@ -70,14 +70,14 @@ function drawGuarantees(client: Client): Pick<ProducerOptions, "acks" | "idempot
 
 /**
  * Runs producers until each has sent all its records.
- * @param clients how many producers run, and how many records each of them sends. Default: the numbers in the plan of the run.
+ * @param clients the number of producers and of records per producer. Defaults to the values in `context.plan`.
  */
 export function produceAll(
   context: WorkloadContext,
   { topic, partitions, isKept = true }: {
     readonly topic: string;
     readonly partitions: number;
-    /** True if the topic never deletes records. Only then does the run check that acknowledged records are on disk. */
+    /** Whether the topic retains all its records. If true, the simulator verifies that every acknowledged record is on disk. */
     readonly isKept?: boolean;
   },
   clients: ClientCounts = {},
@@ -98,7 +98,10 @@ export class RecordingProducer {
   readonly #isAcknowledged: boolean;
   readonly #checksDurability: boolean;
 
-  /** @param isKept true if the topic never deletes records. Only then does the run check that acknowledged records are on disk. */
+  /**
+   * Opens a producer for the client.
+   * @param isKept whether the topic retains all its records. If true, the simulator verifies that acknowledged records are on disk.
+   */
   constructor(client: Client, isKept = true) {
     const { context } = client;
     const { clockRate } = context.plan.knobs;

@@ -1,6 +1,6 @@
 /**
- * Wraps the connection pool of a client, and adds its requests and their outcomes to the history. Retries are recorded separately, because
- * a retry may succeed while the first request is still on its way.
+ * Wraps a client's connection pool, so that requests and their outcomes are added to the history. Each retry gets its own entry, because
+ * the original request may still reach the broker later.
  */
 import { type Cluster, KafkaError } from "../../client/mod.ts";
 import {
@@ -23,10 +23,7 @@ import type { Client } from "./client.ts";
 
 /** Adds one request to the history when its outcome is known. Either `replied` or `failed` is called, and only once. */
 export interface RequestRecorder<Reply> {
-  /**
-   * If set, this request is sent instead of the original. It is a copy with a unique text added, which the simulator later looks for on
-   * disk.
-   */
+  /** Request to send instead of the original, if any. It contains an extra unique string that the simulator can search for on disk. */
   readonly request?: unknown;
   replied(reply: Reply): void;
   failed(outcome: RequestOutcome): void;
@@ -35,7 +32,7 @@ export interface RequestRecorder<Reply> {
 /** Functions that create the `RequestRecorder` of a request, by Kafka API key. Requests of all other APIs are not added to the history. */
 type Recorders = ReadonlyMap<number, (client: Client, request: never) => RequestRecorder<never>>;
 
-/** An offset commit is checked for durability only if it completes within this time. After that, compaction may have removed its record. */
+/** Offset commits that take longer than this are not checked for durability, because compaction may already have removed their records. */
 const NOT_COMPACTED_MS = 100;
 
 /** After these errors, it is unknown whether the broker has executed the request. */
@@ -111,7 +108,7 @@ function groupHeartbeat(client: Client, request: Draft<typeof ConsumerGroupHeart
   };
 }
 
-/** Returns the partitions in an assignment. The bytes are empty if the group leader has not assigned anything to the member. */
+/** Decodes a member's assignment into a list of `topic-partition` strings. Empty bytes mean that no partitions are assigned. */
 function partitionsIn(assignment: Uint8Array): readonly string[] {
   if (assignment.length === 0) return [];
   const reader = new Reader(assignment);
@@ -121,8 +118,8 @@ function partitionsIn(assignment: Uint8Array): readonly string[] {
 }
 
 /**
- * Adds a unique text to the metadata of each committed offset. When the broker acknowledges the commit, the simulator must find this text
- * on the disk.
+ * Returns the recorder for an OffsetCommit request. It tags each offset with a unique metadata string, so that the simulator can verify
+ * that acknowledged commits are on disk.
  */
 function offsetCommit(client: Client, request: Draft<typeof OffsetCommit.request>) {
   const { groupId: group, memberId: member, generationIdOrMemberEpoch: generation = -1 } = request;

@@ -9,13 +9,16 @@ export class RecordedTransaction {
   readonly #completions: ((outcome: RequestOutcome) => void)[] = [];
   #isCommitRequested = false;
 
-  /** @param name unique in the run. */
+  /** @param name identifies the transaction in the history. Must be unique within the simulation run. */
   constructor(client: Client, name: string) {
     this.#client = client;
     this.#name = name;
   }
 
-  /** Adds a record to the transaction. @returns the unique text for its value (marker), and a function that sets its offset in the log. */
+  /**
+   * Adds a record to the transaction.
+   * @returns `marker`, a unique string to put in the record's value, and `setOffset`, to call when the record's offset is known.
+   */
   addRecord(topic: string, partition: number): { readonly marker: string; setOffset(offset: number): void } {
     const marker = this.#client.context.nextMarker();
     let known = -1;
@@ -37,7 +40,7 @@ export class RecordedTransaction {
     this.#isCommitRequested = true;
   }
 
-  /** Adds the transaction to the history. Reports a violation if it is committed but not on disk. */
+  /** Adds the transaction's outcome to the history. Reports a violation if the transaction committed but its data is not on disk. */
   end(outcome: RequestOutcome): void {
     if (outcome === "ok") { for (const marker of this.#markers) this.#client.expectDurable(marker, "committed"); }
     for (const complete of this.#completions) complete(outcome);

@@ -1,6 +1,6 @@
 /**
- * Deletes the oldest records of a topic while clients write and read it, with DeleteRecords requests and with retention limits. Records
- * below a confirmed log start must be gone, and all later records must remain.
+ * Workload that deletes a topic's oldest records while clients produce and consume. It uses both DeleteRecords and retention limits. Once
+ * the broker has reported a log start offset, all earlier records must be gone and all later records must remain.
  */
 import { KafkaError, openAdmin, openCluster } from "../../client/mod.ts";
 import { namedOracles, RECORD_ORACLES } from "../oracles/mod.ts";
@@ -17,7 +17,7 @@ import type { Workload, WorkloadContext } from "./types.ts";
 
 const KIND = "retention";
 const TOPIC = "retention";
-/** Share of deletions after which the client reads around the new log start. */
+/** Probability that the client verifies a deletion by fetching at, or just before, the new log start offset. */
 const CHECK_CHANCE = 0.5;
 
 export const retention: Workload = {

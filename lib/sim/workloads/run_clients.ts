@@ -1,28 +1,28 @@
 /**
- * Runs the clients of a workload in parallel. Each client has a number of operations. If its process is killed, the next process continues
- * with the remaining ones.
+ * Runs the clients of a workload in parallel. Each client performs a fixed number of operations. A client that is killed restarts and
+ * performs its remaining operations.
  */
 import { type Client, type Restarts, runClient } from "./client.ts";
 import { restartsOf } from "./knobs.ts";
 import type { WorkloadContext } from "./types.ts";
 
-/** Number of operations that a client has yet to start. If the client restarts, the next process continues with the same object. */
+/** Counts the operations that a client has not started yet. The count survives restarts of the client. */
 export interface Budget {
   left: number;
 }
 
 export interface ClientCounts {
-  /** Default: the number of clients in the plan of the run. */
+  /** Number of clients. Defaults to `context.plan.clients`. */
   readonly clients?: number;
-  /** Number of operations for each client. Default: the number in the plan of the run. */
+  /** Number of operations per client. Defaults to `context.plan.operations`. */
   readonly operations?: number;
-  /** How often the clients are killed and restarted. Default: the values in the plan of the run. */
+  /** How often the clients are killed and restarted. Defaults to the workload's settings in `context.plan`. */
   readonly restarts?: Restarts;
 }
 
 /**
- * Runs clients with the names `name0`, `name1`, and so on. The random numbers of a client depend on its name, so a renamed client would
- * change the runs of saved scripts.
+ * Runs `body` in several parallel clients, named `<name>0`, `<name>1`, and so on. A client's name seeds its random numbers, so changing
+ * `name` changes how saved simulation runs replay.
  */
 export async function runClients(
   context: WorkloadContext,

@@ -15,18 +15,21 @@ import { valueOf } from "./values.ts";
 /** Last version of Produce that identifies topics by name. */
 const BY_NAME_MAX = 12;
 /**
- * Size of the send window in batches, counted from the oldest unacknowledged batch. The broker remembers only a producer's last five
- * batches, so with a larger window it could not return the offset of a retried batch.
+ * Maximum number of batches from the oldest unacknowledged batch to the newest one. Matches the broker's duplicate detection, which
+ * remembers the offsets of each producer's last five batches.
  */
 const PENDING_BATCHES_MAX = 5;
-/** Number of recently acknowledged batches that the producer may resend. This deliberately exceeds the five that the broker remembers. */
+/**
+ * Number of acknowledged batches that the producer keeps for resending. Deliberately more than the five that the broker keeps for duplicate
+ * detection.
+ */
 const REPEATABLE_MAX = 8;
 /** Maximum number of open connections, including old ones with requests in transit. */
 const CONNECTIONS_MAX = 3;
 
 /**
- * How far record timestamps are backdated, so that the broker still accepts them after its clock jumps back. Must be less than a day, or
- * the broker would expire the producer's state.
+ * Amount by which record timestamps are set in the past, so that they stay valid if the broker's clock jumps back. Must be less than a day,
+ * or the broker would expire the producer's state.
  */
 const RECORD_AGE_MS = 12 * 3_600_000;
 
@@ -203,7 +206,7 @@ export class SequenceProducer {
     return (outcome, offset) => complete((invocation) => ({ ...invocation, ...event, client, outcome, offset }));
   }
 
-  /** True if the broker must reject a batch with an older epoch: the epoch was bumped, and a batch of the new epoch was acknowledged. */
+  /** Whether the broker has acknowledged a batch since the last epoch bump. From then on, it must reject batches with an older epoch. */
   get #canUseOldEpoch(): boolean {
     return this.#epoch > this.#firstEpoch && this.#acknowledged.length > 0;
   }
@@ -229,7 +232,7 @@ export class SequenceProducer {
     if (this.#acknowledged.length > 0) this.#send(draws.pick(this.#acknowledged.slice(-REPEATABLE_MAX)));
   }
 
-  /** Sends a batch that skips some sequence numbers. The broker must reject it, because no pending request contains the missing numbers. */
+  /** Sends a batch that leaves a gap in the sequence numbers. Reports a violation if the broker accepts the batch. */
   async #leaveGap(): Promise<void> {
     const { draws, context } = this.#client;
     const batch = this.#batchAt(this.#sequence + 1 + draws.below(4));

@@ -1,6 +1,6 @@
 /**
- * Several idempotent producers write to the same partitions. They repeat and skip batches in ways that test how the broker detects
- * duplicates (`SequenceProducer`).
+ * Workload that tests the broker's duplicate detection. Several idempotent producers write to the same partitions, and deliberately resend
+ * batches and skip sequence numbers. See `SequenceProducer`.
  */
 import { namedOracles, RECORD_ORACLES } from "../oracles/mod.ts";
 import { runClient } from "./client.ts";

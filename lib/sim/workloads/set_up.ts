@@ -3,7 +3,7 @@ import { openAdmin, type TopicPartition } from "../../client/mod.ts";
 import type { Client } from "./client.ts";
 import { patientOptions } from "./knobs.ts";
 
-/** Pause between attempts to create a topic while the nodes of a new cluster register. */
+/** Delay before topic creation is retried if too few brokers have registered yet. */
 const REGISTRATION_MS = 100;
 
 export const partitionsOf = (topic: string, count: number): readonly TopicPartition[] =>

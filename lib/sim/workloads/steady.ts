@@ -1,6 +1,6 @@
 /**
- * One producer for each partition sends records at a steady rate, and a member of a consumer group reads them. Neither may wait for long:
- * the cluster must continue while one of its nodes has failed.
+ * Workload that checks that the cluster stays available while one node is down. One producer per partition sends records at a steady rate,
+ * and a consumer reads them. Every record must be acknowledged and consumed within a time limit.
  */
 import { openConsumer } from "../../client/mod.ts";
 import { COMPRESSION_TYPES } from "../../protocol/mod.ts";
@@ -20,11 +20,11 @@ const GROUP = "steady-readers";
 const PARTITIONS = 3;
 /** Time for which the producers send records. */
 export const STEADY_MS = 45_000;
-/** Request timeout of the clients. It is their only way to detect a frozen node. */
+/** Request timeout of the clients. Clients detect a frozen node only through this timeout. */
 const REQUEST_TIMEOUT_MS = 2_000;
 /**
- * Time limit for a record to be acknowledged, and again for the consumer to read it after that. Covers two request timeouts, because after
- * the first one the client may send its metadata request to the same frozen node.
+ * Time limit for acknowledging a record. The same limit then applies to consuming the record. It allows for two request timeouts on a
+ * frozen node: one for the original request, and one for the metadata refresh that follows.
  */
 export const WAIT_MS_MAX = 5_000;
 

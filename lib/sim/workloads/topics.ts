@@ -1,6 +1,7 @@
 /**
- * Several administrators create, delete, enlarge and change the same few topics concurrently, while other clients write, read and commit
- * offsets. All clients must see confirmed changes. Records and committed offsets of a deleted topic must not return.
+ * Workload in which several admin clients concurrently create, delete, expand and reconfigure a few topics. Meanwhile, other clients
+ * produce, consume and commit offsets. Every acknowledged change must be visible to all clients. A deleted topic's records and committed
+ * offsets must never reappear.
  */
 import { type AdminApi, type Cluster, KafkaError, openAdmin, openCluster } from "../../client/mod.ts";
 import { namedOracles } from "../oracles/mod.ts";
@@ -21,7 +22,7 @@ const RECORDERS = new Map([...ADMIN_RECORDERS, ...GROUP_RECORDERS]);
 const PARTITIONS_MAX = 4;
 const GROUP = "topics";
 const COMMITTED_MAX = 1_000;
-/** Pause after the last client has ended. Its last requests may still be on their way and change topics. */
+/** Time to wait after all clients have finished, so that requests still in flight can take effect. */
 const SETTLED_AFTER_MS = 3_000;
 
 const nameOf = (at: number): string => `topic${at}`;
@@ -143,7 +144,7 @@ async function kafkaOperation(client: Client, admin: AdminApi, cluster: Cluster,
   }
 }
 
-/** Does the same as `kafkaOperation`, but through the HTTP API. If this API does not have the chosen operation, reads the topic instead. */
+/** Performs one random operation on the topic through the HTTP API. For "describe" and "read", it requests the topic's details. */
 async function httpOperation(client: Client, http: HttpAdmin, topic: string): Promise<void> {
   const { draws } = client;
   const partition = draws.below(PARTITIONS_MAX);

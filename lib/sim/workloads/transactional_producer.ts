@@ -13,16 +13,16 @@ import { RecordedTransaction } from "./recorded_transaction.ts";
 import type { Budget } from "./run_clients.ts";
 import { valueOf } from "./values.ts";
 
-/** Last version of Produce in which the producer keeps its epoch after a transaction (KIP-890). */
+/** Last Produce version of the older transaction protocol, which does not bump the producer epoch after each transaction (KIP-890). */
 const OLD_EPOCH_MAX = 11;
 /** Last version of Produce that identifies topics by name. */
 const BY_NAME_MAX = 12;
 /**
- * Maximum number of batches per partition in one transaction. It stays below the five batches that the broker remembers per producer, so
- * that every retry is recognized as a duplicate.
+ * Maximum number of batches per partition in one transaction. Must stay below five, because the broker detects duplicates only among a
+ * producer's last five batches.
  */
 const BATCHES_MAX = 4;
-/** How far record timestamps are backdated, so that the broker still accepts them after its clock jumps back. */
+/** Amount by which record timestamps are set in the past, so that they stay valid if the broker's clock jumps back. */
 const RECORD_AGE_MS = 12 * 3_600_000;
 
 interface Batch {
@@ -211,8 +211,8 @@ export class TransactionalProducer {
 }
 
 /**
- * Returns whether the transaction can continue after this Produce error code. OUT_OF_ORDER_SEQUENCE_NUMBER qualifies: it means that an
- * earlier batch has failed, and both batches are sent again.
+ * Returns whether the transaction can continue after this Produce error code. OUT_OF_ORDER_SEQUENCE_NUMBER only means that an earlier batch
+ * failed, so the producer can recover by resending both batches.
  */
 const isRetriable = (error: KafkaErrorName): boolean =>
   error === "NONE" || error === "DUPLICATE_SEQUENCE_NUMBER" || error === "OUT_OF_ORDER_SEQUENCE_NUMBER" ||

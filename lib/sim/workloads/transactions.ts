@@ -113,7 +113,9 @@ export const transactions: Workload = {
 /** Returns the transactional id of a producer, which is also the name of its group. */
 const idOf = (context: WorkloadContext, index: number): string => `transfers${Math.floor(index / knob(context, "instances"))}`;
 
-/** Reads the committed offsets of all groups. Retries as long as an open transaction has pending offsets for the group. */
+/**
+ * Reads the committed offsets of all groups. If an open transaction has pending offsets for a group, retries until the transaction ends.
+ */
 async function readOffsets(client: Client): Promise<void> {
   const { context, io } = client;
   const cluster = recordedCluster(client, openCluster(io, patientOptions(context)));

@@ -4,15 +4,15 @@ const text = new TextDecoder();
 const MARKER_CHARS = 9;
 const FILLER = "abcdefghijklmnopqrstuvwxyz";
 
-/** Returns a value with about `length` characters, at least the whole marker. */
+/** Returns a record value: the unique string `marker`, padded to about `length` characters. The marker is never truncated. */
 export function valueOf(marker: string, length: number): string {
   const size = Math.max(0, Math.floor(length) - marker.length);
   return marker + fillerOf(marker, size);
 }
 
 /**
- * Returns the marker at the start of a record value. For a corrupt value, returns the whole text, which the checks then report as a record
- * that no client wrote.
+ * Returns the unique string (marker) at the start of a record value. If the value is corrupt, returns all of it, so that the record is
+ * reported as one that no client wrote.
  */
 export function markerIn(value: Uint8Array | null): string {
   if (value === null) return "";

@@ -23,11 +23,11 @@ import { FETCH_BY_NAME_MAX, fetchRequest, PRODUCE_BY_NAME_MAX, produceOutcome, p
 import { valueOf } from "./values.ts";
 import { WireConnection } from "./wire.ts";
 
-/** Timeout of the waiting requests. */
+/** Timeout of the Fetch, Produce and JoinGroup requests under test. */
 const REQUEST_TIMEOUT_MS = 70_000;
 /**
- * Time limit for the response to a waiting request, once its condition is met (for example, a record has arrived). Far below the request
- * timeout, but long enough for slow disks and networks.
+ * Time within which the broker must answer a delayed request once it can complete, for example a Fetch after a record arrives. Much shorter
+ * than the request timeout, but long enough for slow disks and networks.
  */
 const RESPONSE_MS_MAX = 20_000;
 const CONNECT_TIMEOUT_MS = 10_000;
@@ -41,12 +41,14 @@ const MEMBERS = 3;
 /** The shortest session timeout that brokers accept. */
 const SESSION_MS = 6_000;
 const POLL_MS = 2_000;
-/** Number of attempts before a check is skipped. All attempts can fail if a very short idle timeout closes the connections too early. */
+/**
+ * Maximum number of attempts per check. If all fail, for example because the broker closes idle connections early, the check is skipped.
+ */
 const ATTEMPTS_MAX = 5;
-/** Pause between two new connections, because the broker may limit their number per second. */
+/** Delay between opening connections, to stay below the broker's connection rate limit. */
 const BETWEEN_CONNECTIONS_MS = 400;
 
-/** Runs all checks. @param group prefix of groups that no other client uses. */
+/** Checks that the broker answers delayed requests promptly. @param group prefix for group ids. No other client may use it. */
 export async function checkWakeups(client: Client, topic: string, group: string): Promise<void> {
   const partitions = knob(client.context, "partitions");
   await tryRepeatedly(client, (connect) => checkFetch(client, connect, topic, client.draws.below(partitions)));
@@ -63,8 +65,8 @@ async function tryRepeatedly(client: Client, attempt: (connect: Connect, at: num
 type Connect = () => Promise<WireConnection | null>;
 
 /**
- * Runs `use`, then closes all connections that it opened through `connect`.
- * @returns the result of `use`. If that is false, waits briefly before returning, because the caller will retry.
+ * Runs `use` and returns its result. Afterwards, closes all connections that `use` opened. If the result is false, also pauses briefly as a
+ * backoff before the caller retries.
  */
 async function withConnections(client: Client, use: (connect: Connect) => Promise<boolean>): Promise<boolean> {
   const [host, port] = client.context.bootstrap[0]!.split(":");
@@ -184,8 +186,8 @@ async function hasCoordinator(client: Client, connection: WireConnection, groupI
 
 /**
  * Sends a JoinGroup request and waits for the response.
- * @param expected `together` is the expected number of members, and `after` is the group's previous generation.
- * @returns null if the request failed, or if members are missing because their requests were delayed.
+ * @param expected the group must have `together` members, and a generation greater than `after`.
+ * @returns null if the request failed or the response does not match `expected`.
  */
 async function join(
   connection: WireConnection,

@@ -1,6 +1,8 @@
 /**
- * A binary heap of timers, ordered by deadline. Each timer stores its heap index, so cancelling removes it at once. Postponing is lazy,
- * because almost every heartbeat postpones a timer: the timer moves in the heap only when its old deadline has passed.
+ * A binary heap of timers, ordered by deadline. Each timer stores its heap index, so that it can be cancelled without a search.
+ *
+ * Almost every heartbeat postpones a timer, so postponing must be cheap. It only updates the timer's deadline. The timer is moved to its
+ * new place in the heap later, when the old deadline is reached.
  */
 
 /** A timer. It belongs to at most one queue. */
@@ -8,7 +10,7 @@ export interface Expiry<Target> {
   readonly target: Target;
   /** Monotonic ms at which the timer expires. Only valid while the timer is scheduled. */
   at: number;
-  /** Time by which the heap is sorted. May be earlier than the deadline `at`, because postponing a timer does not reorder the heap at once. */
+  /** The timer's sort key in the heap. Normally equals the deadline `at`, but postponing the timer leaves this key at the old deadline. */
   orderedAt: number;
   /** Position in the heap, or -1 if the timer is not scheduled. Only the queue changes it. */
   index: number;

@@ -27,8 +27,10 @@ export class ClassicGroup {
   protocolName: string | null = null;
   leader: string | null = null;
   /**
-   * State of the wait for more members in a new group (`group.initial.rebalance.delay.ms`), or null if the group is not waiting. `delayMs`
-   * is the length of the current wait. If members join meanwhile, the wait is extended, by at most `remainingMs` in total.
+   * The running initial rebalance delay (`group.initial.rebalance.delay.ms`), or null if there is none.
+   * - `delayMs`: length of the current delay.
+   * - `remainingMs`: total time by which the delay can still be extended.
+   * - `memberAdded`: whether a member joined during the current delay, which extends it.
    */
   initialDelay: { readonly delayMs: number; readonly remainingMs: number; memberAdded: boolean } | null = null;
   readonly #members = new Map<string, Member>();
@@ -77,7 +79,7 @@ export class ClassicGroup {
     return group;
   }
 
-  /** Replays the removal of a member while the log is loaded. Marks the group as rebalancing, so that it rebalances after loading. */
+  /** Applies a member's tombstone during log replay. Removes the member, and makes the group rebalance once loading is complete. */
   replayRemoval(memberId: string): void {
     if (!this.#members.has(memberId)) return;
     this.remove(memberId);

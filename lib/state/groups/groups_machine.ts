@@ -254,7 +254,7 @@ export class GroupsMachine {
 
   /**
    * Applies a transaction's offsets on commit, or discards them on abort.
-   * @param nowWallMs timestamp for any group that these offsets create. Null during loading: the offset's commit time is used instead.
+   * @param nowWallMs creation time for the group if it does not exist yet. If null (during replay), the offset's commit time is used.
    */
   #endTransaction(producerId: number, isCommit: boolean, nowWallMs: number | null): void {
     for (const { record, order } of this.#state.transactional.end(producerId)) {
@@ -276,7 +276,7 @@ export class GroupsMachine {
 
 type OffsetRecord = Extract<GroupRecord, { kind: "offset" }>;
 
-/** Returns the state for clients. A group that is being deleted counts as empty, because the group still exists if the deletion fails. */
+/** Returns the group state to report to clients. `Dead` (being deleted) is reported as `Empty`, because the deletion may still fail. */
 function shownState<State extends string>({ state }: { readonly state: State | "Dead" | "Empty" }): State | "Empty" {
   return state === "Dead" ? "Empty" : state;
 }

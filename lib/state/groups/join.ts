@@ -52,9 +52,9 @@ export function join(context: StepContext, command: JoinCommand): void {
 }
 
 /**
- * Returns whether `group.max.size` allows the member to join. What counts towards the limit depends on the group's state:
+ * Returns whether the member can join without exceeding `group.max.size`. What counts towards the limit depends on the group's state:
  * - Empty: member ids that were issued but not used yet.
- * - PreparingRebalance: members that have already rejoined. An oversized group thus shrinks after the limit is lowered.
+ * - PreparingRebalance: only members that have already rejoined, so that a rebalance shrinks a group that is over the limit.
  * - Other states: all members.
  */
 function canAccept(group: ClassicGroup, command: JoinCommand, maxSize: number): boolean {

@@ -97,10 +97,10 @@ export class OffsetTable {
   }
 
   /**
-   * Applies a durable record, unless a later record in the log has already set this partition's offset. That can happen because
-   * transactional offsets are applied only when their transaction commits.
-   * @param order position of the record among all records of the log.
-   * @param wasPending False for records that are read from the log at startup: `pending` was not called for them.
+   * Sets a partition's offset from a durable record, unless the current offset came from a later record. Records can arrive out of log
+   * order, because transactional offsets are applied only when their transaction commits.
+   * @param order position of the record in the log.
+   * @param wasPending whether `pending` was called for this record. False during replay at startup.
    */
   applied({ groupId, topic, partition, value }: OffsetRecord, order: number, wasPending: boolean): void {
     const entry = this.#entry(groupId, topic, partition);

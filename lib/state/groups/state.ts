@@ -48,9 +48,9 @@ export class StepContext {
   readonly now: Now;
   readonly records: GroupRecord[] = [];
   readonly callbacks: AppendCallback[] = [];
-  /** Producer of the transaction in which this step commits offsets. Null for commits without a transaction. */
+  /** The transactional producer, if the records to append are part of a transaction. Otherwise null. */
   producer: ProducerIdentity | null = null;
-  /** Marker that this step appends instead of records. */
+  /** Commit or abort marker to append instead of records, or null. */
   marker: TransactionMarker | null = null;
   readonly replies: { readonly requestId: RequestId; readonly reply: Reply }[] = [];
 

@@ -37,7 +37,7 @@ export class TransactionalOffsets {
     return offsets;
   }
 
-  /** Removes and returns the offsets that open transactions hold for a group's partition. Called when the group or offset is deleted. */
+  /** Removes a group's offset for one partition from all open transactions. Returns the removed offsets. */
   delete(partition: OffsetRecord): readonly UndecidedOffset[] {
     const key = keyOf(partition);
     const deleted: UndecidedOffset[] = [];

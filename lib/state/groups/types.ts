@@ -42,7 +42,7 @@ export interface Now {
   readonly wall: number;
 }
 
-/** Matches a reply to its request. Needed because the state machine may return the reply in a later step. */
+/** Identifies a request, so that a reply can be matched to it even if a later call to the state machine returns that reply. */
 export type RequestId = number;
 
 export interface MemberProtocol {
@@ -328,8 +328,8 @@ export interface GroupAppend {
 /** Output of a step. The caller must handle the fields in the order in which they are declared. */
 export interface Effects {
   /**
-   * Records to append, or null. When they are durable, call `appended` with `append.token`, the sequence number of this append. Appends
-   * must be reported in sequence.
+   * Records that the caller must append, or null. When they are durable, the caller must call `appended(append.token, …)`. These calls must
+   * be made in the order of the appends.
    */
   readonly append: GroupAppend | null;
   readonly replies: readonly { readonly requestId: RequestId; readonly reply: Reply }[];

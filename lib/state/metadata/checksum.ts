@@ -1,4 +1,4 @@
-/** A checksum of the whole metadata, with which the nodes of a cluster notice that their states differ. */
+/** Computes a checksum of all metadata. Nodes compare their checksums to detect diverging state. */
 import type { BrokerImage, ConfigResourceType, TopicImage } from "./image.ts";
 import { byKey } from "./records.ts";
 import type { MetadataState } from "./state.ts";

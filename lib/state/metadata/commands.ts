@@ -66,7 +66,7 @@ export interface BrokerToRegister {
 export interface BrokerInstance {
   readonly id: NodeId;
   readonly brokerEpoch: number;
-  /** If true, the broker is fenced only if all partitions can accept writes without it. Set when the broker's disk is full. */
+  /** If true, the broker is not fenced if a partition needs it to reach `min.insync.replicas`. Set when the broker's disk is full. */
   readonly unlessNeeded?: boolean;
 }
 
@@ -74,7 +74,7 @@ export interface BrokerInstance {
 export interface InSyncChange {
   readonly topicId: Uuid;
   readonly partition: number;
-  /** Epochs that the leader knows. The change is refused if they are outdated. */
+  /** The leader's view of the leader epoch and (below) the partition epoch. The change is rejected if either is stale. */
   readonly leaderEpoch: number;
   readonly partitionEpoch: number;
   readonly isr: readonly NodeId[];
@@ -97,9 +97,10 @@ export type MetadataCommand =
   | { readonly kind: "unfenceBroker"; readonly broker: BrokerInstance }
   | { readonly kind: "changeInSync"; readonly leader: NodeId; readonly changes: readonly InSyncChange[] }
   /**
-   * Elects leaders for `partitions`; null selects all partitions that need an election. Normally elects the preferred replica. With
-   * `isUnclean`, a leaderless partition gets any available replica, which may lose records.
-   * @param isRetry whether an earlier attempt may have succeeded. If so, an unneeded election counts as a success.
+   * Elects the preferred replica as the leader of each partition.
+   * @param partitions null selects all partitions that need an election.
+   * @param isUnclean if true, instead elects any available replica for each leaderless partition. This can lose records.
+   * @param isRetry whether an earlier attempt may have succeeded. If true, ELECTION_NOT_NEEDED is reported as success.
    */
   | {
     readonly kind: "electLeaders";
@@ -110,7 +111,7 @@ export type MetadataCommand =
   | { readonly kind: "createTopics"; readonly topics: readonly TopicToCreate[] }
   /** Deletes topics. `isRetry` means that an earlier attempt may have succeeded, so a missing topic counts as a success. */
   | { readonly kind: "deleteTopics"; readonly topics: readonly TopicKey[]; readonly isRetry?: boolean }
-  /** Adds partitions. `isRetry` means that an earlier attempt may have succeeded, so existing partitions count as a success. */
+  /** Adds partitions to topics. With `isRetry`, a topic that already has the requested partition count is reported as a success. */
   | { readonly kind: "createPartitions"; readonly requests: readonly PartitionsToAdd[]; readonly isRetry?: boolean }
   | { readonly kind: "changeConfigs"; readonly changes: readonly ConfigsToChange[] }
   | { readonly kind: "reserveProducerIds"; readonly count: number }

@@ -12,8 +12,8 @@ import type { MetadataState } from "./state.ts";
 /**
  * Registers a starting broker under a new epoch, so that late requests from its previous process can be rejected.
  *
- * If the broker is still a leader, another replica takes over where possible, because the restart may have lost unsynced records. Committed
- * records survive a restart, so the broker is removed from the ISR only if its data directory has changed.
+ * A restart may lose unsynced records, so the broker hands over leadership of its partitions where possible. A restart never loses
+ * committed records, so the broker stays in the ISRs. The exception is a broker with a new data directory, which has lost all its data.
  */
 export function registerBroker(
   state: MetadataState,
@@ -89,9 +89,10 @@ export function changePartitions(
 }
 
 /**
- * Returns records that clear the eligible leader replicas (ELR) of the selected topics. Called when `min.insync.replicas` changes: with a
- * lower value, the leader can commit records that the eligible replicas lack. A partition with an empty ISR keeps its ELR, because it
- * cannot commit anything.
+ * Returns records that clear the eligible leader replicas (ELR) of the selected topics. Called when `min.insync.replicas` changes.
+ *
+ * After the setting is lowered, a leader may commit records that the ELR members lack, so they are no longer safe to elect. Partitions with
+ * an empty ISR cannot commit anything, so they keep their ELR.
  */
 export function withoutEligible(state: MetadataState, isConcerned: (topic: TopicImage) => boolean): MetadataRecord[] {
   return changePartitions(state, (partition, topic) => {

@@ -12,7 +12,10 @@ import type { MetadataState } from "./state.ts";
 type ChangeInSync = Extract<MetadataCommand, { readonly kind: "changeInSync" }>;
 type ElectLeaders = Extract<MetadataCommand, { readonly kind: "electLeaders" }>;
 
-/** Collects changed partitions in one record per topic. Applying a record copies all partitions of its topic, so many records would be slow. */
+/**
+ * Groups partition changes into one metadata record per topic. One record per partition would be slow, because applying a record copies the
+ * topic's whole partition list.
+ */
 class ChangedPartitions {
   readonly #byTopic = new Map<Uuid, PartitionImage[]>();
 

@@ -1,4 +1,4 @@
-/** Collects the changes of replayed records. */
+/** Tracks what changes in the metadata as records are replayed. */
 import type { Uuid } from "../../protocol/ids.ts";
 import type { ConfigResourceType, MetadataDelta, MetadataImage, TopicImage } from "./image.ts";
 

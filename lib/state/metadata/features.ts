@@ -9,7 +9,7 @@ export const FEATURE_LEVELS: ReadonlyMap<string, number> = new Map([
   ["transaction.version", 2],
 ]);
 
-/** Returns the level of each feature in the cluster. A feature has its largest level until an administrator changes it. */
+/** Returns the cluster's level of each feature. A feature that was never set defaults to its highest supported level. */
 export function featureLevels(image: Pick<MetadataImage, "features">): ReadonlyMap<string, number> {
   return new Map(Array.from(FEATURE_LEVELS.keys(), (name) => [name, featureLevel(image, name)]));
 }

@@ -3,9 +3,11 @@ import type { NodeId } from "../../protocol/ids.ts";
 import type { MetadataImage } from "./image.ts";
 
 /**
- * Returns whether all partitions on the broker would still have enough in-sync replicas to accept writes without it. If not, a broker with
- * a full disk stays unfenced: fencing would not restore writes, and the broker can still serve reads and deletions.
- * @param minInSync returns `min.insync.replicas` for the settings of a topic.
+ * Returns whether every partition on broker `id` has enough other in-sync replicas to accept writes.
+ *
+ * A broker with a full disk is fenced only if this is true. Otherwise fencing would not restore writes, and would also stop the broker from
+ * serving reads and deletions.
+ * @param minInSync returns a topic's `min.insync.replicas`, given its configs.
  */
 export function canBeSpared(
   { topics }: MetadataImage,

@@ -59,9 +59,9 @@ export interface MetadataImage {
   topicById(topicId: Uuid): TopicImage | null;
   /** Ids of deleted topics. A broker deletes a local log only if its topic is listed here, not merely because the topic is unknown. */
   readonly deletedTopics: ReadonlySet<Uuid>;
-  /** Returns the overrides of a broker, a group or client metrics. For topics, use `TopicImage.configs`. */
+  /** Returns the config overrides of a broker, group or client metrics resource. For topics, use `TopicImage.configs`. */
   configs(type: ConfigResourceType, name: string): ReadonlyMap<string, string>;
-  /** Returns the names of all resources of a type that have overrides. */
+  /** Returns the names of the resources of this type that have at least one config override. */
   configured(type: ConfigResourceType): readonly string[];
   readonly features: ReadonlyMap<string, number>;
   readonly partitionCount: number;

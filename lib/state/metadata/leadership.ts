@@ -21,8 +21,8 @@ export function withInSync(partition: PartitionImage, isr: readonly NodeId[], mi
 }
 
 /**
- * Handles a replica that has lost its data: removes it from the ISR and from the eligible leader replicas, so that it cannot be elected.
- * Always bumps the partition epoch, so that a pending request from the leader cannot add the replica back to the ISR.
+ * Removes a replica that has lost its data from the ISR and the eligible leader replicas, so that it cannot be elected. Always bumps the
+ * partition epoch, so that an ISR change still in flight from the leader cannot add the replica back.
  */
 export function forgetReplica(partition: PartitionImage, id: NodeId, minInSync: number): PartitionImage {
   const { replicas, isr, elr, partitionEpoch } = partition;
@@ -66,8 +66,9 @@ function withLeader(partition: PartitionImage, leader: number): PartitionImage {
 }
 
 /**
- * Returns the eligible leader replicas (ELR) for a new ISR. While the ISR is below `min.insync.replicas`, nothing can be committed, so
- * replicas that leave the ISR still have all committed records and are eligible. With a large enough ISR, the result is empty.
+ * Returns the eligible leader replicas (ELR) after the ISR changes to `isr`. The result is empty if `isr` meets `min.insync.replicas`.
+ *
+ * A smaller ISR cannot commit records. Replicas that leave it therefore still have all committed records, and are safe to elect.
  */
 function eligible({ replicas, isr: before, elr }: PartitionImage, isr: readonly NodeId[], minInSync: number): readonly NodeId[] {
   if (isr.length >= Math.min(minInSync, replicas.length)) return [];

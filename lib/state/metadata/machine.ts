@@ -55,7 +55,7 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
   }
 }
 
-/** Creates the cluster id once. Later commands return the existing one. */
+/** Sets the cluster id and the initial feature levels. If the cluster already has an id, changes nothing and replies with that id. */
 function createCluster(state: MetadataState, { clusterId, features }: CommandOf<"createCluster">): DecisionOf<"createCluster"> {
   if (state.clusterId !== ZERO_UUID) return { records: [], reply: state.clusterId };
   const levels = [...features].map(([feature, level]): MetadataRecord => ({ type: "featureSet", feature, level }));

@@ -1,6 +1,6 @@
 /**
- * The records of the metadata log and their encoding. A record contains the result of a change, so that replay needs no rules or settings.
- * Records from a newer version cause a clear error unless they are marked as optional.
+ * The records of the metadata log and their encoding. A record stores the outcome of a command, so replay needs no validation or settings.
+ * Decoding fails on a record written by a newer version, unless that record is marked as optional.
  */
 import {
   decode,
@@ -29,7 +29,7 @@ export type MetadataRecord =
   | { readonly type: "partitionsAdded"; readonly topicId: Uuid; readonly partitions: readonly PartitionImage[] }
   /** The new state of existing partitions: their leaders, replicas and epochs. */
   | { readonly type: "partitionsChanged"; readonly topicId: Uuid; readonly partitions: readonly PartitionImage[] }
-  /** New overrides of a resource. A null value removes an override. */
+  /** Changes the config overrides of a resource, such as a topic or broker. A null value removes the override. */
   | {
     readonly type: "configsChanged";
     readonly resource: ConfigResourceType;
@@ -38,7 +38,7 @@ export type MetadataRecord =
   }
   /** Reserves producer ids. All ids below `next` are reserved. */
   | { readonly type: "producerIdsReserved"; readonly next: ProducerId }
-  /** Sets the level of a feature. Level 0 removes the feature. */
+  /** Sets the level of a feature. Level 0 disables the feature. */
   | { readonly type: "featureSet"; readonly feature: string; readonly level: number }
   /** Requests a checksum of the state from each node. See `controller/state_check.ts`. */
   | { readonly type: "stateCheckRequested" }

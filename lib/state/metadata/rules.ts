@@ -11,11 +11,14 @@ export interface MetadataRules {
   readonly partitionsPerClusterMax: number;
   /** Returns why a value is invalid, or null. Unknown settings are invalid. */
   checkConfig(type: ConfigResourceType, key: string, value: string): string | null;
-  /** Returns why these overrides cannot be used together, or null. */
+  /** Validates a resource's config overrides in combination. Returns an error message if they conflict, or null. */
   checkConfigs(type: ConfigResourceType, overrides: ReadonlyMap<string, string>): string | null;
-  /** Returns the effective `min.insync.replicas` of a topic with these overrides. */
+  /** Returns a topic's effective `min.insync.replicas`, given its config overrides. */
   minInSync(overrides: ReadonlyMap<string, string>): number;
-  /** Returns the default value of a list setting, or null for other settings. The operation "append" adds to this default. */
+  /**
+   * Returns the default value of a list-valued config, or null if the config is not a list. APPEND in IncrementalAlterConfigs starts from
+   * this value if the config is not set.
+   */
   listDefault(type: ConfigResourceType, key: string): string | null;
 }
 

@@ -16,7 +16,7 @@ const partition = {
   elr: tagged(0, 0, array(int32), []),
 } as const;
 
-/** The content of a Raft entry or a snapshot. Readers skip unknown records that are not `required`. */
+/** Schema of a Raft entry or snapshot: a list of records. A reader may skip a record of an unknown type only if `required` is false. */
 export const entrySchema = message({
   name: "MetadataEntry",
   ...stored,

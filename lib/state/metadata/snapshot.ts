@@ -39,7 +39,7 @@ function* records(state: MetadataState): Iterable<MetadataRecord> {
 /** Returns 32 hexadecimal digits that are equal for equal states. */
 export const stateHash = (state: MetadataState): string => snapshotHash(encodeSnapshot(state));
 
-/** Returns the same hash as `stateHash` for an encoded snapshot: FNV-1a in four interleaved lanes. Not a cryptographic hash. */
+/** Returns a 128-bit hash of an encoded snapshot, in hexadecimal. Uses a variant of FNV-1a, which is not cryptographic. */
 export function snapshotHash(bytes: Uint8Array): string {
   const { length } = bytes;
   let [one, two, three, four] = [0x811c9dc5 | 0, 0x01000193, 0x9e3779b9 | 0, 0x85ebca6b | 0];

@@ -21,7 +21,7 @@ export class MetadataState implements MetadataImage {
   #deletedTopics = new Set<Uuid>();
   /** Topic names, keyed by the name with each `.` replaced by `_`. Detects topics whose metric names would collide. */
   #folded = new Map<string, string>();
-  /** Overrides of brokers, groups and client metrics by type and name. Contains no empty maps. */
+  /** Config overrides, keyed by resource type and then by resource name. Excludes topics. Contains no empty maps. */
   #configs = new Map<ConfigResourceType, Map<string, ReadonlyMap<string, string>>>();
   #features = new Map<string, number>();
   #partitionCount = 0;

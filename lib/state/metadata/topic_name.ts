@@ -1,4 +1,4 @@
-/** Kafka's rules for topic names. Names are never used as file names. */
+/** Validates topic names by Kafka's rules. Unlike Kafka, Barnabas never uses topic names as file names. */
 
 const LEGAL = /^[a-zA-Z0-9._-]+$/;
 const LENGTH_MAX = 249;

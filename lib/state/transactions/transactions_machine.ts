@@ -1,12 +1,12 @@
 /**
- * The state machine for the transactional ids of one `__transaction_state` partition. Each method takes a command or the time, and returns
- * the records to append, the replies to send and the markers to write. `coordinator/shard_host.ts` appends the records and calls `appended`
- * when they are durable. Source: KIP-98, KIP-360, KIP-890.
+ * The transaction coordinator's state machine for one `__transaction_state` partition. It does no I/O: its methods return the records to
+ * append, the replies to send and the markers to write. `coordinator/shard_host.ts` carries these out. Source: KIP-98, KIP-360, KIP-890.
  *
- * A command changes the state at once, but replies and markers wait until its records are durable. If this log and the transaction's
- * partitions exist only on this node, markers and AddPartitionsToTxn replies can skip the wait, because the node writes to disk in order.
+ * A command changes the in-memory state at once, but its replies and markers wait until its records are durable.
+ * Exception: if this log and all of the transaction's partitions exist only on this node, their writes reach the disk in order. Markers and
+ * AddPartitionsToTxn replies then do not need to wait.
  *
- * While a transaction is ending, new commands for it are queued. Apache Kafka rejects them with CONCURRENT_TRANSACTIONS.
+ * While a transaction is ending, new commands for it are queued. (Apache Kafka rejects them with CONCURRENT_TRANSACTIONS instead.)
  */
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { Now } from "../groups/types.ts";
@@ -55,13 +55,13 @@ interface Transaction {
    * memory: after a coordinator failover, such a producer gets an error.
    */
   lastProducerEpoch: number;
-  /** Sequence number (`token`) of the latest append that contains a record of this transaction. */
+  /** Sequence number of the latest append that wrote this transaction's state. */
   lastToken: number;
   /** Whether the tombstone is being written. */
   isDeleting: boolean;
   /**
-   * Whether the producer has already tried to commit a transaction that has no records yet. The first attempt gets a retriable error, to
-   * work around a race in the Java producer. Further attempts get INVALID_TXN_STATE.
+   * Whether the producer has already tried to commit this transaction while it was empty. The Java producer sometimes commits before it
+   * sends its records, so the first such attempt gets a retriable error. Later attempts get INVALID_TXN_STATE.
    */
   isCommittedEarly: boolean;
   /** Commands that wait for the end of the transaction. */
@@ -240,7 +240,9 @@ export class TransactionsMachine {
     this.#writeMarkers(context, transaction);
   }
 
-  /** Writes the markers once the commit or abort decision is durable. Does not wait if all partitions are on the same disk as this log. */
+  /**
+   * Writes the transaction markers once the commit or abort decision is durable, or at once if `#isOnSameDisk` guarantees the write order.
+   */
   #writeMarkers(context: StepContext, transaction: Transaction): void {
     const { stored } = transaction;
     const isEarly = this.#isOnSameDisk(stored.partitions);

@@ -11,10 +11,7 @@ const NO_PARTITIONS: TransactionPartitions = new Map();
 
 export interface Transition {
   readonly next: StoredTransaction;
-  /**
-   * Previous epoch that InitProducerId still accepts from the producer, because the producer may not have received the new one. -1 if there
-   * is none.
-   */
+  /** The producer's previous epoch, or -1. InitProducerId still accepts it, in case the reply with the new epoch was lost. */
   readonly lastProducerEpoch: number;
 }
 
@@ -51,7 +48,10 @@ export function isFenced(
   return producerId !== current.previousProducerId || !isEpochExhausted(producerEpoch) || current.producerEpoch !== 0;
 }
 
-/** Gives a producer its next epoch, or a new producer id. The client must not be fenced, and no transaction may be in progress. */
+/**
+ * Returns the state after InitProducerId: bumps the epoch, or assigns a new producer id if the epochs are exhausted. The caller must first
+ * check that the producer is not fenced and that no transaction is in progress.
+ */
 export function initialized(current: StoredTransaction, command: InitCommand, nowMs: number): Transition {
   const { producerId, producerEpoch, newProducerId, timeoutMs } = command;
   const next = { ...current, state: "Empty" as const, partitions: NO_PARTITIONS, startedMs: -1, updatedMs: nowMs, timeoutMs };

@@ -5,7 +5,7 @@
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { TransactionMarker } from "../../protocol/records/mod.ts";
 
-/** States with Kafka's names. The index of each is its number in `__transaction_state`. */
+/** Transaction states, named as in Kafka. `__transaction_state` stores a state as its index in this array. */
 export const TRANSACTION_STATES = [
   "Empty",
   "Ongoing",
@@ -36,7 +36,7 @@ export interface StoredTransaction {
   /** Wall clock ms. -1 if the transaction has not started. */
   readonly startedMs: number;
   readonly updatedMs: number;
-  /** Level of the feature `transaction.version` that the transaction uses. At level 2, its markers have a higher epoch than its records. */
+  /** Level of the `transaction.version` feature for this transaction. At level 2, each commit or abort bumps the producer epoch. */
   readonly version: number;
 }
 
@@ -53,7 +53,7 @@ interface TransactionCommand {
   readonly untilMs: number;
   /** Producer id for a new transactional id, or for one whose epochs are exhausted. */
   readonly newProducerId: number;
-  /** -1 if the client does not know its producer id and epoch. */
+  /** Producer id sent by the client, or -1 if the client does not have one. */
   readonly producerId: number;
   readonly producerEpoch: number;
 }
@@ -84,7 +84,7 @@ export type TransactionsCommand =
   | ClientCommand
   /** Reports that all partitions have the marker. */
   | { readonly kind: "markersWritten"; readonly transactionalId: string; readonly producerId: number; readonly producerEpoch: number }
-  /** Deletes transactional ids that have not been used for a long time. Sent regularly. */
+  /** Periodic command that deletes expired transactional ids. */
   | { readonly kind: "cleanUp" };
 
 export interface TransactionReply {
@@ -92,7 +92,7 @@ export interface TransactionReply {
   /** Producer id and epoch that the client uses from now on. -1 after an error. */
   readonly producerId: number;
   readonly producerEpoch: number;
-  /** Only in the reply to a check: partitions that are not in the transaction. */
+  /** For a verify-only request (`isCheck`): the requested partitions that are not in the transaction. Otherwise empty or absent. */
   readonly missing?: TransactionPartitions;
 }
 
@@ -105,7 +105,7 @@ export interface MarkersToWrite extends Omit<TransactionMarker, "coordinatorEpoc
 export interface TransactionsAppend {
   readonly token: number;
   readonly records: readonly TransactionRecord[];
-  /** Replies to send as soon as the records are appended, before they are durable. The same applies to `markers`. */
+  /** Replies that the caller sends right after appending `records`, without waiting for durability. `markers` are also written then. */
   readonly replies: TransactionsEffects["replies"];
   readonly markers: readonly MarkersToWrite[];
 }
@@ -113,8 +113,8 @@ export interface TransactionsAppend {
 /** Output of a step. The caller must handle the fields in the order in which they are declared. */
 export interface TransactionsEffects {
   /**
-   * Records to append, or null. When they are durable, call `appended` with `append.token`, the sequence number of this append. Appends
-   * must be reported in sequence.
+   * Records that the caller must append, or null. When they are durable, the caller must call `appended(append.token, …)`. These calls must
+   * be made in the order of the appends.
    */
   readonly append: TransactionsAppend | null;
   readonly replies: readonly { readonly requestId: number; readonly reply: TransactionReply }[];

@@ -52,7 +52,10 @@ export function reconcile(current: MemberAssignment, input: ReconcileInput): Mem
   return approachTarget(current, input);
 }
 
-/** Returns whether the member may still own a partition that it must give up. Assumes that it does if the request omits its partitions. */
+/**
+ * Returns whether the member still owns any partition in `revoking`. If the request lists no owned partitions (null), the member is assumed
+ * to own them all.
+ */
 function stillOwns(revoking: OwnedPartitions, { reported }: ReconcileInput): boolean {
   return revoking.size > 0 && (reported === null || includesAny(revoking, reported));
 }

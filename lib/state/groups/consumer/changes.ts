@@ -16,7 +16,7 @@ const ORDER = [
 ] as const;
 export type ChangeKind = typeof ORDER[number];
 
-/** The key of a record that must be written. `id` is the member id or the regular expression, or empty for records of the whole group. */
+/** Identifies a record that must be written. Depending on `kind`, `id` is a member id, a regular expression, or an empty string. */
 export interface Change {
   readonly kind: ChangeKind;
   readonly id: string;
@@ -44,7 +44,7 @@ export class Changes {
   }
 }
 
-/** Sorts records, so that Kafka can load them too: first the tombstones, then the values. */
+/** Sorts records into the order that Apache Kafka requires when it loads the log. Tombstones come first. */
 export function inLoadOrder(records: readonly GroupRecord[]): readonly GroupRecord[] {
   const place = ({ kind, value }: GroupRecord) => {
     const index = ORDER.indexOf(kind as ChangeKind);

@@ -126,7 +126,7 @@ export function leaveWithClassic(context: StepContext, group: ConsumerGroup, com
   saveAndReply(context, group, command.requestId, reply, (error) => ({ error, members: [] }));
 }
 
-/** Returns the member of a request, or the error for the client. */
+/** Returns the member that sent a request, or an error if the member id, instance id or generation is invalid. */
 function fencedMember(group: ConsumerGroup, { memberId, instanceId, generation }: MemberFence): ConsumerMember | KafkaErrorName {
   const member = instanceId === null ? group.member(memberId) : group.staticMember(instanceId);
   if (member === null) return "UNKNOWN_MEMBER_ID";

@@ -22,8 +22,8 @@ export function refuseConsumerCommit(group: ConsumerGroup, command: CommitComman
 }
 
 /**
- * Returns whether the member has owned every partition in the commit continuously since the (possibly outdated) member epoch in the
- * request. If so, the commit is safe: no other member can have committed newer offsets for these partitions.
+ * Returns whether the member has owned all partitions of the commit ever since the member epoch in the request. If so, the commit is safe
+ * even with a stale epoch, because no other member can have committed offsets for them in the meantime.
  */
 function ownedSince({ assignment: { assigned, revoking } }: ConsumerMember, { generation, topics }: CommitCommand): boolean {
   return topics.every(({ topicId, partitions }) =>

@@ -16,7 +16,10 @@ import { saveAndReply } from "./save.ts";
 import { leaveTemporarily, replaceStatic } from "./static_member.ts";
 import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatReply, LEAVE_TEMPORARILY } from "./types.ts";
 
-/** Shorter heartbeat interval for members that wait for partitions or for a new target assignment. Apache Kafka has no such interval. */
+/**
+ * Heartbeat interval for members that are waiting for partitions or for a new target assignment. It is shorter than the normal interval, so
+ * that rebalances finish sooner. Apache Kafka does not do this.
+ */
 const WAITING_INTERVAL_MS = 500;
 
 export function heartbeatRefused(error: KafkaErrorName, message: string | null = null): ConsumerHeartbeatReply {
@@ -65,8 +68,8 @@ function refuseHeartbeat(
 }
 
 /**
- * Returns whether the member epoch in a heartbeat is valid. The previous epoch is also accepted, in case the last reply was lost, but only
- * if all partitions that the member reports are still assigned to it.
+ * Returns whether the member epoch in a heartbeat is valid. A member that missed the last reply still sends its previous epoch. That epoch
+ * is valid only if all partitions listed in the heartbeat are still assigned to the member.
  */
 function isCurrent({ epoch, previousEpoch, assigned }: MemberAssignment, received: number, owned: PartitionList | null): boolean {
   return received === epoch || (received < epoch && received === previousEpoch && owned !== null && includesAll(assigned, owned));

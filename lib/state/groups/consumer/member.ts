@@ -13,7 +13,7 @@ export interface ConsumerTimerTarget {
 
 export interface ConsumerMember {
   readonly memberId: string;
-  /** Only `ConsumerGroup` changes `profile` and `assignment`, because it must update its subscriptions and partition owners, too. */
+  /** The member's subscription and client details. Change this field and `assignment` only through `ConsumerGroup`, which indexes both. */
   profile: Profile;
   assignment: MemberAssignment;
   readonly session: Expiry<ConsumerTimerTarget>;

@@ -81,8 +81,8 @@ export function replaceEmpty(context: StepContext, group: ConsumerGroup): void {
 }
 
 /**
- * Handles the static member `old` restarting with the classic protocol. If it was the last KIP-848 member, downgrades the group to a
- * classic group. Returns true after a downgrade: the caller must then handle the join as one to a classic group.
+ * Downgrades the group to a classic group if its last KIP-848 member, the static member `old`, rejoins with the classic protocol. Returns
+ * true if the group was downgraded. The caller must then pass the JoinGroup request to the classic group.
  */
 export function becomesClassic(context: StepContext, group: ConsumerGroup, old: ConsumerMember, profile: Profile, topics: Topics): boolean {
   const members = [...group.members];
@@ -95,8 +95,8 @@ export function becomesClassic(context: StepContext, group: ConsumerGroup, old: 
 }
 
 /**
- * Turns the group into a classic group if only members of the classic protocol remain. Returns whether the group was converted.
- * @param topics the cluster's topics. If they are given, members keep their partitions. Otherwise the group rebalances.
+ * Converts the group to a classic group if all its members use the classic protocol. Returns whether the group was converted.
+ * @param topics topic metadata, needed to carry over the members' assignments. If null, the converted group rebalances instead.
  */
 export function downgradeIfClassic(context: StepContext, group: ConsumerGroup, topics: Topics | null = null): boolean {
   const { groupId, epoch } = group;

@@ -1,4 +1,4 @@
-/** Properties of a consumer group member, such as its subscription, and their form in records. */
+/** A member's profile: its subscription and client details. Includes the conversion to and from the stored record. */
 import type { Subscription } from "./subscription.ts";
 import { type AssignorName, type ClassicMember, type ConsumerHeartbeatCommand, isAssignorName, type StoredMember } from "./types.ts";
 

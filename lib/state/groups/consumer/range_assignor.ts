@@ -47,8 +47,8 @@ function inPreviousOrder(subscribers: readonly number[], members: readonly Assig
 }
 
 /**
- * Returns a member's sort key: its first previous partition divided by the partition count, for example 0.25 for partition 2 of 8. With
- * several topics, the smallest value counts. Returns 1 if the member had no partitions.
+ * Returns a sort key between 0 and 1: the relative position at which the member's previous range began. For example, a range that began at
+ * partition 2 of 8 gives 0.25. With several topics, returns the smallest value. Returns 1 if the member had no partitions.
  */
 function previousPosition({ previous }: AssignorMember, topics: readonly TopicSize[]): number {
   let position = 1;

@@ -1,6 +1,6 @@
 /**
- * Encodes the records of consumer groups as Apache Kafka 4.3.1 does, so that its tools can read them. Keys start with an int16 that
- * contains the type, values with an int16 that contains the version. All values have version 0.
+ * Encodes consumer group records in the format of Apache Kafka 4.3.1, so that Kafka's tools can read them. Each key starts with the record
+ * type (int16). Each value starts with its version (int16), which is always 0.
  */
 import {
   CONSUMER_GROUP_KEY_TYPES,
@@ -170,8 +170,8 @@ function storedAssignment(stored: Infer<typeof ConsumerGroupCurrentMemberAssignm
 }
 
 /**
- * Converts a record's partition list to `OwnedPartitions`. Records from older Kafka versions have no assignment epochs, so epoch 0 is used.
- * The owner can then commit offsets with any earlier member epoch.
+ * Converts a record's partition list to `OwnedPartitions`. Older Kafka versions did not store assignment epochs. A missing epoch defaults
+ * to 0, which lets the member commit offsets for that partition with any of its past member epochs.
  */
 function owned(list: Infer<typeof ConsumerGroupCurrentMemberAssignmentValue>["assignedPartitions"]): OwnedPartitions {
   return new Map(list.map(({ topicId, partitions, assignmentEpochs }): [Uuid, ReadonlyMap<number, number>] => [

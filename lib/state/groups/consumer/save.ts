@@ -14,8 +14,8 @@ export function save(context: StepContext, group: ConsumerGroup): void {
 }
 
 /**
- * Appends records of a group. Until they are durable, `saveAndReply` holds back the group's replies.
- * @param failed runs if the append fails.
+ * Appends records and remembers this append as the group's latest, so that `saveAndReply` can wait for it.
+ * @param failed called if the append fails.
  */
 export function appendFor(context: StepContext, group: ConsumerGroup, records: readonly GroupRecord[], failed: () => void): void {
   const callbacks: AppendCallback[] = [];
@@ -27,7 +27,7 @@ export function appendFor(context: StepContext, group: ConsumerGroup, records: r
   });
 }
 
-/** Writes the group's changes, and replies when they are durable. Also waits for earlier appends, because the reply may reflect them. */
+/** Writes the group's changes, and sends `reply` once they and all earlier changes of the group are durable. */
 export function saveAndReply<R extends Reply>(
   context: StepContext,
   group: ConsumerGroup,

@@ -1,7 +1,7 @@
 /** Subscriptions of consumer group members. Members with equal subscriptions share one object, which makes comparisons fast. */
 
 export interface Subscription {
-  /** Names in ascending order, without duplicates. The topics may not exist. */
+  /** Topic names, sorted and without duplicates. May include topics that do not exist. */
   readonly topics: readonly string[];
   /** Regular expression in RE2 syntax, or an empty string. The member also subscribes to all topics whose whole name matches. */
   readonly regex: string;

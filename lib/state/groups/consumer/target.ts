@@ -1,6 +1,6 @@
 /**
- * Computes the target assignment of a consumer group. Changes of topics, members and subscriptions make a new one necessary. It is computed
- * with the next heartbeat of any member, but not more often than the group's settings allow. Source: KIP-848, KIP-1101 (metadata hash).
+ * Computes the target assignment of a consumer group. After topics, members or subscriptions change, the next heartbeat triggers a new
+ * computation, at most once per `group.consumer.assignment.interval.ms`. Source: KIP-848, KIP-1101 (metadata hash).
  */
 import type { Uuid } from "../../../protocol/ids.ts";
 import type { Now } from "../types.ts";

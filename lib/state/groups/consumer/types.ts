@@ -16,7 +16,7 @@ export interface Topics {
   readonly byName: ReadonlyMap<string, { readonly topicId: Uuid; readonly partitions: { readonly length: number } }>;
   /** Returns null if the topic does not exist. */
   nameOf(topicId: Uuid): string | null;
-  /** Returns the names of all topics that match a regular expression as a whole, in ascending order. Null if the expression is invalid. */
+  /** Returns the sorted names of all topics whose entire name matches `regex`. Returns null if `regex` is invalid. */
   matching(regex: string): readonly string[] | null;
 }
 
@@ -32,7 +32,7 @@ export interface ConsumerGroupSettings {
   readonly assignmentIntervalMs: number;
   /** Maximum number of members: `group.consumer.max.size`. */
   readonly maxSize: number;
-  /** Assignor of groups whose members request none. */
+  /** Assignor to use if no member of the group requests one. */
   readonly defaultAssignor: AssignorName;
   /** Which groups may change their protocol while they have members: `group.consumer.migration.policy`. */
   readonly migration: { readonly upgrade: boolean; readonly downgrade: boolean };

@@ -45,10 +45,7 @@ class Distribution {
   readonly #assigned: Map<Uuid, Set<number>>[];
   /** Number of partitions of each member. */
   readonly #loads: number[];
-  /**
-   * Limit on how many previous partitions each member may keep: an even share of all partitions. Null if the members have different
-   * subscriptions.
-   */
+  /** Maximum number of partitions that a member may keep from its previous assignment. Null (no limit) if subscriptions differ. */
   quota: Quota | null = null;
 
   constructor(previous: readonly Partitions[]) {
@@ -72,7 +69,7 @@ class Distribution {
     return this.#assigned[member]!;
   }
 
-  /** Lets subscribers keep their partitions of a topic. Returns the partitions that have no owner. */
+  /** Assigns a topic's partitions to their previous owners, as far as `quota` allows. Returns the partitions that remain unassigned. */
   keepPrevious(topicId: Uuid, count: number, subscribers: readonly number[]): number[] {
     const isTaken = new Uint8Array(count);
     for (const member of subscribers) {

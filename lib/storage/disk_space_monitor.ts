@@ -37,10 +37,7 @@ export class DiskSpaceMonitor {
     if (this.#uncheckedBytes >= CHECK_EVERY_BYTES) void this.check();
   }
 
-  /**
-   * Call this when a write has failed with ENOSPC. The write is retried after the next check of the free space, because an immediate retry
-   * would fail again.
-   */
+  /** Marks the disk as full after a write has failed with ENOSPC. The next check of the free space triggers a retry of the write. */
   ranOut(): void {
     if (!this.#full) {
       this.#full = true;

@@ -37,7 +37,7 @@ export async function replaceFile(
   await io.disk.syncDirectory(directory, deadline);
 }
 
-/** Parses a JSON object. Returns null for any other content, because even a file with a valid checksum may not be the expected one. */
+/** Parses `bytes` as a JSON object. Returns null if they are not valid JSON, or not an object. */
 export function jsonOf(bytes: Uint8Array): object | null {
   try {
     const value: unknown = JSON.parse(new TextDecoder().decode(bytes));

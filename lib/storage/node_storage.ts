@@ -54,7 +54,7 @@ export class NodeStorage implements Storage {
   readonly #logDependencies: LogDependencies & { readonly pool: BufferPool };
   readonly #healthListeners: ((health: StorageHealth) => void)[];
   #wal: Wal | null = null;
-  /** Generation numbers of the WAL files in use, oldest first. Updated at each checkpoint, so the newest files may be missing. */
+  /** Numbers of the WAL files in use, oldest first. May not include files created since the last checkpoint. */
   #generations: number[] = [];
   #worksInBackground = false;
   #closing = false;
@@ -154,8 +154,7 @@ export class NodeStorage implements Storage {
   }
 
   /**
-   * Statistics of the buffer pool for reads and copied appends. A buffer still in use after storage is closed and all reads are released
-   * has leaked.
+   * Statistics of the buffer pool, for detecting leaks: no buffer may be in use once storage is closed and all read results are released.
    */
   get buffers(): BufferPoolStats {
     return this.#logDependencies.pool.stats;
@@ -278,8 +277,8 @@ export class NodeStorage implements Storage {
   }
 
   /**
-   * Starts the work that would otherwise delay the start of the node: writing replayed records to their segments, checkpoints, maintenance,
-   * and checking each log's directory. Until this call, new records are written to the WAL, but not to their segments.
+   * Starts the background tasks: segment writes, checkpoints, retention, compaction and the check of the log directories.
+   * This is a separate step to keep startup fast. Until this call, new records go only to the WAL.
    */
   beginBackgroundWork(): void {
     this.#worksInBackground = true;

@@ -21,7 +21,7 @@ export class PendingDeletions {
   /** Timers of the pending deletions, each with the function that starts the deletion. */
   readonly #waiting = new Map<Timer, () => void>();
   readonly #running = new Set<Promise<void>>();
-  /** Directories that are being renamed or removed. After a failure they stay in the map, because the operation may still happen later. */
+  /** Renames and removals in progress, by directory. Failed ones stay in the map, because the disk may still carry them out. */
   readonly #vacating = new Map<string, Promise<unknown>>();
   #stopped = false;
   #isFull = false;

@@ -20,8 +20,8 @@ export class RaftImage {
   snapshotIndex = 0;
   snapshotTerm = 0;
   /**
-   * True if the stored log is consistent with the snapshot. False if the log conflicts with the snapshot's last entry, which can happen
-   * with a snapshot from the leader. While this is false, `take` ignores entries that come after the snapshot.
+   * False if the stored log conflicts with the snapshot, for example with one received from the leader. `take` then ignores the entries
+   * after the snapshot, because they are stale.
    */
   agrees = true;
 

@@ -37,8 +37,8 @@ export class StoredRaft implements RaftStore {
   #given = this.#durable;
   #snapshot: Snapshot | null = null;
   /**
-   * True if the WAL still has Raft entries that conflict with the snapshot. The next write then begins with a no-op entry at the snapshot's
-   * index, which overwrites the conflicting entries when the WAL is replayed.
+   * True if the WAL still has stale Raft entries that conflict with the snapshot. In that case, the next write starts with a no-op entry at
+   * the snapshot's index. On replay, the no-op makes recovery discard the stale entries.
    */
   #restarts = false;
   #recovered: RaftStore["recovered"] | null = null;
@@ -115,11 +115,10 @@ export class StoredRaft implements RaftStore {
   }
 
   /**
-   * Loads the snapshot and the state file. `replay` then adds later entries from the WAL.
-   * @param atLeast Raft index that these files must reach, according to the checkpoint.
+   * Loads the snapshot and the state file. Call `replay` afterwards to add the newer entries from the WAL.
+   * @param atLeast the Raft index recorded in the checkpoint. The files must cover all entries up to this index.
    * @param isClean whether the node stopped cleanly.
-   * @throws {CorruptLog} if the files are damaged or end before `atLeast`. The node would otherwise forget topics whose records are still
-   * on disk.
+   * @throws {CorruptLog} if the files are damaged or end before `atLeast`. Starting with such files would lose the metadata of topics.
    */
   async load(deadline: Deadline, atLeast: number, isClean: boolean): Promise<void> {
     const snapshot = await readWholeFile(this.#io, `${this.#directory}/${SNAPSHOT_FILE}`, deadline);
@@ -163,7 +162,9 @@ export class StoredRaft implements RaftStore {
     );
   }
 
-  /** Ends recovery. @param record adds entries to the next group commit and calls `becameDurable` synchronously after that commit. */
+  /**
+   * Ends recovery and enables writes. @param record writes entries to the WAL. It must call its callback synchronously after their commit.
+   */
   start(record: WalRecorder, isDiskFull: () => boolean): void {
     this.#isDiskFull = isDiskFull;
     this.#record = record;
@@ -177,8 +178,8 @@ export class StoredRaft implements RaftStore {
   }
 
   /**
-   * Writes the durable state to the state file, so that old WAL files can be removed. Leaves out writes in progress: after a crash, the
-   * file could otherwise have a new hard state without its entries.
+   * Writes Raft's durable entries and hard state to the state file, so that old WAL files can be removed.
+   * Writes in progress are excluded. Including them could leave a hard state on disk that refers to entries lost in a crash.
    */
   async save(deadline: Deadline): Promise<void> {
     if (!this.#dirty) return;

@@ -28,7 +28,7 @@ export interface RecoveryDependencies {
   open(topicId: Uuid, partition: number, exists: boolean): StoredLog;
   forget(log: StoredLog): void;
   /**
-   * Maximum total size of the WAL frames that stay in memory after they were checked, until they are replayed. The others are read again.
+   * Memory limit for caching WAL frames between the two passes of recovery (verify, then replay). Frames that do not fit are read twice.
    */
   readonly keptBytesMax: number;
   /** Starts writing replayed records to their segments, and waits while memory is full. @throws the error of a failed write. */
@@ -45,7 +45,7 @@ export interface Recovered {
   readonly replayedAppends: number;
   /** WAL files that the checkpoint still needs, oldest first. */
   readonly generations: readonly number[];
-  /** WAL files that can be reused once the checkpoint refers to `file`. */
+  /** Numbers of the WAL files that are obsolete. They can be reused once a checkpoint points to the new WAL file, `file`. */
   readonly oldGenerations: readonly number[];
 }
 
@@ -66,7 +66,7 @@ export async function recover(dependencies: RecoveryDependencies, manifest: Mani
   let rest: WalPosition | null = null;
   let end = from;
   let last: FrameHeader | null = null;
-  /** Maps each non-empty WAL file, by generation number, to the sequence number after its last frame. */
+  /** For each non-empty WAL file: the file's number, and the sequence number of its last frame plus one. */
   const ends = new Map<number, number>();
   let replayedFrames = 0;
   let replayedBytes = 0;
@@ -142,8 +142,8 @@ async function makeDurable(dependencies: RecoveryDependencies, header: FrameHead
 }
 
 /**
- * Returns whether the node stopped cleanly, so that the WAL need not be read. Returns false if a WAL file is newer than the checkpoint,
- * even if the checkpoint is marked clean: the checkpoint may have been restored from a backup.
+ * Returns whether the node stopped cleanly, in which case the WAL need not be read.
+ * The checkpoint's `clean` flag is ignored if a newer WAL file exists, because the checkpoint may have been restored from a backup.
  */
 const isCleanStop = (manifest: Manifest | null, generations: readonly number[]): boolean =>
   manifest?.clean === true && generations.every((generation) => generation <= manifest.wal.generation);
@@ -180,7 +180,7 @@ class LogStates {
     this.#latest.set(`${topicId}/${partition}`, { state: state.slice(), sequence });
   }
 
-  /** Creates the logs of the checkpoint in memory, with their latest states. Returns these states. */
+  /** Creates the logs in memory and returns their states. A log's state comes from the WAL if it has one, otherwise from the checkpoint. */
   restore({ open }: RecoveryDependencies, manifest: Manifest | null, isClean: boolean): readonly LogDump[] {
     const dumps = new Map((manifest?.logs ?? []).map((dump) => [`${dump.topicId}/${dump.partition}`, dump]));
     for (const [key, { state }] of this.#latest) dumps.set(key, JSON.parse(new TextDecoder().decode(state)) as LogDump);

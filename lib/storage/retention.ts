@@ -7,8 +7,8 @@ import { subtractInt64 } from "../protocol/mod.ts";
 import type { StoredLog } from "./log/partition_log.ts";
 
 /**
- * Returns the offset to which the log start can advance, so that at most `countMax` expired segments are deleted, oldest first. If all
- * segments have expired, rolls the active one, so that it can be deleted too.
+ * Returns the log start offset after deleting the expired segments, at most `countMax` of them.
+ * If the active segment has expired too, rolls the log so that this segment can be deleted.
  */
 export function retentionStart(log: StoredLog, nowMs: number, countMax: number): number {
   const { retentionBytes, retentionMs, cleanupPolicy } = log.settings;

@@ -29,8 +29,8 @@ export interface StorageSettings {
    */
   readonly largeCommitBytes: number;
   /**
-   * Maximum bytes of batches that wait for a group commit. At this limit, appends fail with `Overloaded`.
-   * If the durable records in memory exceed `tailBytesLimit`, the excess also counts toward this limit.
+   * Maximum size of the batches that wait for a group commit. At this limit, appends fail with `Overloaded`.
+   * If segment writes or checkpoints fall too far behind, their excess backlog also counts toward this limit.
    */
   readonly queueBytesMax: number;
   /** Additional queue space for records that the broker itself writes, such as committed offsets. */
@@ -58,8 +58,7 @@ export interface StorageSettings {
   /** Maximum size of the WAL that a restart would replay. Above it, appends wait for the next checkpoint. Limits the time of recovery. */
   readonly recoveryWalBytesMax: number;
   /**
-   * Fixed replay cost of one append, in bytes. Added to the WAL size when that is compared with `recoveryWalBytesMax`, because many small
-   * appends take longer to replay than a few large ones.
+   * Estimated overhead of replaying one append, expressed in WAL bytes. Each append counts this much extra toward `recoveryWalBytesMax`.
    */
   readonly replayAppendBytes: number;
   /**
@@ -68,7 +67,8 @@ export interface StorageSettings {
    */
   readonly recoveryMemoryBytes: number;
   /**
-   * A node that stops with more changed logs than this writes no checkpoint, because replaying the WAL at the next start takes less time.
+   * If more logs than this have changed, shutdown skips the final checkpoint. Replaying the WAL at the next start is faster than syncing
+   * that many logs.
    */
   readonly closingLogsMax: number;
 

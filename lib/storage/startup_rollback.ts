@@ -6,7 +6,10 @@ import { type Deadline, type Io, IoFailed } from "../io/mod.ts";
 import { LOCK_FILE } from "./data_directory.ts";
 
 export interface StartupRollback {
-  /** Removes the created files. Call it only if this node had locked the directory, acknowledged no data and closed its files. */
+  /**
+   * Removes the files that the failed start created. Call it only if this node obtained the directory lock and never acknowledged a write.
+   * Close the storage files first.
+   */
   takeBack(): Promise<void>;
 }
 
@@ -30,7 +33,7 @@ export async function startupRollback(io: Io, directory: string, deadline: Deadl
   };
 }
 
-/** Removes the directory. Renames it first, so that a node that starts at this moment creates a new directory and keeps its files. */
+/** Renames the directory, then removes it. The rename protects the files of another node that starts on the same path meanwhile. */
 async function removeWhole(io: Io, directory: string, deadline: Deadline): Promise<void> {
   const aside = `${directory.replace(/\/+$/, "")}.removed`;
   await io.disk.rename(directory, aside, deadline);

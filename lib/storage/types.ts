@@ -15,10 +15,7 @@ import type { HistogramCounts } from "../telemetry/mod.ts";
 
 export type { TransactionMarker };
 
-/**
- * Effective settings of one log: from the topic, else from the broker, else Kafka's default. `configure` changes them while the broker
- * runs.
- */
+/** Effective settings of one log. Topic settings override broker settings, which override Kafka's defaults. Can change at runtime. */
 export interface LogSettings {
   readonly segmentBytes: number;
   readonly segmentMs: number;
@@ -72,7 +69,9 @@ export type SequenceCheck =
   };
 
 export type MarkerCheck =
-  /** The marker must be appended. `transaction` holds the offsets to store in an abort marker, or is null if no transaction is open. */
+  /**
+   * The marker must be appended. `transaction` has the offsets of the open transaction, for use in an abort marker. Null if none is open.
+   */
   | { readonly kind: "append"; readonly transaction: AbortedOffsets | null }
   /** The log already has this marker. */
   | { readonly kind: "duplicate" }
@@ -158,8 +157,8 @@ export interface PartitionLog extends TopicIdPartition {
    */
   read(fromOffset: number, endOffset: number, maxBytes: number, atLeastOne: boolean, deadline: Deadline): Promise<LogRead>;
   /**
-   * Returns complete batches from `fromOffset` on, up to the log end, if they are in memory; otherwise null. Includes records that are not
-   * durable yet, so that followers can sync them at the same time. Returns the first batch even if it is larger than `maxBytes`.
+   * Returns whole batches from `fromOffset` to the log end, or null if they are not in memory. The first batch may exceed `maxBytes`.
+   * Includes records that are not durable yet, so that the leader and its followers can sync them in parallel.
    */
   readRecent(fromOffset: number, maxBytes: number): LogRead | null;
   /** Finds the first record below `endOffset` with `timestamp >= target`. Resolves to null if there is none. */
@@ -176,7 +175,10 @@ export interface PartitionLog extends TopicIdPartition {
    * stable offset.
    */
   readonly firstUnstableOffset: number;
-  /** Raises the high watermark to `offset`; never lowers it. Records that are not durable yet count only once they are synced. */
+  /**
+   * Raises the high watermark to `offset`; never lowers it. If `offset` is not durable yet, the high watermark follows as records are
+   * synced.
+   */
   advanceHighWatermark(offset: number): void;
   /**
    * Deletes all records below `offset` (DeleteRecords, retention). The new log start is durable when this resolves.

@@ -1,6 +1,6 @@
 /**
- * Writes durable batches from memory to their segments. Batches in network buffers are written soon, because those buffers are scarce.
- * Batches that were copied out of these buffers wait until there are many, so that the small batches of a partition are written together.
+ * Writes durable batches from memory to their segments. Large batches are written soon, because they occupy scarce network buffers.
+ * Small batches are copies and can wait, so that many of them are written together.
  */
 import { Closed, type Io, IoFailed, type Timer } from "../io/mod.ts";
 import type { StoredLog } from "./log/partition_log.ts";
@@ -29,15 +29,15 @@ const WRITES_MAX = 2;
 const SMALL_WRITE_BYTES = 128 * 1024;
 const RETRY_MS = 1000;
 /**
- * A non-urgent flush writes for `BUSY_MS`, then pauses `PAUSE_FACTOR` times as long, so that group commits get the disk and the CPU.
- * Once the flush has run for `PAUSES_MS`, it no longer pauses, so that it keeps up with new records.
+ * A non-urgent flush leaves time for group commits: it writes for `BUSY_MS`, then pauses `PAUSE_FACTOR` times as long.
+ * It stops pausing after `PAUSES_MS`, so that it does not fall behind new records.
  */
 const BUSY_MS = 1;
 const PAUSE_FACTOR = 3;
 const PAUSES_MS = 1_000;
 /**
- * Minimum interval between background syncs of segments that have at least `SYNC_BYTES_MIN` unsynced. These syncs keep a checkpoint from
- * syncing many megabytes at once, which would stall group commits. The interval does not apply during a non-urgent flush.
+ * Minimum interval between background syncs, except during a non-urgent flush. A segment is synced once it has `SYNC_BYTES_MIN` unsynced
+ * bytes. Without these syncs, a checkpoint would sync many megabytes at once and stall group commits.
  */
 const SYNC_MS = 50;
 const SYNC_BYTES_MIN = 512 * 1024;
@@ -66,7 +66,7 @@ export class Writeback {
   /** Milliseconds of writing since the last pause. */
   #busyMs = 0;
   #pause: Timer | null = null;
-  /** Time from which a flush no longer pauses. */
+  /** Monotonic time at which the current flush switches to full speed, without pauses between writes. */
   #hurryAt = 0;
   #syncedAt = 0;
   #retry: Timer | null = null;
@@ -96,7 +96,7 @@ export class Writeback {
     return this.#settings.tailBytesLimit + this.#replayedBytes;
   }
 
-  /** Ends recovery. The memory limit was raised to hold the records replayed from the WAL, and now drops back as records are written. */
+  /** Ends recovery. From now on, the extra memory allowed for replayed records shrinks as records are written to their segments. */
   endRecovery(): void {
     this.#isRecovering = false;
     this.#replayedBytes = Math.min(this.#replayedBytes, this.#bytes);
@@ -139,8 +139,7 @@ export class Writeback {
   }
 
   /**
-   * Writes all batches that are durable now to their segments. Does not wait for later batches, because under load there are always some.
-   * If the disk is full, returns although some batches are not written.
+   * Writes all batches that are durable at the time of the call to their segments. Returns early if the disk is full.
    * @param isUrgent whether to write without pauses.
    * @throws the error of a failed write, except ENOSPC.
    */
@@ -186,7 +185,9 @@ export class Writeback {
     this.#hurry();
   }
 
-  /** Maximum number of concurrent writes. Normally 1, so that a thread remains for commits. More when memory is nearly full. */
+  /**
+   * Maximum number of concurrent writes: `WRITES_MAX` if memory is nearly full, otherwise 1, which leaves an I/O thread free for commits.
+   */
   get #writesMax(): number {
     const { tailBytesMax, tailBytesLimit } = this.#settings;
     return this.#bytes >= (tailBytesMax + tailBytesLimit) / 2 ? WRITES_MAX : 1;
@@ -262,7 +263,7 @@ export class Writeback {
     this.#busyMs = 0;
   }
 
-  /** Ends the current pause and starts no new one until the flush is complete. */
+  /** Makes the current flush urgent, so that it writes without pauses. */
   #hurry(): void {
     this.#isUrgent = true;
     this.#pause?.cancel();

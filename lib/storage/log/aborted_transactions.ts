@@ -11,10 +11,7 @@ export const ABORTED_ENTRY_BYTES = 34;
 export interface AbortedEntry extends AbortedTransaction {
   /** Offset of the marker that ends the transaction. */
   readonly lastOffset: number;
-  /**
-   * Last stable offset right after the abort. All transactions that end later start at or above this offset, which lets a search stop
-   * early.
-   */
+  /** Last stable offset right after the abort. Lets a search stop early: no transaction that is aborted later starts below this offset. */
   readonly stableOffset: number;
 }
 

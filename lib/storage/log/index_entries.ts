@@ -25,13 +25,13 @@ export type AbortedDump = readonly number[];
 
 /** New entries that are being written to the files. */
 export interface NewEntries extends LoadedIndex {
-  /** Version of the index when this write began. If the index has been cleared since, its version differs and the entries are obsolete. */
+  /** Version of the index when the write began. Clearing the index changes its version, which makes these entries obsolete. */
   readonly version: number;
 }
 
 /** An entry of the offset index: the last offset of a batch and the batch's position in the segment file. */
 export interface IndexEntry {
-  /** Last offset of the batch, relative to the segment's base offset. -1 in the default entry for the start of the segment. */
+  /** Last offset of the batch, relative to the segment's base offset. -1 if this entry is a placeholder for the start of the segment. */
   readonly relativeOffset: number;
   readonly position: number;
 }
@@ -183,7 +183,7 @@ export class SegmentIndex {
     return { offsets, times, aborted: encodeAborted(this.#newAborted.slice(0, abortedEnd)), version: this.#version };
   }
 
-  /** Removes `taken` from the new entries after they were written to the index files. */
+  /** Call this when the entries returned by `take` are in the index files. They then no longer count as unwritten. */
   written(taken: NewEntries): void {
     if (taken.version !== this.#version) return;
     const { offsets, times, aborted } = taken;
@@ -208,10 +208,9 @@ export class SegmentIndex {
   }
 
   /**
-   * Removes the entries of all batches that end at or after `relativeOffset`. The index must be loaded.
-   * The caller must then rescan the segment from the returned position, to restore the aborted transactions in that part.
-   * @returns the file position of the last batch that is still indexed, and the largest indexed timestamp with its relative offset (-1 if
-   * there is none).
+   * Truncates the index, keeping only the entries below `relativeOffset`. The index must be loaded.
+   * Also drops the aborted transactions from the returned position on. The caller must scan the segment from there to restore them.
+   * @returns the file position of the last batch in the offset index, and the last entry of the time index (-1 if it is empty).
    */
   truncate(relativeOffset: number): { readonly position: number; readonly timestamp: Int64; readonly timestampOffset: number } {
     const { offsets, times } = this.loaded ?? EMPTY;

@@ -21,8 +21,8 @@ export interface IndexDependencies {
 
 const FILE_MS = 30_000;
 /**
- * Minimum number of new entries before the active segment's index files are written. If a restart loses the unwritten entries, readers scan
- * at most 512 KiB more of the log (one entry per 4 KiB).
+ * The index files of the active segment are written only once there are this many new entries. Losing fewer entries in a restart is
+ * harmless: with one entry per 4 KiB, a reader scans at most 512 KiB more.
  */
 const INDEX_ENTRIES_MIN = 128;
 
@@ -89,8 +89,8 @@ export class IndexFiles {
   }
 
   /**
-   * Rebuilds the index in memory from the segment's file. The next checkpoint writes the index files. Keeps the aborted transactions whose
-   * markers are not in the segment's file yet.
+   * Rebuilds the in-memory index by scanning the segment file. The next checkpoint writes the index files.
+   * An abort marker that is not written yet cannot be found by the scan, so its existing index entry is kept.
    */
   async rebuild(segment: Segment, isDense: boolean, intervalBytes = 4096): Promise<void> {
     this.#dependencies.io.coveragePoint("storage.index.rebuild");

@@ -10,8 +10,8 @@ import type { StoredLog } from "./partition_log.ts";
 
 export class LogAppends {
   /**
-   * True if the latest append was replicated from the leader, that is, this node is a follower.
-   * Consumers do not read from followers, so a follower's large writes bypass the page cache.
+   * True if this node is a follower, judging by the latest append. A follower bypasses the page cache for large writes, because consumers
+   * do not read from it.
    */
   isFollowing = false;
   readonly #dependencies: LogDependencies;
@@ -103,8 +103,7 @@ export class LogAppends {
   }
 
   /**
-   * Returns the offset after the last batch. If the offsets have gaps, advances `sparseTo`, so that readers do not mistake the gaps for
-   * corruption.
+   * Returns the offset after the last batch. Also records any offset gaps in `sparseTo`, so that reads do not report them as corruption.
    */
   #endOf(bytes: Uint8Array): number {
     let end = this.#firstOf(bytes);

@@ -29,8 +29,8 @@ export class LogChanges {
   }
 
   /**
-   * Whether a change is queued or running. Group commits must not wait for this log meanwhile: the change may itself be waiting for a
-   * commit.
+   * Whether a change is queued or running. If so, a group commit that waits for this log could deadlock, because the change may be waiting
+   * for that commit.
    */
   get isChanging(): boolean {
     return this.#running > 0;

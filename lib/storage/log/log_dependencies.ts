@@ -18,7 +18,10 @@ export interface LogDependencies extends StoreDependencies {
    * @param becameDurable called synchronously at the end of the group commit, before any checkpoint can start.
    */
   record(write: (group: GroupCommit) => void, becameDurable?: () => void): Promise<void>;
-  /** Reports bytes that are durable in the WAL but not yet in their segment file. @param held whether they occupy a network buffer. */
+  /**
+   * Reports bytes that are durable in the WAL but not yet in their segment file.
+   * @param held true if the bytes are still in a network buffer, which cannot be reused until they are written.
+   */
   unwritten(log: StoredLog, byteLength: number, held: boolean): void;
   /** Call this when bytes that were passed to `unwritten` are in their segment file, or were discarded. */
   written(byteLength: number, held: boolean): void;

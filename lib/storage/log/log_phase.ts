@@ -85,15 +85,14 @@ export class LogPhase {
     this.#missing = { reason: this.#missing?.reason ?? reason, end: Math.max(this.#missing?.end ?? 0, end) };
   }
 
-  /** Call this when recovery replays a truncation to `offset`. Clears the report of missing records if the truncation explains them. */
+  /** Call this when recovery replays a truncation to `offset`. Records reported as missing are no longer an error if it cuts them off. */
   truncated(offset: number): void {
     if (this.#missing !== null && offset < this.#missing.end) this.#missing = null;
   }
 
   /**
    * Ends recovery, and takes the log offline if records at or after `logStart` are missing.
-   * @returns false if a report of missing records was dismissed because they all lie below `logStart`. True in all other cases, even if the
-   * log went offline.
+   * @returns false only if records are missing but all lie below `logStart`, which is harmless.
    */
   endRecovery(logStart: number): boolean {
     if (this.#current !== "recovering") return true;

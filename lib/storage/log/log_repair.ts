@@ -15,7 +15,7 @@ export class LogRepair {
   readonly #log: LogState;
   /** Includes the log in the next checkpoint. */
   readonly #changed: () => void;
-  /** The last segment in the checkpoint, with its checkpointed state. Null once `trimToCheckpoint` has checked and truncated its file. */
+  /** The segment whose file `trimToCheckpoint` still has to truncate, and its state in the checkpoint. Null if there is nothing to do. */
   #unchecked: { readonly segment: Segment; readonly dump: SegmentDump } | null = null;
 
   constructor(log: LogState, changed: () => void) {
@@ -32,8 +32,8 @@ export class LogRepair {
   }
 
   /**
-   * Truncates the last segment to its size in the checkpoint, because later batches are replayed from the WAL. Must run before any other
-   * change to the log's files, even if that change comes long after startup.
+   * Truncates the last segment to the size recorded in the checkpoint. The removed batches are restored from the WAL.
+   * Call this before the first change to the log's files after a restart.
    */
   async trimToCheckpoint(): Promise<void> {
     // If the log was emptied and continued at a later offset, the file is no longer needed.
@@ -49,7 +49,7 @@ export class LogRepair {
     this.#log.phase.reportMissing(problem, this.#log.endOf(rest));
   }
 
-  /** Ends recovery. Takes the log offline if a segment file is too short, unless the missing records had been truncated or deleted. */
+  /** Ends recovery. Takes the log offline if it has lost records that it should still contain. */
   endRecovery(): void {
     if (!this.#log.phase.endRecovery(this.#log.start)) this.#log.io.coveragePoint("storage.recovery.retired");
   }
@@ -108,7 +108,7 @@ export class LogRepair {
     this.#changed();
   }
 
-  /** Repeats the end of a compaction: replaces the old segments with the new one. A crash may have interrupted this. */
+  /** Replays the last step of a compaction, in case a crash interrupted it: replaces the old segments with the compacted one. */
   async replaySwap(replaced: readonly number[], dump: SegmentDump): Promise<void> {
     const segment = Segment.restore(dump);
     const at = this.#log.segments.findIndex(({ base }) => base === replaced[0]);
@@ -123,8 +123,9 @@ export class LogRepair {
   }
 
   /**
-   * Returns the log end offset that a truncation to `offset` would leave. The result is lower than `offset` if `offset` lies in a gap or
-   * inside a batch. The caller stores the result in the WAL, because recovery may no longer have the segment file to compute it from.
+   * Returns the log end offset that a truncation to `offset` would produce. This is below `offset` if `offset` is in a gap or inside a
+   * batch.
+   * The caller writes the result to the WAL, so that recovery can replay the truncation even if the segment file is gone.
    * @throws {CorruptLog} if the segment is damaged. The log is then offline.
    */
   async endBefore(offset: number): Promise<number> {
@@ -176,7 +177,7 @@ export class LogRepair {
     this.#changed();
   }
 
-  /** Truncates the last segment. Reads only the batches after the last index entry that stays. */
+  /** Truncates the last segment to `offset`. Uses the index to avoid scanning the whole file. */
   async #shorten(segment: Segment, offset: number): Promise<void> {
     const log = this.#log;
     // Load the index again if the cache has already dropped it.
@@ -236,8 +237,8 @@ export class LogRepair {
   }
 
   /**
-   * Replays a truncation of a segment whose file is missing: starts a new segment at `offset`. `endRecovery` takes the log offline unless a
-   * later WAL entry shows that the missing records were deleted on purpose.
+   * Replays a truncation when the segment's file is missing: starts a new segment at `offset`, and reports the records before it as
+   * missing.
    */
   #continueWithout(segment: Segment, offset: number): void {
     const log = this.#log;
@@ -301,7 +302,7 @@ export class LogRepair {
     }
   }
 
-  /** Rebuilds the producer states after a truncation. Usually needs to read only the records above the high watermark. */
+  /** Rebuilds the producer states after a truncation: rolls them back to a snapshot, then replays the batches that follow the snapshot. */
   async #rebuildProducers(): Promise<void> {
     const log = this.#log;
     const { isRecovering } = log.phase;

@@ -81,21 +81,18 @@ export class LogState {
   committedEnd = 0;
   /** End offset up to which compaction has processed the log. */
   cleanedTo = 0;
-  /**
-   * Offset below which the log may have gaps from compaction. A follower can have such gaps without compacting its own log, because it
-   * copies compacted records from the leader.
-   */
+  /** Below this offset, the log may have gaps left by compaction, either on this node or on the leader that it replicated from. */
   sparseTo = 0;
   /**
-   * End offset of the records that recovery rebuilt from the segment files because the checkpoint was missing. Gaps below this offset are
-   * accepted only if the topic is compacted.
+   * Log end offset after recovery rebuilt this log without a checkpoint, or 0. If the topic turns out to be compacted, offset gaps are
+   * allowed up to here.
    */
   rebuiltTo = 0;
   /** Change that is in the WAL but not complete. There is at most one, because changes run one at a time. */
   #pending: LogChange | null = null;
   /**
-   * Log state from before the truncation in progress. Checkpoints use this state until the truncation ends, because memory and files differ
-   * meanwhile.
+   * While a truncation runs, the state of the log before it began. Checkpoints save this state, because the current one may not match the
+   * files yet.
    */
   #beforeTruncation: LogDump | null = null;
   #filesReplaced: Promise<void> | null = null;
@@ -116,9 +113,7 @@ export class LogState {
     this.phase = new LogPhase(this, (reason) => this.#reportOffline(reason));
   }
 
-  /**
-   * End of the records that are committed and durable on this node. Never below the log start, because only committed records are deleted.
-   */
+  /** End offset of the records that are both committed and durable on this node. Never below the log start. */
   get highWatermark(): number {
     return Math.max(this.start, Math.min(this.committedEnd, this.durableEnd));
   }
@@ -130,9 +125,8 @@ export class LogState {
   }
 
   /**
-   * True if the log's metadata (the result of `dump`) is small: the log has few segments and producers.
-   * Only then may large commits write their batches directly to the segments (`large_commits.ts`), because each one writes this metadata to
-   * the WAL.
+   * Whether the log has few segments and producers, so that the result of `dump` is small. A commit may bypass the WAL only for such logs,
+   * because it writes their dumps in place of the batches (`large_commits.ts`).
    */
   get isDumpSmall(): boolean {
     return this.segments.length + 4 * this.producers.size <= 400;
@@ -178,9 +172,9 @@ export class LogState {
   }
 
   /**
-   * Checks that records replayed from the WAL continue at the log end. If there is a gap, reports missing records and starts a new segment.
-   * Returns false if the records overlap the log and cannot be appended.
-   * @param first offset at which the replayed records continue.
+   * Prepares the log for records replayed from the WAL. If they start after the log end, reports the gap as missing records and starts a
+   * new segment. If they start before the log end, returns false: they cannot be appended.
+   * @param first offset of the first record to append.
    * @param baseOffset first offset of the WAL entry, for the error message.
    */
   continueAt(first: number, baseOffset: number): boolean {
@@ -202,7 +196,7 @@ export class LogState {
     return this.segments[this.#segmentAt(offset)]!;
   }
 
-  /** Returns the first segment from `offset` on that has markers of aborted transactions, or null. */
+  /** Returns the first segment with an abort marker, searching from the segment that contains `offset`. Returns null if there is none. */
   abortsFrom(offset: number): Segment | null {
     for (let at = this.#segmentAt(offset); offset < this.end && at < this.segments.length; at++) {
       if (this.segments[at]!.index.hasAborted) return this.segments[at]!;
@@ -243,7 +237,7 @@ export class LogState {
     }
   }
 
-  /** Throws `error` unless the log is closed. Errors are expected in a closed log, because its files may be deleted. */
+  /** Rethrows `error` if the log is open. Ignores it if the log is closed, because the files may have been deleted. */
   unlessClosed(error: unknown): void {
     if (!this.phase.isClosed) throw error;
     this.io.coveragePoint("storage.log.deleted_meanwhile");
@@ -258,7 +252,7 @@ export class LogState {
     });
   }
 
-  /** Resolves when the files match `segments` again. Null unless compaction is replacing segment files. Never rejects. */
+  /** While compaction replaces segment files, a promise that resolves when it has finished. Otherwise null. Never rejects. */
   get filesReplaced(): Promise<void> | null {
     return this.#filesReplaced;
   }
@@ -278,7 +272,7 @@ export class LogState {
     this.#pending = change;
     if (change.kind === "truncate") this.#beforeTruncation = this.dump();
   }
-  /** Removes the stored change, because it is complete. A failed change stays until the node restarts. */
+  /** Clears the change that was passed to `begin`. Call this only on success: a failed change must stay pending until the node restarts. */
   finish(): void {
     this.#pending = this.#beforeTruncation = null;
   }
@@ -327,8 +321,8 @@ export class LogState {
   }
 
   /**
-   * Splits a segment whose file is too short: the records that are still in memory move to a new segment.
-   * @param dump state of the segment without the moved records.
+   * Moves the unwritten records of `segment` to a new segment. Used when the file of `segment` is damaged and cannot be appended to.
+   * @param dump state of `segment` without the moved records.
    * @returns the shortened old segment.
    */
   splitSegment(segment: Segment, dump: SegmentDump): Segment {

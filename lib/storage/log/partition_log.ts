@@ -42,7 +42,7 @@ export class StoredLog implements PartitionLog, Participant {
   readonly store: SegmentStore;
   /** Repairs the log during recovery. Once the log is in use, call `truncateTo` and `inspect` instead. */
   readonly repair: LogRepair;
-  /** Number of the WAL frame from which recovery restored this log's full state, or -1. Replay skips the log's entries up to it. */
+  /** Recovery skips this log's entries in WAL frames up to this sequence number, because the restored state includes them. -1 if none. */
   recoveredTo = -1;
   groupCommit: GroupCommit | null = null;
   groupCommitSlot = 0;
@@ -348,8 +348,8 @@ export class StoredLog implements PartitionLog, Participant {
   }
 
   /**
-   * Replaces the `replaced` segments with the compacted `segment`, whose file must be complete and synced. After a crash, recovery
-   * completes the swap. Returns false if an old segment is gone, or if the log's truncation counter no longer equals `truncations`.
+   * Replaces old segments with the compacted `segment`, whose file must be complete and synced. Recovery completes an interrupted swap.
+   * Returns false if an old segment is gone, or if the log was truncated after the caller read the `truncations` counter.
    */
   swap(replaced: readonly Segment[], segment: Segment, cleanedTo: number, truncations: number): Promise<boolean> {
     return this.#changes.swap(replaced, segment, cleanedTo, truncations);

@@ -16,7 +16,7 @@ interface KeptBatch {
 }
 
 export interface Producer {
-  /** Offset of the latest `EarlierStates` snapshot that holds a copy of this producer. Prevents copying the producer twice. */
+  /** Offset of the last snapshot (`EarlierStates`) to which this producer was added. Used to add it only once per snapshot. */
   rememberedAt?: number;
   epoch: number;
   /** Offset at which this producer epoch first appears in the log. Not stored in checkpoints: after a restart, this is -1. */
@@ -30,8 +30,8 @@ export interface Producer {
   /** First offset of the open transaction, or -1. */
   transactionStart: number;
   /**
-   * First known sequence number of `epoch`. Used to recognize duplicates that are older than `batches`. Not stored in checkpoints: after a
-   * restart, the oldest batch in `batches` provides the value.
+   * Oldest known sequence number in this epoch. Detects duplicates of batches that are no longer in `batches`.
+   * Not saved in checkpoints. After a restart, it is taken from the oldest entry of `batches`.
    */
   firstSequence?: number | undefined;
 }
@@ -42,7 +42,10 @@ export interface Producer {
  */
 export interface EarlierStates {
   offset: number;
-  /** Each producer with its state at `offset`, or null if it had none. If a producer appears several times, only its first entry counts. */
+  /**
+   * Pairs of producer id and state at `offset`. The state is null if the producer did not exist yet. For a repeated id, the first pair
+   * wins.
+   */
   readonly producers: (readonly [id: number, Producer | null])[];
 }
 
@@ -64,7 +67,7 @@ export function startEpoch(producer: Producer, epoch: number, epochStart: number
   producer.firstSequence = undefined;
 }
 
-/** Trims a producer's history. Keeps the last `BATCHES_KEPT` durable batches, the latest durable epoch, and everything newer. */
+/** Drops old history of a producer: durable batches other than the last `BATCHES_KEPT`, and epochs before the latest durable one. */
 export function forgetOld(producer: Producer, durableEnd: number): void {
   const { batches } = producer;
   while (batches.length > BATCHES_KEPT && batches[BATCHES_KEPT]!.lastOffset < durableEnd) batches.shift();

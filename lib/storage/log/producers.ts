@@ -51,8 +51,8 @@ export class ProducerStates {
   readonly #producers = new Map<number, Producer>();
   readonly #transactions = new UndecidedTransactions<Producer>();
   /**
-   * Snapshot of the producer states at or below the high watermark. A truncation rolls back to a snapshot instead of rereading the whole
-   * log. The newer snapshot `#next` replaces this one when the high watermark reaches its offset.
+   * Snapshot of the producer states at a committed offset. A truncation restores a snapshot, so that it need not reread the whole log.
+   * `#next` is a newer snapshot, which takes over once its offset is committed too.
    */
   #committed: EarlierStates = { offset: 0, producers: [] };
   #next: EarlierStates = { offset: 0, producers: [] };
@@ -66,8 +66,8 @@ export class ProducerStates {
   }
 
   /**
-   * Checks the epoch and sequence number of a batch. Skips the sequence check for -1, which the group coordinator uses for offset commits.
-   * @param isNewEpoch whether the producer gets a new epoch for each transaction (KIP-890), so that each one starts at sequence 0.
+   * Checks the epoch and sequence number of a batch. Sequence -1 is not checked: the group coordinator uses it for offset commits.
+   * @param isNewEpoch true if the producer bumps its epoch for each transaction (KIP-890). Each transaction must then start at sequence 0.
    */
   check(batch: BatchHeader, isNewEpoch = false): SequenceCheck {
     const producer = this.#producers.get(batch.producerId);
@@ -261,16 +261,16 @@ export class ProducerStates {
   }
 
   /**
-   * Derives the producer states at `end` from memory. Call this before truncating to `end`, and pass the result to `correct` afterwards.
-   * Assumes that the truncation removes no committed transaction marker.
+   * Returns the producer states as of offset `end`, without reading the log. Call this before truncating to `end`, and pass the result to
+   * `correct` afterwards. The truncation must not remove a committed transaction marker.
    */
   statesAt(end: number): StatesAt {
     return { open: this.#transactions.openAt(end), ended: this.#transactions.ended, producers: this.#producersAt(end) };
   }
 
   /**
-   * Repairs the producer states after a truncation, using the result of `statesAt`. Needed when old segments have been deleted, because
-   * replaying the remaining log then gives incomplete states.
+   * Fills in producer states that are incomplete after a truncation. The states are rebuilt by replaying the log, which misses batches in
+   * deleted segments. The argument is the result of `statesAt` from before the truncation.
    */
   correct({ open, ended, producers }: StatesAt): void {
     this.#transactions.correctStarts(ended);
@@ -312,7 +312,10 @@ export class ProducerStates {
     );
   }
 
-  /** Restores the producer states from a checkpoint whose log ends at `end`. Older checkpoints lack `committed` and `ended`. */
+  /**
+   * Restores the producer states from a checkpoint. `end` is the log end offset in the checkpoint.
+   * `committed` and `ended` are optional, because older Barnabas versions did not save them.
+   */
   restore(rows: readonly ProducerDump[], end = 0, committed: CommittedProducers = [end], ended: readonly EndedDump[] = []): void {
     this.clear();
     for (const [producerId, firstOffset, lastOffset] of ended) {
@@ -333,7 +336,9 @@ export class ProducerStates {
     if (producer.transactionStart >= 0) this.#transactions.begin(id, producer.transactionStart);
   }
 
-  /** Copies a producer's state into the snapshot `#next`, unless it is already there. Call this before changing the producer. */
+  /**
+   * Saves a producer's state in the newest snapshot, so that a truncation can restore it. Call this before every change to the producer.
+   */
   #remember(id: number, producer: Producer | undefined): void {
     const { offset, producers } = this.#next;
     if (producer === undefined) return void producers.push([id, null]);

@@ -25,14 +25,14 @@ export class Segment {
   size = 0;
   /** Number of bytes that are in the segment's file. */
   written = 0;
-  /** File position up to which large commits have written batches directly, bypassing the WAL. `written` counts these bytes only later. */
+  /** End of the bytes that were written to the file directly, bypassing the WAL (`large_commits.ts`). May be ahead of `written`. */
   aheadEnd = 0;
   /** Number of bytes of the file that are synced to disk. At most `max(written, aheadEnd)`. */
   synced = 0;
   /** Changes with each truncation of the file, so that a sync that was running at that time can notice it. */
   truncations = 0;
   maxTimestamp: Int64 = -1;
-  /** Last offset of the first batch with `maxTimestamp`. */
+  /** Last offset of the batch that has the largest timestamp. In a tie, the earliest batch wins. */
   maxTimestampOffset = -1;
   /** Timestamp of the first batch, used to calculate the segment's age. -1 while the segment is empty. */
   firstTimestamp: Int64 = -1;
@@ -65,8 +65,8 @@ export class Segment {
   }
 
   /**
-   * Returns whether the log must roll to a new segment before it appends the given batch. Segment age is measured with record timestamps
-   * and not with the clock. Otherwise each batch of old records would get its own segment.
+   * Returns whether the log must roll to a new segment before it appends the given batch.
+   * A segment's age is the time from its first batch to this batch. Using the clock would roll on every batch with an old timestamp.
    */
   isFullFor(byteLength: number, lastOffset: number, settings: LogSettings, timestamp: Int64): boolean {
     return this.size > 0 && (

@@ -134,7 +134,7 @@ export class Tail {
     return { chunks, byteLength, lease: leases.length === 1 ? leases[0]! : new Leases(leases) };
   }
 
-  /** Returns the end of the last batch that ends before `offset`, which must be between `start` and the log end. */
+  /** Returns the log end offset that a truncation to `offset` would produce. `offset` must be between `start` and the log end. */
   endBefore(offset: number): number {
     const { bytes, baseOffset } = this.#entries[this.#find(offset)]!;
     let end = baseOffset;

@@ -27,7 +27,7 @@ export interface BatchSource {
 export interface SearchRange {
   /** First offset to scan. */
   readonly from: number;
-  /** Lowest offset that the search may return. `from` only selects the first batch to scan, which may also contain earlier offsets. */
+  /** Lowest offset that the search may return. Needed because batches are scanned whole, and the first one may begin before `from`. */
   readonly least: number;
   /** End of the range, exclusive. */
   readonly end: number;

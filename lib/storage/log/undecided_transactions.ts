@@ -7,7 +7,9 @@ export interface EndedTransaction<State> {
   readonly firstOffset: number;
   /** Offset of the marker that ends the transaction. */
   readonly lastOffset: number;
-  /** The producer's state before the marker. Checkpoints use it until the marker is durable. Null if the marker was already durable. */
+  /**
+   * The producer's state before the marker, which checkpoints save while the marker is not durable. Null if it was durable from the start.
+   */
   readonly before: State | null;
 }
 
@@ -91,8 +93,9 @@ export class UndecidedTransactions<State> {
   }
 
   /**
-   * Restores the first offsets of ended transactions from `known`, a list taken before a truncation. Replaying the log gives a first offset
-   * that is too high if the transaction began in a deleted segment.
+   * Corrects the first offsets of ended transactions after the log was replayed for a truncation. The replay cannot see where a transaction
+   * began if that segment has been deleted.
+   * @param known the ended transactions from before the truncation, with their correct first offsets.
    */
   correctStarts(known: readonly EndedTransaction<State>[]): void {
     const starts = new Map(known.map(({ firstOffset, lastOffset }) => [lastOffset, firstOffset]));

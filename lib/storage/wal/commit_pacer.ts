@@ -1,7 +1,9 @@
 /**
- * Limits the rate of group commits to avoid throttling. Cloud disks and virtual machines often stall for 10 to 100 ms when they exceed a
- * limit on operations per second. After repeated stalls, the pacer enforces a minimum interval between commits: most records wait a little
- * longer, but avoid the stalls. Otherwise commits start at once. Measurements: docs/decisions/29.
+ * Limits the rate of group commits, so that the disk is not throttled. Cloud disks and virtual machines often stall for 10 to 100 ms when
+ * they exceed their IOPS limit.
+ *
+ * Normally, commits start at once. After repeated stalls, the pacer enforces a short minimum interval between commits.
+ * Measurements: docs/decisions/29.
  */
 import type { Io } from "../../io/mod.ts";
 
@@ -9,7 +11,7 @@ import type { Io } from "../../io/mod.ts";
 const STOPPED_MS = 5;
 /** Only commits up to this size can count as stalls. Larger ones can be slow without any throttling. */
 const SMALL_BYTES = 256 * 1024;
-/** The interval between commits grows only if two stalls occur within this time. A single stall can have many causes. */
+/** Commits are slowed down only if the disk stalls twice within this time. A single stall is not proof of throttling. */
 const REPEATED_MS = 1_000;
 const FIRST_INTERVAL_MS = 0.25;
 const GROWTH = 1.25;
@@ -28,7 +30,7 @@ export class CommitPacer {
   #endedAt = 0;
   #appends = 0;
 
-  /** @param resume called when the next commit may start after `isTooEarly` returned true. */
+  /** @param resume called when a commit that `isTooEarly` delayed may start. */
   constructor(io: Pick<Io, "clock" | "timers" | "coveragePoint">, resume: () => void) {
     this.#io = io;
     this.#resume = resume;
@@ -49,7 +51,10 @@ export class CommitPacer {
     return true;
   }
 
-  /** Call this after each commit to adjust the interval. @param appends number of appends in the commit, or 0 if it bypassed the WAL. */
+  /**
+   * Adjusts the minimum interval between commits. Call this after each commit.
+   * @param appends number of appends in the commit, or 0 if the commit bypassed the WAL.
+   */
   ended(startedAt: number, now: number, appends: number, byteLength: number): void {
     this.#intervalMs *= 0.5 ** ((now - this.#endedAt) / HALVED_AFTER_MS);
     if (this.#intervalMs < FIRST_INTERVAL_MS / 2) this.#intervalMs = 0;

@@ -18,7 +18,7 @@ import type { Entry, HardState } from "../../raft/types.ts";
 
 const APPEND = 1, LOG_START = 2, TRUNCATE = 3, DELETE = 4, SWAP = 5, HARD_STATE = 6, RAFT_ENTRY = 7, LEARNER_STATE = 8, LOG_STATE = 9;
 const RAFT_KINDS = ["noop", "command", "membership"] as const;
-/** Size of a batch's first fields: base offset, length, leader epoch, magic and checksum. The checksum covers only the fields after it. */
+/** Size of the fields at the start of a batch that its CRC does not cover: base offset, length, leader epoch, magic and the CRC itself. */
 const BATCH_PREFIX_BYTES = LOG_OVERHEAD_BYTES + 9;
 const LOG_ID_BYTES = UUID_BYTES + 4;
 
@@ -34,7 +34,7 @@ export type WalEntry =
     readonly replaced: readonly number[];
     readonly segment: string;
   }
-  /** State of a log after a large group commit: a `LogDump` as JSON. Recovery needs no earlier entries of this log (`large_commits.ts`). */
+  /** Full state of a log (a `LogDump` as JSON), written by `large_commits.ts`. Supersedes all earlier WAL entries of this log. */
   | { readonly kind: "logState"; readonly topicId: Uuid; readonly partition: number; readonly state: Uint8Array }
   | { readonly kind: "hardState"; readonly hardState: HardState }
   | { readonly kind: "raftEntry"; readonly entry: Entry };

@@ -24,7 +24,7 @@ export interface WalFilesOptions {
 const FILE_MS = 30_000;
 /** Size of one write of zeros, which is synced before the next one. Larger writes would delay group commits: a sync of 4 MiB took 7 ms. */
 const ZEROS_BYTES = 256 * 1024;
-/** How much faster a spare WAL file is filled with zeros than the current file fills with commits, so that the spare is ready in time. */
+/** The spare WAL file is filled with zeros this many times as fast as the current file fills up, so that the spare is ready in time. */
 const FILL_AHEAD = 2;
 
 export class WalFiles {
@@ -35,11 +35,11 @@ export class WalFiles {
   readonly #spares: string[] = [];
   #spareCount = 0;
   #preparing: Promise<void> | null = null;
-  /** Whether a write to a spare file timed out. That write may still happen later, so no more spare files are prepared. */
+  /** True after a write to a spare file timed out. No more spare files are then prepared, because the write may still reach the disk. */
   #gaveUp = false;
   #closed = false;
   #usedShare = 0;
-  /** The next WAL file, or null until `makeReady` starts to prepare it. `failure` resolves to the error of that work, or to null. */
+  /** The next WAL file, set by `makeReady`. `failure` resolves to null once the file is renamed, or to the error if that fails. */
   #next: { readonly path: string; readonly failure: Promise<unknown> } | null = null;
   /** Continues to fill the spare file. Null unless the filling is paused. */
   #continueFilling: (() => void) | null = null;
@@ -54,7 +54,7 @@ export class WalFiles {
     return this.#spares.length > 0 || this.#next !== null;
   }
 
-  /** Lists the generations on disk in order. Keeps complete spare files and removes incomplete ones. */
+  /** Returns the numbers of the WAL files on disk, in order. Also collects the spare files, and removes incomplete or surplus ones. */
   async list(): Promise<number[]> {
     const generations: number[] = [];
     const entries = await this.#io.disk.list(this.#directory, this.#deadline("wal.list"));
@@ -86,7 +86,7 @@ export class WalFiles {
     this.#next = { path, failure: named.then(() => null, (error: unknown) => error) };
   }
 
-  /** Opens a file for a new generation: a spare file if there is one, otherwise a new file that grows. Makes its name durable. */
+  /** Opens the new WAL file with number `generation` and makes its name durable. Uses a spare file if possible, or creates an empty one. */
   async take(generation: number): Promise<WalFile> {
     const ready = this.#next;
     this.#next = null;
@@ -111,7 +111,7 @@ export class WalFiles {
     return file;
   }
 
-  /** Opens the file of an existing generation, to write more frames to it. */
+  /** Opens the existing WAL file with number `generation` for writing. */
   reopen(generation: number): Promise<WalFile> {
     return this.#open(generation, "write");
   }
@@ -133,10 +133,7 @@ export class WalFiles {
     await durable?.close(this.#deadline("wal.close"));
   }
 
-  /**
-   * Turns a file that the WAL no longer needs into a spare file. Removes it if there are enough spare files, or if its size is not that of
-   * a preallocated file.
-   */
+  /** Keeps an obsolete WAL file as a spare for reuse. Deletes it instead if it has the wrong size, or if there are enough spares. */
   async free(generation: number): Promise<void> {
     const path = this.path(generation);
     try {
@@ -211,7 +208,7 @@ export class WalFiles {
   }
 
   /**
-   * Pauses writing zeros to the spare file until more of the current WAL file is used (see `FILL_AHEAD`).
+   * Waits while the zero-filling of the spare file is too far ahead of the writes to the current WAL file (see `FILL_AHEAD`).
    * @param filledShare how much of the spare file is filled, from 0 to 1.
    */
   async #pauseFilling(filledShare: number): Promise<void> {

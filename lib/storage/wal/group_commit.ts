@@ -22,8 +22,8 @@ export interface Participant {
   /** Writes the batches below `end` to the segment, without a sync. Returns false if that is not possible. */
   writeAhead(end: number): Promise<boolean>;
   /**
-   * Syncs all segment files of the log and their directory, for a commit that bypasses the WAL. After such a commit, recovery skips the
-   * log's earlier WAL entries, so the older records must be synced too.
+   * Syncs the log's segment files and their directory, for a commit that bypasses the WAL.
+   * This includes files with older records, because recovery will no longer replay those records from the WAL.
    */
   syncAhead(): Promise<void>;
   readonly store: NewDirectory;
@@ -46,9 +46,9 @@ export class GroupCommit {
   #appends = 0;
   /** Size of the entries that `append` has added. */
   #appendsBytes = 0;
-  /** Byte position in `#entries` of the first entry that `absorb` took over from another commit. Null if there is none. */
+  /** Byte position in `#entries` where the entries merged in by `absorb` begin. Null if there are none. */
   #absorbedFrom: number | null = null;
-  /** Whether the batches are in the segments, so that the WAL does not need them. */
+  /** True if the batches were written directly to their segments and are left out of the WAL. */
   #isWrittenAhead = false;
 
   /** @param entries an empty buffer, for example that of a finished commit. */
@@ -60,8 +60,8 @@ export class GroupCommit {
     return this.#entries.length === 0;
   }
   /**
-   * Whether this commit has entries with a completion callback. Such a commit runs even if memory is full, because the waiting caller may
-   * be blocking the segment writes that would free memory.
+   * Whether a caller is waiting for this commit through `whenDone`. If so, the commit must run even when memory is full. Delaying it could
+   * deadlock, because the caller may be blocking the segment writes that free memory.
    */
   get isAwaited(): boolean {
     return this.#callbacks.length > 0;
@@ -76,12 +76,12 @@ export class GroupCommit {
   get entriesBytes(): number {
     return this.#entries.length;
   }
-  /** Size of the batches that are in the segments, and not in the WAL. */
+  /** Size of the batches that were written directly to their segments, bypassing the WAL. */
   get writtenAheadBytes(): number {
     return this.#isWrittenAhead ? this.#batchesBytes : 0;
   }
 
-  /** The buffer of the entries. Callers write all entries except appends directly to it. */
+  /** Buffer with this commit's encoded WAL entries. Add record batches with `append`, and write any other entry directly to this buffer. */
   get entries(): EntryBuffer {
     return this.#entries;
   }

@@ -28,7 +28,7 @@ export interface ScannedFrame {
 export interface ScanSource {
   readonly io: Io;
   readonly nodeId: number;
-  /** Generations of the WAL files, oldest first. */
+  /** Numbers of the WAL files, oldest first. */
   readonly generations: readonly number[];
   path(generation: number): string;
   /** Maximum total size of the frames that stay in memory after they were visited. */
@@ -84,7 +84,7 @@ export async function scanWal(
 
 /**
  * Visits frames that `scanWal` has already checked, starting at `from`.
- * @param ends maps each file's generation to the sequence number after its last valid frame.
+ * @param ends where to stop in each WAL file: the sequence number of its last valid frame plus one, by file number.
  */
 export async function rescanWal(
   source: ScanSource,
@@ -201,13 +201,13 @@ function damaged(path: string, at: WalPosition, later: FrameHeader): CorruptLog 
 }
 
 /**
- * Buffered reader for a WAL file. Reads one large block at a time, called the window. Up to `keptBytesMax` bytes of blocks stay in memory,
- * so that recovery can replay their frames without reading them again. Further blocks share one buffer.
+ * Reads a WAL file in large blocks. The first blocks, up to `keptBytesMax` bytes, stay in memory so that recovery need not read them twice.
+ * Later blocks are read into one reused buffer.
  */
 class WindowReader {
   readonly path: string;
   readonly size: number;
-  /** Remaining memory budget, in bytes, for keeping blocks of the file so that the replay need not read them again. */
+  /** How many more bytes of the file may be cached in memory for the replay. */
   keptBytesLeft: number;
   readonly #io: Io;
   readonly #file: DiskFile;
@@ -230,12 +230,12 @@ class WindowReader {
     return new WindowReader(io, file, await file.size(deadline), keptBytesMax);
   }
 
-  /** Whether the block read last stays in memory. If false, the next read may overwrite the bytes returned from it. */
+  /** True if the bytes from the latest read stay valid. False if the next read may overwrite them. */
   get isKept(): boolean {
     return this.#isKept;
   }
 
-  /** Stops keeping further blocks of the file in memory for the replay. */
+  /** Stops caching the file's content for the replay. Blocks that are already cached stay valid. */
   forgetKept(): void {
     this.keptBytesLeft = 0;
   }

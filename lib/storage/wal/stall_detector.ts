@@ -9,11 +9,11 @@ import type { Io, TimerHandle } from "../../io/mod.ts";
 export interface StallEvents {
   /** Called when `isStalled` has changed. */
   changed(): void;
-  /** Called when the WAL must start a commit, even an empty one. */
+  /** Asks the WAL to test the disk by starting a commit, even if the commit is empty. */
   probe(): void;
 }
 
-/** Length of the second wait for a commit, as a share of `wal.sync.stall.ms`. */
+/** The stall timeout (`wal.sync.stall.ms`) is split into two consecutive timers. This is the second timer's share. See `#watch`. */
 const SECOND_WAIT_SHARE = 0.2;
 
 export class StallDetector {
@@ -57,7 +57,7 @@ export class StallDetector {
     this.#set(false);
   }
 
-  /** Schedules a probe. Call this when appends wait, but their commit may not start. */
+  /** Schedules an empty commit that tests whether the disk still responds. Call this when appends are queued but commits are paused. */
   commitsBlocked(): void {
     this.#probeTimer ??= this.#io.deadlines.wake(this.#io.deadlines.in("wal.probe", this.#stalledMs / 2), () => {
       this.#probeTimer = null;
@@ -71,8 +71,9 @@ export class StallDetector {
   }
 
   /**
-   * Reports a stall if the commit that began at `startedAt` is still running after two waits. After a single wait, the commit could be complete
-   * without this process knowing it yet: the event loop may have been blocked until the timer was due.
+   * Reports a stall if the commit that began at `startedAt` does not finish in time.
+   * Uses two consecutive timers to avoid false alarms. If the event loop was blocked, the first timer can fire before a finished write is
+   * noticed. The second timer gives the event loop time to catch up.
    */
   #watch(startedAt: number): void {
     const { deadlines } = this.#io;

@@ -30,19 +30,17 @@ export interface WalHost {
    */
   mayCommit(): boolean;
   /**
-   * Returns by how many bytes the segment writes and checkpoints have fallen further behind than their limits allow.
-   * The WAL adds this number to the size of its commit queue, so that producers are slowed down.
+   * Returns the backlog of segment writes and checkpoints above their limits, in bytes.
+   * The WAL counts this backlog as part of its commit queue, which slows down producers.
    */
   excessBytes(): number;
-  /**
-   * Writes the batches of a large commit to their segments, so that the WAL does not need them. Returns null if the commit is not large.
-   */
+  /** Writes the batches of a large commit directly to their segments, bypassing the WAL. Returns null if the commit is not large. */
   writeAhead(group: GroupCommit): Promise<void> | null;
-  /**
-   * Returns whether appends are refused because the disk is nearly full. Producers are then not paused, so that they get the error at once.
-   */
+  /** Returns true if appends are refused because the disk is nearly full. The WAL then does not pause producers, so that they fail fast. */
   refusesAppends(): boolean;
-  /** Called after every commit and its callbacks. @param writtenAhead bytes that the commit has written to segments. */
+  /**
+   * Called after each commit, once its callbacks have run. @param writtenAhead bytes that bypassed the WAL and went directly to segments.
+   */
   committed(bytes: number, appends: number, writtenAhead: number): void;
   /** Called after `committed`, once the next commit has started. Background writes begin here, so that they do not delay that commit. */
   writeBack(): void;
@@ -53,17 +51,14 @@ export interface WalHost {
 
 /** Exit code `EX_SOFTWARE` of `sysexits.h`: the supervisor should restart the node. */
 const EXIT_FENCED = 70;
-/** The WAL switches to preallocated files once its first, growing file has this size. So an idle node never writes 64 MiB of zeros. */
+/** Preallocation starts only once the first WAL file reaches this size, so that an idle node never writes 64 MiB of zeros. */
 const PREPARE_FROM_BYTES = 1024 * 1024;
-/**
- * Fill level of the current WAL file at which the next file is set up. This is done late, because every WAL file that exists at a crash
- * makes recovery take longer.
- */
+/** The next WAL file is set up when the current one is this full. The value is high because an extra WAL file slows down crash recovery. */
 const READY_FROM_SHARE = 15 / 16;
 
 /**
- * Fill levels of the commit queue at which producers are paused (`PAUSE_SHARE`) and resumed (`RESUME_SHARE`).
- * With default settings, they match the thresholds at which the broker's request memory limit pauses and resumes producers.
+ * Producers are paused when the commit queue is `PAUSE_SHARE` full, and resumed when it drains to `RESUME_SHARE`.
+ * With default settings, the broker's limit on request memory uses the same thresholds.
  */
 const PAUSE_SHARE = 3 / 4;
 const RESUME_SHARE = 1 / 2;
@@ -82,7 +77,7 @@ export class Wal {
   readonly #queue: GroupCommit[] = [];
   /** Raft's entries. They overtake the queue and join the next commit. */
   #urgent = new GroupCommit();
-  /** Buffers of finished commits, for reuse: a commit of a thousand partitions needs tens of KiB. */
+  /** Entry buffers of finished commits. They are reused because they can be large: tens of KiB for a thousand partitions. */
   readonly #idleEntries: EntryBuffer[] = [];
   #queuedBytes = 0;
   #running = false;
@@ -162,8 +157,8 @@ export class Wal {
   }
 
   /**
-   * Queues an entry behind earlier appends. The size limit of the queue does not apply: such entries are small, and their callers wait for
-   * them.
+   * Queues a WAL entry other than an append, in order with the appends. Ignores the queue's size limit, because these entries are small and
+   * each caller waits for its entry.
    */
   record(write: (group: GroupCommit) => void, done: (error: Error | null) => void): void {
     const refused = this.#refusal();
@@ -174,10 +169,7 @@ export class Wal {
     this.#schedule();
   }
 
-  /**
-   * Queues an entry of Raft for the next commit. The size limit of the queue does not apply, because Raft waits for each call to finish
-   * before the next one.
-   */
+  /** Adds Raft's entries to the next commit, ahead of the queue. Needs no size limit, because Raft has only one write in flight. */
   recordUrgent(write: (group: GroupCommit) => void, done: (error: Error | null) => void): void {
     const refused = this.#refusal();
     if (refused !== null) return done(refused);
@@ -245,7 +237,7 @@ export class Wal {
     this.#io.timers.soon(this.#start);
   }
 
-  /** Starts the next commit if possible. @param isProbe true to test the disk with an empty commit while the appends are held back. */
+  /** Starts the next commit if possible. @param isProbe true to run an empty commit if commits are paused, to detect a hung disk. */
   #pump(isProbe = false): void {
     if (this.#running || this.#fenced !== null) return;
     if (!this.#waiting()) return this.#drained?.();
@@ -341,8 +333,8 @@ export class Wal {
   }
 
   /**
-   * Preallocates the next WAL file in the background, keeping pace with the current file. Runs at full speed if the current file is not
-   * preallocated, because commits to a growing file are slow.
+   * Preallocates the next WAL file in the background, gradually as the current file fills up.
+   * If the current file is not preallocated, its commits are slow, so the next file is prepared at full speed.
    */
   #prepareFile(): void {
     const { preallocatedBytes, generation } = this.#file;

@@ -1,8 +1,8 @@
 /**
- * Protects the HTTP API from malicious web pages, that is, from cross-site request forgery and DNS rebinding (HAZARDS S3).
- * - On a loopback address, the server requires the `Host` header of every request to be localhost or an IP address.
- * - On other addresses, the server checks `Host` only in write requests from browsers, and also accepts its advertised hosts.
- * - Write requests from other origins are rejected. The server sends no CORS headers and accepts only application/json bodies.
+ * Protects the HTTP API from malicious web pages (cross-site request forgery and DNS rebinding, HAZARDS S3).
+ * - If the server listens on a loopback address, the `Host` header of every request must be localhost or an IP address.
+ * - Otherwise, only write requests from browsers are checked. Their `Host` may also be one of the node's advertised hosts.
+ * - Cross-origin write requests are rejected. The server sends no CORS headers and accepts only application/json bodies.
  */
 import type { MiddlewareHandler } from "hono";
 import { isLoopback } from "../config/mod.ts";

@@ -1,4 +1,4 @@
-/** Calculates consumer lag. End offsets come from the partition leaders, because the group coordinator may have no up-to-date replica. */
+/** Calculates consumer lag from committed offsets and the end offsets that the partition leaders report. */
 import { LATEST, type Services } from "../broker/mod.ts";
 import type { PartitionLag } from "../coordinator/types.ts";
 import type { Deadline } from "../io/mod.ts";

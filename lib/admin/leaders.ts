@@ -1,4 +1,4 @@
-/** Finds the leaders of partitions and asks them for offsets, so that an operation can cover the partitions of all nodes. */
+/** Finds the leaders of partitions and looks up offsets on those leaders, whether they are local or remote. */
 import { EARLIEST, ledPartition, type NodeRequests, offsetAt, type Services } from "../broker/mod.ts";
 import { type Deadline, InvariantBroken } from "../io/mod.ts";
 import { errorName, type Int64, ListOffsets, type NodeId, nodeId } from "../protocol/mod.ts";
@@ -31,7 +31,7 @@ export function ledHere(services: Services, { topic, partition }: PartitionName)
   return leader === services.nodeId ? noLeader(led.message) : led;
 }
 
-/** Returns the partition if this node leads it. Otherwise returns the node that leads it, or an error if that node is unreachable. */
+/** Returns the local partition if this node is its leader, and otherwise the remote leader. Fails if there is no reachable leader. */
 export function leaderOf(services: Services, { topic, partition }: PartitionName): Row<Partition | RemoteLeader> {
   const led = ledHere(services, { topic, partition });
   if (led.ok || led.error !== "NOT_LEADER_OR_FOLLOWER") return led;

@@ -36,7 +36,7 @@ export interface AdminContext extends AdminDependencies {
 
 export interface AdminNode {
   readonly address: Address;
-  /** Sets a callback that describes the current startup step. Responses show its result as "The node is starting: <reason>". */
+  /** Sets the function that supplies `<reason>` in the HTTP message "The node is starting: <reason>". */
   explainStart(reason: () => string): void;
   /** Enables all routes. Called when the node is ready. */
   serve(needs: AdminDependencies): void;
@@ -79,14 +79,14 @@ export async function openAdmin(io: Io, address: Address, deadline: Deadline, me
 }
 
 /**
- * Imports the code of all routes in advance. The simulator needs this, because it does not wait for real I/O: an import during a simulated
- * request would never finish.
+ * Loads all routes now instead of on first use. Simulation tests need this, because a dynamic import is real I/O and would never finish in
+ * simulated time.
  */
 export async function loadAdmin(): Promise<void> {
   await Promise.all([import("./app.ts"), import("./v1/app.ts")]);
 }
 
-/** Responds to requests while the node starts: the process is alive, but not ready. */
+/** Answers HTTP requests during startup: `/livez` succeeds, and all other paths return status 503. */
 function starting(request: Request, cause: string): Response {
   const reason = `The node is starting: ${cause}`;
   const { pathname } = new URL(request.url);

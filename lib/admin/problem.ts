@@ -1,6 +1,6 @@
 /**
- * Creates error responses in the problem format of RFC 9457. The `detail` field says what to do. Does not depend on Kafka's errors, because
- * `/livez` and `/metrics` also use this file.
+ * Creates HTTP error responses in the "problem details" format (RFC 9457). The `detail` field tells the user how to fix the error.
+ * Kafka errors are mapped separately, in `v1/status.ts`.
  */
 
 export interface Problem {

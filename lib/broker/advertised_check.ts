@@ -20,8 +20,8 @@ export class AdvertisedCheck {
   readonly #warnings = new Map<string, { at: number; suppressed: number }>();
 
   /**
-   * @param gateways gateway IP addresses of container networks. Clients on this machine can appear to connect from these addresses, so such
-   * connections never cause a warning.
+   * @param gateways IP addresses of container network gateways. A client that connects from one of them may be on this machine, so it
+   * causes no warning.
    */
   constructor(clock: Clock, gateways: readonly string[], warn: WriteWarning = (text, properties) => log("warn", text, properties)) {
     this.#clock = clock;

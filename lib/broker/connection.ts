@@ -20,7 +20,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   readonly replies: ReplyWriter;
   readonly unansweredAppends = new UnansweredAppends(() => this.replies.open());
   latestApiKey = -1;
-  /** If true, the connection closes the next time that it has answered all its requests. Set by `KafkaServer.release`. */
+  /** If true, the connection closes as soon as it finishes answering a request and has no others pending. Set by `KafkaServer.release`. */
   closesWhenIdle = false;
   readonly #shared: SharedResources;
   readonly #socket: Socket;
@@ -217,8 +217,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   }
 
   /**
-   * Removes this connection from the queue for request memory. A connection that is paused for another reason, such as unsent replies, must
-   * leave the queue, or it would block the connections behind it.
+   * Removes this connection from the queue of connections waiting for memory. Call this when the connection is paused for some other
+   * reason, so that it does not hold up the queue.
    */
   #leaveMemoryQueue(): void {
     const { budget } = this.#shared;
@@ -247,8 +247,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   }
 
   /**
-   * Resumes reading once pending requests and unsent bytes are both down to half of their limits. The margin keeps the socket from pausing
-   * and resuming too often.
+   * Resumes reading once pending requests and unsent bytes have both dropped to half of their limits. Resuming earlier would make the
+   * socket pause and resume too often.
    */
   #continueIfRoom(): void {
     if (!this.#isPaused || this.#waitsForMemory || this.shouldStop()) return;
@@ -258,10 +258,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     }
   }
 
-  /**
-   * Schedules reading to resume in a later event-loop turn. Resuming at once could start new requests while the caller is still releasing a
-   * buffer or completing a request.
-   */
+  /** Resumes reading in a later event-loop turn, so that no new request starts in the middle of the caller's work. */
   #scheduleContinue(): void {
     if (this.#isContinueScheduled) return;
     this.#isContinueScheduled = true;
@@ -312,8 +309,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   }
 
   /**
-   * Starts or stops the timer that detects slow frames. The timer does not run while reading is paused, because the client cannot send
-   * then.
+   * Starts or stops the timer that disconnects a client for sending a request too slowly. The timer is off while the broker has paused
+   * reading.
    */
   #watchFrame(): void {
     this.#watchTurn();

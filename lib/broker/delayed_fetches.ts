@@ -17,7 +17,7 @@ interface FetchClient {
   whenGone(fire: () => void): { cancel(): void };
 }
 
-/** Tracks the delayed fetches of a node. Their number needs no separate limit, because each connection limits its requests in progress. */
+/** Tracks the fetches that are waiting for records. Their number is bounded by the per-connection limit on requests in progress. */
 export class DelayedFetches {
   readonly #deadlines: Deadlines;
   readonly #waiting = new Set<DelayedFetch>();
@@ -32,8 +32,8 @@ export class DelayedFetches {
   }
 
   /**
-   * Waits until the fetch must be answered.
-   * @param missingBytes number of new bytes to wait for, in all partitions together.
+   * Waits until `missingBytes` new bytes have arrived across all `partitions`. Returns earlier if the deadline passes, the client
+   * disconnects, or a partition can no longer be fetched.
    */
   wait(
     partitions: readonly WatchedPartition[],

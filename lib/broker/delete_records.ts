@@ -6,8 +6,8 @@ import { ledPartition } from "./led_partition.ts";
 import type { Services } from "./services.ts";
 
 /**
- * @param offset new log start offset. -1 means the high watermark.
- * @returns the new log start offset, after it is durable. If the error is REQUEST_TIMED_OUT, the records may still have been deleted.
+ * Deletes all records before `offset`. An offset of -1 means the high watermark.
+ * @returns the new log start offset, once it is durable. After the error REQUEST_TIMED_OUT, the outcome is unknown.
  */
 export async function deleteRecordsBefore(
   services: Services,

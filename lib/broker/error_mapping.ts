@@ -1,9 +1,10 @@
 /**
- * Translates exceptions into Kafka error codes. The code depends on the API, because clients react differently. For example, a Java
- * consumer stops if a fetch response has REQUEST_TIMED_OUT, and a producer writes duplicates after UNKNOWN_SERVER_ERROR.
+ * Translates exceptions into Kafka error codes.
  *
- * Handlers use this file for errors of one partition, group or topic, and the router uses it for errors of a whole request. A broken
- * invariant is not translated: it stops the node.
+ * The same exception maps to different codes in different APIs, because the wrong code can harm a client. For example, REQUEST_TIMED_OUT in
+ * a Fetch response stops a Java consumer, and UNKNOWN_SERVER_ERROR makes a producer write duplicates.
+ *
+ * `InvariantBroken` is never translated: it stops the node.
  * Source: the error handling of Kafka's clients and group coordinator, HAZARDS W1.
  */
 import { NotController } from "../controller/mod.ts";
@@ -70,8 +71,8 @@ export const groupWriteError = (error: KafkaErrorName): KafkaErrorName =>
   error === "REQUEST_TIMED_OUT" ? CODES.unknownOutcome.coordinator : error;
 
 /**
- * Returns the Kafka error for a producer id that could not be reserved. Like Apache Kafka, answers COORDINATOR_LOAD_IN_PROGRESS, because
- * older Java producers stop after other errors. Rethrows unexpected exceptions.
+ * Maps a failure to allocate a producer id to COORDINATOR_LOAD_IN_PROGRESS, as Apache Kafka does. Older Java producers treat other errors
+ * as fatal. Rethrows unexpected exceptions.
  */
 export function producerIdError(error: unknown): KafkaErrorName {
   if (isUnexpected(error)) throw error;

@@ -1,31 +1,31 @@
 /**
- * Limits the memory for fetched records that wait to be sent, over all connections. If this budget is used up, a fetch waits for memory,
- * and returns no records if it times out (HAZARDS X2).
+ * Limits the total memory for records that have been fetched but not yet sent. When the limit is reached, a fetch waits for memory. If that
+ * wait times out, the fetch returns no records (HAZARDS X2).
  *
  * Three rules keep slow readers from starving other clients:
- * - A fetch gets at most half of the free budget.
- * - A client that has reached its own limit (`CLIENT_SHARE`) must wait.
- * - Clients with no unsent records may use an extra reserve.
+ * - A fetch gets at most half of the free memory, unless that is less than `GRANT_BYTES_MIN`.
+ * - Each client may use only a fraction of the total (`CLIENT_SHARE`).
+ * - A client that holds no memory may exceed the total limit by a small amount.
  */
 import type { Lease } from "../io/buffers.ts";
 import { invariant } from "../io/mod.ts";
 import type { Deadline, Deadlines } from "../io/deadline.ts";
 
-/** Default memory limit for fetched records that have not been sent yet. `RESERVE_SHARE` allows some extra memory beyond this limit. */
+/** Default soft limit on the memory for records that have been fetched but not yet sent. */
 export const FETCH_BUDGET_BYTES = 64 * 1024 * 1024;
 /**
- * Minimum memory to grant to a fetch, unless the fetch requests less. A smaller amount often could not hold the first record batch, which
- * is always read in full.
+ * Minimum memory to grant to a fetch, unless it requests less. Chosen to fit a typical record batch, because a fetch always reads at least
+ * one whole batch.
  */
 const GRANT_BYTES_MIN = 1024 * 1024;
-/** Fraction of the fetch memory limit that one client may use. A client at this limit must wait until its earlier replies are sent. */
+/** Fraction of the total fetch memory that one client may use. Beyond that, its fetches wait until its earlier replies are sent. */
 const CLIENT_SHARE = 1 / 8;
 /**
- * Size of the reserve, as a fraction of the fetch memory limit. The reserve is extra memory beyond that limit. Only clients with no unsent
- * records may use it, so they can still fetch when slow readers hold all other memory.
+ * Extra memory allowed beyond the fetch memory limit, as a fraction of that limit. It is reserved for clients that hold no memory yet, so
+ * that slow readers cannot starve them.
  */
 const RESERVE_SHARE = 1 / 2;
-/** Limit for a single fetch once the regular fetch memory is used up, as a fraction of that memory. 64 KiB by default. */
+/** Maximum size of a fetch when memory is short, as a fraction of the fetch memory limit. With the default limit, this is 64 KiB. */
 const RESERVE_GRANT_SHARE = 1 / 1024;
 
 /** Identifies the client of a fetch. Can be any object, but must be the same one for all fetches of a connection. */
@@ -40,7 +40,7 @@ interface QueuedFetch {
 export class FetchBudget {
   readonly #deadlines: Deadlines;
   readonly #limit: number;
-  /** Bytes still available. Negative while fetches exceed the limit, which `RESERVE_SHARE` and oversized first batches allow. */
+  /** Bytes left until the memory limit is reached. Can be negative, because the limit is soft. */
   #free: number;
   /** Bytes in use per client: memory reserved for its fetches in progress, plus its unsent records. */
   readonly #used = new Map<FetchClient, number>();
@@ -52,7 +52,7 @@ export class FetchBudget {
     this.#free = limitBytes;
   }
 
-  /** Returns the bytes held by fetches in progress and by unsent records. Can exceed the memory limit, which is not strict. */
+  /** Returns the bytes held by fetches in progress and by unsent records. Can exceed the memory limit. */
   get usedBytes(): number {
     return this.#limit - this.#free;
   }
@@ -60,7 +60,7 @@ export class FetchBudget {
     return this.#queue.length;
   }
 
-  /** Requests memory without waiting. Returns the granted bytes, at most `wanted`, or 0 if no memory is available. */
+  /** Reserves up to `wanted` bytes without waiting. Returns the number of bytes reserved, or 0 if no memory is available. */
   tryTake(wanted: number, client: FetchClient): number {
     // Queued fetches come first, unless they only wait because their own client has used its share.
     const othersWait = this.#queue.some((queued) => !this.#usesItsShare(queued.client));
@@ -94,9 +94,9 @@ export class FetchBudget {
   }
 
   /**
-   * Adjusts a client's memory usage after a read, from the `grantedBytes` reserved by `take` to the `usedBytes` actually read. Usage can
-   * grow, because the first batch is always read in full.
-   * @returns a handle that the caller must release once the records are sent, to free their memory.
+   * Corrects a client's memory reservation after a read, from `grantedBytes` to the `usedBytes` actually read. `usedBytes` can be the
+   * larger of the two, because the first batch is always read in full.
+   * @returns a handle on the reservation. The caller must release it once the records are sent.
    */
   settle(grantedBytes: number, usedBytes: number, client: FetchClient): Lease {
     this.#release(grantedBytes - usedBytes, client);

@@ -22,7 +22,7 @@ export interface FetchCandidate {
 
 /** Result for one requested partition: records or an error. */
 export interface FetchRow extends FetchOutcome {
-  /** The partition and its leader epoch at the time of the read, to recheck leadership before responding. Null after an error. */
+  /** The partition and its leader epoch at the time of the read. Used to detect a leader change. Null if this result is an error. */
   readonly led: Leadership | null;
   readonly lastStableOffset: number;
   readonly divergingEpoch: EpochEnd | null;
@@ -58,10 +58,7 @@ export function errorRow(target: FetchTarget, error: KafkaErrorName): FetchRow {
   };
 }
 
-/**
- * Builds the results that need no log read: errors, and partitions without new records. Returns one entry per candidate, with null for each
- * partition that still has to be read.
- */
+/** Returns a result for each partition that has an error or no new records, and null for each partition whose log must be read. */
 function rowsWithoutRecords(candidates: readonly FetchCandidate[], reader: Reader): (FetchRow | null)[] {
   return candidates.map(({ target, partition }) => {
     const { fetchOffset } = target;
@@ -79,7 +76,7 @@ function rowsWithoutRecords(candidates: readonly FetchCandidate[], reader: Reade
   });
 }
 
-/** Returns a response without records, for a fetch that gets no memory from the fetch budget. */
+/** Returns a result without records. Used when there is not enough memory to read any. */
 export function emptyResult(candidates: readonly FetchCandidate[], reader: Reader): FetchResult {
   const rows = rowsWithoutRecords(candidates, reader).map((row, at) =>
     row ?? emptyRow(candidates[at]!.target, candidates[at]!.partition, reader, null)
@@ -135,8 +132,8 @@ export async function readRecords(
 }
 
 /**
- * Returns true if the read left records unread in any partition, because it hit a size limit or the end of a segment. In that case the
- * fetch must respond at once instead of waiting for new records.
+ * Returns true if any partition has more records than the read returned, for example because of a size limit. The fetch should then respond
+ * without waiting for new records.
  */
 export function hasMore(result: FetchResult, candidates: readonly FetchCandidate[], reader: Reader): boolean {
   return result.byteLength > 0 && result.rows.some(({ target, chunks }, at) => {

@@ -1,6 +1,6 @@
 /**
- * Incremental fetch sessions (KIP-227). The broker remembers the partitions of a consumer and the last response for each, so that requests
- * and responses contain only changes. Holds at most `slots` sessions and evicts them by Kafka's rules.
+ * Incremental fetch sessions (KIP-227). The broker caches each consumer's partitions and their last reported state, so that requests and
+ * responses need to contain only changes. When the cache is full, sessions are evicted as in Kafka.
  */
 import type { Clock, Random } from "../io/io.ts";
 import { type KafkaErrorName, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
@@ -9,7 +9,7 @@ import { type KafkaErrorName, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
 export interface FetchTarget {
   /** Empty if the request uses topic ids. */
   readonly topic: string;
-  /** `ZERO_UUID` if the request uses topic names. */
+  /** Id of the topic, or `ZERO_UUID` if the request identifies topics by name. */
   readonly topicId: Uuid;
   readonly partition: number;
   readonly fetchOffset: number;
@@ -18,7 +18,7 @@ export interface FetchTarget {
   readonly lastFetchedEpoch: number;
 }
 
-/** Summary of one partition's fetch result. The session compares it with the previous response to omit unchanged partitions. */
+/** Summary of one partition's fetch result. Used to detect whether the partition has changed since the previous response. */
 export interface FetchOutcome {
   readonly target: FetchTarget;
   readonly error: KafkaErrorName | null;
@@ -41,8 +41,8 @@ export interface SessionFetch {
   /** All partitions to read. Partitions that returned records recently come last. */
   readonly targets: readonly FetchTarget[];
   /**
-   * Stores the read results in the session and returns those to send to the client. An incremental response omits unchanged partitions.
-   * Call this once per fetch.
+   * Records the fetch results in the session, and returns the results to send to the client. For an incremental fetch, these are only the
+   * partitions that have changed. Call this once per fetch.
    */
   complete<T extends FetchOutcome>(
     outcomes: readonly T[],
@@ -56,12 +56,12 @@ export interface FetchSessionLimits {
    */
   readonly slots: number;
   /**
-   * Time threshold for evicting sessions from a full cache. A session can be evicted in two cases:
-   * - It has been idle for this long.
-   * - It has been in use for this long, and the new session has more partitions.
+   * Time after which a session may be evicted from a full cache.
+   * - A session that has been idle for this long can be replaced by any new session.
+   * - A session that has been active for this long can be replaced only by one with more partitions.
    */
   readonly evictionMs: number;
-  /** Maximum number of partitions in a session. A larger session is deleted, and its client sends full fetch requests again. */
+  /** Maximum number of partitions in a session. If a session grows beyond this, it is deleted and the client falls back to full fetches. */
   readonly partitionsMax: number;
 }
 
@@ -88,7 +88,7 @@ function keyOf(at: { readonly topic: string; readonly topicId: Uuid; readonly pa
 interface CachedPartition {
   readonly key: string;
   target: FetchTarget;
-  /** High watermark sent in the last response. Reset to -1 after an error, so that the partition counts as changed in the next one. */
+  /** High watermark last sent to the client. Set to -1 after an error, which forces the next response to include the partition. */
   highWatermark: number;
   logStartOffset: number;
 }
@@ -130,7 +130,7 @@ export class FetchSessions {
     return count;
   }
 
-  /** Applies a request to its session. Returns an error if the client must create a new session. */
+  /** Looks up or creates the request's session, and updates its partition list. After an error, the client must start a new session. */
   open(request: SessionRequest): SessionFetch | KafkaErrorName {
     if (request.sessionEpoch === INITIAL_EPOCH || request.sessionEpoch === FINAL_EPOCH) {
       this.#sessions.delete(request.sessionId);
@@ -254,9 +254,7 @@ function incremental(session: FetchSession): SessionFetch {
   };
 }
 
-/**
- * Returns true if the response must contain the partition, because it has records or changed since the last response. Updates the session.
- */
+/** Saves a partition's fetch result in the session. Returns true if the result has records, an error or any other change to report. */
 function updateIfChanged(session: FetchSession, outcome: FetchOutcome): boolean {
   const cached = session.partitions.get(keyOf(outcome.target));
   if (cached === undefined) return true;

@@ -24,8 +24,8 @@ export interface FrameSink extends ByteReader {
   /** Receives a complete frame. The receiver must release the frame once. */
   onFrame(frame: Piece): void;
   /**
-   * Returns true to pause the reader, which then buffers its input until `FrameReader.proceed` is called. The reader calls this between
-   * frames, and again after reading a frame's API key, before it allocates the frame's buffer.
+   * Returns true if the reader should pause. A paused reader buffers its input until `FrameReader.proceed` is called.
+   * Checked twice per frame: after the API key has been read (before the frame's buffer is allocated), and after the frame is complete.
    */
   shouldStop(): boolean;
 }
@@ -39,14 +39,14 @@ export class FrameReader {
   /** Buffer that collects a frame's length prefix and API key if they are split across chunks. */
   readonly #head = new Uint8Array(HEAD_BYTES);
   /**
-   * Number of bytes received of the frame's 4-byte length prefix and 2-byte API key. The API key belongs to the frame's body, so this drops
-   * from 6 to 4 once the key is copied there.
+   * Number of bytes received of the frame's 4-byte length prefix and 2-byte API key. Reset from 6 to 4 once the API key has been copied to
+   * the frame's buffer, so that the key is not counted twice.
    */
   #headFilled = 0;
   /** Length of the frame that is arriving, or -1 between frames. */
   #length = -1;
   #apiKey: number | null = null;
-  /** Buffer of the incomplete frame. Its size is at least `#filled` and at most `#length`. */
+  /** Buffer for the frame being received. May be smaller than the frame, in which case it grows as bytes arrive. */
   #partial: Piece | null = null;
   #filled = 0;
   /** Bytes that were received while `shouldStop` returned true. `proceed` processes them later. */
@@ -121,7 +121,7 @@ export class FrameReader {
     this.#headFilled = 0;
   }
 
-  /** Reads `chunk` from position `at`. Returns the position of the first unread byte: the end, unless `shouldStop` returned true. */
+  /** Reads `chunk` from position `at` until it ends or `shouldStop` returns true. Returns the position of the first unread byte. */
   #read(chunk: Uint8Array, at: number): number {
     while (at < chunk.length) {
       if (this.#apiKey === null) {

@@ -16,10 +16,7 @@ export interface ConnectionInfo {
   readonly id: number;
   /** Name of the listener that accepted the connection. */
   readonly listener: string;
-  /**
-   * Id of the node that the client is connected to, if the client uses a forwarding listener (`forwarding.listeners`). Otherwise null. Such
-   * a client sees that node as the only broker.
-   */
+  /** Id of the only broker that the client sees if it is connected to one of the `forwarding.listeners`. Null on other listeners. */
   readonly gateway: NodeId | null;
   /** Whether the client is connected to another node, which forwards its requests to this one. */
   readonly isForwarded: boolean;
@@ -39,14 +36,16 @@ export interface RequestContext {
   readonly apiVersion: number;
   readonly deadline: Deadline;
   /**
-   * Reference-counted handle on the request's buffer. The request's `records` fields point into this buffer, so call `retain` to use them
-   * after the first `await`.
+   * Reference-counted handle to the request's buffer, which backs the request's `records` fields. A handler that uses those fields after an
+   * `await` must call `retain` first.
    */
   readonly lease: Lease;
   readonly services: Services;
   /** Tracks this connection's `acks=0` appends, so that its later requests wait until those records are readable. */
   readonly unansweredAppends: UnansweredAppends;
-  /** Takes over `lease`, a reference to a buffer, and releases it when the response has been sent or the connection closes. */
+  /**
+   * Keeps a buffer allocated until the response is sent or the connection closes, then releases `lease`. The caller must not release it.
+   */
   holdUntilSent(lease: Lease): void;
   /** True after the connection has closed. */
   readonly isGone: boolean;
@@ -65,14 +64,11 @@ export const NO_REPLY: unique symbol = Symbol("no reply");
 export interface Handler<Request, Response> {
   readonly api: Api<Request, Response>;
   /**
-   * True if several consecutive requests of this API on one connection can be in progress at the same time. Requests of all other APIs wait
-   * until every earlier request has been answered. Set this only if the requests take effect in the order in which `handle` is called.
+   * True if consecutive requests of this API on one connection may run concurrently. By default, a request waits until all earlier ones
+   * have been answered. Set this only if the handler applies requests in the order in which it receives them.
    */
   readonly isPipelined?: boolean;
-  /**
-   * True if this API appends client records to the log. The broker does not read requests of this API from the socket while the disk cannot
-   * keep up.
-   */
+  /** True if this API appends client records to the log. Such requests are held back while the disk is overloaded. */
   readonly appendsRecords?: boolean;
   /** Returns the time limit for a request in milliseconds, usually based on a timeout in the request. Default: `request.timeout.ms`. */
   budgetMs?(request: Request): number;
@@ -107,6 +103,6 @@ export function refusingHandler<Request, Response>(
   };
 }
 
-/** A handler with its request and response types erased. Safe, because the router decodes each request with that handler's `api`. */
+/** A handler of any API. The `any` types are safe, because the router passes each handler only requests of its own API. */
 // deno-lint-ignore no-explicit-any -- no other type is compatible with all handlers
 export type AnyHandler = Handler<any, any>;

@@ -1,6 +1,6 @@
 /**
- * Prevents stale reads. A paused or isolated broker may have lost leadership without noticing, so it rechecks leadership after each read.
- * The check relies on the read lease: while the lease is valid, no other broker can become the leader (`controller/read_lease.ts`).
+ * Prevents stale reads by rechecking leadership after each read. A paused or isolated broker may have lost leadership without noticing.
+ * The check uses a time-based lease: no other broker can become the leader until this broker's lease expires (`controller/read_lease.ts`).
  */
 import type { Partition } from "../replication/types.ts";
 import type { RequestContext } from "./handler.ts";
@@ -17,9 +17,9 @@ export const leadershipOf = (partition: Partition): Leadership => ({ partition, 
 const continues = ({ partition, leaderEpoch }: Leadership): boolean => partition.isLeader && partition.leaderEpoch === leaderEpoch;
 
 /**
- * Rechecks leadership of the partitions in `read`. Call this right before responding. If the leader's read lease has expired, waits up to
- * two seconds for a renewal, so that short pauses cause no errors.
- * @returns a predicate that is true for each partition that this broker still leads. Answer NOT_LEADER_OR_FOLLOWER for the rest.
+ * Checks that this broker still leads the partitions that it has just read. Call this right before responding. If the broker's leader lease
+ * has expired, waits up to two seconds for a renewal.
+ * @returns a function that reports whether a partition passed the check. If not, respond with NOT_LEADER_OR_FOLLOWER.
  */
 export async function confirmLeadership(
   read: readonly Leadership[],

@@ -16,7 +16,7 @@ export interface BrokerLimits {
   readonly idleBufferBytesMax: number;
   /** Maximum number of requests in progress on one connection. Further requests are not read from the socket. */
   readonly requestsInFlightMax: number;
-  /** Maximum size of the replies that one client has not read yet. Above this limit, the client's further requests wait. */
+  /** Maximum bytes of unsent replies per connection. Above this limit, the broker stops reading requests from the connection. */
   readonly unsentBytesMax: number;
   /** Limit of unsent reply bytes over all connections. Above it, each connection's limit drops to `unsentBytesScarce`. */
   readonly unsentBytesTotal: number;
@@ -32,8 +32,8 @@ export interface BrokerLimits {
   readonly frameWindowMs: number;
   readonly frameBytesPerWindowMin: number;
   /**
-   * While other connections are waiting for memory, a client with an incomplete request must send at least `turnBytesMin` bytes in each
-   * period of this length. Otherwise it is disconnected. This is a stricter version of the `frameWindowMs` rule.
+   * Interval in which a client that is partway through a request must send at least `turnBytesMin` bytes, or be disconnected. Applies only
+   * while other connections are waiting for memory.
    */
   readonly turnMs: number;
   readonly turnBytesMin: number;

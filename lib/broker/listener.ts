@@ -54,12 +54,12 @@ export interface KafkaServerOptions {
  * Maximum share of the file descriptors that Kafka connections may use. The rest is for files, other nodes and the HTTP API (HAZARDS X1).
  */
 const SOCKET_SHARE = 0.7;
-/** File descriptors that are always in use: standard streams, the runtime, the write-ahead log. */
+/** Number of file descriptors set aside for the standard streams, the runtime and the write-ahead log. */
 const OTHER_FILES = 40;
 
 /**
- * Upper bound for `inFlightBytesResume`, as a fraction of `inFlightBytesSoft`. The gap between the two limits keeps sockets from pausing
- * and resuming too often.
+ * Caps `inFlightBytesResume` at this fraction of `inFlightBytesSoft`. If the two limits were closer, sockets would pause and resume too
+ * often.
  */
 const RESUME_SHARE_MAX = 0.9;
 
@@ -72,7 +72,7 @@ export class KafkaServer {
   readonly #listeners: Listener[] = [];
   readonly #connections = new Set<Connection>();
   readonly #perIp = new Map<string, number>();
-  /** For each listener: the number of accepted connections, and the traffic of closed connections. */
+  /** Statistics per listener: the number of connections accepted so far, and the bytes transferred by those that have since closed. */
   readonly #past = new Map<string, { accepted: number; receivedBytes: number; sentBytes: number }>();
   #refused = 0;
   #isStopping = false;
@@ -174,8 +174,8 @@ export class KafkaServer {
   }
 
   /**
-   * Disconnects clients gracefully. Stops accepting connections, and closes each open connection once it next finishes answering its
-   * requests. Resolves when all connections are closed, or at the deadline.
+   * Stops accepting connections, and closes each open one the next time it finishes its pending requests. Resolves when all connections are
+   * closed, or at the deadline.
    */
   async release(deadline: Deadline): Promise<void> {
     this.#refuseAll();
@@ -261,7 +261,7 @@ const IGNORE_SOCKET = { onData() {}, onDrain() {}, onClose() {} };
 /** Limits new connections per second with a token bucket. */
 class AcceptRate {
   readonly #perSecond: number;
-  /** Number of connections that can be accepted now, from 0 to `#perSecond`. */
+  /** Tokens left in the bucket, at most `#perSecond`. Accepting a connection uses one token. */
   #tokens: number;
   #at = -Infinity;
 

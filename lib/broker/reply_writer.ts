@@ -1,12 +1,12 @@
 /** Sends the replies of a connection in the order of the requests, even if handlers finish in another order (HAZARDS N7). */
 import { ChunkQueue, type Lease, releaseAll, type Socket } from "../io/mod.ts";
 
-/** Unsent reply bytes of all connections. */
+/** Counter of unsent reply bytes, shared by all connections. */
 export interface UnsentTotal {
   bytes: number;
 }
 
-/** Reserved position of a reply in the send order. Call either `answer` or `skip`, once. */
+/** Placeholder for a reply in the connection's send order. The holder must call exactly one of `answer` and `skip`. */
 export interface ReplySlot {
   /**
    * Sends the reply after all earlier replies.
@@ -21,7 +21,7 @@ export class ReplyWriter {
   readonly #queue: ChunkQueue;
   readonly #onProgress: () => void;
   readonly #total: UnsentTotal;
-  /** First entry in the linked list of pending replies, in request order. This reply is not ready yet, so all later ones must wait. */
+  /** Head of the linked list of pending replies, which is in request order. The head is the oldest reply that is not ready yet. */
   #first: Slot | null = null;
   #last: Slot | null = null;
   #open = 0;

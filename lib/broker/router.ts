@@ -83,9 +83,10 @@ export class Router {
   }
 
   /**
-   * Returns whether the next request of a connection may start. Normally a request waits until all earlier ones have been answered, so that
-   * it sees their effects. Consecutive requests of one pipelined API (`Handler.isPipelined`) may overlap. Requests that append records also
-   * wait while the disk cannot keep up.
+   * Returns whether a connection's next request may start.
+   * - A request normally waits until all earlier ones have been answered, so that it sees their effects.
+   * - As an exception, consecutive requests of the same API may overlap if its handler sets `isPipelined`.
+   * - A request that appends records also waits while the disk is overloaded.
    */
   mayStart(apiKey: number, origin: Origin): boolean {
     const { replies, latestApiKey } = origin;
@@ -94,14 +95,14 @@ export class Router {
   }
 
   /**
-   * Returns true if a request that appends records must wait. This happens while the disk cannot keep up, and during the leadership
-   * handover at shutdown. `producer.onDiskReady` is called when the wait is over.
+   * Returns true if the request appends records and appends are currently paused. Calls `producer.onDiskReady` when they resume.
+   * Appends are paused while the disk is overloaded, and while a stopping node hands over leadership.
    */
   mustWaitForDisk(apiKey: number, producer: WaitingProducer): boolean {
     return this.#routes[apiKey]?.handler.appendsRecords === true && this.waitingProducers.mustWait(producer);
   }
 
-  /** Starts a request and releases its frame. Never throws because of invalid input or a failed handler. */
+  /** Decodes a request and starts its handler. Takes ownership of `frame`. Does not throw if the input is invalid or the handler fails. */
   route(frame: Piece, origin: Origin): void {
     let request: ActiveRequest | null = null;
     try {

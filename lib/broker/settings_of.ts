@@ -3,7 +3,7 @@ import { type ConfigRow, describeConfigs as rowsOf } from "../config/mod.ts";
 import { type ConfigResourceType, refused, type Row, topicNameProblem } from "../state/mod.ts";
 import type { Services } from "./services.ts";
 
-/** @param name name of the resource. For brokers, the empty name means the defaults of all brokers. */
+/** Returns the configs of a resource. For brokers, an empty `name` selects the cluster-wide defaults. */
 export function settingsOf(type: ConfigResourceType, name: string, services: Services): Row<readonly ConfigRow[]> {
   const { controller, nodeId, nodeSettings } = services;
   const cannot = `Cannot describe "${name}"`;
@@ -32,7 +32,7 @@ export function settingsOf(type: ConfigResourceType, name: string, services: Ser
   }
 }
 
-/** Returns the dynamic config values that were set for all brokers, ignoring any overrides for this broker. */
+/** Returns the cluster-wide dynamic defaults of the broker configs, ignoring per-broker overrides. */
 function defaultsOfAll(rows: readonly ConfigRow[]): ConfigRow[] {
   return rows.flatMap((row) => {
     const ofAll = row.synonyms.find(({ source }) => source === "dynamic-default-broker");

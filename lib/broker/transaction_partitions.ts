@@ -21,7 +21,7 @@ export interface Joining {
   readonly isNewEpoch: boolean;
 }
 
-/** Version of AddPartitionsToTxn that this broker sends to verify that partitions are in a transaction, without adding them. */
+/** AddPartitionsToTxn version that this broker uses for verify-only requests (KIP-890). */
 const CHECK_VERSION = 4;
 const ADD_VERSION = 5;
 

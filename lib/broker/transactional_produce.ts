@@ -23,8 +23,8 @@ type Response = ProduceResponse | typeof NO_REPLY;
 
 const NO_JOINS: Joins = { joined: new Map(), refused: new Map() };
 /**
- * Keeps transactional Produce requests in order. Maps each connection to a promise that resolves once its latest transactional request has
- * been appended. The next request waits for that promise.
+ * For each connection, a promise that resolves once its latest transactional Produce request has been appended. The next transactional
+ * request waits for this promise, which keeps the records in order.
  */
 const appending = new WeakMap<ConnectionInfo, Promise<void>>();
 

@@ -1,6 +1,8 @@
 /**
- * Lets a client read its own `acks=0` writes. The router starts a request only after all earlier requests on the connection are answered.
- * An `acks=0` request has no reply to wait for, so this class registers a dummy reply that stays pending until the records are readable.
+ * Lets a client read its own `acks=0` writes.
+ *
+ * Normally a request sees earlier writes on its connection because it waits for their replies. An `acks=0` write has no reply. This class
+ * therefore registers a dummy reply that stays pending until the records are readable.
  */
 import type { Deadline } from "../io/deadline.ts";
 import type { AcknowledgementWaiter, Partition } from "../replication/types.ts";
@@ -17,7 +19,7 @@ export class UnansweredAppends implements AcknowledgementWaiter {
   /** Most recent append with `acks=0`. When it is durable, all earlier ones are durable, too, because the WAL is written in order. */
   #latest: Append | null = null;
   #awaited: Append | null = null;
-  /** Dummy pending reply that blocks the connection's later requests until its `acks=0` appends are durable. Null if none is pending. */
+  /** Dummy reply that makes the connection's later requests wait. Null unless an `acks=0` append is still waiting for the disk. */
   #slot: ReplySlot | null = null;
 
   constructor(openSlot: () => ReplySlot) {
@@ -31,8 +33,8 @@ export class UnansweredAppends implements AcknowledgementWaiter {
   }
 
   /**
-   * Called when an `acks=0` append is durable or has timed out. If a newer append is still pending, waits for that one next. Otherwise lets
-   * the connection's later requests start.
+   * Called when the awaited `acks=0` append is durable or has timed out. Unblocks the connection's later requests, unless a newer append is
+   * still pending.
    */
   acknowledged(): void {
     const slot = this.#slot!;

@@ -80,8 +80,8 @@ interface Reading {
   readonly isolation: "read_uncommitted" | "read_committed";
   readonly printer: Printer;
   /**
-   * Partitions ("topic/partition") with records that were received but not printed. Committing the consumer's position in these partitions
-   * would skip those records.
+   * Partitions ("topic/partition") with records that were received but not printed. The consumer's position in these partitions must not be
+   * committed, or the group would skip those records.
    */
   readonly unprinted?: Set<string>;
 }

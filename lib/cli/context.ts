@@ -5,7 +5,7 @@ import type { Io } from "../io/mod.ts";
 import type { CommonValues } from "./declare.ts";
 import type { Output } from "./output.ts";
 
-/** Clients for the cluster that --bootstrap names, with the timeout from --timeout. `close` closes all of them. */
+/** Creates and owns a command's Kafka clients, configured by --bootstrap and --timeout. `close` closes all of them. */
 export interface Clients {
   readonly bootstrap: string;
   readonly timeoutMs: number;

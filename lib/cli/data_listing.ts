@@ -8,12 +8,12 @@ export interface DataListing {
   readonly path: string;
   /** Format, node id and cluster id of the directory; null if they cannot be read. */
   readonly meta: unknown;
-  /** Header of the last checkpoint, without the partitions. */
+  /** Contents of the `checkpoint` file, without its list of partition logs. */
   readonly checkpoint: unknown;
   readonly totalBytes: number;
   readonly fileCount: number;
   readonly disk: { readonly totalBytes: number; readonly freeBytes: number } | null;
-  /** Sorted by path; at most `FILES_MAX`. */
+  /** Files in the data directory, sorted by path. Limited to `FILES_MAX` entries. */
   readonly files: readonly { readonly path: string; readonly bytes: number | null }[];
   /** Files that could not be read, with the reason. */
   readonly problems: readonly string[];
@@ -85,7 +85,7 @@ async function head(io: Io, path: string, deadline: Parameters<Io["disk"]["list"
   }
 }
 
-/** Parses the header fields of a checkpoint's JSON text, ignoring the list of partition logs that follows them. */
+/** Parses the JSON of the `checkpoint` file, up to but not including its `logs` array. */
 function checkpointHead(text: string): unknown {
   return JSON.parse(`${text.slice(0, text.indexOf(',"logs":['))}}`) as unknown;
 }

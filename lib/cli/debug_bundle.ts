@@ -14,7 +14,7 @@ import { type TarFile, tarOf } from "./tar.ts";
 import { VERSION } from "../version.ts";
 import { counted } from "./values.ts";
 
-/** Maximum length of one response, in characters. Longer responses are truncated. */
+/** Maximum number of characters of each HTTP response to include in the bundle. */
 const ANSWER_CHARS_MAX = 8 * 1024 * 1024;
 
 export const debugBundleCommand = command({

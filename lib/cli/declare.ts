@@ -1,6 +1,5 @@
 /**
- * The declaration of a command with flags, arguments and examples. Parsing, `--help`, docs/cli.md and shell completion are generated from
- * it.
+ * Declares commands with their flags, arguments and examples. The declarations drive parsing, `--help`, docs/cli.md and shell completion.
  */
 import type { Context } from "./context.ts";
 
@@ -74,7 +73,7 @@ interface Declaration<F extends Flags, A extends Arguments> {
   readonly examples: readonly Example[];
   /** Whether the command connects to a cluster. Adds the flags --bootstrap and --timeout. */
   readonly connects?: boolean;
-  /** Whether the command deletes data. Adds the flag --yes, and asks for confirmation on a terminal. */
+  /** Whether the command deletes data. If so, it gets a --yes flag for skipping the confirmation prompt. */
   readonly destroys?: boolean;
   /** Description of the JSON output. If set, the command has the flag --json. */
   readonly json?: string;

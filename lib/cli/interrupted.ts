@@ -4,7 +4,7 @@
 export async function* untilInterrupted<T>(source: AsyncIterable<T>, signal: AbortSignal): AsyncIterable<T> {
   if (signal.aborted) return;
   const items = source[Symbol.asyncIterator]();
-  /** Ends the current wait for an item when the signal is aborted. */
+  /** Resolves the pending wait for the next item with null. Called on abort. */
   let waiting: ((next: null) => void) | null = null;
   const onAbort = () => waiting?.(null);
   signal.addEventListener("abort", onAbort, { once: true });

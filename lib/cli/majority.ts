@@ -10,8 +10,8 @@ export const NO_CONTROLLER = `The cluster has no controller: ${MAJORITY_MUST_RUN
 const QUORUM_TIMEOUT_MS = 5000;
 
 /**
- * Returns whether the cluster has an active controller, according to DescribeQuorum. Metadata responses cannot show this: clients need a
- * controller id, so brokers report one even if no controller is elected.
+ * Returns whether the cluster has an active controller. Uses DescribeQuorum, because Metadata responses contain a controller id even when
+ * no controller is elected.
  */
 export async function controllerState({ clients, clientsOf }: Context): Promise<"elected" | "none" | "unknown"> {
   const own = clientsOf(clients.bootstrap, Math.min(clients.timeoutMs, QUORUM_TIMEOUT_MS));

@@ -40,7 +40,7 @@ export async function settle<T>(
   if (rows.some(({ outcome }) => !outcome.ok)) throw new CommandFailed("");
 }
 
-/** Returns the entries of a map in the order of `names`. Omits names without a response. */
+/** Returns the entries of `found` in the order of `names`. Skips names that are not in the map. */
 export function inOrder<T>(names: readonly string[], found: ReadonlyMap<string, Outcome<T>>): readonly (readonly [string, Outcome<T>])[] {
   return names.flatMap((name) => {
     const outcome = found.get(name);

@@ -22,7 +22,8 @@ export function parseCommand(command: Command, words: readonly string[], env: En
 }
 
 /**
- * Splits the words into flags, normalized to `--name=value`, and arguments. Values can begin with a dash (`--from -10`).
+ * Separates flags from positional arguments, and normalizes the flags to `--name=value`. A flag's value may begin with a dash, as in
+ * `--from -10`.
  */
 function spelledOut(flags: Flags, words: readonly string[]): { readonly options: readonly string[]; readonly rest: readonly string[] } {
   const byShort = new Map(Object.entries(flags).flatMap(([name, { short }]) => short === undefined ? [] : [[short, name] as const]));
@@ -58,8 +59,8 @@ function spelledOut(flags: Flags, words: readonly string[]): { readonly options:
 }
 
 /**
- * Parses one flag. Returns its long name and any attached value (`--topic=a`, `-ta`). For combined short flags such as `-qy`, parses the
- * first and returns the rest (`-y`) as `next`.
+ * Parses one flag, such as `--topic=a` or `-ta`, into its long name and its value, if attached. If short flags are combined (`-qy`), parses
+ * only the first and returns the rest (`-y`) as `next`.
  */
 function named(
   flags: Flags,

@@ -7,7 +7,7 @@ import { type Isolation, startsOfLast } from "./records/last.ts";
 import { parseTopicPartitions, type Place } from "./values.ts";
 
 /**
- * Returns the partitions that the values of a flag select, for example `orders` or `orders:0,3-5`.
+ * Expands flag values such as `orders` or `orders:0,3-5` into a list of partitions.
  * @throws {KafkaError} for an unknown topic.
  * @throws {CommandFailed} for a partition that does not exist.
  */
@@ -45,9 +45,9 @@ export async function endsOf(admin: AdminApi, partitions: readonly TopicPartitio
 const offsetOf = (row: PartitionOutcome<number | null> | undefined): number | null => row?.ok ? row.value : null;
 
 /**
- * Returns the offset of `place` in each partition, clamped to the log's start and end offsets. A timestamp after the last record resolves
- * to the end offset.
- * @param isolation isolation level, used only if `place` is "the last N records".
+ * Resolves `place`, such as "earliest" or a timestamp, to an offset in each partition. Offsets are clamped to the log's range, and a
+ * timestamp after the last record resolves to the end offset.
+ * @param isolation isolation level for counting records if `place` means "the last N records".
  * @throws {KafkaError} if a partition has no leader.
  */
 export async function offsetsAt(

@@ -48,7 +48,7 @@ export async function runCommand(
   }
 }
 
-/** Closes the connections. An error does not change the exit code, because the process closes all connections anyway when it exits. */
+/** Closes the command's Kafka clients. A failure here does not change the exit code. */
 async function closed(context: Context, out: Output): Promise<void> {
   try {
     await context.clients.close();
@@ -60,8 +60,8 @@ async function closed(context: Context, out: Output): Promise<void> {
 }
 
 /**
- * Installs a handler that exits the process on Ctrl-C or SIGTERM. If `endsByItself` is true, the first signal triggers the returned
- * `AbortSignal` instead, so that the command can stop cleanly.
+ * Makes Ctrl-C and SIGTERM exit the process. If `endsByItself` is true, the first of them only aborts the returned `signal`, so that the
+ * command can stop cleanly.
  */
 function stopSignals(host: HostProcess, endsByItself: boolean): { readonly signal: AbortSignal; exitCode(): number | null } {
   const controller = new AbortController();

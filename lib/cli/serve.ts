@@ -88,7 +88,7 @@ async function serve(host: HostProcess, flags: ServeFlags): Promise<void> {
   host.exit(0);
 }
 
-/** Signals within this time count as one. With `npm start`, Ctrl-C arrives twice: from the terminal, and forwarded by the parent process. */
+/** A second stop signal within this time is ignored as a duplicate. Under `npm start`, a single Ctrl-C is delivered twice. */
 const SAME_SIGNAL_MS = 1_000;
 
 /** Resolves at the first stop signal, even if it arrives during the start. A later signal ends the process at once. */

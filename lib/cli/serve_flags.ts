@@ -51,9 +51,9 @@ export interface SettingFlags {
   readonly configFile: string | null;
   /** Values of the flags, by setting name. */
   readonly settings: ReadonlyMap<string, string>;
-  /** Defaults of the container image or package, by setting name. All other sources override them. */
+  /** Default settings that the container image or package passes with --default. They have lower priority than any user setting. */
   readonly installation: ReadonlyMap<string, string>;
-  /** Errors of malformed flags. */
+  /** Error messages for malformed flags. */
   readonly problems: readonly string[];
 }
 

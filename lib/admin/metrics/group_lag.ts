@@ -8,12 +8,13 @@ export interface GroupLagRow {
   readonly lag: number;
 }
 
-/** Time limit for calculating all lags, including requests to other nodes. */
+/** Time limit for calculating the consumer lag of all groups, including any requests to other nodes. */
 const ANSWER_MS = 1_000;
 
 /**
- * Returns the lag per group and topic, at most `metrics.group.lag.max` values.
- * `omitted` counts the values left out because of that limit, a timeout or an unknown end offset. A skipped group counts as one value.
+ * Returns the consumer lag as one row per group and topic, up to `metrics.group.lag.max` rows.
+ * `omitted` counts the rows that are missing because of that limit, a timeout or an unknown end offset. A group that is skipped entirely
+ * adds only 1 to `omitted`.
  */
 export async function groupLag(services: Services): Promise<{ readonly rows: readonly GroupLagRow[]; readonly omitted: number }> {
   const max = services.settings.metricsGroupLagMax;

@@ -1,4 +1,4 @@
-/** Counts elections and changes of in-sync replicas in the partitions that this broker leads. */
+/** Counts how often this broker becomes a partition leader, and how often the ISR changes in the partitions that it leads. */
 import type { Controller } from "../../controller/types.ts";
 import type { NodeId, Uuid } from "../../protocol/ids.ts";
 import type { PartitionImage } from "../../state/mod.ts";
@@ -11,7 +11,7 @@ export class LeadershipChanges {
   /** Number of replicas that left the in-sync replicas. */
   shrinks = 0;
   readonly #nodeId: NodeId;
-  /** Last known partitions of each topic. */
+  /** Last seen partition metadata, by topic id. Compared with each update to detect leader and ISR changes. */
   readonly #last = new Map<Uuid, readonly PartitionImage[]>();
 
   constructor(nodeId: NodeId, controller: Pick<Controller, "image" | "onApplied">) {

@@ -2,7 +2,7 @@
 import type { MiddlewareHandler } from "hono";
 import { problem } from "../problem.ts";
 
-/** Maximum size of a request body (HAZARDS S3). The HTTP server itself rejects much larger bodies. */
+/** Maximum size of a request body in the `/v1` API (HAZARDS S3). The HTTP server has its own, much higher limit. */
 export const BODY_BYTES_MAX = 1024 * 1024;
 
 const JSON_TYPE = /^application\/json\s*(?:;\s*charset\s*=\s*"?utf-?8"?\s*)?$/i;

@@ -1,8 +1,9 @@
 /**
  * Implements the `Idempotency-Key` header (IETF draft): a retried write request gets the stored response instead of running again.
  * Responses are kept in memory, limited by number, size and age.
- * - Reusing a key for a different request gives status 422. A retry gives 409 while the first attempt is still running.
- * - Rejections are not stored, so the key can be used again. Responses with an unknown outcome (500, 504) are stored.
+ * - Reusing a key for a different request returns status 422. Retrying while the first attempt is still running returns 409.
+ * - If a request is rejected (4xx, 503), its response is not stored, so a retry runs again.
+ * - If a request may have taken effect (500, 504), its response is stored.
  */
 import type { MiddlewareHandler } from "hono";
 import type { Clock } from "../../io/mod.ts";
@@ -18,7 +19,7 @@ interface StoredResponse {
   /** Method, path, query and body of the request. Used to detect when a client reuses a key for a different request. */
   readonly fingerprint: string;
   readonly keptAt: number;
-  /** Response for repeated requests. Null while the first request is in progress. */
+  /** Stored response, replayed when the client retries. Null while the first attempt is in progress. */
   answer: { readonly status: number; readonly headers: Headers; readonly body: string } | null;
   bytes: number;
 }
@@ -33,7 +34,10 @@ export class IdempotencyKeys {
     this.#clock = clock;
   }
 
-  /** Middleware that replays the stored response for a repeated key. Must run after the body check and before the route's handler. */
+  /**
+   * Middleware that replays the stored response if a request repeats an `Idempotency-Key`. Install it between the `jsonBody` middleware and
+   * the route's handler.
+   */
   readonly middleware: MiddlewareHandler = async (context, next) => {
     const { req } = context;
     const key = req.header("idempotency-key");

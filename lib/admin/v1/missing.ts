@@ -22,7 +22,7 @@ export class Missing {
       .map(([path, verbs]) => ({ path, segments: path.split("/"), verbs: verbs.map((verb) => verb.toUpperCase()) }));
   }
 
-  /** Responds to a request that matches no operation. */
+  /** Returns status 404 for an unknown path, or 405 for a known path with an unsupported method. */
   answer(method: string, path: string): Response {
     const segments = path.split("/");
     const matches = this.#known.filter((known) =>
@@ -47,7 +47,7 @@ export class Missing {
   }
 }
 
-/** Returns how many leading parts of a URL path match a route. A placeholder such as `{topic}` matches any part. */
+/** Returns the number of leading path segments that match the route `pattern`. A placeholder such as `{topic}` matches any segment. */
 function overlap(pattern: readonly string[], segments: readonly string[]): number {
   let at = 0;
   while (

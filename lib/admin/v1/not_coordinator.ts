@@ -5,9 +5,9 @@ import { Refused } from "./status.ts";
 
 /**
  * Returns the error for a request that reached the wrong coordinator. The message names the right node, if known.
- * @param what the group or transactional id, as it should appear in the message.
+ * @param what subject of the request in the message, for example `group "billing"`.
  * @param topic `__consumer_offsets` or `__transaction_state`.
- * @param partition the partition of `topic` that stores the group or transactional id. Its leader is the coordinator.
+ * @param partition the partition of `topic` whose leader is the right coordinator.
  */
 export function notCoordinator({ controller }: Services, error: KafkaErrorName, what: string, topic: string, partition: number): Refused {
   const leader = controller.image.topics.get(topic)?.partitions[partition]?.leader ?? -1;

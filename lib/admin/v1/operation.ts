@@ -75,7 +75,7 @@ export interface ApiOptions {
 /** Collects the operations of the application. */
 export class Api {
   readonly app: OpenAPIHono;
-  /** Supported HTTP methods of each path. Responses to unsupported requests list them. */
+  /** Supported HTTP methods by path. Used to build helpful 404 and 405 responses. */
   readonly paths = new Map<string, string[]>();
   readonly #options: ApiOptions;
 

@@ -40,7 +40,8 @@ export function field<T extends z.ZodType>(schema: T, description: string, examp
 }
 
 /**
- * Returns a schema that also accepts null. Uses a union, so that the OpenAPI document refers to `schema` by name instead of repeating it.
+ * Returns a nullable version of `schema`. It is built as a union so that the OpenAPI document can reference `schema` instead of inlining a
+ * copy.
  */
 export function orNull<T extends z.ZodType>(schema: T, description: string): z.ZodUnion<readonly [T, z.ZodNull]> {
   return z.union([schema, z.null()]).openapi({ description });
@@ -50,8 +51,8 @@ export const OFFSET_MAX = Number.MAX_SAFE_INTEGER;
 
 export const offset = (description: string, example = 1042) => field(z.int().min(0).max(OFFSET_MAX), description, example);
 /**
- * Returns the schema of a 64-bit integer. Values beyond 2^53 are strings of digits, because most JSON parsers would round the number (RFC
- * 7493, section 2.2). Convert values with `int64ToJson` and `int64FromJson`.
+ * Returns the schema of a 64-bit integer. Values beyond 2^53 are sent as strings, because most JSON parsers would round them (RFC 7493).
+ * Convert values with `int64ToJson` and `int64FromJson`.
  */
 export const int64 = (description: string, example: number) =>
   field(

@@ -23,7 +23,7 @@ export function sentence(errors: readonly FieldError[]): string {
   return `${place} must be ${first.accepted}${first.got === undefined ? ", and is missing" : `, not ${first.got}`}${more}`;
 }
 
-/** Value of `FieldError.accepted` for an unknown field or parameter, which the request must leave out. */
+/** Reported as the accepted value of an unknown field or parameter, to tell the client to remove it. */
 const ABSENT = "absent";
 const titles = { path: "Path parameter", query: "Query parameter", header: "Header" } as const;
 

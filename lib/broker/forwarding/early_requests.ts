@@ -9,14 +9,14 @@ import type { Services } from "../services.ts";
 const WAIT_MS = 500;
 
 export class EarlyRequests {
-  /** Delayed requests in the order of their arrival. */
+  /** Delayed requests in arrival order, each with the metadata Raft index that it is waiting for. */
   #waiting: { readonly index: number; readonly start: () => void }[] = [];
   #watching: { cancel(): void } | null = null;
   #timer: Timer | null = null;
 
   /**
-   * Calls `start` when this node has applied the metadata up to the Raft index `index`, or after `WAIT_MS`. Requests start in the order in
-   * which they were added.
+   * Delays a request until the local metadata reaches Raft index `index`, then calls `start`. Waits at most `WAIT_MS`. Requests start in
+   * arrival order.
    */
   add(index: number, { controller, io }: Services, start: () => void): void {
     if (this.#waiting.length === 0 && controller.image.index >= index) return start();

@@ -1,6 +1,6 @@
 /**
- * Executes a Fetch request whose partitions have different leaders. This node keeps the client's fetch session and sends a request to each
- * leader. As soon as one leader responds, this node tells the others to stop waiting and return the records that they have.
+ * Executes a Fetch request whose partitions have different leaders. The local node keeps the client's fetch session and sends a separate
+ * fetch to each leader. Once one leader responds, the other leaders are told to respond immediately.
  */
 import { errorCode, errorName, type FetchRequest, type FetchResponse, INT64_MAX, ZERO_UUID } from "../../protocol/mod.ts";
 import type { FetchOutcome, FetchTarget } from "../fetch_session.ts";
@@ -42,7 +42,7 @@ export async function forwardFetch(
 const EMPTY: FetchResponse = { errorCode: 0, responses: [] };
 
 /**
- * Builds the response for a request that could not be completed on the leader. NOT_LEADER_OR_FOLLOWER makes the client refresh its
+ * Builds the response for a forwarded fetch that failed. Every partition gets NOT_LEADER_OR_FOLLOWER, so that the client refreshes its
  * metadata.
  */
 const refuse = ({ topics }: FetchRequest): FetchResponse => ({ errorCode: 0, responses: errorTopics(topics, "NOT_LEADER_OR_FOLLOWER") });

@@ -14,8 +14,8 @@ import { type Leaders, splitOf, type TopicKey } from "./split.ts";
 
 export class Forwarding {
   /**
-   * If true, every listener forwards requests, not only those in `forwarding.listeners`. Set during shutdown after this node has handed
-   * over its partitions, so that clients that are still connected get no errors.
+   * If true, requests are forwarded on all listeners, not only on `forwarding.listeners`. Set during shutdown, so that connected clients
+   * keep working after leadership has moved to other nodes.
    */
   isForAll = false;
   readonly #leaders: CurrentLeaders;
@@ -51,8 +51,8 @@ export class Forwarding {
 }
 
 /**
- * Looks up partition leaders and coordinators in the local metadata. If there is no reachable leader, returns this node, whose own handler
- * then responds with a retriable error.
+ * Looks up partition leaders and coordinators in the local metadata. Falls back to the local node if none is reachable, so that the client
+ * gets the usual retriable error.
  */
 class CurrentLeaders implements Leaders {
   readonly own: NodeId;

@@ -60,8 +60,8 @@ class Sender implements WaitingProducer {
   /** Forwarded requests by id. A request stays here until it has been answered and the memory of its response has been released. */
   readonly requests = new Map<number, ForwardedRequest>();
   /**
-   * Clients with requests in progress, by connection id. Each client's requests share one `info` object, because the fetch memory limit
-   * uses that object as its per-client key.
+   * Clients with requests in progress, by connection id. All requests of a client must share one `info` object, because fetch memory is
+   * tracked per `info` object.
    */
   readonly clients = new Map<number, { readonly info: ConnectionInfo; requests: number }>();
   /** Produce requests delayed by disk backpressure. Each entry is a function that tries to start a request and returns true on success. */
@@ -175,7 +175,7 @@ class ForwardedRequest implements Origin {
     this.release();
   }
 
-  /** Forgets the request and releases the memory of its response. Called when the client has received the response, or never will. */
+  /** Removes the request and frees its response's memory. Called once the response has been delivered or can no longer be delivered. */
   release(): void {
     for (const lease of this.#leases) lease.release();
     this.#leases = [];
@@ -187,8 +187,9 @@ class ForwardedRequest implements Origin {
   onDiskReady(): void {}
 
   /**
-   * Registers a pending reply. The forwarding node gets its response only when no reply is pending. An acks=0 Produce request registers an
-   * extra, empty reply to delay the response until its records are readable.
+   * Registers a pending reply. The response to the forwarded request is held back until all pending replies are complete.
+   *
+   * Usually there is just one. Produce with acks=0 registers a second, empty reply that completes when its records are readable.
    */
   #open(): ReplySlot {
     this.replies.unanswered++;

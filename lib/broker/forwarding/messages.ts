@@ -31,13 +31,13 @@ export const Forward = api(
       id: int32,
       /** Id of the client's connection to the node that forwards the request. */
       connection: int32,
-      /** Listener that the client is connected to. `host` and `port` are the client's address. */
+      /** Name of the listener that the client is connected to. */
       listener: string,
-      /** True if the client uses a forwarding listener, and therefore sees the sender as the only broker. */
+      /** True if the client is connected to one of the `forwarding.listeners`, where it sees the forwarding node as the only broker. */
       isGateway: bool,
       host: string,
       port: int32,
-      /** Raft index of the last metadata entry that the sender has applied. The receiver delays the request until it has caught up. */
+      /** Raft index of the sender's metadata. The receiver delays the request until its own metadata reaches this index. */
       metadataIndex: int64,
       /** Time limit for the request: milliseconds until the sender's deadline. */
       budgetMs: int32,
@@ -54,8 +54,8 @@ export const Forward = api(
       /** The Kafka response, including its length and header. Null for acks=0, or if `problem` is set. */
       response: nullable(records),
       /**
-       * True if the response still counts against the memory limits of the node that produced it. The forwarding node must then send
-       * `Release` when it no longer needs the response.
+       * True if the responding node keeps memory reserved for this response. The forwarding node must then send `Release` when it is done
+       * with the response.
        */
       isCounted: bool,
       /** Why the client must be disconnected, or null. */
@@ -68,7 +68,7 @@ export const Forward = api(
 export const Proceed = message({ name: "PeerProceed", apiKey: PROCEED_KEY, versions, flexible: 0, fields: { id: int32 } });
 
 /**
- * Frees the memory that the receiving node still has reserved for a response. The forwarding node sends this message once its client has
- * received the response or has disconnected. There is no reply.
+ * Tells a node to free the memory that it reserved for a response. The forwarding node sends this message once the client has received the
+ * response or has disconnected. There is no reply.
  */
 export const Release = message({ name: "PeerRelease", apiKey: RELEASE_KEY, versions, flexible: 0, fields: { id: int32 } });

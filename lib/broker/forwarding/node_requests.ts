@@ -7,7 +7,7 @@ import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
 import type { AnyApi, Api, NodeId } from "../../protocol/mod.ts";
 import type { ForwardedBy, OutgoingRequests } from "./outgoing.ts";
 
-/** Placeholder for the client connection in this node's own requests, which have no client. Real connections never have id 0. */
+/** Dummy client connection for requests that the broker itself originates. Real connections never have id 0. */
 const OWN_CONNECTION = { id: 0, listener: "", gateway: null, remote: { host: "", port: 0 } };
 
 export class NodeRequests {

@@ -16,33 +16,29 @@ import {
 import { type ConnectionInfo, NO_REPLY, type RequestContext } from "../handler.ts";
 import { Forward, Proceed, PURPOSE, Release } from "./messages.ts";
 
-/** The parts of a request's context that are needed to forward it. */
+/** The fields of `RequestContext` that are needed to forward a request. */
 export type ForwardedBy = Pick<RequestContext, "apiVersion" | "clientId" | "deadline" | "holdUntilSent" | "closeConnection"> & {
   readonly connection: Pick<ConnectionInfo, "id" | "listener" | "gateway" | "remote">;
   readonly services: { readonly io: Io; readonly controller: Pick<Controller, "image"> };
 };
 
-/** A request in progress on one node, local or remote. A client request that is split across several nodes has one part per node. */
+/** The part of a client request that one node is executing. That node may be local or remote. */
 export interface RunningPart {
-  /** The node's response. The promise rejects if it is unknown whether the request was executed. */
+  /** The node's response. Rejects if none arrives, in which case the request may or may not have been executed. */
   readonly response: Promise<unknown>;
-  /** Ends the wait of a delayed fetch, so that its response follows at once. */
+  /** Makes a delayed fetch stop waiting for records and respond immediately. */
   proceed(): void;
 }
 
 const ID_MAX = 0x7fffffff;
-/**
- * API keys of requests that wait for other group members: JoinGroup and SyncGroup. Unlike a fetch, they cannot return early, so they fail
- * when this node stops.
- */
+/** API keys of requests that block until other group members act. If one is still waiting when this node stops, it fails. */
 const GROUP_WAITS: ReadonlySet<number> = new Set([JoinGroup.key, SyncGroup.key]);
 
 export class OutgoingRequests {
   readonly #connections = new Map<NodeId, OutgoingConnection>();
   readonly #writer = new Writer();
   /**
-   * Callbacks that end the forwarded requests early when this node stops. A delayed Fetch then responds at once, and a waiting JoinGroup or
-   * SyncGroup fails.
+   * One callback per waiting forwarded request, called at shutdown. It makes a Fetch respond at once, and a JoinGroup or SyncGroup fail.
    */
   readonly #pending = new Set<() => void>();
   #nextId = 0;
@@ -58,7 +54,7 @@ export class OutgoingRequests {
     return this.#connections.get(node)?.isOpen === true;
   }
 
-  /** Sends a request to a node for which `canReach` is true. Requests arrive there in the order of the calls. */
+  /** Forwards a request to `node`. Requests to the same node arrive in order. The caller must check `canReach` first. */
   send(node: NodeId, api: AnyApi, request: unknown, context: ForwardedBy): RunningPart {
     const { apiVersion, clientId, connection: { id: connectionId, listener, gateway, remote }, deadline, services: { io, controller } } =
       context;

@@ -25,8 +25,8 @@ export class PartRunner {
   }
 
   /**
-   * Splits the request by leader, runs each part on its node, and merges the responses. Sends all parts synchronously, so that a producer's
-   * records stay in order.
+   * Splits the request by leader, runs each part on its node, and merges the responses. All parts are sent before this method returns, so a
+   * later request cannot overtake them.
    */
   run(request: AnyMessage, context: RequestContext): AnyMessage | Promise<AnyMessage> {
     const parts = this.split.split(request, this.leaders);

@@ -34,7 +34,7 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 
-/** Finds the node that must execute a request. If that node is unknown or cannot be reached, returns this node. */
+/** Looks up partition leaders and coordinators. Falls back to the local node if the right node is unknown or unreachable. */
 export interface Leaders {
   /** Id of this node. */
   readonly own: NodeId;
@@ -51,7 +51,7 @@ export interface TopicKey {
   readonly topicId: Uuid;
 }
 
-/** A request or response of any API. Untyped, because this file accesses the fields by name. */
+/** A request or response of any API. Typed as `any`, because this file looks up fields by names that vary from API to API. */
 // deno-lint-ignore no-explicit-any -- the fields of 14 APIs have different types
 export type AnyMessage = any;
 
@@ -65,8 +65,8 @@ export interface Split {
 /** Names of the fields that contain topics and partitions. */
 interface PartitionFields {
   /**
-   * Names of three request fields: the topic list, each topic's partition list, and each partition's index. `index` is null if the
-   * partition list holds plain numbers.
+   * Field names in the request: the list of topics, a topic's list of partitions, and a partition's index. The third name is null if
+   * partitions are plain numbers rather than objects.
    */
   readonly request: readonly [topics: string, partitions: string, index: string | null];
   /** Field names in the response: the list of topics, and a topic's list of partitions. */
@@ -102,7 +102,7 @@ const SPLITS: readonly (readonly [AnyApi, Split])[] = [
   [ListTransactions, everywhere("transactionStates")],
 ];
 
-/** Returns the functions that split an API's requests by node and merge the responses. Null if any node can execute the API. */
+/** Returns the rules for routing an API's requests to other nodes, or null if the API never needs forwarding. */
 export const splitOf = (apiKey: number): Split | null => SPLITS.find(([{ key }]) => key === apiKey)?.[1] ?? null;
 
 const keyOf = ({ topicId = ZERO_UUID, name = "", topic = name }: AnyMessage): TopicKey => ({ name: topic, topicId });
@@ -123,9 +123,8 @@ function byPartition({ request: [topics, partitions, index], response }: Partiti
 }
 
 /**
- * Returns a `Split` that sends the request to all nodes. APIs such as ListGroups need this, because each node knows only the groups and
- * transactions that it coordinates.
- * @param results name of the response field whose lists are concatenated.
+ * Returns a `Split` that sends the request to all nodes and concatenates their results, as ListGroups requires.
+ * @param results name of the response field that holds the list of results.
  */
 function everywhere(results: string): Split {
   return {
@@ -148,7 +147,7 @@ function byTransaction(field: string): Split {
   };
 }
 
-/** Merges several responses into one with a single entry per topic, because some clients expect each topic only once. */
+/** Merges several responses into one. Combines entries for the same topic, because some clients expect each topic only once. */
 function mergeTopics(responses: readonly AnyMessage[], topics: string, partitions: string): AnyMessage {
   const merged = new Map<string, AnyMessage>();
   for (const topic of responses.flatMap((response) => response[topics])) {

@@ -51,10 +51,7 @@ const toCreate = ({ name, numPartitions, replicationFactor, assignments, configs
 
 type ConfigsOf = (topic: TopicImage) => ResponseRow["configs"];
 
-/**
- * Returns a function that lists a new topic's configs for the response. The function caches its results, because most topics in a request
- * have the same configs.
- */
+/** Returns a memoized function that lists a new topic's configs for the response. Most topics in a request have the same configs. */
 function describeOnce({ nodeSettings }: RequestContext["services"]): ConfigsOf {
   const described = new Map<string, ResponseRow["configs"]>();
   return ({ configs }) => {

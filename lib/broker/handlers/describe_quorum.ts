@@ -18,7 +18,7 @@ import { handler, type RequestContext } from "../handler.ts";
 
 type PartitionRow = DescribeQuorumResponse["topics"][number]["partitions"][number];
 
-/** Placeholder for a voter's log end offset and timestamps, used until the voter first responds to the leader. */
+/** Reported as the log end offset and timestamps of a voter that has not yet responded to the Raft leader. */
 const UNKNOWN = -1;
 const METADATA_TOPIC = "__cluster_metadata";
 

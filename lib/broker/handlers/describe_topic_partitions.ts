@@ -1,10 +1,9 @@
 /**
- * DescribeTopicPartitions, version 0: topics in alphabetical order, with paging by partitions (KIP-966).
+ * DescribeTopicPartitions, version 0: describes topics in alphabetical order, one page of partitions at a time (KIP-966).
  * - An empty topic list means all topics.
- * - The page size is the smaller of the client's limit and `PARTITIONS_MAX`. The returned cursor is the start of the next page.
- * - The cursor must name one of the requested topics. If all topics were requested and the cursor's topic was deleted, the page starts with
- *   the next topic.
- * - As in Kafka, an unknown topic lists all operations as authorized, and a partition without a leader has no error code.
+ * - A page holds as many partitions as the client requests, up to `PARTITIONS_MAX`. The returned cursor points to the next page.
+ * - If the request lists topics, its cursor must name one of them. Otherwise a cursor at a deleted topic skips to the next topic.
+ * - As in Kafka, all operations are reported as authorized for an unknown topic, and a leaderless partition has no error code.
  * Not supported: the last known eligible leader replicas.
  */
 import {

@@ -2,8 +2,7 @@
  * ElectLeaders, versions 0-2 (KIP-460).
  * - A preferred election makes the partition's first replica the leader.
  * - An unclean election picks any available replica for a leaderless partition, and may lose records.
- * - If the topic list is null, elections run for all partitions that need one. The response then lists all topics, even those that needed
- *   no election.
+ * - A null topic list selects all partitions that need an election. The response still has an entry for every topic.
  */
 import { ElectLeaders, type ElectLeadersRequest, type ElectLeadersResponse, errorCode } from "../../protocol/mod.ts";
 import type { Election, PartitionImage } from "../../state/mod.ts";

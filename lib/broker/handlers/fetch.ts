@@ -115,10 +115,7 @@ export function sessionRequest(request: FetchRequest, byId: boolean): SessionReq
 
 interface Resolved {
   readonly candidates: readonly FetchCandidate[];
-  /**
-   * Errors for requested partitions that this node does not host. Despite these errors, the fetch waits for records in its other
-   * partitions.
-   */
+  /** Errors for requested partitions that this node does not host. Unlike other errors, these do not make the fetch return early. */
   readonly unknown: readonly FetchRow[];
 }
 

@@ -1,7 +1,7 @@
 /**
- * Heartbeat, versions 0-4: keeps a group member alive and reports whether the member must rejoin.
- * - REBALANCE_IN_PROGRESS means that the member must rejoin. The member id, the instance id (v3) and the generation must match.
- * - Succeeds while the coordinator is still loading its groups.
+ * Heartbeat, versions 0-4: keeps a group member alive. Returns REBALANCE_IN_PROGRESS if the member must rejoin.
+ * - The member id, instance id (v3) and generation in the request must match the group's current state.
+ * - Heartbeats succeed even while the coordinator is still loading its groups.
  */
 import { errorCode, Heartbeat, type HeartbeatRequest, type HeartbeatResponse } from "../../protocol/mod.ts";
 import type { HeartbeatReply } from "../../state/groups/mod.ts";

@@ -1,8 +1,8 @@
 /**
- * IncrementalAlterConfigs, versions 0-1: sets and deletes single configs, and adds or removes values of lists (KIP-339).
- * - A resource is changed only if all its changes are valid. A resource that occurs twice is an error. With `validateOnly`, the request is
- *   only checked.
- * - Brokers accept only configs that can change while they run.
+ * IncrementalAlterConfigs, versions 0-1: sets or deletes individual configs, and adds or removes items in list configs (KIP-339).
+ * - A resource is changed only if all its changes are valid. Listing a resource twice is an error.
+ * - With `validateOnly`, nothing is changed.
+ * - For brokers, only dynamic configs can be changed.
  */
 import { IncrementalAlterConfigs, type IncrementalAlterConfigsRequest, type IncrementalAlterConfigsResponse } from "../../protocol/mod.ts";
 import { type ConfigOperation, refused, type Row } from "../../state/mod.ts";

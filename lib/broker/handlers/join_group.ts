@@ -12,7 +12,7 @@ import { handler } from "../handler.ts";
 const KNOWN_MEMBER_ID_SINCE = 4;
 const NULLABLE_PROTOCOL_SINCE = 7;
 const SKIP_ASSIGNMENT_SINCE = 9;
-/** Added to the rebalance timeout to get the request's time limit, because the coordinator responds only when the rebalance ends. */
+/** Time that a JoinGroup request may take beyond the rebalance timeout. The rebalance alone can use up that whole timeout. */
 const GRACE_MS = 10_000;
 const BUDGET_MS_MIN = 30_000;
 

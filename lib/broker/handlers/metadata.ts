@@ -90,7 +90,7 @@ function response(
 interface Visible {
   /** Ids of the brokers that the client can reach, directly or through a node that forwards its requests. */
   readonly reachable: ReadonlySet<number>;
-  /** On a forwarding listener, the id of the only broker that the client sees, shown as the leader of every partition. Otherwise null. */
+  /** Id of the broker to report as the leader of every partition. Null unless the client is on one of the `forwarding.listeners`. */
   readonly only: number | null;
 }
 

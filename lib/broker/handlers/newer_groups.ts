@@ -1,8 +1,8 @@
 /**
- * Requests about share groups and streams groups: ShareGroupDescribe, DescribeShareGroupOffsets, DeleteShareGroupOffsets (KIP-932) and
- * StreamsGroupDescribe (KIP-1071). This broker does not support such groups, so the response is always GROUP_ID_NOT_FOUND. Admin clients
- * then try the APIs of other group types.
- * Not supported: heartbeats of these protocols, and AlterShareGroupOffsets, which creates a share group in Apache Kafka.
+ * Stub handlers for share groups (KIP-932) and streams groups (KIP-1071), which this broker does not support.
+ *
+ * ShareGroupDescribe, DescribeShareGroupOffsets, DeleteShareGroupOffsets and StreamsGroupDescribe always return GROUP_ID_NOT_FOUND. This
+ * error makes admin clients try the other group types. The heartbeat APIs and AlterShareGroupOffsets have no handler.
  */
 import {
   DeleteShareGroupOffsets,

@@ -63,8 +63,7 @@ interface Resolved {
 }
 
 /**
- * Looks up a requested topic. In the result, `known` lists the requested partitions that exist, and `missing` is the error to report for
- * the rest.
+ * Looks up a requested topic. Returns the requested partitions that exist (`known`), and the error code for those that do not (`missing`).
  */
 function resolve(topic: TopicRequest, { services, apiVersion }: RequestContext) {
   const byId = apiVersion >= TOPIC_IDS_SINCE;

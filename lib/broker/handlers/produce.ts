@@ -35,7 +35,7 @@ interface Row extends PartitionResponse {
   currentLeader: LeaderHint;
 }
 
-/** Extra time after the client's `timeout_ms`, so that the handler can still report which partitions timed out. */
+/** Time that the handler may run beyond the client's `timeout_ms`, so that it can report which partitions timed out. */
 const REPLY_MS = 5_000;
 /** Client id of Kafka's internal admin clients, which may write to internal topics. */
 const INTERNAL_TOPIC_WRITERS = "__admin_client";
@@ -212,7 +212,7 @@ class PendingRows implements AcknowledgementWaiter {
     if (--this.#open === 0) this.#done.resolve();
   }
 
-  /** Waits until every partition is acknowledged or has failed. Returns those that failed because this node lost leadership. */
+  /** Waits until all appends have succeeded or failed. Returns the partitions that failed because this node lost leadership. */
   async lostLeader(): Promise<readonly { readonly row: Row; readonly topic: Topic }[]> {
     await this.#done.promise;
     return this.#lostLeader;
@@ -245,7 +245,7 @@ function refused(error: KafkaErrorName, message: string): AppendResult {
   return { ok: false, error, message, recordErrors: NO_RECORD_ERRORS };
 }
 
-/** Errors from checks before the append. As in Kafka, these errors do not include the log start offset. */
+/** Errors that are detected before the append. As in Kafka, a response with one of them has no log start offset. */
 const CHECKED_BEFORE_LOG: ReadonlySet<KafkaErrorName> = new Set(["CORRUPT_MESSAGE", "MESSAGE_TOO_LARGE", "UNSUPPORTED_COMPRESSION_TYPE"]);
 const logStartIn = (error: KafkaErrorName, partition: Partition | null, records: Uint8Array | null): number =>
   partition === null || records === null || CHECKED_BEFORE_LOG.has(error) || !isOneBatch(records) ? -1 : partition.logStartOffset;

@@ -7,10 +7,7 @@ import { errorCode, SyncGroup, type SyncGroupRequest, type SyncGroupResponse } f
 import { handler } from "../handler.ts";
 
 const PROTOCOL_MANDATORY_SINCE = 5;
-/**
- * Time limit of a SyncGroup request. Long, because the group leader may need minutes to compute the assignment. Usually the group's sync
- * timeout ends the request earlier.
- */
+/** Time limit for a SyncGroup request. It is generous because the group leader may need minutes to compute the assignment. */
 const BUDGET_MS = 300_000;
 const NO_BYTES = new Uint8Array(0);
 

@@ -1,4 +1,4 @@
-/** Computes percentiles of any number of durations with constant memory: a histogram whose buckets grow by 1 %. */
+/** Estimates latency percentiles in constant memory, using a histogram in which each bucket is 1 % wider than the previous one. */
 
 /** Ratio between two neighbouring bucket bounds. The error of a percentile is at most 0.5 %. */
 const STEP = 1.01;

@@ -1,6 +1,6 @@
 /**
- * `barnabas bench produce`: writes records at full speed or at a fixed rate. With --rate, latency is measured from each record's scheduled
- * send time, so that it includes any delay in sending (no coordinated omission).
+ * `barnabas bench produce`: writes records at full speed or at a fixed rate. With --rate, latency is measured from the time a record should
+ * have been sent, to avoid coordinated omission.
  */
 import type { Io } from "../../io/mod.ts";
 import { command } from "../declare.ts";

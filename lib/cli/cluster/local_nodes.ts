@@ -81,10 +81,7 @@ log.dirs=${path.replaceAll("\\", "\\\\")}
 `;
 }
 
-/**
- * Returns the ports from the properties file of a node. Returns null if the file is missing, or if it names another data directory because
- * the cluster was moved.
- */
+/** Reads a node's ports from its properties file. Returns null if the file is missing or was written for a different data directory. */
 async function storedPorts(host: HostProcess, path: string): Promise<Ports | null> {
   const text = await host.readText(`${path}.properties`).catch((error: { readonly code?: string }) => {
     if (error.code === "ENOENT") return "";

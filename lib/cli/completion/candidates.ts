@@ -123,7 +123,7 @@ async function ofKind(ask: Ask, kind: Completes, meaning: string, prefix: string
   }
 }
 
-/** Queries the cluster. Returns an empty list if it does not respond, because an error message would disturb the command line. */
+/** Runs a query against the cluster. Returns an empty list on failure, because tab completion must not print errors. */
 async function asked<T>({ context, bootstrap }: Ask, question: (admin: AdminApi) => Promise<readonly T[]>): Promise<readonly T[]> {
   const clients = context.clientsOf(bootstrap ?? (context.host.env["BARNABAS_BOOTSTRAP"] || "127.0.0.1:9092"), CLUSTER_WAIT_MS);
   try {

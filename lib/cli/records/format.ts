@@ -1,4 +1,4 @@
-/** Output formats of `barnabas consume`, given by name or as a format string. Output is raw bytes, so binary values are not altered. */
+/** Output formats of `barnabas consume`: named formats and custom format strings. They write bytes, not text, to preserve binary values. */
 import type { IncomingRecord } from "../../client/mod.ts";
 import { UsageError } from "../exit.ts";
 import { visible } from "../output.ts";

@@ -1,6 +1,6 @@
 /**
- * Finds the offset at which the last N records of partitions begin. This requires reading the records: transaction markers have offsets
- * too, and compaction leaves gaps.
+ * Finds the offset at which the last N records of a partition begin. Subtracting N from the end offset would be wrong, because transaction
+ * markers use up offsets and compaction leaves gaps. The search therefore reads the log backwards.
  */
 import { type ConsumerApi, type ConsumerOptions, CorruptBatch, type IncomingRecord, type TopicPartition } from "../../client/mod.ts";
 import type { Context } from "../context.ts";
@@ -15,10 +15,10 @@ interface Range extends TopicPartition {
   readonly end: number;
 }
 
-/** Minimum and maximum number of offsets that the backward search reads from a partition at a time. */
+/** Lower and upper bound on the number of offsets to read from a partition in one search step. */
 const STEP_MIN = 100;
 const STEP_MAX = 100_000;
-/** Timeout of each `poll` call. It is short because `poll` blocks for the whole timeout if only transaction markers are left. */
+/** Timeout of each `poll` call. Kept short, because `poll` waits out the full timeout when a range ends in transaction markers. */
 const WAIT_MS = 20;
 
 /** Returns, for each range, the offset at which its last `count` records begin. Returns the range's start if it has fewer records. */

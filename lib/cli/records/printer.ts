@@ -42,7 +42,7 @@ export class Printer {
     this.#waiting.clear();
   }
 
-  /** Returns the offsets to commit for the output written since the last call. */
+  /** Returns the offsets to commit for the records that were flushed to the output since the previous call. */
   takeFlushed(): readonly Next[] {
     const offsets = [...this.#flushed.values()];
     this.#flushed.clear();

@@ -1,6 +1,6 @@
 /**
- * Limits the number of unacknowledged records and remembers the first failure. After a failure, `produce` stops reading and reports the
- * position in the input.
+ * Limits the number of unacknowledged records in `barnabas produce`. Also keeps the first failed record, so that the command can report
+ * where in the input it failed.
  */
 import type { OutgoingRecord, ProducerApi, RecordMetadata } from "../../client/mod.ts";
 
@@ -9,7 +9,7 @@ export interface WindowLimits {
   readonly bytes: number;
 }
 
-/** Maximum number and total size of unacknowledged records. The size fits in the producer's buffer, so `send` never blocks. */
+/** Maximum number and total size of unacknowledged records. The size limit is below the producer's buffer size, so `send` never blocks. */
 export const WINDOW_LIMITS: WindowLimits = { records: 20_000, bytes: 16 * 1024 * 1024 };
 
 /** Called when a record is acknowledged. @param mark the value that the caller passed to `send` with the record. */

@@ -19,7 +19,7 @@ export interface ShownGroup extends Omit<ListedGroup, "type"> {
     readonly instanceId: string | null;
     readonly clientId: string;
     readonly clientHost: string;
-    /** Assigned partitions. Null if the group has its own format for assignments. */
+    /** Assigned partitions. Null if the assignment is not in Kafka's consumer format, as in Kafka Connect groups. */
     readonly assignment: readonly AssignedTopic[] | null;
   }[];
 }
@@ -27,7 +27,7 @@ export interface ShownGroup extends Omit<ListedGroup, "type"> {
 const OFFSETS_TOPIC = "__consumer_offsets";
 
 /**
- * Returns true if a group lookup succeeded. Returns false if it failed only because the offsets topic has not been created yet.
+ * Checks the error code of a group lookup. Returns true for NONE, and false if `__consumer_offsets` does not exist yet.
  * @throws {Refused} for any other error.
  */
 function isThere(services: Services, groupId: string, error: KafkaErrorName): boolean {
@@ -40,7 +40,10 @@ function isThere(services: Services, groupId: string, error: KafkaErrorName): bo
   throw notCoordinator(services, error, `group "${groupId}"`, OFFSETS_TOPIC, services.groups.partitionFor(groupId));
 }
 
-/** Returns null if the group does not exist. @throws {Refused} if this node does not coordinate the group, or is still loading it. */
+/**
+ * Returns the group, or null if it does not exist.
+ * @throws {Refused} if this node does not coordinate the group, or is still loading it.
+ */
 export function groupOf(services: Services, groupId: string): ShownGroup | null {
   const { error, group } = services.groups.describe(groupId);
   if (!isThere(services, groupId, error)) return null;

@@ -43,7 +43,7 @@ interface Place extends PartitionName {
   readonly committed: PartitionLag["committed"] | null;
 }
 
-/** Plans a reset. Returns one step per partition, ordered by topic and partition. @throws {Refused} */
+/** Calculates each partition's new offset without committing it. The result is sorted by topic and partition. @throws {Refused} */
 export async function planReset(
   services: Services,
   groupId: string,
@@ -133,7 +133,7 @@ export const hasMembers = (groupId: string): string => `Group "${groupId}" has m
 interface RequestedPartition {
   readonly topic: string;
   readonly index: number;
-  /** The request field that lists this partition, for error messages. Null if the partition was selected implicitly. */
+  /** Location of this partition in the request body, for error messages. Null if the request does not list the partition. */
   readonly at: FieldError | null;
 }
 

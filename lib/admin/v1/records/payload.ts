@@ -10,7 +10,7 @@ export type Format = typeof FORMATS[number];
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const loose = new TextDecoder("utf-8", { ignoreBOM: true });
-/** Matches 16 or more digits in a row. `JSON.parse` could round such a number, so the value is returned as text. */
+/** Matches numbers so long that `JSON.parse` might round them. A payload that contains one is returned as text instead of JSON. */
 const LONG_NUMBER = /\d{16}/;
 
 export const Payload = z.object({
@@ -21,10 +21,9 @@ export const Payload = z.object({
 }).openapi("Payload");
 
 /**
- * Converts a record's key or value for an HTTP response.
- * @param wanted format of the result. `auto` means JSON for objects and arrays, and text for the rest. Invalid JSON is returned as text,
- * and invalid UTF-8 as base64.
- * @param bytesMax size at which the value is truncated. A truncated value is never parsed as JSON.
+ * Converts a record's key or value for an HTTP response. Falls back to text for invalid JSON, and to base64 for invalid UTF-8.
+ * @param wanted output format. `auto` chooses JSON if the data looks like a JSON object or array, and text otherwise.
+ * @param bytesMax size at which the data is truncated. Truncated data is never parsed as JSON.
  */
 export function toPayload(bytes: Uint8Array | null, wanted: Format | "auto", bytesMax: number): z.output<typeof Payload> | null {
   if (bytes === null) return null;

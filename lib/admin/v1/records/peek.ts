@@ -49,13 +49,13 @@ export interface Peeked {
   readonly nextOffset: number;
 }
 
-/** Maximum number of log reads per request. Bounds the work if a long run of batches has no records to return, as after compaction. */
+/** Maximum number of log reads per request. Keeps a request from scanning a long run of empty or aborted batches. */
 const READS_MAX = 64;
 const READ_BYTES = 256 * 1024;
 /** Maximum size of a decompressed batch, because a small batch can decompress to a very large one (HAZARDS N5). */
 const DECOMPRESSED_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Returns the offset at which a read stops. */
+/** Returns the end of the readable log: the last stable offset if `isCommittedOnly` is set, otherwise the high watermark. */
 export const readableEnd = (partition: Partition, isCommittedOnly: boolean): number =>
   isCommittedOnly ? partition.lastStableOffset : partition.highWatermark;
 

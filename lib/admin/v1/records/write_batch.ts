@@ -72,7 +72,7 @@ async function forward(
   };
 }
 
-/** Returns the result for a batch that was appended but not acknowledged. Its records may or may not survive a leader change. */
+/** Returns the error for a batch that was appended but not acknowledged, so its records may still be lost. */
 const unknownOutcome = (error: KafkaErrorName): Written => ({
   ok: false,
   error: error === "REQUEST_TIMED_OUT" ? error : "NOT_ENOUGH_REPLICAS_AFTER_APPEND",

@@ -185,8 +185,7 @@ export interface AdminApi extends AsyncDisposable {
   /**
    * Elects the preferred replica as the leader of each partition.
    * @param partitions the partitions, or null for all that need an election.
-   * @param options `isUnclean` runs an unclean election instead: any live replica can take over a partition that has no leader.
-   * Acknowledged records may then be lost.
+   * @param options set `isUnclean` to run an unclean election instead, which may lose acknowledged records.
    */
   electLeaders(
     partitions: readonly TopicPartition[] | null,
@@ -206,8 +205,8 @@ export interface AdminApi extends AsyncDisposable {
   /** Aborts the open transactions of these transactional ids. Their producers cannot be used any more. */
   fenceProducers(ids: readonly string[]): Promise<ReadonlyMap<string, Outcome<void>>>;
   /**
-   * Finds transactions that are open in a partition although their coordinator has forgotten them. They block `read_committed` consumers.
-   * @param options `olderThanMs` is the minimum age of a transaction's last record. Default 900 000, like the broker setting
+   * Finds hanging transactions: those that are open in a partition but unknown to their coordinator. They block `read_committed` consumers.
+   * @param options transactions that wrote a record within the last `olderThanMs` are ignored. Default 900 000, as for Kafka's
    * `transaction.max.timeout.ms`.
    */
   findHangingTransactions(

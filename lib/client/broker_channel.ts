@@ -188,8 +188,8 @@ export class BrokerChannel implements ConnectionOwner {
   }
 
   /**
-   * Closes the connection if a timed-out request stays unanswered, because a missing response blocks all later ones. Waits until the
-   * request is `requestTimeoutMs` old. Connections used for Fetch or JoinGroup are closed without waiting.
+   * Handles a timed-out request, whose missing response blocks all later responses. Closes the connection if the request is still
+   * unanswered `requestTimeoutMs` after it was sent. Fetch and JoinGroup connections are closed immediately.
    */
   #closeIfStuck(call: AnyCall): void {
     const connection = this.#connection;

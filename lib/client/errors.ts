@@ -1,13 +1,13 @@
 /**
- * Errors thrown by the client: Kafka's error name, whether a retry may help, and whether the operation may have taken effect anyway. The
- * table in `lib/protocol` defines which errors are retriable, as in the Java client.
+ * Errors thrown by the client. Each has a Kafka error name, and states whether a retry may help and whether the operation may still have
+ * taken effect.
  */
 import { type Deadline, DeadlineExceeded, type Deadlines } from "../io/mod.ts";
 import { errorName, type Int64, kafkaError, type KafkaErrorName } from "../protocol/mod.ts";
 
 export interface KafkaErrorOptions {
   readonly cause?: unknown;
-  /** Whether a retry may succeed. Default: as `lib/protocol` defines for the error. */
+  /** Whether a retry may succeed. Defaults to the Kafka protocol's definition for this error code. */
   readonly retriable?: boolean;
   /** True if the request was sent but no response arrived. The broker may have executed the request. */
   readonly isOutcomeUnknown?: boolean;

@@ -1,6 +1,6 @@
 /**
- * The connection pool of producer, consumer and admin client. Has one channel per broker and request type, and caches metadata and
- * coordinators. Chooses the broker for each request. Callers interpret the responses.
+ * The connection pool used by the producer, consumer and admin client. Routes each request to a broker, and caches metadata and
+ * coordinators. Fetches and group joins use separate connections.
  */
 import type { Address, Deadline, Io } from "../io/mod.ts";
 import { type AnyApi, type Api, FindCoordinator, Metadata } from "../protocol/mod.ts";
@@ -170,8 +170,8 @@ class Pool implements Cluster {
   }
 
   /**
-   * Returns the channel to `target`, or null unless `target` is the id of a cached broker. Must stay synchronous to keep requests to that
-   * broker in order.
+   * Returns the channel to `target` if that is the id of a cached broker; otherwise null.
+   * This method must stay synchronous, or requests to the same broker could be reordered.
    */
   #knownChannel(target: Target, { channel = "default" }: CallOptions): BrokerChannel | null {
     return typeof target === "number" && this.#metadata.nodeById(target) !== null ? this.#channel(target, channel) : null;

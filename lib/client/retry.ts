@@ -34,8 +34,8 @@ export interface RetryClock {
 
 /**
  * Calls `attempt` until it succeeds, with backoff between attempts.
- * @throws the last error, if it is not retriable or the deadline leaves no time for a retry. If the last attempt merely ran into the
- *   deadline, throws the previous attempt's error, which is more informative.
+ * @throws the last error, if it is not retriable or no time is left for a retry. If the deadline interrupts a retry, the error of the
+ * previous attempt is thrown instead of the timeout.
  */
 export async function retry<T>(clock: RetryClock, backoff: Backoff, deadline: Deadline, attempt: () => Promise<T>): Promise<T> {
   let previous: KafkaError | null = null;

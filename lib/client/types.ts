@@ -66,8 +66,8 @@ export interface CallOptions {
   readonly minVersion?: number;
   readonly maxVersion?: number;
   /**
-   * Connection to use. Fetches and group joins can wait at the broker for a long time, so they have their own connections.
-   * `requestTimeoutMs` applies only to the default connection.
+   * Connection to use. Fetches and group joins have their own connections, because the broker may delay their responses for a long time.
+   * For the same reason, they are exempt from `requestTimeoutMs`.
    */
   readonly channel?: "default" | "fetch" | "group";
 }
@@ -85,7 +85,10 @@ export interface Cluster extends AsyncDisposable {
    * @throws {KafkaError} `NETWORK_EXCEPTION`, `REQUEST_TIMED_OUT` or `UNSUPPORTED_VERSION`.
    */
   call<Draft, Read>(target: Target, api: Api<unknown, never, Draft, Read>, draft: Draft, options: CallOptions): Promise<Read>;
-  /** Sends a request that has no response (Produce with `acks` 0). Resolves when the request is written. @throws as `call`. */
+  /**
+   * Sends a request that has no response (Produce with `acks` 0). Resolves when the request is written to the socket.
+   * @throws {KafkaError} the same errors as `call`.
+   */
   sendWithoutReply<Draft>(target: Target, api: Api<unknown, never, Draft, unknown>, draft: Draft, options: CallOptions): Promise<void>;
   /** Returns the API version that `call` would use, or null if client and broker have none in common. */
   versionOf(target: Target, api: Api<unknown, never, never, unknown>, deadline: Deadline): Promise<number | null>;
@@ -155,15 +158,15 @@ export interface ProducerOptions extends ClientOptions {
   /** Maximum total size of unacknowledged records. Beyond it, records wait until others are acknowledged. Default 32 MiB. */
   readonly bufferBytes?: number;
   /**
-   * Turns on transactions, see `transaction`. Use the same id after a restart: `connect` then aborts the open transaction of the previous
-   * producer with this id, and fences that producer. Producers that run at the same time need different ids.
+   * Enables transactions. Each running producer needs its own id, and must keep that id across restarts. On `connect`, any earlier producer
+   * with the same id is fenced, and its open transaction is aborted.
    */
   readonly transactionalId?: string;
   /** The broker aborts a transaction that is open for longer than this. Default 60 000. */
   readonly transactionTimeoutMs?: number;
   /**
-   * Chooses a record's partition. The default hashes the key like the Java client, and uses sticky partitioning (KIP-480) for records
-   * without a key.
+   * Chooses a record's partition. By default, the key is hashed as in the Java client, and records without a key use sticky partitioning
+   * (KIP-480).
    */
   readonly partitioner?: (record: OutgoingRecord, partitions: number) => number;
 }
@@ -226,15 +229,15 @@ export interface IncomingRecord extends TopicPartition {
 export type Assignor = "range" | "roundrobin" | "sticky" | "cooperative-sticky";
 
 export interface ConsumerOptions extends ClientOptions {
-  /** Default: no group. Then `assign` works, but `subscribe` and `commit` do not. */
+  /** Id of the consumer group. Required for `subscribe` and `commit`, but not for `assign`. */
   readonly groupId?: string;
   readonly groupInstanceId?: string;
   /**
-   * Rebalance protocol. With `"consumer"` (KIP-848), the broker assigns the partitions, and a new member interrupts only the partitions
-   * that it takes over. A group can have members of both protocols.
+   * Rebalance protocol: `"classic"`, or `"consumer"` (KIP-848), in which the broker assigns the partitions incrementally. A group can have
+   * members of both protocols.
    *
-   * By default, `Consumer.connect` uses `"classic"` if `assignors`, `sessionTimeoutMs` or `heartbeatIntervalMs` is set, or if the cluster
-   * does not support KIP-848. Otherwise it uses `"consumer"`.
+   * `Consumer.connect` defaults to `"consumer"` if the cluster supports it. Setting `assignors`, `sessionTimeoutMs` or
+   * `heartbeatIntervalMs` changes the default to `"classic"`.
    */
   readonly groupProtocol?: "classic" | "consumer";
   /** Assignors, the preferred one first. All members must have one in common. Default `["range", "cooperative-sticky"]`, as in Java. */
@@ -246,7 +249,7 @@ export interface ConsumerOptions extends ClientOptions {
   readonly sessionTimeoutMs?: number;
   /** Interval between two heartbeats. Default 3 000. Only for classic groups. */
   readonly heartbeatIntervalMs?: number;
-  /** The member leaves the group if the application does not read for this long. Also the rebalance timeout. Default 300 000. */
+  /** Maximum time between polls before the consumer leaves its group. Also used as the rebalance timeout. Default 300 000. */
   readonly maxPollIntervalMs?: number;
   /** Starting position for partitions without a committed offset. Default `"latest"`. */
   readonly autoOffsetReset?: "earliest" | "latest" | "none";

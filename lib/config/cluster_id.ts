@@ -5,8 +5,7 @@ const LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-
 
 /**
  * Parses the "cluster.id" setting, a UUID in URL-safe or standard base64. Returns its canonical form, or null if it is invalid.
- * The last four bits of the base64 text are padding. They are cleared, not rejected, because the widely copied example id
- * `MkU3OEVBNTcwNTJENDM2Qk` has non-zero padding.
+ * Accepts non-zero base64 padding bits, because the widely copied example id `MkU3OEVBNTcwNTJENDM2Qk` has them.
  */
 export function clusterIdOf(text: string): Uuid | null {
   const letters = text.replace(/=+$/, "").replaceAll("+", "-").replaceAll("/", "_");

@@ -21,7 +21,8 @@ export interface ConfigRow {
 
 /**
  * Describes all settings of a resource, such as a topic.
- * @param overrides the configs that were set on this resource. For a broker, the values come from `settings` instead.
+ * @param overrides the values that were set explicitly on this resource.
+ * @param settings the broker's settings. They provide a topic's or group's defaults, and all values if the resource is a broker.
  */
 export function describeConfigs(
   type: ConfigResourceType,
@@ -59,8 +60,8 @@ interface ConfiguredRow {
 }
 
 /**
- * Returns whether a setting has its default value. A cluster-wide override with the default value counts as the default, because Apache
- * Kafka automatically creates one for `min.insync.replicas`.
+ * Returns whether a setting has its default value. Also true for a cluster-wide override that equals the default, such as the one that
+ * Apache Kafka creates for `min.insync.replicas`.
  */
 export const isDefault = ({ value, source, synonyms }: ConfiguredRow): boolean =>
   source === "default" || source === "dynamic-default-broker" && value === synonyms.find((one) => one.source === "default")?.value;

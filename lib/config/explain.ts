@@ -48,10 +48,7 @@ export interface Explanation {
   readonly noEffect: string | null;
 }
 
-/**
- * Describes all settings. With `name`, describes only the settings of this name: a broker setting and a topic setting can have the same
- * name.
- */
+/** Describes all settings, or only those called `name`. One name can match both a broker setting and a topic setting. */
 export function explainSettings(loaded: LoadedSettings, name?: string): readonly Explanation[] {
   const config = new NodeSettings(loaded.given);
   const named = (setting: Setting) => name === undefined || setting.name === name || (setting.aliases?.includes(name) ?? false);
@@ -61,7 +58,7 @@ export function explainSettings(loaded: LoadedSettings, name?: string): readonly
   ];
 }
 
-/** Returns help text for a name that is not a broker or topic setting. `isKafkas` is true if Apache Kafka has a setting of this name. */
+/** Returns help text for a name that is neither a broker setting nor a topic setting in Barnabas, and whether Apache Kafka has it. */
 export function explainUnknown(name: string): { readonly isKafkas: boolean; readonly text: string } {
   const setting = ([...groupSettings, ...clientMetricsSettings] as readonly Setting[]).find((one) => one.name === name);
   if (setting !== undefined) {
@@ -177,5 +174,5 @@ function inWords(value: unknown, unit: string | null): string | null {
   return `${amount} ${amount === 1 ? step[1].replace(/s$/, "") : step[1]}`;
 }
 
-/** Sources of settings in order of precedence: `flags > environment > file > installation > default`. */
+/** Text that shows users the precedence of setting sources, such as flags, environment and file, from highest to lowest. */
 export const PRECEDENCE = [...SOURCES].reverse().join(" > ") + " > default";

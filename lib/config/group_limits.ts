@@ -1,7 +1,4 @@
-/**
- * Checks per-group settings, and the broker's defaults for them, against the broker's minimum and maximum values. Apache Kafka rejects the
- * same values.
- */
+/** Checks that group settings and their defaults are within the broker's configured minimum and maximum, as Apache Kafka does. */
 import type { BrokerSettings } from "./node_settings.ts";
 
 interface Range {
@@ -39,7 +36,7 @@ const ranges = (settings: BrokerSettings): readonly Range[] => [
 /** Returns the name of the broker setting that holds the minimum or maximum for a per-group setting. */
 const limitOf = (name: string, limit: "min" | "max"): string => name.replace("consumer.", `group.consumer.${limit}.`);
 
-/** Returns the reasons why a broker cannot start with its defaults and limits for consumer groups. */
+/** Checks that the broker's defaults and limits for consumer groups are consistent. Returns the errors, which prevent startup. */
 export function groupDefaultProblems(settings: BrokerSettings): readonly string[] {
   const problems = ranges(settings).flatMap(({ name, byDefault, min, max }) => {
     const [lowest, highest] = [`"${limitOf(name, "min")}=${min}"`, `"${limitOf(name, "max")}=${max}"`];

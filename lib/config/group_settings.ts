@@ -6,12 +6,13 @@
 import { flag, int, list, text } from "./declare.ts";
 import type { Synonym } from "./setting.ts";
 
-/** Returns the options for a consumer group setting whose default comes from the broker setting `brokerName`. */
+/** Declares that a consumer group setting takes its default from the broker setting `brokerName`. */
 const consumer = (brokerName: string) => ({ synonyms: [{ name: brokerName, multiplier: 1 } satisfies Synonym] });
 
 /**
- * Returns a function that builds the options for a group setting that Barnabas ignores. `noEffect` is the reason shown to users, and
- * `brokerName` is the broker setting that provides the default, if any.
+ * Helper for declaring group settings that Barnabas ignores.
+ * @param noEffect the reason, shown to users.
+ * @param brokerName the broker setting that provides the default, if any.
  */
 const withoutEffect = (noEffect: string) => (brokerName?: string) => ({
   noEffect,

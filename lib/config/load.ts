@@ -15,7 +15,7 @@ export interface Understood {
   readonly name: string;
   readonly value: string;
   readonly where: string;
-  /** Explains why the setting changes nothing, for example because Barnabas always behaves that way. */
+  /** Reason why configuring this setting makes no difference, for example that Barnabas always behaves as requested. Usually absent. */
   readonly note?: string;
 }
 
@@ -23,13 +23,13 @@ export interface Understood {
 export interface Ignored {
   readonly name: string;
   readonly where: string;
-  /** Heading under which the setting is listed in the log. `unknown` if the name is not recognized. */
+  /** Category under which the startup log lists this ignored setting, or `unknown` if the name is not recognized. */
   readonly group: string;
   readonly why: string;
 }
 
 export interface LoadedSettings {
-  /** Validated values by name, for `new NodeSettings()`. */
+  /** Validated values of the configured settings, by name. Pass them to the `NodeSettings` constructor. */
   readonly given: ReadonlyMap<string, string>;
   /** All configured values of each setting. The first one is effective. */
   readonly configured: ReadonlyMap<string, readonly ConfiguredValue[]>;

@@ -99,8 +99,8 @@ export class NodeSettings {
 }
 
 /**
- * Pairs of [fallback, setting]. A setting that is not configured takes its value from its fallback. Later pairs override earlier ones, so
- * `log.retention.minutes` wins over `log.retention.hours`.
+ * Pairs of [fallback, setting]: a setting that is not configured takes its value from the fallback. If several of its fallbacks are
+ * configured, the last one in this list wins.
  */
 const COARSER = [
   ["log.retention.hours", "log.retention.ms"],
@@ -111,8 +111,8 @@ const COARSER = [
 ] as const;
 
 /**
- * The setting that DescribeConfigs always reports as a cluster-wide override, even if none was set. This mimics Apache Kafka 4.3.1, which
- * creates that override in every new cluster (KIP-966).
+ * DescribeConfigs always reports a cluster-wide override for this setting, even if none was set. This matches Apache Kafka 4.3.1, which
+ * creates such an override in every new cluster (KIP-966).
  */
 const CLUSTER_WIDE = "min.insync.replicas";
 

@@ -1,6 +1,6 @@
 /**
- * Parses a Java `.properties` file: comments, `=`, `:` or a blank between name and value, escapes and continued lines. The text may contain
- * any Unicode characters. Source: java.util.Properties.load.
+ * Parses a Java `.properties` file by the rules of `java.util.Properties.load`, including comments, escapes and continued lines. The text
+ * may contain any Unicode characters.
  */
 
 export interface PropertyLine {

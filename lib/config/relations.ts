@@ -32,7 +32,7 @@ export function settingProblems(settings: BrokerSettings): readonly string[] {
   return problems;
 }
 
-/** Returns an error if the listener for other nodes has the port of another listener. */
+/** Returns an error for each client or admin listener that uses the port reserved for traffic between nodes. */
 function peerProblems({ listeners, adminListener }: BrokerSettings, { listen: { host, port } }: ClusterAddresses): readonly string[] {
   return [...listeners, adminListener].flatMap((text) => {
     const parsed = parseAddress(text);

@@ -17,7 +17,7 @@ export const CONFIG_TYPE_CODES = {
 } as const;
 export type ConfigType = keyof typeof CONFIG_TYPE_CODES;
 
-/** The parsed value of a setting. Lists contain trimmed, non-empty words. */
+/** The parsed value of a setting. The items of a list are trimmed and never empty. */
 export type SettingValue = boolean | string | Int64 | readonly string[];
 
 export interface Setting<T extends SettingValue = SettingValue> {
@@ -51,7 +51,7 @@ export interface Setting<T extends SettingValue = SettingValue> {
   readonly own?: true;
 }
 
-/** An equivalent setting. `multiplier` converts its unit: for example, 3,600,000 converts `log.retention.hours` to `retention.ms`. */
+/** An equivalent setting, possibly in another unit. `multiplier` is the conversion factor, such as 3,600,000 from hours to milliseconds. */
 export interface Synonym {
   readonly name: string;
   readonly multiplier: number;
@@ -100,7 +100,9 @@ export function parseValue(setting: Setting, text: string): Parsed<SettingValue>
   };
 }
 
-/** Returns the value in Apache Kafka's format: `5` for ` 05 `, `a,b` for `a, b`. Integers above 2^53 stay exact. */
+/**
+ * Normalizes a value as Apache Kafka does: for example, `05` becomes `5`, and `a, b` becomes `a,b`. Large integers keep their precision.
+ */
 export function normalizeValue(setting: Setting, text: string): string {
   const parsed = parseValue(setting, text);
   if (!parsed.ok) return text;

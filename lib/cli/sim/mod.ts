@@ -166,7 +166,7 @@ class Session {
   }
 
   /**
-   * Validates a simulation script before it is replayed, and prints `why`, the script's description.
+   * Validates a simulation script before replaying it, and prints the script's description (`why`).
    * @throws {CommandFailed} if the script contains an unknown workload or fault.
    */
   #introduce(plan: Plan, why: string): void {
@@ -204,8 +204,7 @@ class Session {
   }
 
   /**
-   * Returns a report of each failure. With --shrink, also writes small scripts that reproduce the failures: one for each kind of failure,
-   * up to `SHRUNK_MAX`.
+   * Returns a report for each failure. With --shrink, also writes a minimal script for each of the first `SHRUNK_MAX` distinct failures.
    */
   async #reported(failures: readonly Failure[]): Promise<readonly FailureReport[]> {
     const keys = new Set<string>();

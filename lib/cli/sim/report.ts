@@ -34,7 +34,10 @@ export interface TierReport {
 export const commandFor = (tier: TierName, seed: number, script: string | null): string =>
   script === null ? `barnabas sim --tier ${tier} --seed ${seed}` : `barnabas sim --script ${script}`;
 
-/** Message for a run in an endless loop. scripts/night and tests/sim/planted search for this text. */
+/**
+ * Returns the message for a run that is stuck in an endless loop.
+ * Keep the wording: scripts/night and tests/sim/planted search for it.
+ */
 export const endlessText = (tier: TierName, seed: number, script: string | null): string =>
   `Seed ${seed} does not end: the process is in an endless loop. Repeat with: ${commandFor(tier, seed, script)}`;
 

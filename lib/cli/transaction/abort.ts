@@ -37,7 +37,7 @@ export const abort = command({
 const FIND_HANGING = 'If consumers still wait, run "barnabas transaction find-hanging"';
 const FIND_BROKER = 'If that takes long, a broker does not answer: run "barnabas cluster brokers"';
 
-/** Text for the error message when there is no open transaction to abort: an explanation and advice for each transaction state. */
+/** Explanation and advice for each transaction state, shown to the user when there is no open transaction to abort. */
 const MEANING: Readonly<Record<string, readonly [meaning: string, advice: string]>> = {
   Empty: ["its producer has not started one", FIND_HANGING],
   CompleteCommit: ["the last one is committed", FIND_HANGING],

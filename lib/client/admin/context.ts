@@ -3,8 +3,8 @@ import type { Deadline, Io } from "../../io/mod.ts";
 import type { Cluster } from "../types.ts";
 
 /**
- * A request's `timeoutMs` field is set to this fraction of the time left until the client's deadline. The broker thus times out first, and
- * its error response still reaches the client.
+ * Fraction of the client's remaining time that is sent to the broker as `timeoutMs`. It is below 1 so that the broker times out first and
+ * the client still receives the error response.
  */
 const BROKER_SHARE = 0.9;
 
@@ -22,7 +22,7 @@ export class AdminContext {
     return this.#io.clock.wall();
   }
 
-  /** Returns the deadline of a whole call, including retries. */
+  /** Returns the deadline for one admin operation, including all its retries. */
   deadline(op: string): Deadline {
     return this.#io.deadlines.in(op, this.cluster.options.requestTimeoutMs);
   }

@@ -128,7 +128,7 @@ function descriptionOf(row: GroupRow, coordinator: number): GroupDescription {
   };
 }
 
-/** Decodes a member's assignment. Returns no partitions for an unknown format, because other clients may use their own. */
+/** Decodes a member's assignment. Returns an empty list if the format is unknown, as it may be with other client libraries. */
 function assignmentOf(bytes: Uint8Array): readonly TopicPartition[] {
   try {
     return listOf(decodeAssignment(bytes));

@@ -11,7 +11,7 @@ import type { AdminContext } from "./context.ts";
 import { type Again, byName, eachOutcome, failedWith, noAnswer, outcomeOf, succeeded } from "./outcomes.ts";
 
 /**
- * Returns whether to retry a failed topic change. Retrying is safe: if the first attempt did take effect, the retry fails with an error
+ * Returns whether to retry a failed request that changes a topic. A retry cannot apply the change twice: at worst it fails with an error
  * such as "topic already exists".
  */
 const changeAgain: Again = ({ error }) =>

@@ -29,12 +29,9 @@ export class AssignedPartition implements TopicPartition {
   seekCount = 0;
   isPaused = false;
   route: Route | null = null;
-  /**
-   * Topic id at the last successful fetch, used to detect that the topic was deleted and created again. Null before the first fetch, after
-   * a seek, and if the cluster has no topic ids.
-   */
+  /** Topic id at the last successful fetch, used to detect a recreated topic. Null if unknown; a seek resets it to null. */
   topicId: Uuid | null = null;
-  /** Follower that the leader has selected for this consumer (KIP-392). Fetch requests go to it until the monotonic time `until`. */
+  /** The preferred read replica (KIP-392), or null to fetch from the leader. `until` is the monotonic time at which this choice expires. */
   replica: { readonly node: number; readonly until: number } | null = null;
   /** Leader epoch for which the position was last validated (KIP-320). */
   checkedEpoch = -1;
@@ -48,7 +45,7 @@ export class AssignedPartition implements TopicPartition {
   /** Offset to commit: all records before it are processed. Null if the position is not known yet. */
   committable: number | null = null;
   committableEpoch = -1;
-  /** The offset that this consumer last committed or fetched from the group coordinator. */
+  /** The group's committed offset for this partition, as last written or read by this consumer. */
   committedOffset: number | null = null;
   /** The batch whose records are currently being returned. */
   opened: OpenedBatch | null = null;
@@ -113,7 +110,7 @@ export class AssignedPartition implements TopicPartition {
     this.#epoch = leaderEpoch;
   }
 
-  /** Marks the returned records as processed, so that their offsets can be committed. Called by the next read or commit. */
+  /** Marks the records that were returned to the application as processed, so that their offsets can be committed. */
   markProcessed(): void {
     this.committable = this.#position;
     this.committableEpoch = this.#epoch;
@@ -133,7 +130,7 @@ export class AssignedPartition implements TopicPartition {
     return this.#chunks[0];
   }
 
-  /** Subtracts a consumed batch's size from the buffered bytes. Releases the oldest fetch response once all its batches are consumed. */
+  /** Updates the buffer after a batch of size `bytes` was consumed. Releases the fetch response if that was its last batch. */
   batchTaken(bytes: number): void {
     this.#bufferedBytes -= bytes;
     if (this.#chunks[0]?.isEmpty) this.#chunks.shift();

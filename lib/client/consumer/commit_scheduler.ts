@@ -48,7 +48,7 @@ export class CommitScheduler {
     await this.commit(this.#processedOffsets(this.#context.assignment().partitions.values(), true), deadline);
   }
 
-  /** Returns the offsets of all processed records and this consumer's group membership, for use in a transaction. @throws {KafkaError} */
+  /** Returns the offsets and group metadata that a transaction needs to commit this consumer's progress. @throws {KafkaError} */
   offsetsForTransaction(): { readonly group: GroupMetadata; readonly offsets: readonly OffsetRow[] } {
     const { settings } = this.#context;
     const member = this.#context.member();

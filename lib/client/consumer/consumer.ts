@@ -1,8 +1,8 @@
 /**
- * The consumer: reads records, alone or as a member of a group. Delivery is at least once: a record counts as processed only after the next
- * read or `commit`. A "read" is a call to `poll` or one step of the iterator.
+ * The consumer: reads records, alone or as a member of a group. Delivery is at least once: a record counts as processed only when the
+ * application polls again or calls `commit`. Each step of the iterator counts as a poll. The code also calls a poll a "read".
  *
- * Rebalance callbacks and errors from background work are deferred until the next read.
+ * Rebalance callbacks and errors from background work are deferred until the next poll.
  *
  * `Membership` and `Assignment` decide which partitions to read, `PositionResolver` finds the start offsets, `Fetcher` loads records,
  * `RecordQueue` returns them, and `CommitScheduler` commits offsets.
@@ -51,7 +51,7 @@ export class Consumer implements ConsumerApi {
   readonly #fetcher: Fetcher;
   readonly #queue: RecordQueue;
   readonly #log = logOf("client");
-  /** Wakes waiting reads and seeks when there may be new records, callbacks or errors. */
+  /** Wakes blocked calls, such as `poll` and `seek`, when there may be new records, callbacks or errors. */
   readonly #signal = new Signal();
   #mode: "none" | "subscribed" | "assigned" = "none";
   #reads = 0;

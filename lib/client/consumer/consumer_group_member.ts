@@ -1,6 +1,6 @@
 /**
- * Sends the heartbeats of a member in a group with the consumer protocol (KIP-848), and translates the assigned topic ids to names.
- * `ConsumerGroupSession` decides what a heartbeat contains. The consumer runs the application's callbacks.
+ * Sends the heartbeats of a KIP-848 consumer group member, and resolves the topic ids in its assignments to names. The member's state
+ * machine is in `ConsumerGroupSession`.
  */
 import type { Deadline, Timer } from "../../io/mod.ts";
 import {
@@ -51,7 +51,7 @@ export class ConsumerGroupMember implements Membership {
   /** Monotonic time at which this member began waiting for another member to release the same instance id. Null if it is not waiting. */
   #unreleasedSince: number | null = null;
   #topicIds: ReadonlyMap<string, Uuid> = new Map();
-  /** An assignment with topics whose names are not known yet. */
+  /** An assignment from the coordinator whose topic ids are not yet resolved to names. */
   #unresolved: { readonly membership: number; readonly partitions: TopicPartitions } | null = null;
 
   constructor(context: GroupMemberContext) {
@@ -154,8 +154,8 @@ export class ConsumerGroupMember implements Membership {
   }
 
   /**
-   * Returns whether to keep trying to join while another member holds the same instance id. That member may have crashed, in which case the
-   * id becomes free when its session expires.
+   * Returns whether to retry a join that failed with UNRELEASED_INSTANCE_ID. Retrying helps if the member that holds the instance id has
+   * crashed, because its session will soon expire.
    */
   #mayStillWait(): boolean {
     const { io, settings: { sessionTimeoutMs, groupInstanceId }, groupId } = this.#context;

@@ -1,9 +1,8 @@
 /**
- * State machine of a member in a group with the consumer protocol (KIP-848). The coordinator assigns the partitions, and may change them
- * with every heartbeat. Does no I/O: `ConsumerGroupMember` sends the heartbeats.
+ * State machine of a KIP-848 consumer group member. Does no I/O: `ConsumerGroupMember` sends the heartbeats.
  *
- * The application's rebalance callbacks run only while it waits for records. An assignment that arrives while a callback is running is
- * applied after that callback.
+ * Any heartbeat response can contain a new assignment. Rebalance callbacks run only while the application is polling. If an assignment
+ * arrives during a callback, it is applied afterwards.
  */
 import type { KafkaErrorName } from "../../protocol/mod.ts";
 import type { PartitionsByTopic } from "./assignors/types.ts";
@@ -14,8 +13,7 @@ import { without } from "./partitions.ts";
 /** Content of a heartbeat. A field is null if it has not changed since the last heartbeat. */
 export interface HeartbeatContent {
   /**
-   * Counter that increases each time the member leaves or is removed from the group. A response is ignored if the counter has changed since
-   * the heartbeat was sent.
+   * Number of times that the member had left or been removed from the group when it sent this heartbeat. Used to ignore stale responses.
    */
   readonly membership: number;
   /** Epoch of the member, or 0 to join the group. */
@@ -25,8 +23,8 @@ export interface HeartbeatContent {
 }
 
 /**
- * State of the member. `lost` means that it is outside the group and will join when the application next polls. If the member still has
- * partitions, the `onLost` callback runs before the join.
+ * State of the member. In the state `lost`, the member is outside the group. At the next poll, it calls `onLost` for any partitions that it
+ * still has, and then joins.
  */
 type Phase = "left" | "lost" | "member" | "failed";
 
@@ -49,7 +47,7 @@ export class ConsumerGroupSession implements MemberSession {
   #confirmed: { readonly topics: readonly string[]; readonly owned: PartitionsByTopic } | null = null;
   #failure: { readonly error: KafkaErrorName; readonly why: string | null } = { error: "NONE", why: null };
 
-  /** Number of `leave` calls so far. If it changes while a rebalance callback runs, the callback's completion is ignored. */
+  /** Number of `leave` calls so far. Used to detect that the member left the group while a rebalance callback was running. */
   get version(): number {
     return this.#version;
   }

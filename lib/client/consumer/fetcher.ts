@@ -1,9 +1,8 @@
 /**
  * Fetches records for the assigned partitions. Keeps one fetch request in flight per broker, using an incremental fetch session.
  *
- * Two settings limit the buffered records:
- * - `partitionBytes`: when one partition reaches this size, all fetching from its broker pauses.
- * - `bufferBytes`: limits the total. A large batch can exceed it, because brokers always return at least one whole batch (KIP-74).
+ * Fetching from a broker pauses while any of its partitions has `partitionBytes` buffered. All fetching pauses while the total is near
+ * `bufferBytes`. The total can exceed that limit, because brokers always return at least one whole batch (KIP-74).
  */
 import type { Io, Timer } from "../../io/mod.ts";
 import { AbortedTransactions, errorName, Fetch, type Infer, type KafkaErrorName, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
@@ -35,7 +34,7 @@ export interface FetcherContext {
   /** Called when the partition's position is outside its log. */
   reset(partition: AssignedPartition, why: string): void;
   awaitsSeek(partition: AssignedPartition): boolean;
-  /** Called with an error that the next read must throw. */
+  /** Reports an error to be thrown to the application at its next poll. */
   onError(error: unknown): void;
 }
 

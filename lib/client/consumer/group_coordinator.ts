@@ -1,4 +1,4 @@
-/** Sends requests to the coordinator of a group. Returns recoverable failures as error names, for the member's state machine to handle. */
+/** Sends requests to a group's coordinator. Recoverable errors are returned instead of thrown, so that the caller can handle them. */
 import type { Deadline } from "../../io/mod.ts";
 import type { KafkaErrorName } from "../../protocol/mod.ts";
 import { KafkaError } from "../errors.ts";
@@ -15,9 +15,9 @@ export class GroupCoordinator {
   }
 
   /**
-   * Sends a request to the coordinator and returns the response. After a retriable error or GROUP_AUTHORIZATION_FAILED, returns the name of
-   * the error instead.
-   * @throws all other errors.
+   * Sends a request to the coordinator. Returns the response, or the error name if the request fails with a retriable error or
+   * GROUP_AUTHORIZATION_FAILED.
+   * @throws any other error.
    */
   async ask<T extends object>(deadline: Deadline, send: (node: number) => Promise<T>): Promise<T | KafkaErrorName> {
     const { cluster, groupId } = this.#context;

@@ -1,6 +1,6 @@
 /**
- * Runs the group protocol: sends requests and heartbeats, and leaves the group if the application stops reading. `GroupSession` decides
- * which request is next. The consumer runs the application's callbacks.
+ * A member of a classic consumer group. Sends the group requests and heartbeats, and leaves the group if the application stops polling. The
+ * member's state machine is in `GroupSession`.
  */
 import type { Deadline, Timer } from "../../io/mod.ts";
 import {
@@ -105,8 +105,8 @@ export class GroupMember implements Membership {
   }
 
   /**
-   * Leaves the group. Static members send no request, so that they can return before their session expires (KIP-345). Never throws: if the
-   * request fails, the group removes the member when its session expires.
+   * Leaves the group. A static member sends no LeaveGroup request, so that it keeps its partitions across a restart (KIP-345).
+   * Never throws: if the request fails, the coordinator removes the member when its session expires.
    */
   async close(deadline: Deadline): Promise<void> {
     this.#coordinator.isClosed = true;
@@ -180,8 +180,8 @@ export class GroupMember implements Membership {
   }
 
   /**
-   * Saves the current partition counts if this member is the group leader but was told to skip the assignment (KIP-814). `checkTopics`
-   * compares against these counts to detect new partitions.
+   * Records the current partition counts, so that `checkTopics` can detect new partitions. Applies only to a group leader whose JoinGroup
+   * response has `skipAssignment` set (KIP-814).
    */
   #watchTopicsAfterJoin(reply: Infer<typeof JoinGroup.response>): void {
     this.#assignedCounts = null;

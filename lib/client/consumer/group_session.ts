@@ -1,6 +1,5 @@
 /**
- * State machine of a member in a classic consumer group. Does no I/O: `GroupMember` gets each action from `next`, performs it, and reports
- * the result through methods such as `joined`.
+ * State machine of a member in a classic consumer group. Does no I/O: it only decides on the next action, which `GroupMember` performs.
  *
  * Rebalance callbacks run only while the application is polling, so they never interrupt the processing of a record. All other steps run in
  * the background.
@@ -15,9 +14,9 @@ import { keyOf, listOf, without } from "./partitions.ts";
 export type GroupAction =
   /** Nothing to do until the next event. */
   | { readonly do: "wait" }
-  /** When the application next polls, run its callbacks for the revoked and lost partitions. Then call `GroupSession.revoked`. */
+  /** At the next poll, the caller must run the `onRevoked` or `onLost` callback, and then call `GroupSession.revoked`. */
   | { readonly do: "revoke"; readonly revoked: PartitionsByTopic; readonly lost: PartitionsByTopic }
-  /** Send JoinGroup, then call `joined`. */
+  /** The caller must send JoinGroup, and pass the response to `GroupSession.joined`. */
   | {
     readonly do: "join";
     readonly topics: readonly string[];
@@ -25,13 +24,16 @@ export type GroupAction =
     readonly previous: Claims;
     readonly reason: string;
   }
-  /** Group leader only: compute the assignment, then call `assigned`. */
+  /** The caller must compute the group's assignment, and pass it to `GroupSession.assigned`. Only for the group leader. */
   | { readonly do: "assign"; readonly protocol: string; readonly members: readonly AssignorMember[] }
-  /** Send SyncGroup, then call `synced`. `assignment` is set only if this member is the leader and has computed a new assignment. */
+  /**
+   * The caller must send SyncGroup, and pass the response to `GroupSession.synced`. `assignment` is null unless this member computed one as
+   * the group leader.
+   */
   | { readonly do: "sync"; readonly assignment: GroupAssignment | null }
-  /** Wait for the application's next read. Then run the callbacks for the new assignment, and call `applied`. */
+  /** At the next poll, the caller must run the rebalance callbacks for the new assignment, and then call `GroupSession.applied`. */
   | { readonly do: "apply"; readonly revoked: PartitionsByTopic; readonly added: PartitionsByTopic }
-  /** When the application next polls, run its callback for the lost partitions and throw `error`. Call `start` to rejoin the group. */
+  /** At the next poll, the caller must run the `onLost` callback and throw `error`. The member stays out of the group until `start`. */
   | { readonly do: "fail"; readonly error: KafkaErrorName; readonly why: string | null; readonly lost: PartitionsByTopic };
 
 export interface Joined {
@@ -48,8 +50,8 @@ type Phase = "left" | "revoke" | "join" | "assign" | "sync" | "apply" | "stable"
 
 const NOTHING: PartitionsByTopic = new Map();
 /**
- * Number of heartbeats after which the group leader starts the second round of a cooperative rebalance itself. This is a fallback: normally
- * the member that revoked partitions in the first round starts the second.
+ * Number of heartbeats that the group leader waits for the second round of a cooperative rebalance. If no member has started that round by
+ * then, the leader starts it.
  */
 const HEARTBEATS_BEFORE_REBALANCE = 3;
 
@@ -70,11 +72,9 @@ export class GroupSession implements MemberSession {
   #previous: Claims = { owned: NOTHING, generation: -1 };
   #target: PartitionsByTopic = NOTHING;
   #reason = "";
-  /** Generation in which this member last gave up partitions, or -1. Used to start the follow-up rebalance that reassigns them. */
+  /** Generation in which this member revoked partitions, or -1. The member must then start a second rebalance to get them reassigned. */
   #revokedInGeneration = -1;
-  /**
-   * Heartbeats left until this member, as group leader, starts a follow-up rebalance to reassign revoked partitions. 0 if none is needed.
-   */
+  /** Heartbeats left until the group leader starts the second round of a cooperative rebalance. 0 if no second round is pending. */
   #heartbeatsUntilRebalance = 0;
   /** Reason why another rebalance must follow the current one, or null. */
   #pendingRebalance: string | null = null;
@@ -152,7 +152,7 @@ export class GroupSession implements MemberSession {
     else if (this.#phase !== "left" && this.#phase !== "failed") this.#pendingRebalance = reason;
   }
 
-  /** Reports that the callbacks of the `revoke` action have run. */
+  /** Reports that the application's `onRevoked` or `onLost` callback has finished, so that the member can rejoin. */
   revoked(version: number): void {
     if (version !== this.#version || this.#phase !== "revoke") return;
     this.#owned = this.#isLost ? NOTHING : without(this.#owned, this.#toRevokeBeforeJoin());
@@ -163,7 +163,7 @@ export class GroupSession implements MemberSession {
 
   /**
    * Handles the response to JoinGroup.
-   * @param joined the response data. Set on success and for MEMBER_ID_REQUIRED, which returns a new member id. Otherwise null.
+   * @param joined the response data, or null after an error other than MEMBER_ID_REQUIRED.
    */
   joined(version: number, error: KafkaErrorName, joined: Joined | null): void {
     if (version !== this.#version || this.#phase !== "join") return;
@@ -206,7 +206,7 @@ export class GroupSession implements MemberSession {
     this.#setPhase("join");
   }
 
-  /** Reports that the callbacks of the `apply` action have run. */
+  /** Reports that the application's rebalance callbacks for a new assignment have finished. */
   applied(version: number): void {
     if (version !== this.#version || this.#phase !== "apply") return;
     const hasRevoked = without(this.#owned, this.#target).size > 0;
@@ -237,8 +237,8 @@ export class GroupSession implements MemberSession {
   }
 
   /**
-   * Decrements `#heartbeatsUntilRebalance` and starts a rebalance at 0. This covers a static member (KIP-345) that revokes partitions and
-   * then restarts before triggering the follow-up rebalance (KIP-429).
+   * Counts a heartbeat, and starts the second round of a cooperative rebalance (KIP-429) if it is overdue. Normally the member that revoked
+   * partitions starts that round, but a static member (KIP-345) may restart before it does so.
    */
   #countHeartbeat(): void {
     if (this.#heartbeatsUntilRebalance === 0 || this.#phase !== "stable" || --this.#heartbeatsUntilRebalance > 0) return;
@@ -300,8 +300,8 @@ export class GroupSession implements MemberSession {
   }
 
   /**
-   * Returns the partitions to revoke before joining. An eager member revokes all. A cooperative member revokes only partitions of
-   * unsubscribed topics, so that the leader can assign them to others at once.
+   * Returns the partitions to revoke before joining. With eager rebalancing, these are all owned partitions. With cooperative rebalancing,
+   * they are only those of topics that the member no longer subscribes to.
    */
   #toRevokeBeforeJoin(): PartitionsByTopic {
     if (!this.#cooperative) return this.#owned;
@@ -314,7 +314,10 @@ export class GroupSession implements MemberSession {
   }
 }
 
-/** Returns whether the assignment leaves a currently owned partition unassigned. Cooperative assignors do this to move a partition. */
+/**
+ * Returns whether the assignment takes a partition from its owner without giving it to another member. Cooperative assignors do this in the
+ * first round of a rebalance.
+ */
 function withholdsPartitions(members: readonly AssignorMember[], assignment: GroupAssignment): boolean {
   const wanted = new Set(members.flatMap(({ subscription }) => subscription.topics));
   const given = new Set([...assignment.values()].flatMap((topics) => listOf(topics).map(keyOf)));

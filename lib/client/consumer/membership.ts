@@ -49,8 +49,8 @@ export interface MemberSession {
   readonly needsRead: boolean;
   readonly version: number;
   next(): GroupAction;
-  /** Reports that the callbacks of the `revoke` action have run. */
+  /** Reports that the application's `onRevoked` or `onLost` callback has finished, so that the member can rejoin. */
   revoked(version: number): void;
-  /** Reports that the callbacks of the `apply` action have run. */
+  /** Reports that the application's rebalance callbacks for a new assignment have finished. */
   applied(version: number): void;
 }

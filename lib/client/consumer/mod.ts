@@ -1,4 +1,4 @@
-/** Entry point of the consumer. `close` also closes the connection pool. */
+/** Entry point of the consumer module. */
 import type { Io } from "../../io/mod.ts";
 import { openCluster } from "../pool.ts";
 import type { Cluster, ConsumerApi, ConsumerOptions } from "../types.ts";

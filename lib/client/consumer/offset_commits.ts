@@ -32,8 +32,8 @@ export class OffsetCommits {
 
   /**
    * Commits offsets and resolves when the coordinator has stored them.
-   * @param currentCommitter returns the member id and generation. Called before each attempt, because a rebalance can change them.
-   * @param onError returns true to retry, false to fail, or null to retry only if the error is retriable.
+   * @param currentCommitter returns the member id and generation to use for each attempt.
+   * @param onError decides whether to retry after an error. If it returns null, only retriable errors are retried.
    * @throws {KafkaError}
    */
   async commit(

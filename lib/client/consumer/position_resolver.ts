@@ -1,8 +1,8 @@
 /**
  * Looks up the leader and start offset of each assigned partition in the background, so that fetching can begin.
  *
- * Also detects log truncation after a leader change (KIP-320). The consumer then continues from the truncation point, unless
- * `autoOffsetReset` is `"none"`.
+ * Also detects log truncation after a leader change (KIP-320), and moves the read position back to the truncation point. If
+ * `autoOffsetReset` is `"none"`, truncation is an error instead.
  */
 import type { Deadline, Io } from "../../io/mod.ts";
 import { errorName, type Int64, type KafkaErrorName, ListOffsets, OffsetForLeaderEpoch, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
@@ -27,16 +27,18 @@ export interface PositionResolverContext {
   assigned(): Iterable<AssignedPartition>;
   /** Called if a topic was deleted and created again. */
   onNewTopic(): void;
-  /** Called after each round of leader and offset lookups, whether or not all of them succeeded. */
+  /** Called after each attempt to look up missing leaders and offsets, even if some lookups failed. */
   onFound(): void;
-  /** Called with an error that the next read must throw. */
+  /** Reports an error to be thrown to the application at its next poll. */
   onError(error: unknown): void;
 }
 
 export class PositionResolver {
   readonly #context: PositionResolverContext;
   readonly #loop: Loop;
-  /** Partitions that cannot be fetched until the application calls `seek`. Each maps to its `seekCount` at the time it was added. */
+  /**
+   * Partitions that cannot be fetched until the application calls `seek`. The value is the partition's `seekCount`, to detect that call.
+   */
   readonly #awaitingSeek = new Map<AssignedPartition, number>();
 
   constructor(context: PositionResolverContext) {
@@ -58,10 +60,7 @@ export class PositionResolver {
     this.#context.cluster.forgetTopic(partition.topic);
   }
 
-  /**
-   * Handles a partition without a valid position: restarts reading at the position that `autoOffsetReset` selects. With `"none"` the next
-   * read throws an error.
-   */
+  /** Resets a missing or invalid position according to `autoOffsetReset`. If that option is `"none"`, the next poll throws instead. */
   reset(partition: AssignedPartition, why: string): void {
     const { autoOffsetReset } = this.#context.settings;
     if (autoOffsetReset !== "none") return partition.seek(autoOffsetReset);
@@ -80,7 +79,7 @@ export class PositionResolver {
     return this.#awaitingSeek.get(partition) === partition.seekCount;
   }
 
-  /** Retries failed leader and offset lookups. Called on every poll, so a persistent error is thrown to the application each time. */
+  /** Retries failed leader and offset lookups. Every poll calls this, so that the application keeps getting the error while it persists. */
   retryBlocked(): void {
     this.#loop.resume();
     if (this.#awaitingSeek.size === 0) return;
@@ -137,8 +136,8 @@ export class PositionResolver {
   }
 
   /**
-   * Seeks to the start of the partition if the topic id has changed, which means that the topic was deleted and recreated. This ignores
-   * `autoOffsetReset`, because all records of the new topic are unread.
+   * Seeks to the earliest offset if the topic was recreated, as shown by a new topic id. `autoOffsetReset` does not apply, because all
+   * records of the new topic are unread.
    */
   #checkTopicId(partition: AssignedPartition, topicId: Uuid): void {
     if (partition.topicId === null || topicId === ZERO_UUID || topicId === partition.topicId) return;

@@ -6,8 +6,8 @@ import type { Cluster, ConsumerOptions } from "../types.ts";
 const CONSUMER_PROTOCOL_SINCE = 1;
 
 /**
- * Chooses the group protocol if `groupProtocol` is not set. Returns `"classic"` if there is no `groupId`, if an option for classic groups
- * is set, or if the cluster does not support KIP-848. Otherwise returns `"consumer"`.
+ * Returns the default for the `groupProtocol` option. This is `"consumer"` (KIP-848) if the cluster supports it, `groupId` is set, and no
+ * option specific to classic groups is set. Otherwise it is `"classic"`.
  * @throws {KafkaError} if no broker answers.
  */
 export async function defaultGroupProtocol(

@@ -1,4 +1,4 @@
-/** Notices when the application stops reading. Its partitions must then go to other members. */
+/** Enforces `maxPollIntervalMs`: detects that the application has stopped polling, so that the consumer can leave its group. */
 import { logOf } from "../../telemetry/mod.ts";
 import type { GroupMemberContext } from "./membership.ts";
 
@@ -16,7 +16,7 @@ export class ReadingCheck {
     this.#lastProgressAt = this.#context.io.clock.mono();
   }
 
-  /** Returns whether a member must leave, because the application has not read for `maxPollIntervalMs`. Call it regularly. */
+  /** Returns true if the member must leave its group because the application has not polled for `maxPollIntervalMs`. Call it regularly. */
   mustLeave(isMember: boolean): boolean {
     const { io, settings: { maxPollIntervalMs }, groupId } = this.#context;
     const now = io.clock.mono();

@@ -30,7 +30,7 @@ export class RecordQueue {
     return false;
   }
 
-  /** Marks all returned records as processed. Called at the start of a read. */
+  /** Marks all records returned so far as processed, so that their offsets can be committed. */
   markProcessed(): void {
     this.#lastPartition?.markProcessed();
     this.#lastPartition = null;
@@ -54,7 +54,7 @@ export class RecordQueue {
     return record;
   }
 
-  /** Returns the buffered records of all partitions that are not paused. Stops once it has taken `bufferBytes`. @throws {KafkaError} */
+  /** Removes and returns the buffered records, up to about `bufferBytes` in total. Skips paused partitions. @throws {KafkaError} */
   async takeAll(): Promise<readonly IncomingRecord[]> {
     const records: IncomingRecord[] = [];
     let bytes = 0;
@@ -101,8 +101,8 @@ export class RecordQueue {
   }
 
   /**
-   * Decodes the next buffered batch of a partition. Returns null if there is none, or if the application called `seek` during decoding. If
-   * the batch has no records to return (a control batch, for example), moves the read position past it.
+   * Decodes the next buffered batch of a partition. Returns null if there is none, or if the application called `seek` in the meantime.
+   * The read position skips over a batch that has no records for the application, such as a control batch.
    */
   #openNext(partition: AssignedPartition): OpenedBatch | null | Promise<OpenedBatch | null> {
     const { io, settings } = this.#context;

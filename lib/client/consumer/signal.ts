@@ -30,8 +30,8 @@ export class Signal {
 }
 
 /**
- * A background loop, started by calling `kick`. Runs `step` until it returns `"done"`, with exponential backoff after failures. Calling
- * `kick` while the loop is running schedules one more step.
+ * A background loop that runs on demand. `kick` starts the loop, which then calls `step` until it returns `"done"`. A failed step is
+ * retried with exponential backoff. If the loop is already running, `kick` makes it run at least one more step.
  */
 export class Loop {
   readonly #io: Io;
@@ -46,7 +46,7 @@ export class Loop {
 
   /**
    * @param step performs one iteration of the loop.
-   * @param onCrash called if `step` throws. The loop then stops until the next call to `kick`.
+   * @param onCrash called if `step` throws. The loop then stops until it is started again.
    */
   constructor(io: Io, settings: ClientSettings, step: () => Promise<"done" | "again" | "failed">, onCrash: (error: unknown) => void) {
     this.#io = io;

@@ -26,7 +26,7 @@ import type { BufferPool, Piece } from "../../io/mod.ts";
 import { KafkaError } from "../errors.ts";
 import type { Bytes, OutgoingRecord, RecordMetadata } from "../types.ts";
 
-/** Callbacks that receive the result of each record. `token` identifies the record: it is the number that was passed to `append`. */
+/** Callbacks that receive the result of each record. `token` is a number that the caller of `append` chose to identify the record. */
 export interface Delivery {
   onDelivered(token: number, metadata: RecordMetadata): void;
   onFailed(token: number, error: KafkaError): void;
@@ -93,12 +93,12 @@ export class Batch {
   lastFailure: string | null = null;
   /** Sort key that orders the batches of a partition. */
   ordinal = 0;
-  /** Distance from this batch's sort key (`ordinal`) to the next batch's. Halved by a split: batch 4 is split into batches 4 and 4.5. */
+  /** Gap between this batch's sort key (`ordinal`) and the next batch's. A split halves the gap, so that both halves fit into it. */
   ordinalWidth = 1;
   /** Whether every record has been reported as delivered or failed. A timed-out batch is settled even if it is still in flight. */
   isSettled = false;
   readonly #buffers: BufferPool;
-  /** The pooled buffer that contains `#bytes`, or null after its release. */
+  /** The buffer borrowed from the pool to hold the encoded records. Null after it has been returned. */
   #piece: Piece | null;
   #bytes: Buffer;
   #end = BATCH_HEADER_BYTES;
@@ -111,8 +111,8 @@ export class Batch {
   halves: readonly Batch[] = [];
   #maxTimestamp: Int64 = -1;
   /**
-   * Total size of the keys, values and headers, counted against the producer's `bufferBytes`. It is 0 for the halves of a split batch,
-   * because the original batch still accounts for their bytes.
+   * Total size of the keys, values and headers, which counts toward the producer's `bufferBytes`. When a batch is split, the original keeps
+   * this size and both halves have 0.
    */
   payloadBytes = 0;
   /** The encoded batch. Null until `seal` is called. */
@@ -160,7 +160,7 @@ export class Batch {
     return true;
   }
 
-  /** Closes the batch: compresses the records and writes the header without the producer id. */
+  /** Closes the batch: compresses the records and writes the header. The producer id is filled in later. */
   seal(compression: CompressionType, isTransactional = false): void {
     if (this.#sealed !== null) return;
     const { count } = this;
@@ -208,8 +208,8 @@ export class Batch {
   }
 
   /**
-   * Returns the batch's buffer to the pool. Call it only after the broker has responded. If the batch was sent more than once, the buffer
-   * is not reused, because the connection of an earlier attempt may still be sending from it.
+   * Returns the batch's buffer to the pool. Call it only after the broker has responded.
+   * Does nothing for a retried batch, because an earlier connection may still be sending the buffer.
    */
   recycle(): void {
     if (this.tries === 1) this.#release();
@@ -222,9 +222,9 @@ export class Batch {
   }
 
   /**
-   * Reports success to all records.
-   * @param baseOffset -1 if unknown.
-   * @param logAppendTimeMs -1 if the records keep their own timestamps.
+   * Reports successful delivery for each record.
+   * @param baseOffset offset of the first record, or -1 if unknown.
+   * @param logAppendTimeMs timestamp assigned by the broker, or -1 if the records keep their own timestamps.
    */
   succeed(baseOffset: number, logAppendTimeMs: Int64): void {
     if (this.isSettled) return;

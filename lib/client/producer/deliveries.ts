@@ -35,8 +35,8 @@ export class SingleDelivery implements Delivery {
 }
 
 /**
- * Collects the results of `sendAll`. `result` settles when every record has succeeded or failed, and rejects with the first error if there
- * was one. Records are identified by their index in the list.
+ * Collects the results of one `sendAll` call. The `result` promise settles once every record has succeeded or failed. If any failed, it
+ * rejects with the first error.
  */
 export class ListDelivery implements Delivery {
   readonly result: Promise<readonly RecordMetadata[]>;
@@ -57,7 +57,7 @@ export class ListDelivery implements Delivery {
     });
   }
 
-  /** Called after the last record was added, with the total number of records. `result` cannot settle before this call. */
+  /** Sets the total number of records, once all have been added. The `result` promise stays pending at least until this call. */
   finish(count: number): void {
     this.#expected = count;
     this.#settle();

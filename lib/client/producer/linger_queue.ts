@@ -49,8 +49,8 @@ export class LingerQueue {
   }
 
   /**
-   * Schedules a check that marks each batch as ready to send if it is large or its broker is idle. The check runs in the next event-loop
-   * turn, so that more records can be added first. Does nothing if `lingerMs` is set.
+   * Marks batches as ready to send if they are large or their broker is idle. The work is deferred to the next event-loop turn, so that
+   * more records can be added first. Does nothing if `lingerMs` is set.
    */
   check(): void {
     if (this.#lingerMs !== null || this.#isCheckPlanned || this.#entries.length === 0) return;

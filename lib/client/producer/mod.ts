@@ -1,7 +1,6 @@
 /**
- * The producer: collects records into one batch per partition. `send` resolves when the broker has acknowledged the record. While
- * unacknowledged records exceed `bufferBytes`, further records wait in order. `Sender` sends the batches. `close` also closes the
- * connection pool.
+ * The producer: groups records into batches by partition, and passes the batches to `Sender`. Once unacknowledged records fill
+ * `bufferBytes`, new records wait in a queue.
  */
 import { isInt64 } from "../../protocol/mod.ts";
 import { BufferPool, type Deadline, type Io } from "../../io/mod.ts";
@@ -39,7 +38,7 @@ interface SendTime {
   readonly deadlineAt: number;
 }
 
-/** Maximum total size of unused batch buffers kept for reuse. Roughly the amount of data that can be in flight to one broker. */
+/** Maximum total size of the free batch buffers that are kept for reuse. Chosen to roughly match the data in flight to one broker. */
 const IDLE_BYTES_MAX = 2 * 1024 * 1024;
 
 export class Producer implements ProducerApi {
@@ -260,7 +259,9 @@ export class Producer implements ProducerApi {
     for (const topic of this.#topics.all()) for (const queue of topic.queues) this.#markDue(topic, queue);
   }
 
-  /** Fails a batch whose delivery timeout has passed. A batch in flight stays in the queue until its response arrives. */
+  /**
+   * Fails a batch whose delivery timeout has passed. If the batch is in flight, it is removed from the queue only when the request ends.
+   */
   #onTimeout(queue: PartitionQueue, batch: Batch): void {
     for (const half of batch.halves) this.#onTimeout(queue, half);
     if (batch.isSettled) return;

@@ -1,9 +1,9 @@
 /**
- * Holds the batches of one partition and assigns their sequence numbers (KIP-98, KIP-360). Keeps the batches in order across retries, and
- * never renumbers a batch that may already be in the log. Does no I/O.
+ * Queues the batches of one partition and assigns their sequence numbers (KIP-98, KIP-360). Batches keep their order across retries. A
+ * batch that may already be in the log never gets new sequence numbers. Does no I/O.
  *
- * Brokers track producer epochs per partition, so each queue has its own epoch. To restart its sequence numbers, a queue bumps its epoch.
- * The broker then rejects delayed batches from the old epoch.
+ * Each queue has its own producer epoch, because brokers track epochs per partition. A queue bumps its epoch whenever it restarts its
+ * sequence numbers, so that the broker rejects delayed older batches.
  */
 import type { Batch } from "./batch.ts";
 
@@ -17,9 +17,9 @@ export interface Identity {
 
 /**
  * How to repair the sequence numbers after a failure:
- * - `renumber`: reuse the sequence numbers of a dropped batch that was never written.
- * - `epoch`: bump the epoch and restart at 0, because a dropped batch may have been written.
- * - `identity`: restart with a new producer id, because the broker rejected the old one.
+ * - `renumber`: a failed batch is certainly not in the log, so later batches reuse its sequence numbers.
+ * - `epoch`: a failed batch may be in the log, so the queue bumps the epoch and restarts at sequence 0.
+ * - `identity`: the broker rejected the producer id, so the queue restarts with a new id.
  */
 type Reset = "none" | "renumber" | "epoch" | "identity";
 const STRENGTH: Readonly<Record<Reset, number>> = { none: 0, renumber: 1, epoch: 2, identity: 3 };
@@ -74,7 +74,7 @@ export class PartitionQueue {
   }
 
   /**
-   * Returns the first waiting batch and marks it as in flight. `isSendable` must be true, and `waiting` must not be empty.
+   * Returns the next sealed batch and marks it as in flight. Call it only if there is such a batch and `isSendable` is true.
    * @param current the current producer id and epoch, or null if idempotence is off.
    */
   take(current: Identity | null): Batch {
@@ -90,8 +90,8 @@ export class PartitionQueue {
   }
 
   /**
-   * Sets the producer id and epoch for the current transaction, and restarts the sequence numbers at 0 if the id or epoch is new. All
-   * batches of the previous transaction must have completed.
+   * Switches to the producer id and epoch of the current transaction. If they are new, sequence numbers restart at 0.
+   * Call it only after all batches of the previous transaction have completed.
    */
   adopt(identity: Identity): void {
     if (this.#identity === identity) return;
@@ -149,7 +149,7 @@ export class PartitionQueue {
     }
   }
 
-  /** Returns whether `batch` is next in sequence: no earlier batch is waiting or in flight, and no sequence reset is pending. */
+  /** Returns whether `batch` is the oldest unfinished batch. Always false while a reset of the sequence numbers is pending. */
   isFirst(batch: Batch): boolean {
     const isLater = ({ ordinal }: Batch) => ordinal >= batch.ordinal;
     return this.#reset === "none" && this.waiting.every(isLater) && this.inFlight.every(isLater);

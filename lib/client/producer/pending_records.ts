@@ -28,7 +28,7 @@ export class PendingRecords {
   #list: PendingRecord[] = [];
   #head = 0;
   #timer: TimerHandle | null = null;
-  /** Unresolved `whenDrained()` calls, oldest first. Each waits for the record at `position`, counted from the first ever queued. */
+  /** Pending `whenDrained()` calls, oldest first. Each resolves when the total number of removed records exceeds its `position`. */
   #drainCallers: { readonly position: number; readonly resolve: () => void }[] = [];
   #removedCount = 0;
 

@@ -47,7 +47,7 @@ const MAY_BE_WRITTEN: ReadonlySet<KafkaErrorName> = new Set([
   "KAFKA_STORAGE_ERROR",
   "UNKNOWN_SERVER_ERROR",
 ]);
-/** Errors that prove that the batch is not in the log, even if it was retried: any earlier attempt would have failed the same way. */
+/** Errors that prove that the batch is not in the log. This holds even after a retry, because earlier attempts must have failed too. */
 const NEVER_WRITTEN: ReadonlySet<KafkaErrorName> = new Set([
   "OUT_OF_ORDER_SEQUENCE_NUMBER",
   "UNKNOWN_PRODUCER_ID",
@@ -64,8 +64,8 @@ const NEVER_WRITTEN: ReadonlySet<KafkaErrorName> = new Set([
 ]);
 
 /**
- * Returns whether the batch may be in the log after this error.
- * @param before whether the batch may have been in the log before this attempt.
+ * Returns whether a batch may be in the log although its latest Produce request failed with `error`.
+ * @param before whether an earlier request may have written the batch.
  */
 export function mayBeWrittenAfter(error: KafkaErrorName, before: boolean): boolean {
   return !NEVER_WRITTEN.has(error) && (before || MAY_BE_WRITTEN.has(error));

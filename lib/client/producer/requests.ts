@@ -24,7 +24,10 @@ export type ProduceRow = ProduceReply["responses"][number]["partitionResponses"]
 const BY_NAME_MAX = 12;
 /** First version of Produce that allows zstd compression (KIP-110). */
 const ZSTD_SINCE = 7;
-/** First Produce version that implicitly adds partitions to the transaction (KIP-890). Transaction protocol 1 needs an older version. */
+/**
+ * First Produce version that implicitly adds partitions to the transaction (KIP-890).
+ * With version 1 of the transaction protocol, the producer must stay below this Produce version.
+ */
 const JOINS_TRANSACTION_SINCE = 12;
 
 export function produceRequest(
@@ -66,8 +69,8 @@ export function rowsOf(batches: readonly OutgoingBatch[], { responses }: Produce
 }
 
 /**
- * Returns whether the broker has not yet learned that it is the new leader. Such a broker responds with an older leader epoch than the one
- * in the client's metadata.
+ * Returns whether the response has an older leader epoch than the client's metadata. This means that the broker was just elected leader and
+ * has not learned of it yet.
  */
 export const isNewLeader = ({ leaderEpoch }: OutgoingBatch, { currentLeader }: ProduceRow): boolean =>
   currentLeader.leaderEpoch >= 0 && currentLeader.leaderEpoch < leaderEpoch;

@@ -27,10 +27,7 @@ import type { Transactions } from "./transactions.ts";
 /** Maximum size of a request with several batches. A single batch may be larger. */
 const REQUEST_BYTES_MAX = 1024 * 1024;
 
-/**
- * Initial backoff when a newly elected leader rejects a batch because it does not know of its election yet. Short, because the broker
- * usually finds out within a millisecond.
- */
+/** Initial backoff after a new leader rejects a batch because its own metadata is stale. The metadata usually catches up within 1 ms. */
 const NEW_LEADER_MS = 5;
 
 export interface SenderCallbacks {
@@ -171,8 +168,8 @@ export class Sender {
   }
 
   /**
-   * Returns whether the producer id is valid for these queues. If not, requests a new id and resumes sending when it arrives. For a
-   * transactional producer, returns the result of `Transactions.isReady` instead.
+   * Returns whether batches from these queues can be sent now. If a producer id is needed first, requests one and resumes sending when it
+   * arrives. Transactional producers delegate this check to `Transactions.isReady`.
    */
   #hasIdentity(queues: readonly (readonly [PartitionQueue, Topic])[]): boolean {
     if (this.#transactions !== null) return this.#transactions.isReady(queues.map(([queue]) => queue), () => this.#offerAgain());

@@ -26,7 +26,7 @@ export class Topic {
   readonly #settings: ProducerSettings;
   readonly #random: Random;
   readonly #scratch = Buffer.alloc(SCRATCH_BYTES);
-  /** Partition that currently receives all records without a key, or -1 if none is chosen. Reset when that partition's batch closes. */
+  /** The sticky partition, which receives all records without a key until its current batch closes. -1 if none is chosen. */
   #sticky = -1;
 
   constructor(name: string, settings: ProducerSettings, random: Random, pendingRecords: PendingRecords) {

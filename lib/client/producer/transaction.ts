@@ -110,9 +110,9 @@ export class OpenTransaction implements Transaction, RecordOwner {
   /**
    * Returns whether batches can be sent to these partitions now. Always false after the transaction has failed.
    *
-   * With transaction protocol 1, each partition must first be added with AddPartitionsToTxn. This method sends that request if needed, and
-   * returns false in the meantime.
-   * @param resume called when that request has finished.
+   * In version 1 of the transaction protocol, partitions must first be added to the transaction. If any are missing, this method sends
+   * AddPartitionsToTxn and returns false.
+   * @param resume called when AddPartitionsToTxn has finished.
    */
   isReady(queues: readonly PartitionQueue[], resume: () => void): boolean {
     if (this.failure !== null) return false;
@@ -136,8 +136,8 @@ export class OpenTransaction implements Transaction, RecordOwner {
   }
 
   /**
-   * Marks the transaction as failed, so that it can only be aborted. Returns the error to report to the application, with
-   * `isOutcomeUnknown` cleared: the abort will discard any records that were written.
+   * Marks the transaction as failed, so that it can only be aborted. Returns the error to report to the application.
+   * That error never has `isOutcomeUnknown` set, because the abort discards all written records.
    */
   fail(error: KafkaError): KafkaError {
     const retriable = error.retriable || SOLVED_BY_ABORT.has(error.error);
@@ -162,7 +162,7 @@ export class OpenTransaction implements Transaction, RecordOwner {
 
 /**
  * Returns the consumer's current member id and generation, for retrying an offset commit after a rebalance.
- * @throws {KafkaError} if the consumer has lost any partition in `offsets`. The client must check this, because the coordinator does not.
+ * @throws {KafkaError} if the consumer no longer owns all partitions in `offsets`. The coordinator does not check ownership.
  */
 function membershipAfterRebalance(consumer: ConsumerApi, offsets: readonly TopicPartition[]): GroupMetadata {
   const { group } = consumer.offsetsForTransaction();
@@ -172,8 +172,7 @@ function membershipAfterRebalance(consumer: ConsumerApi, offsets: readonly Topic
 }
 
 /**
- * Returns `result` with its rejection marked as handled, so the application need not await it. Errors still surface through
- * `Producer.transaction`.
+ * Suppresses the unhandled rejection of `result`, and returns `result`. No error is lost, because `Producer.transaction` also throws it.
  */
 function reportedByTransaction<T>(result: Promise<T>): Promise<T> {
   void Promise.allSettled([result]);

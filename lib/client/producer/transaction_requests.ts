@@ -24,7 +24,7 @@ import type { Identity } from "./partition_queue.ts";
  */
 export type TransactionVersion = 1 | 2;
 
-/** Highest version of each API that a client may use with version 1 of the transaction protocol. */
+/** Last API versions that use the original transaction protocol, before KIP-890. */
 const VERSION_1_MAX = { addPartitions: 3, endTxn: 4, txnOffsetCommit: 4 };
 /** Errors with which the coordinator rejects an old producer epoch. Which of the two it returns depends on the API version. */
 const FENCED: ReadonlySet<KafkaErrorName> = new Set(["PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"]);
@@ -59,8 +59,8 @@ export class TransactionRequests {
 
   /**
    * Sends InitProducerId and returns the producer id with its new epoch.
-   * @param previous the current producer id and epoch, or null on startup. Passing null fences other producers with the same transactional
-   * id and aborts their open transaction.
+   * @param previous the current producer id and epoch, or null on startup. On startup, the coordinator fences any earlier producer with
+   * this transactional id and aborts its transaction.
    */
   async initProducerId(previous: Identity | null, deadline: Deadline): Promise<Identity> {
     const { producerId, producerEpoch } = await this.#send(
@@ -97,8 +97,8 @@ export class TransactionRequests {
 
   /**
    * Commits a group's offsets as part of the transaction.
-   * @param rejoined returns the consumer's new member id and generation, for retrying the commit after a rebalance. It throws if the
-   * consumer has lost its partitions. Pass null to disable these retries.
+   * @param rejoined called before a retry after a rebalance. Returns the consumer's new member id and generation, or throws if the consumer
+   * has lost its partitions. If null, the commit is not retried after a rebalance.
    */
   async commitOffsets(
     identity: Identity,

@@ -11,7 +11,7 @@ import { OpenTransaction, type TransactionContext } from "./transaction.ts";
 import type { TransactionVersion } from "./transaction_requests.ts";
 
 export interface TransactionsContext extends TransactionContext {
-  /** Timeout for aborting a failed transaction. The application gets the transaction's error only after the abort has ended. */
+  /** Timeout for aborting a failed transaction. It limits how long the application waits before it gets the transaction's error. */
   readonly abortTimeoutMs: number;
 }
 

@@ -1,8 +1,10 @@
 /**
- * The balancing algorithm of both sticky assignors. Members keep the partitions that they already own, and unowned partitions are
- * distributed. Then as few partitions as possible are moved to even out the load.
+ * The balancing algorithm of both sticky assignors:
+ * 1. Members keep the partitions that they already own.
+ * 2. Unowned partitions are distributed.
+ * 3. As few partitions as possible are moved to even out the load.
  *
- * If several members claim to own a partition, the one with the highest generation wins. A tie leaves the partition unowned (KIP-792).
+ * If several members claim a partition, the member with the highest generation keeps it. After a tie, it is unowned (KIP-792).
  */
 import { type AssignorMember, type Claims, inOrder, type PartitionsByTopic, subscribers } from "./types.ts";
 
@@ -13,7 +15,7 @@ interface Slot {
   readonly partition: number;
   /** Indexes of members that subscribe to the topic. */
   readonly subscribers: readonly number[];
-  /** Indexes of the members that claim to own the partition. Includes only the claims with the highest generation. */
+  /** Indexes of the members that report owning the partition. If their generations differ, only members of the highest one are listed. */
   claimants: readonly number[];
   claimGeneration: number;
   owner: number;

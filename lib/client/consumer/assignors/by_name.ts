@@ -12,8 +12,5 @@ export const ASSIGNORS: Readonly<Record<Assignor, PartitionAssignor>> = {
   "cooperative-sticky": cooperativeSticky,
 };
 
-/**
- * Returns whether all named assignors are cooperative (KIP-429). The group may choose any of them, so a member can keep its partitions
- * during a rebalance only if this is true.
- */
+/** Returns whether all named assignors support cooperative rebalancing (KIP-429). All must, because the group may choose any of them. */
 export const isCooperative = (names: readonly Assignor[]): boolean => names.every((name) => ASSIGNORS[name].cooperative);

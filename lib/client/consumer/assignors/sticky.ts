@@ -7,8 +7,8 @@ import { balance, partitionsByTopic } from "./balance.ts";
 import { type AssignorMember, type Claims, Draft, type PartitionAssignor } from "./types.ts";
 
 /**
- * User data that a member sends for the `sticky` assignor. Version 1 adds the generation. The encoded data has no version field, so the
- * decoder tries version 1 first and falls back to version 0.
+ * Schema of the user data that `sticky` members send in JoinGroup. The data has no version field, so decoding tries version 1 (which adds
+ * the generation) and then version 0.
  */
 const StickyUserData = message({
   name: "StickyUserData",
@@ -51,8 +51,8 @@ export const cooperativeSticky: PartitionAssignor = {
 };
 
 /**
- * Returns the partitions that a `sticky` member owned before the rebalance, as listed in its user data. The subscription's `owned` field is
- * always empty, because the member revokes all partitions before joining.
+ * Returns the partitions that a `sticky` member owned before the rebalance. They are read from the member's user data, because this
+ * assignor leaves the subscription's `owned` field empty.
  */
 function stickyClaims({ subscription: { userData } }: AssignorMember): Claims {
   const read = readUserData(userData, (reader) => decode(StickyUserData, 1, reader)) ??
@@ -67,8 +67,8 @@ function stickyClaims({ subscription: { userData } }: AssignorMember): Claims {
 }
 
 /**
- * Returns the partitions that a `cooperative-sticky` member owns, and the generation in which they were assigned. Clients older than
- * KIP-792 send the generation in the user data instead of the subscription.
+ * Returns the partitions that a `cooperative-sticky` member owns, and the member's generation. If the subscription has no generation
+ * (before KIP-792), it is read from the user data.
  */
 function cooperativeClaims({ subscription: { owned, generation, userData } }: AssignorMember): Claims {
   if (generation >= 0) return { owned, generation };

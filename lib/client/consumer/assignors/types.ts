@@ -1,7 +1,9 @@
 /**
- * Interface of assignors. The group leader passes in members and partition counts and gets a list of partitions for each member. Assignors
- * must read and write the same data as the Java client's assignors of the same name, because groups can mix clients. Source: KIP-54
- * (sticky), KIP-429 (cooperative), KIP-345 (order of static members).
+ * The interface of partition assignors, which the group leader uses to distribute partitions among the members.
+ *
+ * A group can include Java clients, so each assignor must use the same wire format as its Java counterpart.
+ *
+ * Source: KIP-54 (sticky), KIP-429 (cooperative), KIP-345 (order of static members).
  */
 import type { Assignor } from "../../types.ts";
 

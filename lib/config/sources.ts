@@ -55,8 +55,8 @@ const JAVA = { group: "Java", why: "Barnabas does not use Java; memory is limite
 const LOG4J = { group: "logging", why: "set logging.level instead; the log goes to standard error" };
 
 /**
- * Environment variables that look like settings but are not, such as `KAFKA_HEAP_OPTS`. They are ignored. Each entry is a name pattern and
- * the explanation to log (null to log nothing).
+ * Patterns of environment variables that look like settings but are ignored, such as `KAFKA_HEAP_OPTS`. Each pattern is paired with an
+ * explanation for the log, or with null if nothing is logged.
  */
 const VARIABLES: readonly (readonly [RegExp, { readonly group: string; readonly why: string } | null])[] = [
   [/^KAFKA_(?:HEAP_OPTS|OPTS|JVM_PERFORMANCE_OPTS|GC_LOG_OPTS|JMX_OPTS|JMX_PORT|JMX_HOSTNAME)$/, JAVA],
@@ -134,7 +134,7 @@ export function variableOf(name: string, prefix: "KAFKA_" | "BARNABAS_" = "KAFKA
   return prefix + name.replaceAll("_", "__").replaceAll("-", "___").replaceAll(".", "_").toUpperCase();
 }
 
-/** Moves values that were set through an alias to the front. The last value wins, so a setting's main name overrides its aliases. */
+/** Reorders the values of one source so that a setting's main name overrides its aliases. The last value wins, so aliases go first. */
 const ownNamesLast = (layer: readonly ConfiguredValue[]): readonly ConfiguredValue[] => [
   ...layer.filter(({ name, written }) => name !== written),
   ...layer.filter(({ name, written }) => name === written),

@@ -1,6 +1,6 @@
 /**
- * Topic settings with the names, types, defaults and bounds of Apache Kafka 4.3.1. `synonyms` lists the broker settings that
- * apply if the topic has no value.
+ * Topic settings with the names, types, defaults and bounds of Apache Kafka 4.3.1. If a topic does not override a setting, the value comes
+ * from the broker settings listed in `synonyms`.
  */
 import { INT64_MAX } from "../protocol/mod.ts";
 import { double, durationMs, flag, int, limit, list, long, positive, text, type Values } from "./declare.ts";

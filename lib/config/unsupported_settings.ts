@@ -17,7 +17,7 @@ export type SettingSupport =
 
 export interface UnsupportedSetting {
   readonly names: RegExp;
-  /** Title under which these settings are listed in the log. */
+  /** Heading under which the log lists this setting together with related ones. */
   readonly group: string;
   /** Why the setting is not supported, or which setting to use instead. */
   readonly why: string;

@@ -56,8 +56,10 @@ export function parseCluster({ nodeId, controllerQuorumVoters: texts, peerListen
 }
 
 /**
- * Returns the default replication factors and minimum ISR sizes for a cluster of this size. With them, three nodes tolerate one failure,
- * and five nodes tolerate two. Empty for a single node, which keeps Kafka's defaults.
+ * Returns the default replication factors and minimum ISR sizes for a cluster of `voters` nodes. Returns an empty map for a single node, so
+ * that Kafka's defaults apply.
+ *
+ * The defaults let a three-node cluster survive one failure, and a five-node cluster two.
  */
 export function clusterDefaults(voters: number): ReadonlyMap<string, string> {
   if (voters < 2) return new Map();

@@ -16,27 +16,27 @@ export interface BrokerSessionsOptions {
    * Returns the time at which a node closed all its connections, probably because its process ended. Null if the node seems to be running.
    */
   readonly downSince: (node: NodeId) => number | null;
-  /** Returns whether the process of a node has certainly ended. If so, fencing need not wait for its read lease to expire. */
+  /** Returns true if a node's process has definitely exited. The node can then be fenced at once, since it cannot be serving consumers. */
   readonly hasEnded: (node: NodeId) => boolean;
   /** Fences brokers if this node is still the Raft leader. */
   readonly fence: (brokers: readonly BrokerInstance[]) => Promise<unknown>;
   /**
-   * Returns true while the Raft core is processing an input. Fencing is postponed until the core is idle. Otherwise the proposal would wait
-   * in a queue, and the broker could renew its read lease in the meantime.
+   * Returns true while the Raft core is processing an input. Brokers are not fenced during that time: the fencing proposal would be
+   * delayed, and meanwhile the broker could renew its read lease (its permission to serve consumers).
    */
   readonly isStepping: () => boolean;
   /** Time without a response after which a broker is fenced. */
   readonly sessionMs: number;
-  /** Time without a response after which a broker's read lease has certainly expired, so that it no longer serves consumers. */
+  /** Time after a broker's last response by which its read lease (its permission to serve consumers) has definitely expired. */
   readonly leaseMs: number;
 }
 
-/** Delay before the next session check. Used after brokers were fenced, and while this node's Raft leader lease is invalid. */
+/** Delay before the sessions are checked again, after a fencing attempt or when this node is unsure that it is still the Raft leader. */
 const RECHECK_MS = 100;
 
 /**
- * After an election, the previous Raft leader is fenced unless it responds within this time. This is shorter than the session timeout,
- * because the previous leader has usually been silent for a whole election timeout already.
+ * Time that the previous Raft leader has to respond after an election before it is fenced. It gets less than a full session timeout,
+ * because it has usually been unresponsive since before the election.
  */
 const PREVIOUS_LEADER_MS = 300;
 

@@ -1,6 +1,6 @@
 /**
- * Executes metadata commands on the Raft leader, which may be this node or another one. Retries after a change of the leader. A retried
- * command has `isRetry` set if the earlier attempt may have succeeded.
+ * Executes metadata commands on the Raft leader, which may be the local node or a remote one. If the leader changes, the command is
+ * retried. The retry has `isRetry` set if an earlier attempt may have succeeded.
  */
 import { type Deadline, DeadlineExceeded, type Io } from "../io/mod.ts";
 import type { Raft } from "../raft/mod.ts";
@@ -24,9 +24,9 @@ const RETRY_MS = 100;
 
 export class CommandRouter {
   readonly #options: CommandRouterOptions;
-  /** Callbacks of the pending `#until` calls. `changed` runs them, so that each call rechecks the condition that it waits for. */
+  /** One callback per pending `#until` call. `changed()` runs the callbacks to recheck whether each wait is over. */
   readonly #waiting = new Set<() => void>();
-  /** Incremented whenever the metadata, the leader or a connection changes. An increment makes failed commands retry at once. */
+  /** Counts changes to the metadata, the leader and the connections. A failed command is retried as soon as this counter changes. */
   #changes = 0;
   #isClosed = false;
 

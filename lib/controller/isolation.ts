@@ -1,6 +1,6 @@
 /**
- * Detects when a network partition cuts this node off from the majority, so that clients can be made to switch to other nodes. Otherwise
- * this node's stale metadata would keep directing clients here, and their requests would time out.
+ * Detects when a network partition cuts this node off from the majority of voters. The broker must then make its clients switch to other
+ * nodes. If they stayed, they would keep getting stale metadata and their requests would time out.
  */
 import type { Io, Timer } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";

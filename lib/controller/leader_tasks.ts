@@ -14,8 +14,8 @@ export interface LeaderTasksOptions {
   readonly raft: Raft;
   readonly image: () => MetadataImage;
   /**
-   * Proposes metadata changes on this node only. The changes depend on which brokers this node can reach, so they must never be forwarded
-   * to a new leader.
+   * Proposes metadata changes directly to the local Raft log. The changes must never be forwarded to a new leader, because they are based
+   * on which brokers the local node can reach.
    */
   readonly proposals: Proposals;
   readonly peers: Peers | null;
@@ -48,7 +48,7 @@ export class LeaderTasks {
   }
 
   /**
-   * Checks whether any broker must be fenced or any preferred leader elected. Call this when the Raft leader, the leader lease or a
+   * Fences unresponsive brokers and schedules preferred leader elections, if needed. Call this when the Raft leader, the leader lease or a
    * connection changes.
    */
   check(): void {

@@ -1,6 +1,8 @@
 /**
- * Manages this broker's membership in the cluster. Registers the broker, and asks the controller to fence it while it cannot serve clients.
- * Whenever the broker is healthy but fenced, for example after missed heartbeats, asks the controller to unfence it.
+ * Manages this broker's membership in the cluster:
+ * - Registers the broker with the controller.
+ * - Requests fencing when the broker cannot serve clients.
+ * - Requests unfencing when the broker is healthy but fenced, for example after missed heartbeats.
  */
 import type { Deadline, Io, Timer } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
@@ -8,7 +10,7 @@ import { logOf } from "../telemetry/mod.ts";
 import { READ_LEASE_MS_MAX } from "./read_lease.ts";
 import type { BrokerRegistration, Controller } from "./types.ts";
 
-/** Delay before a fenced broker requests unfencing, so that an unstable connection does not keep moving leaders back and forth. */
+/** Delay before a fenced broker asks to be unfenced. Keeps partition leadership from flapping when the connection is unstable. */
 const RETURN_AFTER_MS = 200;
 const COMMAND_MS = 10_000;
 
@@ -24,16 +26,14 @@ export class Membership {
   readonly #onReplaced: () => void;
   #brokerEpoch: number | null = null;
   #isAvailable = true;
-  /**
-   * True if the disk is full. The broker then asks to be fenced. The controller refuses if a partition needs this broker to accept writes.
-   */
+  /** True if the disk is full. The broker then asks to be fenced, but stays unfenced if a partition needs it for `min.insync.replicas`. */
   #isFull = false;
   /**
-   * True once the controller has fenced this broker at the broker's own request. Tracked here because the local metadata is not updated
-   * while the disk is stalled.
+   * True once this broker has been fenced at its own request because its disk is stalled. The local metadata cannot show this, since a node
+   * with a stalled disk applies no updates.
    */
   #isReplaced = false;
-  /** True while this broker waits to see in the metadata that it was fenced, after requesting fencing because of a full disk. */
+  /** True if this broker has asked to be fenced because its disk is full, and the metadata does not show it as fenced yet. */
   #mayBeReplaced = false;
   #isChanging = false;
   #timer: Timer | null = null;
@@ -80,8 +80,8 @@ export class Membership {
   }
 
   /**
-   * True if this broker must request a state change: it is available but fenced, or unavailable but possibly still unfenced. Always false
-   * once a newer process has registered with the same broker id.
+   * True if this broker must ask to be unfenced (it is available again) or to be fenced (it is unavailable). Always false once a newer
+   * process has registered with the same broker id.
    */
   get #isWrong(): boolean {
     const image = this.#controller.image.brokers.get(this.#id);
@@ -97,7 +97,7 @@ export class Membership {
     else void this.#change(false);
   }
 
-  /** Logs that other brokers take over, once the metadata shows that this broker was fenced because of its full disk. */
+  /** Logs a message once the fencing that this broker requested because of a full disk appears in the metadata. */
   #reportIfReplaced(): void {
     if (!this.#mayBeReplaced || this.#controller.image.brokers.get(this.#id)?.fenced !== true) return;
     this.#mayBeReplaced = false;

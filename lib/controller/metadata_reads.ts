@@ -7,8 +7,8 @@ import type { Raft } from "../raft/mod.ts";
 import { NotController } from "./errors.ts";
 
 /**
- * Maximum time to wait for the Raft leader. After that, the node answers from possibly stale metadata, which may still let clients reach
- * their partitions.
+ * Maximum time to wait for the Raft leader to confirm that the local metadata is current. After that, the node answers anyway, because
+ * stale metadata is often good enough for clients.
  */
 const CONFIRM_MS = 500;
 
@@ -17,7 +17,7 @@ export class MetadataReads {
   readonly #raft: Raft;
   readonly #confirm: (deadline: Deadline) => Promise<unknown>;
   #confirming: Promise<boolean> | null = null;
-  /** Number of times that the metadata was checked for being up to date (calls of `current()`). */
+  /** Total number of `current()` calls. */
   total = 0;
   /** Number of `current()` calls that did not have to wait, because this node had recently heard from the Raft leader. */
   underLease = 0;

@@ -86,7 +86,7 @@ export class NodeController implements Controller, RaftHost {
   #closed = false;
   /** Called when the Raft leader has changed, and when this node stops. */
   onLeaderChanged: () => void = () => {};
-  /** Time at which this node lost the Raft leader, in monotonic milliseconds. Null while it knows a leader. */
+  /** Monotonic time in milliseconds since which this node has had no known Raft leader. Null while a leader is known. */
   #leaderlessSince: number | null = null;
 
   /**

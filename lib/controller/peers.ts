@@ -11,17 +11,18 @@ export interface Peers {
   /** Registers the receiver of incoming messages. Messages from one peer arrive in order. */
   onMessage(receive: (message: Message) => void): void;
   /**
-   * Registers a listener for suspected crashes of other nodes. The listener is called when a node closes all its connections, and again
-   * when the crash is confirmed (see `hasEnded`).
-   * A process exit is detected within milliseconds, but a power loss is not detected. A firewall that resets connections can cause a false
-   * alarm.
+   * Registers a listener for crashes of other nodes. The listener can be called twice for one crash:
+   * - when the node closes all its connections, which suggests a crash but can also be caused by a firewall;
+   * - when the crash is confirmed (see `hasEnded`).
+   *
+   * A process exit is detected within milliseconds. A power loss is not detected.
    */
   onPeerDown(listener: (node: NodeId) => void): void;
   /** Returns the time at which the node closed all its connections, probably by crashing. Null if it never did, or has reconnected. */
   downSince(node: NodeId): number | null;
   /**
-   * Returns true if the node's process has certainly exited: the node closed its connections, and an attempt to reconnect was refused. A
-   * network partition does not have this effect.
+   * Returns true if the node's process has definitely exited: the node closed its connections and then refused a new one. Returns false for
+   * a node that is merely unreachable.
    */
   hasEnded(node: NodeId): boolean;
 }

@@ -1,6 +1,6 @@
 /**
- * Moves leadership back to each partition's preferred (first) replica, `delayMs` after that replica is in sync again. Without this, one
- * broker would lead all partitions after a rolling restart. Runs only on the Raft leader.
+ * Moves the leadership of each partition back to its preferred (first) replica once that replica is in sync again. This rebalances the
+ * leaders after a rolling restart. Runs only on the Raft leader.
  */
 import type { Io, Timer } from "../io/mod.ts";
 import type { Raft } from "../raft/mod.ts";
@@ -17,8 +17,8 @@ export interface PreferredLeadersOptions {
 }
 
 /**
- * Maximum number of leaders that change at once, as in Apache Kafka. The rest follows after another delay. More changes at once can overload
- * the nodes, so that they miss heartbeats and fence each other.
+ * Maximum number of partitions in one preferred leader election, as in Apache Kafka. The remaining partitions wait for the next election.
+ * Without a limit, the nodes could be so overloaded that they miss heartbeats and get fenced.
  */
 const ELECTIONS_MAX = 1_000;
 

@@ -8,7 +8,7 @@ export class ProducerIds {
   #end = 0;
   #reserving: Promise<void> | null = null;
 
-  /** @param reserve Commits a block of `blockSize` ids and returns the first one. */
+  /** @param reserve reserves a block of `blockSize` ids through Raft and returns the first id. */
   constructor(reserve: () => Promise<ProducerId>, blockSize: number) {
     this.#reserve = reserve;
     this.#blockSize = blockSize;

@@ -13,7 +13,7 @@ export class Propagation {
   readonly #io: Io;
   readonly #raft: Raft;
   readonly #isActive: (id: NodeId) => boolean;
-  /** Pending `applied` calls: maps the callback that resolves each call to the Raft index that it waits for. */
+  /** Pending `applied()` calls. The key is the callback that resolves the call, and the value is the awaited Raft index. */
   readonly #waiting = new Map<() => void, number>();
 
   constructor(io: Io, raft: Raft, isActive: (id: NodeId) => boolean) {
@@ -42,14 +42,14 @@ export class Propagation {
     });
   }
 
-  /** Wakes the callers whose entry has now been applied by all active brokers. Call this each time Raft has processed an input. */
+  /** Resolves each pending `applied()` call whose index all active brokers have reached. Call this after Raft processes an input. */
   check(): void {
     if (this.#waiting.size === 0) return;
     const applied = this.#appliedByAll;
     for (const [end, index] of this.#waiting) if (index <= applied) end();
   }
 
-  /** Last entry that all active brokers have applied. Infinity if there are no others, or if this node no longer leads. */
+  /** Highest Raft index that all active followers have applied. Infinity if no follower is active or this node is no longer the leader. */
   get #appliedByAll(): number {
     return Math.min(...this.#raft.status.followers.filter(({ id }) => this.#isActive(id)).map(({ applied }) => applied));
   }

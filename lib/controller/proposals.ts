@@ -21,7 +21,7 @@ import type { Entry } from "../raft/mod.ts";
 interface Waiting {
   /** Index of the Raft entry. The proposal is answered when this entry is applied. */
   readonly index: number;
-  /** Raft term of the entry. Null if the command changed nothing and so has no entry. `index` then refers to the previous proposal. */
+  /** Raft term of the entry. Null if the command wrote no entry of its own and only waits for an earlier proposal's entry at `index`. */
   readonly term: number | null;
   readonly records: readonly MetadataRecord[];
   readonly resolve: () => void;
@@ -29,8 +29,8 @@ interface Waiting {
 }
 
 /**
- * Commands that complete only after all active brokers have applied them. This way, every broker already returns the new topics or leaders
- * when a client next requests metadata.
+ * Kinds of commands that complete only after all active brokers have applied them. A client's next Metadata request then shows the change,
+ * whichever broker receives the request.
  */
 const PROPAGATED: ReadonlySet<MetadataCommand["kind"]> = new Set(["createTopics", "createPartitions", "fenceBrokers"]);
 
@@ -42,7 +42,7 @@ export class Proposals {
   readonly #machine: MetadataMachine;
   readonly #driver: () => RaftDriver;
   readonly #propagated: (index: number, deadline: Deadline) => Promise<void>;
-  /** The committed state plus all entries that are not applied yet. Null unless this node is the leader. */
+  /** The metadata as it will be once all pending Raft entries are applied. Null unless this node is the leader. */
   #speculative: MetadataState | null = null;
   /** Pending proposals, in the order of their Raft entries. */
   #waiting: Waiting[] = [];

@@ -1,7 +1,8 @@
 /**
- * Connects the Raft core to the disk, the network and timers. For each input, the core returns data to write and messages to send; this is
- * called a step.
- * Only one disk write runs at a time, and new data waits for the next write. If the outcome of a write is unknown, the node stops.
+ * Connects the Raft core to the disk, the network and timers. In each step, the driver passes one input to the core, and gets back data to
+ * write and messages to send.
+ *
+ * Only one disk write runs at a time. If the outcome of a write is unknown, the node stops.
  */
 import { invariant } from "../io/mod.ts";
 import type { Deadline } from "../io/deadline.ts";
@@ -55,7 +56,7 @@ class PendingWrite {
   }
 }
 const EX_SOFTWARE = 70;
-/** Upper bounds of the histogram buckets for the duration of a step, in seconds. */
+/** Upper bounds, in seconds, of the histogram buckets for the time that Raft takes to process one input. */
 const STEP_BOUNDS = [0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.05, 0.25];
 
 export class RaftDriver {

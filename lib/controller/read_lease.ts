@@ -1,24 +1,25 @@
 /**
- * The lease that lets this broker serve consumers as partition leader. While the lease is valid, no other broker can have taken over,
- * because the controller waits for it to expire before fencing the broker (`broker_sessions.ts`).
+ * The read lease: this broker's time-limited permission to serve consumers as a partition leader. The controller fences an unresponsive
+ * broker only after its lease has expired (see `broker_sessions.ts`). So while the lease is valid, no other broker can have taken over its
+ * partitions.
  */
 import { type Deadline, type Io, narrow } from "../io/mod.ts";
 import { defaultRaftSettings, type Raft } from "../raft/mod.ts";
 
-/** Maximum time for which a fenced broker may still hold its read lease, which allows it to serve consumers. */
+/** Maximum time for which a broker's read lease (its permission to serve consumers) can remain valid after the broker is fenced. */
 export const READ_LEASE_MS_MAX = defaultRaftSettings.voteRefusalMs + 100;
 
-/** How long requests wait for an expired lease to be renewed. Longer than a controller election, so that clients see no errors. */
+/** Maximum time that requests wait for an expired read lease to be renewed. Long enough to hide a controller election from clients. */
 const WAIT_MS = 2_000;
 
 export class ReadLease {
   readonly #io: Io;
   readonly #raft: Raft;
-  /** Callbacks of the requests that wait for the lease in `confirmed()`. Each ends the wait if the lease is valid or no longer needed. */
+  /** One callback per pending `confirmed()` call. Each callback checks whether its call can stop waiting, and if so resolves it. */
   readonly #waiting = new Set<() => void>();
   /** Number of `suspend` calls still in effect. The lease is invalid while this is above 0. */
   #suspensions = 0;
-  /** Time since which requests have been waiting for the lease to be renewed. Reset to null when the lease is valid again. */
+  /** Time at which a request first found the read lease invalid. Reset to null when the lease is valid again. */
   #missingSince: number | null = null;
 
   constructor(io: Io, raft: Raft) {
@@ -56,7 +57,7 @@ export class ReadLease {
     return this.isValid;
   }
 
-  /** Wakes waiting requests if the lease is valid again or they no longer need it. Call this each time Raft has processed an input. */
+  /** Rechecks whether the pending `confirmed()` calls can stop waiting. Call this after Raft processes an input. */
   check(): void {
     if (this.#missingSince === null) return;
     if (this.isValid) this.#missingSince = null;
@@ -64,8 +65,8 @@ export class ReadLease {
   }
 
   /**
-   * Invalidates the lease until the returned function is called. A broker must call this before it asks to be fenced, because the
-   * controller then fences it at once, without waiting for the lease to expire.
+   * Invalidates the read lease until the returned function is called. A broker must call this before asking to be fenced: the controller
+   * grants such a request immediately, without waiting for the lease to expire.
    */
   suspend(): () => void {
     this.#suspensions++;

@@ -1,6 +1,6 @@
 /**
- * Sends metadata commands to the controller, and executes the commands that other brokers send to this node while it is the controller.
- * Uses a connection of its own to each node, so that commands do not wait for bulk data.
+ * Forwards metadata commands to the controller. If this node is the controller, executes the commands that other brokers forward. Commands
+ * use dedicated connections, so that bulk data does not delay them.
  */
 import { type Deadline, DeadlineExceeded, Overloaded } from "../io/mod.ts";
 import { decode, DecodeError, type NodeId, nodeId, type Reader, type RequestPrefix } from "../protocol/mod.ts";

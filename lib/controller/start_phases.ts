@@ -1,6 +1,6 @@
 /**
- * Tracks a starting node until it has applied all entries that were committed before its start. The commit index on disk may be stale, so
- * the node waits until it has caught up with the leader and applied an entry of the current term.
+ * Tracks the startup of a node until its metadata is up to date. The commit index stored on disk may be stale, so startup ends only when
+ * the node has caught up with the leader and applied an entry of the current term.
  */
 import type { Deadline, Io } from "../io/mod.ts";
 import { DeadlineExceeded } from "../io/mod.ts";

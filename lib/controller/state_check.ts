@@ -10,8 +10,8 @@ import type { MetadataRecord } from "../state/mod.ts";
 export interface StateCheckOptions {
   readonly io: Io;
   /**
-   * Returns true once this node has finished starting. Until then, the node replays old state checks from the Raft log and must not answer
-   * them.
+   * Returns true once this node has finished starting. During startup, the node ignores checksum requests, because it is replaying old ones
+   * from the Raft log.
    */
   readonly isStarted: () => boolean;
   readonly checksum: () => number;
@@ -23,13 +23,13 @@ export interface StateCheckOptions {
   readonly differs: (node: NodeId) => void;
 }
 
-/** Delay between a metadata change and the state check. One check covers all changes made during the delay. */
+/** Delay after a metadata change before the nodes compare their checksums. One comparison covers all changes made during the delay. */
 const CHECK_AFTER_MS = 10_000;
 
 export class StateCheck {
   readonly #options: StateCheckOptions;
   #timer: Timer | null = null;
-  /** Raft index at which the current checksum comparison began. 0 if this node skips the comparison because it was still starting. */
+  /** Raft index of the latest checksum request. 0 if there was none, or if it was applied during startup and therefore ignored. */
   #index = 0;
   readonly #reports = new Map<NodeId, number>();
   readonly #different = new Set<NodeId>();
@@ -39,8 +39,10 @@ export class StateCheck {
   }
 
   /**
-   * Handles an applied metadata record. A check request starts a check, and a checksum report is compared with the other reports. Any other
-   * record is a metadata change, and schedules a future check.
+   * Handles an applied metadata record:
+   * - A checksum request makes this node report its checksum.
+   * - A checksum report is compared with the reports of the other nodes.
+   * - Any other record changes the metadata, so it schedules a new checksum request.
    * @param index Raft index of the record's entry.
    */
   replayed(record: MetadataRecord, index: number): void {

@@ -3,7 +3,7 @@ import type { Io } from "../io/io.ts";
 import type { Uuid } from "../protocol/ids.ts";
 import { uuidFromBytes } from "../protocol/mod.ts";
 
-/** Returns a version 4 UUID (RFC 9562) that does not start with "-", because command lines would read it as an option. */
+/** Returns a version 4 UUID (RFC 9562). Its base64 form never starts with "-", which command-line tools would mistake for an option. */
 export function randomUuid(io: Io): Uuid {
   const random = io.random("uuid");
   for (;;) {

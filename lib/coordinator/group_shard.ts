@@ -66,7 +66,7 @@ export class GroupShard implements Shard<Command, GroupAppend> {
   }
 }
 
-/** Returns the classic groups whose rebalance ends with these records. Skips generation 0, which marks a new group and not a rebalance. */
+/** Returns the classic groups that complete a rebalance in `records`. Ignores generation 0, which only marks the creation of a group. */
 function rebalancedBy(records: readonly GroupRecord[]): readonly RebalancedGroup[] {
   let found: readonly RebalancedGroup[] = [];
   for (const record of records) {

@@ -1,6 +1,6 @@
 /**
- * Reads the log of a coordinator's partition. Any unreadable record fails the load: with missing records, the coordinator could return
- * outdated offsets.
+ * Reads the log of a coordinator's partition. Loading fails if any record is unreadable, because skipping the record could make the
+ * coordinator return outdated offsets.
  */
 import type { Io } from "../io/mod.ts";
 import type { Partition } from "../replication/types.ts";

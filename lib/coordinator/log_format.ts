@@ -1,6 +1,6 @@
 /**
- * Encodes the records of coordinators as record batches, and reads those of `__consumer_offsets`. Batches are written uncompressed like
- * Kafka's default (`offsets.topic.compression.codec`), and read with any compression.
+ * Encodes coordinator records as record batches, and decodes the batches of `__consumer_offsets`. Batches are written uncompressed, which
+ * is Kafka's default (`offsets.topic.compression.codec`). Compressed batches can still be read.
  */
 import {
   decodeBatch,

@@ -1,4 +1,4 @@
-/** Finds the partition of a group in `__consumer_offsets`. Must match Kafka, because client tools calculate it too. */
+/** Maps a group id to its partition of `__consumer_offsets`. The mapping must match Kafka's, because client tools compute it too. */
 
 const INT32_MIN = -(2 ** 31);
 

@@ -5,7 +5,7 @@ import type { Deadline, Deadlines, TimerHandle } from "../io/mod.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
 import type { Awaitable } from "./types.ts";
 
-/** Reply to a write that is in the log but not acknowledged before the timeout. */
+/** Error returned for a write that was appended to the log but timed out before it was acknowledged. */
 export const UNKNOWN_OUTCOME = "REQUEST_TIMED_OUT" satisfies KafkaErrorName;
 
 interface PendingRequest {

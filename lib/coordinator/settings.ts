@@ -8,7 +8,7 @@ import type { CoordinatorSettings } from "./types.ts";
 const MINUTE_MS = 60_000;
 /** Timeout for new members that wait for their first JoinGroup response. Kafka uses the same constant. */
 const NEW_MEMBER_JOIN_TIMEOUT_MS = 300_000;
-/** Read size while `__consumer_offsets` is loaded. Smaller than Kafka's 5 MiB, so that each read blocks the event loop for less time. */
+/** Bytes per read when loading `__consumer_offsets`. Smaller than Kafka's 5 MiB, so that each read blocks the event loop only briefly. */
 const LOAD_BUFFER_BYTES = 1024 * 1024;
 
 /** Maximum size of a batch in `__consumer_offsets`. The record of a group with 10,000 members has several MB. */

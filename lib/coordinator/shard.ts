@@ -8,7 +8,7 @@ import type { Now } from "../state/groups/mod.ts";
 
 /** Result of a call to the state machine. `ShardHost` appends the records, then sends the replies, then sets the timer. */
 export interface ShardEffects<Append> {
-  /** Records to append together, or null. `ShardHost` reports the outcome of each append by calling `Shard.appended`, in log order. */
+  /** Records to append to the log together, or null if there are none. The outcome is later passed to `Shard.appended`, in log order. */
   readonly append: Append | null;
   readonly replies: readonly { readonly requestId: number; readonly reply: unknown }[];
   /** Monotonic time in milliseconds at which `tick` must be called at the latest. Null if no timer is running. */
@@ -18,7 +18,9 @@ export interface ShardEffects<Append> {
 export interface Shard<Command, Append extends { readonly token: number }> {
   step(command: Command, now: Now): ShardEffects<Append>;
   /**
-   * Reports the outcome of the append whose id is `token`. `error` is null if the append is durable; otherwise it has definitely failed.
+   * Called when the outcome of an append is known.
+   * @param token id of the append.
+   * @param error null if the append is durable, or the error if it has definitely failed.
    */
   appended(token: number, error: KafkaErrorName | null, now: Now): ShardEffects<Append>;
   tick(now: Now): ShardEffects<Append>;
@@ -33,7 +35,7 @@ export interface Shard<Command, Append extends { readonly token: number }> {
    * @throws if a record is damaged.
    */
   replay(bytes: Uint8Array): number;
-  /** Called when an append is durable, right after `appended()`, so that the shard can notify its listeners. */
+  /** Called right after `appended()` if the append is durable. The state machine can notify its listeners here. */
   committed?(append: Append): void;
   /** Called when the node no longer leads the partition, or stops. */
   closed?(): void;

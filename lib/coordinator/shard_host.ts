@@ -1,6 +1,8 @@
 /**
- * Runs a shard: the coordinator's state machine for one partition of an internal topic. Loads the state from the log, appends the shard's
- * new records, and notifies the shard when they are durable. Many appends can be in flight. Their results are applied in log order.
+ * Runs a shard, which is the coordinator's state machine for one partition of an internal topic. The host first loads the state from the
+ * log. It then appends the records that the shard produces, and notifies the shard when they are durable.
+ *
+ * Many appends can be in flight at once. The shard receives their results in log order.
  */
 import type { Deadline, Io, TimerHandle } from "../io/mod.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
@@ -13,8 +15,8 @@ import type { Shard, ShardEffects } from "./shard.ts";
 import type { Awaitable } from "./types.ts";
 
 /**
- * Timeout of one wait for an append to be acknowledged. A timeout only restarts the wait: results must be applied in log order, so an
- * append with an unknown outcome cannot be skipped.
+ * Timeout for the acknowledgement of an append. After a timeout, the host simply waits again. It cannot skip the append, because the state
+ * machine must receive all results in log order.
  */
 const ACKNOWLEDGE_BUDGET_MS = 30_000;
 const FATAL_EXIT_CODE = 70;
@@ -37,13 +39,13 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
   readonly #pending: PendingRequests;
   readonly #watching: { cancel(): void };
   /**
-   * Appends whose outcome the state machine does not know yet, in log order. The storage limits their number: it rejects appends if its
-   * commit queue is full.
+   * Appends whose results have not been passed to the state machine yet, in log order. The list is bounded, because the storage layer
+   * rejects appends when its write queue is full.
    */
   readonly #inFlight: InFlight<Append>[] = [];
-  /** Commands that arrived while the shard was loading. They run afterwards. */
+  /** Commands that arrived while the state was being loaded from the log. They run when loading is complete. */
   readonly #postponed: Command[] = [];
-  /** Callbacks of the callers that wait in `drained()` for earlier appends to be applied. Each returns true when its wait is over. */
+  /** One callback per pending `drained()` call. A callback resolves its call and returns true once the wait is over. */
   #drained: (() => boolean)[] = [];
   #isWaiting = false;
   #state: ShardState = "loading";
@@ -110,13 +112,13 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
     );
   }
 
-  /** Runs a command without a reply. While the shard is loading, the command is postponed. */
+  /** Runs a command that needs no reply. If the state is still being loaded from the log, the command runs after loading. */
   submit(command: Command): void {
     if (this.#state === "active") this.#perform(this.shard.step(command, this.#now()));
     else if (this.#state === "loading") this.#postponed.push(command);
   }
 
-  /** Waits until all appends made so far are applied, or until the shard is closed. */
+  /** Waits until the state machine has received the results of all appends made so far, or until this host is closed. */
   drained(): Promise<void> {
     if (this.#inFlight.length === 0 || this.#state === "closed") return Promise.resolve();
     const last = this.#inFlight.at(-1)!.append.token;
@@ -171,10 +173,7 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
     for (const { requestId, reply } of this.shard.written?.(append) ?? []) this.#pending.answer(requestId, reply);
   }
 
-  /**
-   * Starts a loop that waits for each pending append in log order and passes its result to the state machine. Does nothing if the loop is
-   * already running.
-   */
+  /** Starts the loop that passes the results of pending appends to the state machine, unless the loop is already running. */
   #drainSoon(): void {
     if (this.#isWaiting) return;
     this.#isWaiting = true;

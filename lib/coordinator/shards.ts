@@ -28,7 +28,7 @@ export interface ShardsOptions<Command, Append extends { readonly token: number 
   /** Maximum size of each read while a partition is loading. */
   readonly loadBufferBytes: number;
   create(partition: Partition): S;
-  /** Called when a shard is created. Any commands that this callback submits are queued until the shard has loaded its log. */
+  /** Called when the state machine of a partition is created, before its log is loaded. Commands submitted here run after loading. */
   opened?(host: ShardHost<Command, Append, S>): void;
 }
 
@@ -38,9 +38,9 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
   readonly #toLoad: ShardHost<Command, Append, S>[] = [];
   readonly #retryAt = new Map<number, number>();
   readonly #watching: { cancel(): void };
-  /** Scheduled retries for shards that could not be opened yet, by partition index. Without them, only a client request would retry. */
+  /** Scheduled retries for partitions that could not be opened, by partition index. */
   readonly #nextOpen = new Map<number, { cancel(): void }>();
-  /** Shards that are currently reading their log, at most `LOADS_MAX`. A shard gives up its slot while it waits for the high watermark. */
+  /** Shards that are currently reading their log, at most `LOADS_MAX`. Excludes shards that are waiting for the high watermark. */
   readonly #loading = new Set<ShardHost<Command, Append, S>>();
   #isClosed = false;
 
@@ -56,7 +56,7 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
     return [...this.#hosts.values()];
   }
 
-  /** Returns the shard that stores the state of a group or transactional id, or the error for the client. */
+  /** Returns the state machine responsible for `key` (a group id or transactional id). If it is unavailable, returns a Kafka error. */
   host(key: string): ShardHost<Command, Append, S> | KafkaErrorName {
     return this.at(this.#options.topic.partitionFor(key));
   }
@@ -91,7 +91,8 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
   }
 
   /**
-   * Returns the shard of a partition, and opens it first if this node has become the leader. Closes an outdated shard of that partition.
+   * Returns the state machine of a partition, or a Kafka error if it is unavailable. If this node leads the partition and has no current
+   * state machine for it, creates one. Any outdated one is closed first.
    */
   #open(index: number): ShardHost<Command, Append, S> | KafkaErrorName {
     const { io, partitions, topic, create, opened } = this.#options;

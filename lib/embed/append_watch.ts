@@ -1,6 +1,6 @@
 /**
- * Detects new records in all partitions, including those of topics that are created later. Merges the appends to a partition into one
- * offset range, so that memory use does not grow with the load.
+ * Detects new records in all partitions, including partitions created later. Keeps only one range of new offsets per partition, so memory
+ * use does not grow with the number of appends.
  */
 import type { Services } from "../broker/services.ts";
 import type { Controller } from "../controller/types.ts";

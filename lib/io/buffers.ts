@@ -19,11 +19,11 @@ export function releaseAll(leases: readonly Lease[] | null): void {
 }
 
 /**
- * Maximum size of a slab: a pooled buffer that is shared by many small allocations. A larger allocation gets its own buffer, rounded up to
- * a power of two.
+ * Maximum size of a slab, which is a pooled buffer shared by many small allocations. An allocation above this size gets a dedicated buffer,
+ * whose size is rounded up to a power of two.
  */
 export const SLAB_BYTES = 1024 * 1024;
-/** Size of a pool's first slab (shared buffer). Later slabs double in size, so a pool with little use stays small. */
+/** Size of the first shared buffer that a pool allocates. Each later one is twice as large, up to `SLAB_BYTES`. */
 const FIRST_SLAB_BYTES = 16 * 1024;
 
 export interface BufferPoolStats {
@@ -42,12 +42,12 @@ export interface Piece extends Lease {
 }
 
 /**
- * A pool of reusable buffers, which avoids the cost of getting fresh memory from the kernel. Keeps at most `idleBytesMax` bytes of unused
- * buffers. The bytes in use are limited elsewhere, by `ByteBudget`.
+ * A pool that reuses buffers to avoid the cost of allocating new memory. It keeps at most `idleBytesMax` bytes of unused buffers. It does
+ * not limit the buffers in use: `ByteBudget` does that.
  */
 export class BufferPool {
   readonly #idleBytesMax: number;
-  /** Unused buffers, grouped by size (a power of two). The size that was requested least recently comes first. */
+  /** Unused buffers, keyed by their size (a power of two). The keys are in LRU order, least recently requested first. */
   readonly #idle = new Map<number, Uint8Array[]>();
   #idleBytes = 0;
   #usedBytes = 0;
@@ -90,7 +90,7 @@ export class BufferPool {
     this.unclaim(slab);
   }
 
-  /** Drops one reference to a slab (shared buffer). After the last one, keeps the buffer for reuse if the pool has room. @internal */
+  /** Decrements the reference count of a shared buffer. At zero, the buffer is kept for reuse if the pool has room. @internal */
   unclaim(slab: Slab): void {
     if (--slab.claims > 0) return;
     const { bytes } = slab;
@@ -125,7 +125,7 @@ interface Slab {
   readonly bytes: Uint8Array;
   /** Offset in this shared buffer at which the next allocation starts. */
   cut: number;
-  /** Reference count of this buffer. Each live allocation holds one reference, and the pool holds one while this is its current buffer. */
+  /** Reference count: one for each live allocation in this buffer, plus one while the pool is still allocating from it. */
   claims: number;
 }
 

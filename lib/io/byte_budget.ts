@@ -1,12 +1,14 @@
 /**
- * Limits the memory that requests use across all connections (HAZARDS X2). Above the soft limit, connections stop reading and wait in a
- * queue. Above the hard limit, new bytes are rejected. This module only counts bytes and does not touch sockets or buffers.
+ * Limits the total memory used by requests on all connections (HAZARDS X2). This module only counts bytes: it does not touch sockets or
+ * buffers. There are two limits:
+ * - Above the soft limit, connections pause reading and wait in a queue.
+ * - Above the hard limit, new bytes are rejected.
  *
- * Fully received requests ("held" bytes) are released when they are done. Partly received requests ("partial" bytes) can stay in memory for
- * a long time if a client is slow. Three rules keep them from blocking the broker:
- * - They may use only half of the hard limit.
- * - They never cause a connection to pause between two requests.
- * - If they alone keep connections paused, one connection at a time may exceed the soft limit to finish reading its request.
+ * A fully received request ("held" bytes) is released once it has been handled. A partly received request ("partial" bytes) can stay in
+ * memory for a long time if the client is slow. Three rules keep slow clients from blocking the broker:
+ * - Partial bytes may use at most half of the hard limit.
+ * - A connection that is about to read a new request pauses only if the held bytes alone exceed the soft limit.
+ * - If connections stay paused only because of partial bytes, one at a time may exceed the soft limit to finish reading its request.
  */
 import { invariant } from "./errors.ts";
 
@@ -90,9 +92,9 @@ export class ByteBudget {
   }
 
   /**
-   * Counts newly received request bytes against the hard memory limit. If they do not fit, counts nothing and returns false, and the caller
-   * must drop the request frame.
+   * Counts newly received request bytes against the hard memory limit.
    * @param isWhole true if these bytes complete the frame.
+   * @returns false if the bytes do not fit. They are then not counted, and the caller must drop the frame.
    */
   take(bytes: number, isWhole = false): boolean {
     const { hardBytes } = this.#limits;
@@ -105,8 +107,8 @@ export class ByteBudget {
   }
 
   /**
-   * Records that a request frame of `bytes` bytes has arrived in full. If `reader` was exempt from the soft memory limit, the exemption
-   * ends.
+   * Records that a request frame of `bytes` bytes has been fully received. If `reader` was allowed to exceed the soft memory limit to
+   * finish this frame, it loses that permission.
    */
   completed(bytes: number, reader: ByteReader): void {
     this.#partial -= bytes;

@@ -8,7 +8,7 @@ import type { Socket } from "./io.ts";
 const JOINED_CHUNK_BYTES_MAX = 16 * 1024;
 const SCRATCH_BYTES = 64 * 1024;
 
-/** Returns a buffer for joining small chunks. Several queues can share it, because its content is only needed during one write. */
+/** Allocates a scratch buffer for joining small chunks into one write. Queues can share the buffer, as it holds no data between writes. */
 export const newScratch = (): Uint8Array => new Uint8Array(SCRATCH_BYTES);
 
 export class ChunkQueue {
@@ -35,7 +35,7 @@ export class ChunkQueue {
   get unsentBytes(): number {
     return this.#unsentBytes;
   }
-  /** Whether the socket's send buffer is full. The owner must call `onDrain` when the socket is writable again. */
+  /** True if the socket's send buffer is full. Sending resumes when the caller invokes `onDrain`. */
   get isBlocked(): boolean {
     return this.#isBlocked;
   }

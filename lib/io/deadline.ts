@@ -1,6 +1,6 @@
 /**
- * Deadlines for all I/O calls. A nested operation inherits its caller's deadline or uses an earlier one. An operation is not cancelled when
- * its deadline passes, so its outcome is then unknown.
+ * Deadlines for all I/O calls. A nested operation inherits its caller's deadline or uses an earlier one. When a deadline passes, the
+ * operation keeps running, so its outcome is unknown.
  *
  * All deadlines of a node share one low-resolution timer.
  */
@@ -43,8 +43,8 @@ export interface Deadlines {
   /** Returns metrics for each operation name: how many operations exceeded their deadline, and how much of their time limit they used. */
   stats(): readonly DeadlineStats[];
   /**
-   * From now on, cancels the underlying timer whenever no deadline is pending. Deadlines keep working. Call this when the broker closes, or
-   * the timer would prevent the broker from being garbage collected.
+   * Allows a closed broker to be garbage collected. All deadlines share one timer, which keeps the broker in memory. After this call, that
+   * timer is cancelled whenever no deadline is pending. Deadlines continue to work.
    */
   rest(): void;
 }
@@ -60,7 +60,7 @@ export type Late<T> = { readonly ok: T } | { readonly failed: unknown };
 export interface DeadlineStats {
   readonly op: string;
   readonly exceeded: number;
-  /** Cumulative histogram of how much of their time limit operations used. The buckets are ≤ 1 %, ≤ 10 %, ≤ 50 %, ≤ 100 % and all. */
+  /** Cumulative histogram of each operation's duration as a share of its time limit. Buckets: ≤ 1 %, ≤ 10 %, ≤ 50 %, ≤ 100 % and all. */
   readonly usedShare: readonly [number, number, number, number, number];
   /** Sum of the values in the `usedShare` histogram. Each value is an operation's duration divided by its time limit, capped at 1. */
   readonly shareSum: number;
@@ -69,10 +69,7 @@ export interface DeadlineStats {
 /** Upper bounds of the buckets of the `usedShare` histogram, as fractions of an operation's time limit. A final bucket is unbounded. */
 export const SHARE_BOUNDS: readonly number[] = [0.01, 0.1, 0.5, 1];
 
-/**
- * Maximum number of operation names that get their own metrics. Further names are counted together under `OTHER_OPS`. Only a safeguard: the
- * code uses a fixed set of names.
- */
+/** Maximum number of distinct operation names in the metrics. Any further names are counted under `OTHER_OPS`. */
 const OPS_MAX = 256;
 export const OTHER_OPS = "other";
 
@@ -83,7 +80,7 @@ export function createDeadlines(clock: Clock, timers: Timers): Deadlines {
 class WheelDeadlines implements Deadlines {
   readonly #clock: Clock;
   readonly #timers: Timers;
-  /** Timer wheel. Created when it is first used. */
+  /** Timer wheel that holds the pending deadlines. Null until first use. */
   #made: Wheel | null = null;
   readonly #usage = new Map<string, Usage>();
 

@@ -1,6 +1,6 @@
 /**
- * Logs problems with connections to other nodes. Repeats a message only once a minute, because nodes try to connect again and again.
- * Programs that connect by mistake can cause many different messages, so the total number of lines is limited as well.
+ * A rate-limited log for problems with connections to other nodes. Each distinct message is logged at most once a minute. The total number
+ * of lines per minute is also capped, because stray clients can cause many distinct messages.
  */
 import type { Clock } from "../../io/mod.ts";
 import { type LogLevel, logOf, type Properties } from "../../telemetry/mod.ts";
@@ -12,10 +12,12 @@ const LINES_MAX = 50;
 const log = logOf("controller");
 
 export class ConnectionLog {
-  /** True during startup. Suppresses warnings about failed connection attempts, because startup logs its own list of unreachable nodes. */
+  /**
+   * True while the node is starting. Failed connection attempts are not logged then, because the startup code reports unreachable nodes.
+   */
   isStarting = false;
   readonly #clock: Clock;
-  /** Messages logged in the last minute, each with its time and the number of repeats suppressed since. */
+  /** Messages logged in the last minute. `at` is when a message was logged, and `suppressed` counts the duplicates dropped since then. */
   readonly #recent = new Map<string, { readonly at: number; suppressed: number }>();
 
   constructor(clock: Clock) {

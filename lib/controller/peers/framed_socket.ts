@@ -35,8 +35,8 @@ export interface FrameHandler {
 }
 
 /**
- * Maximum number of unsent frames. Guards against a peer that sends requests but does not read the responses. The limit is high because
- * responses for thousands of clients may be queued on one connection at once.
+ * Maximum number of unsent frames before the connection is closed. Protects against a peer that never reads its responses. The limit is
+ * high because one connection between nodes can carry the traffic of thousands of clients.
  */
 const UNSENT_FRAMES_MAX = 64 * 1024;
 const EX_SOFTWARE = 70;
@@ -49,10 +49,10 @@ export class FramedSocket implements SocketHandler {
   readonly #splitter: FrameSplitter;
   /** Pool for the buffers of received frames. If null, each frame has its own buffer. */
   buffers: BufferPool | null = null;
-  /** Pooled buffer of the frame that is arriving. */
+  /** Pooled buffer that holds the partly received frame, or null. */
   #piece: Piece | null = null;
   #unsentFrames = 0;
-  /** Counts sent frames. It poses as a pooled buffer of each frame, so that the write queue calls `release` once the frame is sent. */
+  /** Decrements `#unsentFrames` when a frame has been sent. It implements `Lease` because the write queue calls `release` after sending. */
   readonly #sentFrame: Lease = { retain() {}, release: () => void this.#unsentFrames-- };
   #isClosed = false;
   #timer: Timer | null = null;
@@ -90,9 +90,9 @@ export class FramedSocket implements SocketHandler {
   }
 
   /**
-   * Queues a frame for sending, without copying `chunks`. The caller must not modify the chunks until they are sent.
-   * @param leases references to the buffers behind `chunks`. They are released after sending. Without leases, the caller cannot tell when
-   *   that is, and must never modify the chunks.
+   * Queues a frame for sending, without copying `chunks`.
+   * @param leases references to the pooled buffers that hold `chunks`. They are released once the frame is sent, and the chunks must not be
+   *   modified until then. If no leases are passed, the chunks must never be modified.
    */
   write(chunks: readonly Uint8Array[], leases: readonly Lease[] = []): void {
     if (this.#isClosed) return releaseAll(leases);
@@ -102,14 +102,16 @@ export class FramedSocket implements SocketHandler {
     if (this.#unsentFrames > UNSENT_FRAMES_MAX) this.close("the other side does not read");
   }
 
-  /** Closes the connection after `ms` milliseconds. Starting the liveness checks with `watch` cancels this timeout. */
+  /** Closes the connection after `ms` milliseconds, unless `watch` is called first. */
   closeAfter(ms: number, why: string): void {
     this.#timer = this.#io.timers.after(ms, () => this.close(why));
   }
 
   /**
-   * Calls `onTick` every `everyMs` milliseconds. Closes the connection if nothing was received during `missedMax` intervals in a row. All
-   * connections with the same interval tick at the same time, so that an idle node wakes up less often.
+   * Starts a liveness check that calls `onTick` every `everyMs` milliseconds. Closes the connection after `missedMax` consecutive intervals
+   * without incoming data.
+   *
+   * Ticks are aligned across connections, so that an idle node wakes up less often.
    */
   watch(everyMs: number, missedMax: number, onTick: () => void): void {
     const wait = (): void => {

@@ -28,8 +28,8 @@ export class Identity {
   readonly #local: LocalNode;
   readonly #voters: readonly NodeId[];
   /**
-   * The first cluster id received from a peer. Until this node has its own cluster id, it uses this one in handshakes, so that it cannot
-   * connect to two different clusters.
+   * The first cluster id received from a peer. A node that has no cluster id yet presents this id in later handshakes. That keeps the node
+   * from connecting to two different clusters.
    */
   #firstClusterId: string | null = null;
 

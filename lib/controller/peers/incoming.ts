@@ -1,6 +1,6 @@
 /**
- * A connection that another node has opened. Answers the handshake and pings itself, and passes all other requests to a handler. The
- * handshake selects the handler by naming the connection's purpose, such as `raft`.
+ * An incoming connection from another node. Handles the handshake and pings, and passes all other requests to the handler for the
+ * connection's purpose (such as `raft`).
  */
 import { type BufferPool, invariant, type Lease, type Socket } from "../../io/mod.ts";
 import {
@@ -54,7 +54,7 @@ interface Opened {
 }
 
 interface IncomingOwner {
-  /** Called with the first request. The owner then calls `open` or `reject`. */
+  /** Called when the handshake request arrives. The implementation must respond by calling `open` or `reject` on the connection. */
   greeted(hello: HelloRequest): void;
   closed(why: string, byPeer: boolean): void;
 }
@@ -104,7 +104,8 @@ export class IncomingConnection implements FrameHandler {
   }
 
   /**
-   * Sends the reason for the rejection, and leaves it to the other node to close the connection. Closing it here could lose the message.
+   * Rejects the handshake and sends `problem` as the reason. The connection stays open until the other node closes it, because closing it
+   * now could discard the response.
    */
   reject(own: Introduction, problem: string): void {
     this.socket.write(this.#encode(Hello, 0, this.#greetingId!, { ...own, problem }));

@@ -1,4 +1,4 @@
-/** Accepts connections from other nodes. Executes the handshake first, and then passes each connection to the handler for its purpose. */
+/** Accepts connections from other nodes. After the handshake, passes each connection to the handler for its purpose, such as `raft`. */
 import type { Address, Deadline, Listener, Socket } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";
 import type { FramedSocket } from "./framed_socket.ts";

@@ -32,7 +32,7 @@ const introduction = {
   /** Null if the node does not belong to a cluster yet. */
   clusterId: nullable(string),
   nodeId: int32,
-  /** Different for each process, so that a restarted node is distinguished from a second node with the same id. */
+  /** Unique id of the sender's process. It changes on every restart. */
   incarnationId: uuid,
   /** Ids of all nodes in this node's list of voters. */
   voters: array(int32),
@@ -205,8 +205,8 @@ export const Append = message({
     /** Id of the learner (non-voting node) that this message promotes to voter, or 0 for none. */
     promotes: int64,
     /**
-     * Start time of the read lease that this message grants to the follower, or 0 for no lease. The time is on the follower's clock: the
-     * leader echoes `repliedAt` from the follower's latest reply. See `raft/types.ts`.
+     * Start time of the follower's read lease (its permission to serve consumers), or 0 if this message grants none. The leader copies the
+     * value from `repliedAt` in the follower's latest reply, so the time is on the follower's clock. See `raft/types.ts`.
      */
     leaseFrom: int64,
     /** Entries in order. Their indexes follow from `prevIndex`. */
@@ -229,7 +229,7 @@ export const AppendReply = message({
     /** 0 if the sender is a voter. If it is a learner (non-voting node), a random id that identifies it until its promotion. */
     learner: int64,
     commit: int64,
-    /** Send time of this reply on the follower's clock, or 0 if not set. The leader sends it back as the start time of a read lease. */
+    /** Time at which the follower sent this reply, on its own clock, or 0 if not set. The leader echoes the value in `leaseFrom`. */
     repliedAt: int64,
   },
 });

@@ -1,6 +1,6 @@
 /**
- * Entry point of `controller/peers`: connections between the nodes of a cluster. Not part of `controller/mod.ts`, because a single node
- * does not need it.
+ * Entry point of `controller/peers`, which connects the nodes of a cluster. It is separate from `controller/mod.ts` because a single-node
+ * broker does not need this code.
  */
 export type { LocalNode } from "./handshake.ts";
 export type { IncomingConnection, PurposeHandler } from "./incoming.ts";

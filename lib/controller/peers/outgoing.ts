@@ -66,7 +66,7 @@ export class OutgoingConnection implements FrameHandler {
   #nextCorrelationId = 0;
   #retry: Timer | null = null;
   #attempts = 0;
-  /** Time at which the latest connection was lost. Before the first connection, the time at which this object was created. */
+  /** Time at which the connection was last lost. Initially the creation time of this object. */
   #downSince: number;
   #isStopped = false;
   /** Whether a handshake has ever succeeded, which proves that the address is right. */

@@ -93,8 +93,8 @@ export class Peer {
   }
 
   /**
-   * Drops a message that exceeds `messageBytesMax`, because the other node would reject it. Replication to that node is then stuck until
-   * the limit is raised.
+   * Logs and counts a message that is dropped for exceeding `messageBytesMax`. Replication to the other node cannot continue until that
+   * limit is raised.
    */
   #refuse(kind: Message["kind"], bytes: number): void {
     this.#refused++;
@@ -125,7 +125,7 @@ export class Peer {
     this.#onDown(this.#id);
   }
 
-  /** Whether the connections in both directions are open. After a silent failure, this stays true for up to three ping intervals. */
+  /** True if the connections in both directions are open. Can stay true for up to three ping intervals after the peer stops responding. */
   get isConnected(): boolean {
     return this.connection.isOpen && this.#incoming !== null;
   }

@@ -1,6 +1,6 @@
 /**
- * The connections of this node with the other nodes of its cluster. Each purpose, such as `raft` or `replication`, has its own connections,
- * so that bulk data does not delay heartbeats. A node sends requests only on connections that it has opened.
+ * Manages this node's connections to the other nodes of the cluster. Each kind of traffic (a "purpose", such as `raft` or `replication`)
+ * has separate connections, so that bulk data does not delay heartbeats. A node sends requests only on its outgoing connections.
  */
 import type { Address, Io } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";

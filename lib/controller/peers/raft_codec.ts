@@ -1,6 +1,6 @@
 /**
- * Encodes and decodes Raft messages, except snapshots (`snapshot_transfer.ts`). The decoder rejects messages with inconsistent fields,
- * because such a message would make the Raft core stop the node.
+ * Encodes and decodes Raft messages other than snapshots (see `snapshot_transfer.ts`). The decoder validates the fields, because an
+ * inconsistent message would cause a fatal error in the Raft core.
  */
 import { decode, DecodeError, encodeRequest, type Message as Schema, type Reader, type Writer } from "../../protocol/mod.ts";
 import type { Entry, Message, NodeId } from "../../raft/types.ts";

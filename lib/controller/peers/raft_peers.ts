@@ -1,7 +1,4 @@
-/**
- * Sends Raft messages to the other voters and receives theirs. Each node opens a connection to every other node for the messages that it
- * sends, so two nodes have one connection in each direction.
- */
+/** Exchanges Raft messages with the other voters. Each pair of nodes has two connections, one for each direction. */
 import type { Peers } from "../peers.ts";
 import { decode, DecodeError, type NodeId, type Reader, type RequestPrefix } from "../../protocol/mod.ts";
 import type { Message } from "../../raft/types.ts";

@@ -4,13 +4,13 @@ export interface PeerSettings {
   /** Timeout for opening a connection. */
   readonly connectMs: number;
   /**
-   * Timeout for the handshake. Must exceed two ping intervals: when a node reconnects, the receiver may delay its answer that long to check
-   * whether the node's old connection is dead.
+   * Timeout for the handshake. Must exceed twice `pingMs`: when a node restarts, its peer may wait that long to be sure that the old
+   * connection is dead before it answers the new handshake.
    */
   readonly helloMs: number;
   /**
-   * Interval between pings. An unreachable node is detected after up to three intervals, and producers may stall during that time. A
-   * shorter interval detects failures sooner, but costs more CPU on idle nodes.
+   * Interval between pings. Detecting an unreachable node takes up to three intervals, during which producers may stall. A shorter interval
+   * speeds up detection, but uses more CPU on idle nodes.
    */
   readonly pingMs: number;
   /** A connection is closed after this many pings in a row without any data from the other node. */

@@ -1,6 +1,6 @@
 /**
- * Sends and receives Raft snapshots in parts. The receiver answers each part with the offset of the next one. Other messages are sent
- * between the parts, and after a lost connection the transfer continues where it was interrupted.
+ * Sends and receives Raft snapshots in chunks, so that other messages can be sent in between. The receiver acknowledges each chunk with the
+ * offset that it expects next. After a reconnect, the transfer resumes from that offset.
  */
 import { crc32c, DecodeError, type Infer, nodeId } from "../../protocol/mod.ts";
 import type { Message, SnapshotMeta } from "../../raft/types.ts";
@@ -21,7 +21,7 @@ export class SnapshotSender {
   readonly #connection: OutgoingConnection;
   readonly #chunkBytes: number;
   #transfer: Transfer | null = null;
-  /** The transfer whose last sent part is not acknowledged yet, or null. */
+  /** The transfer that is waiting for a chunk to be acknowledged. Null if no chunk is in flight. */
   #waitsFor: Transfer | null = null;
 
   constructor(connection: OutgoingConnection, chunkBytes: number) {
@@ -29,9 +29,7 @@ export class SnapshotSender {
     this.#chunkBytes = chunkBytes;
   }
 
-  /**
-   * Starts to send a snapshot. Replaces the transfer of any other snapshot. If this snapshot is already being sent, its transfer continues.
-   */
+  /** Starts sending a snapshot, or continues if the same snapshot is already being sent. Abandons any transfer of a different snapshot. */
   send(message: SnapshotMessage): void {
     const running = this.#transfer;
     if (running?.message.data === message.data && running.message.meta.index === message.meta.index) running.message = message;
@@ -65,7 +63,7 @@ export class SnapshotSender {
     });
   }
 
-  /** Stops waiting for a response. Call this when the connection was lost. */
+  /** Stops waiting for the last chunk to be acknowledged. Call this when the connection is lost. */
   interrupted(): void {
     this.#waitsFor = null;
   }
@@ -113,12 +111,12 @@ export class SnapshotReceiver {
     return { nextOffset: size, snapshot: { meta: received.meta, data: received.data } };
   }
 
-  /** Frees the received snapshot if it is complete. Call this once the leader has moved on to sending log entries. */
+  /** Frees the received snapshot, unless it is still incomplete. Call this when the Raft leader resumes sending log entries. */
   release(): void {
     if (this.#received?.data !== null) this.#received = null;
   }
 
-  /** Returns the partly received snapshot that the chunk belongs to. A chunk of a different snapshot discards it and starts a new one. */
+  /** Returns the receive state for the chunk's snapshot. If a different snapshot was being received, discards that one and starts over. */
   #continue({ lastIndex: index, lastTerm: term, voters, size, checksum }: Chunk): Received {
     const known = this.#received;
     const isSame = known?.meta.index === index && known.meta.term === term && known.size === size && known.checksum === checksum;

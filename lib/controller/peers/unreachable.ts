@@ -13,8 +13,7 @@ const CAUSES: Readonly<Record<string, string>> = {
 export const isRefused = (error: unknown): boolean => error instanceof IoFailed && error.code === "ECONNREFUSED";
 
 /**
- * Returns whether a connect error shows that the other node is down rather than unreachable: the connection was refused, or the host name
- * does not exist.
+ * Returns true if a connect error shows that the other node is not running: the connection was refused, or the host name does not exist.
  */
 export const saysNotRunning = (error: unknown): boolean =>
   error instanceof IoFailed && (error.code === "ECONNREFUSED" || error.code === "ENOTFOUND");

@@ -1,6 +1,8 @@
 /**
- * Writes the commit or abort marker of an ended transaction to all its partitions, on this node and on others. Retries until every
- * partition has the marker, because `read_committed` consumers are blocked until then. Markers for the same node are sent in one request.
+ * Writes the commit or abort marker of a transaction to all its partitions, local and remote. Markers for the same node are sent in one
+ * request.
+ *
+ * Failed writes are retried until they succeed, because a missing marker blocks `read_committed` consumers.
  */
 import type { Controller } from "../../controller/types.ts";
 import type { Io } from "../../io/mod.ts";
@@ -13,7 +15,7 @@ import type { MarkerResults, PartitionMarkers, RemoteMarkers } from "./types.ts"
 
 /** Timeout of one attempt. */
 const WRITE_MS = 10_000;
-/** Delay before the next attempt, if the metadata does not change earlier. Doubles with each attempt. */
+/** Initial retry delay, which doubles with each attempt. A metadata change triggers the retry early. */
 const RETRY_MS_MIN = 20;
 const RETRY_MS_MAX = 1_000;
 
@@ -73,7 +75,10 @@ export class MarkerSender {
     }
   }
 
-  /** Appends the marker to local partitions without waiting for the disk. If this returns false, use `send`. See `MarkerWriter.append`. */
+  /**
+   * Appends the marker to local partitions without waiting for a disk sync (see `MarkerWriter.append`). Returns false if that is not
+   * possible. The caller must then fall back to `send`.
+   */
   append(markers: PartitionMarkers): boolean {
     return this.#dependencies.writer.append(markers);
   }
@@ -153,7 +158,7 @@ export class MarkerSender {
     return failed;
   }
 
-  /** Waits until the delay has passed or the metadata has changed. A partition may then have a new leader. */
+  /** Waits `delayMs` before a retry. Returns early if the metadata changes, because a partition may have a new leader. */
   #wait(delayMs: number): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const timer = this.#dependencies.io.timers.after(delayMs, () => retry());

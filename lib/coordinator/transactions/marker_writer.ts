@@ -39,9 +39,9 @@ export class MarkerWriter {
   }
 
   /**
-   * Appends the marker to local partitions without waiting for the disk. Returns false if a partition rejects the marker or the transaction
-   * includes `__consumer_offsets`.
-   * After false, the caller must fall back to `write`. That is safe even if some partitions already have the marker.
+   * Appends the marker to local partitions without waiting for a disk sync.
+   * @returns false if a partition rejects the marker or the transaction includes `__consumer_offsets`. The caller must then fall back to
+   *   `write`, which is safe even if some partitions already have the marker.
    */
   append({ partitions, ...marker }: PartitionMarkers): boolean {
     if (partitions.has(OFFSETS_TOPIC)) return false;

@@ -2,7 +2,7 @@
 import type { BrokerSettings } from "../../config/mod.ts";
 import type { TransactionCoordinatorSettings } from "./types.ts";
 
-/** Read size while `__transaction_state` is loaded. Smaller than Kafka's 5 MiB, so that each read blocks the event loop for less time. */
+/** Bytes per read when loading `__transaction_state`. Smaller than Kafka's 5 MiB, so that each read blocks the event loop only briefly. */
 const LOAD_BUFFER_BYTES = 1024 * 1024;
 
 /** Returns a live view of the node's settings for the transaction coordinator, so that changes apply at once. */

@@ -21,13 +21,16 @@ import type { MarkerSender } from "./marker_sender.ts";
 
 export class TransactionShard implements Shard<TransactionsCommand, TransactionsAppend> {
   readonly machine: TransactionsMachine;
-  /** Runs a command in this shard. Set by the coordinator when the shard is opened. */
+  /** Submits a command to this state machine. The coordinator sets this function after it creates the state machine. */
   submit: (command: TransactionsCommand) => void = () => {};
   readonly #partition: Partition;
   readonly #markers: MarkerSender;
   #isClosed = false;
 
-  /** @param isOnSameDisk returns true if the given partitions and this `__transaction_state` partition are all stored only on this node. */
+  /**
+   * @param isOnSameDisk returns true if this node holds the only replica of this `__transaction_state` partition and of every partition
+   *   passed to the function.
+   */
   constructor(
     partition: Partition,
     settings: TransactionSettings,
@@ -76,9 +79,9 @@ export class TransactionShard implements Shard<TransactionsCommand, Transactions
   }
 
   /**
-   * Appends a transaction's markers right after its PrepareCommit or PrepareAbort record, so that one disk sync covers both. This fast path
-   * applies only if all partitions of the transaction are on the same disk as this log.
-   * @returns the replies that need not wait for the sync.
+   * Appends a transaction's markers right after its PrepareCommit or PrepareAbort record, so that one disk sync covers the record and the
+   * markers. This is done only if all partitions of the transaction are on the same disk as this `__transaction_state` partition.
+   * @returns the replies that can be sent before the sync.
    */
   written({ replies, markers }: TransactionsAppend): TransactionsEffects["replies"] {
     for (const marker of markers) {

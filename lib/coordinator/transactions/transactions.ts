@@ -135,7 +135,7 @@ export class Transactions implements TransactionCoordinator {
     };
   }
 
-  /** Returns true if the transaction's `__transaction_state` partition and all `others` are stored only on this node. */
+  /** Returns true if this node holds the only replica of the given `__transaction_state` partition and of every partition in `others`. */
   #areOnSameDisk({ partition }: Partition, others: TransactionPartitions): boolean {
     const { topics } = this.#controller.image;
     const isAlone = (topic: string, index: number): boolean => {

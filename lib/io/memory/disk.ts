@@ -17,7 +17,7 @@ class Directory {
   entries = new Map<string, Node>();
   /** The entries that remain after a crash. */
   durable = new Map<string, Node>();
-  /** Number of entries in parent directories, current or durable, that refer to this directory. At 0 its content is freed. */
+  /** Number of directory entries that refer to this directory, including entries that a crash would restore. At 0, its content is freed. */
   references = 0;
 }
 

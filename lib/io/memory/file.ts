@@ -79,8 +79,8 @@ export class MemoryFile {
   }
 
   /**
-   * Simulates a crash: reverts unsynced writes, newest first. Also adds this file's size to the disk usage, which the caller must have
-   * reset to zero.
+   * Simulates a crash by reverting unsynced writes, newest first. The caller must first reset the disk's usage counter to zero, because
+   * each file adds its own size back.
    */
   crash(): void {
     for (const page of this.#pages) if (page !== undefined) this.#capacity.usedBytes += PAGE_BYTES;
@@ -103,8 +103,8 @@ export class MemoryFile {
   }
 
   /**
-   * Protects a durable write from a simulated crash. A crash reverts earlier unsynced writes, which may overlap the durable write. This
-   * method therefore copies the durable bytes into the undo data of those writes.
+   * Ensures that a durable write survives a simulated crash. A crash undoes earlier unsynced writes by restoring the bytes that they
+   * replaced, which could overwrite the durable write. To prevent that, this method copies the durable bytes into their undo data.
    */
   #overrule(offset: number, length: number): void {
     for (const pending of this.#pending) {

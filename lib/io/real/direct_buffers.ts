@@ -27,7 +27,9 @@ export class DirectBuffers {
     return this.#memory.subarray(this.#usedBytes - length, this.#usedBytes);
   }
 
-  /** Releases a buffer that `take` returned. No memory is reused until all buffers are released, which happens after each group commit. */
+  /**
+   * Releases a buffer that `take` returned. The memory becomes reusable only once all buffers are released, at the end of a group commit.
+   */
   release(): void {
     if (--this.#users === 0) this.#usedBytes = 0;
   }

@@ -1,8 +1,9 @@
 /**
  * Reads and writes files on the runtime's thread pool.
  *
- * When a call exceeds its deadline, the caller gets an error, but the system call keeps running. It still uses the caller's buffer and
- * occupies a pool thread. Occupied threads can delay unrelated reads by seconds, so `SyncGate` limits the number of concurrent syncs.
+ * When a call exceeds its deadline, the caller gets an error, but the system call keeps running and keeps using the caller's buffer.
+ *
+ * A slow sync blocks a pool thread, which can delay unrelated reads by seconds. `SyncGate` therefore limits the number of concurrent syncs.
  */
 import fs from "node:fs";
 import type { Deadline, Deadlines } from "../deadline.ts";

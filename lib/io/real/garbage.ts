@@ -1,6 +1,6 @@
 /**
- * Runs the garbage collector early if the process exceeds a soft memory limit. Otherwise the runtime lets the heap double between two
- * collections: a node with 150 MB of live memory grew to 400 MB while it received 100 MB/s. See docs/decisions/12.
+ * Forces a garbage collection when the process exceeds a soft memory limit. By default, the runtime lets the heap double between
+ * collections. In one test, a node with 150 MB of live data grew to 400 MB. See docs/decisions/12.
  */
 import type { ProcessMeter } from "./process.ts";
 
@@ -10,8 +10,8 @@ import type { ProcessMeter } from "./process.ts";
  */
 const LOOK_EVERY_BYTES = 4 * 1024 * 1024;
 /**
- * Minimum memory growth between two forced garbage collections. Without it, the collector would run constantly whenever live data alone
- * exceeds the memory limit.
+ * Amount by which memory use must grow after a forced garbage collection before another is forced. Prevents constant collections when the
+ * live data alone exceeds the memory limit.
  */
 const HEADROOM_BYTES = 24 * 1024 * 1024;
 

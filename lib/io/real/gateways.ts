@@ -1,6 +1,6 @@
 /**
- * Reads this machine's default gateways from the kernel's routing table. They are used to recognize connections from a container's host.
- * IPv4 is enough, because container ports are published over IPv4.
+ * Reads this machine's default gateways from the kernel's routing table. Inside a container, connections from the host appear to come from
+ * a gateway, so the broker uses these addresses to recognize them. Only IPv4 is read, because container ports are published over IPv4.
  */
 import { readProc } from "./proc.ts";
 

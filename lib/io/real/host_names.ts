@@ -1,9 +1,9 @@
 /**
- * Resolves host names without the DNS cache of `Bun.connect`. That cache keeps addresses for up to 30 seconds, so a node that restarts with
- * a new address, as in Kubernetes, would be unreachable meanwhile.
+ * Resolves host names, bypassing the DNS cache of `Bun.connect`. That cache keeps addresses for up to 30 seconds. A node that restarts with
+ * a new address, as in Kubernetes, would be unreachable for that long.
  *
- * Runs one lookup at a time, because lookups share a thread pool with disk writes. An unresponsive name server blocks a thread for ten
- * seconds, and two blocked threads can delay all writes.
+ * Only one lookup runs at a time, because lookups and disk writes share a thread pool. If the name server does not respond, each lookup
+ * blocks a thread for ten seconds, and just two such lookups can delay all writes.
  */
 
 /** Returns the IP addresses of a host name. @throws {Error} with a `code` if there are none. */

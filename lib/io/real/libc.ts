@@ -13,7 +13,7 @@ interface Libc {
   readonly wouldBlock: number;
 }
 
-/** C libraries to try, in order. Each entry also has the name of the function that locates `errno`, and the value of EWOULDBLOCK. */
+/** C libraries to try, in order. `errnoSymbol` names the function that returns the address of `errno`. `wouldBlock` is EWOULDBLOCK. */
 const LIBRARIES: readonly {
   readonly platform: string;
   readonly file: string;

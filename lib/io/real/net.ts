@@ -45,8 +45,8 @@ export function createRealNet(deadlines: Deadlines, relief: GarbageRelief | null
 }
 
 /**
- * Checks that the host name resolves within the deadline. Called before listening, because the runtime's listen call blocks the whole
- * process while it waits for DNS.
+ * Checks that the host name resolves within the deadline. Call this before listening: the runtime's own DNS lookup in `listen` is
+ * synchronous, so a slow name server would block the whole process.
  */
 async function checkHost(address: Address, deadline: Deadline, deadlines: Deadlines): Promise<void> {
   if (isIpAddress(address.host) || address.host === "localhost") return;

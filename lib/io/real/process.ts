@@ -52,7 +52,7 @@ export interface HostProcess {
   onStopSignal(stop: (signal: string) => void): void;
   /** Calls `report` for each uncaught error. These are bugs. */
   onUncaught(report: (error: unknown) => void): void;
-  /** Starts a watchdog that kills the process if an operation takes longer than `afterMs`. Also works if the main thread is stuck. */
+  /** Starts a watchdog thread that kills the process if a watched operation takes longer than `afterMs`, even if the main thread hangs. */
   watchStall(afterMs: number): Promise<StallWatch>;
   exit(code: number): never;
 }

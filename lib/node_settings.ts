@@ -27,7 +27,7 @@ export function storageSettings(settings: BrokerSettings, inMemory: boolean): St
   };
 }
 
-/** @param cluster null for a single node. */
+/** Builds the controller's settings from the broker's settings. @param cluster null for a single node. */
 export function controllerSettings(
   id: NodeId,
   settings: BrokerSettings,
@@ -45,10 +45,10 @@ export function controllerSettings(
 /** Memory limit for requests that applies if `queued.max.request.bytes` is -1. In Kafka, -1 means unlimited. */
 const DEFAULT_REQUEST_BYTES = 24 << 20;
 /**
- * Maximum fraction of the request memory for records that are not yet flushed to segment files.
+ * Maximum fraction of `queued.max.request.bytes` that may hold records not yet flushed to segment files.
  *
- * Must be below 2/3, because paused connections resume only when the request memory is at most 2/3 full. With a higher value, unflushed
- * records alone could keep all connections paused until the next checkpoint.
+ * Keep this below 2/3. Connections pause when the request memory is full, and resume only when usage falls to 2/3. If unflushed records
+ * could take more than that, all connections could stay paused until the next checkpoint.
  */
 const TAIL_SHARE = 1 / 6;
 

@@ -1,6 +1,6 @@
 /**
- * Limits how many calls wait for the disk at once. A hung fdatasync blocks a thread of the runtime's shared pool, so only a few calls run
- * at a time. The others wait in a queue until their deadline.
+ * Limits the number of concurrent disk syncs, because each hung sync blocks a thread of the runtime's shared pool. Syncs over the limit
+ * wait in a queue until they can run or their deadline passes.
  */
 import type { Deadline, Deadlines } from "./deadline.ts";
 import { DeadlineExceeded, IoFailed } from "./errors.ts";

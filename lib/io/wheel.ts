@@ -4,11 +4,11 @@
  */
 import type { Clock, Timer, Timers } from "./io.ts";
 
-/** Precision of all deadlines of a node. */
+/** Timer resolution. A deadline may fire up to this much later than requested. */
 export const TICK_MS = 10;
 /**
- * Number of slots in each of the wheel's three levels. The levels cover 2.56 seconds, 11 minutes and 46 hours. A timer with a longer delay
- * waits in the last slot and is then rescheduled.
+ * Number of slots in each level of the timing wheel. The three levels hold timers that are due within 2.56 seconds, 11 minutes and 46
+ * hours. Timers with longer delays are rescheduled until they are due.
  */
 const SLOTS = 256;
 const SPANS = [1, SLOTS, SLOTS * SLOTS] as const;
@@ -74,15 +74,17 @@ export class Wheel {
   }
 
   /**
-   * Cancels a timer. Has no effect if the timer has already fired. Does not reset the system timer, because one unneeded wake-up is cheaper
-   * than a reset for each cancelled timer.
+   * Cancels a timer, unless it has already fired. The underlying system timer normally keeps running, because an occasional needless
+   * wake-up is cheaper than resetting it on every call.
    */
   cancel(waiter: Waiter): void {
     if (waiter.next !== null) this.#unlink(waiter);
     if (this.#isResting) this.#disarm();
   }
 
-  /** From now on, cancels the system timer whenever no timers are pending. This lets an unused `Wheel` be garbage collected. */
+  /**
+   * Lets this object be garbage collected when it is idle. After this call, the system timer is cancelled whenever no timers are pending.
+   */
   rest(): void {
     this.#isResting = true;
     this.#disarm();

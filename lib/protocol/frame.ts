@@ -33,9 +33,9 @@ export function frameLength(bytes: Uint8Array, at: number, bytesMax: number, byt
 export interface Cut {
   /** Complete frames in order, without their prefixes. Views into the input. */
   readonly frames: readonly Uint8Array[];
-  /** Number of input bytes that the complete frames take, prefixes included. */
+  /** Total size of the complete frames in bytes, including their length prefixes. */
   readonly consumed: number;
-  /** Total size of the first incomplete frame, including its length prefix. 4 if the prefix itself has not fully arrived. */
+  /** Number of bytes needed to read the next frame, including its length prefix. 4 if the frame's length is not known yet. */
   readonly needed: number;
 }
 

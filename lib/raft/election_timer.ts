@@ -39,15 +39,15 @@ export class ElectionTimer {
   }
 
   /**
-   * Schedules an early retry of an election that probably ended in a split vote. The delay is random, up to four times the duration of the
-   * failed election, so that the candidates are unlikely to collide again.
+   * Schedules an early retry after a probable split vote. The delay is random, so that the candidates are unlikely to collide again. Its
+   * maximum is four times the duration of the failed election, but at least two heartbeat intervals.
    */
   votesSplit(now: number): void {
     const spreadMs = Math.max(2 * this.#settings.heartbeatMs, 4 * (now - this.#campaignedAt));
     this.#at = Math.min(this.#at, now + this.#random() * spreadMs);
   }
 
-  /** Schedules the first election of a new process at `time` at the latest. */
+  /** Ensures that the next election starts no later than `time`. Called at startup. */
   startBy(time: number): void {
     this.#at = Math.min(this.#at, time);
   }

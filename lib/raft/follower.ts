@@ -48,8 +48,8 @@ export function rejectStale(state: RaftState, message: Append | Snapshot, now: n
 }
 
 /**
- * Sends a success reply to the leader once the matching entries are on disk.
- * Heartbeats are answered at once, with the last durable index, so that a busy disk does not make this node look dead.
+ * Sends a success reply to the leader once the entries up to `index` are on disk. A heartbeat reply does not wait for these entries,
+ * because a busy disk would then make the follower look dead. It reports the last durable index instead.
  * @param index Index of the last entry that is the same in both logs.
  */
 function accept(
@@ -81,7 +81,7 @@ function accept(
 }
 
 /**
- * Replies to the leader with a rejection, which includes a hint where to retry.
+ * Rejects a message from the leader. The reply includes `index` and `hintTerm`, which help the leader find where the logs match.
  * @param index Index of the last entry that may match the leader's log.
  * @param hintTerm Term of the entry at `index`.
  */

@@ -1,23 +1,23 @@
 /**
- * A read lease, which lets a follower answer reads from its own state. The lease guarantees that the follower has applied all entries that
- * were committed before the lease started.
+ * A read lease, which lets a follower answer reads from its own state. These reads reflect all entries that were committed before the lease
+ * started.
  *
- * The follower puts a timestamp in each reply, and the leader echoes it in a later message. The lease starts at that timestamp, not when
- * the echo arrives. So network delays and process pauses cannot extend the lease.
+ * To renew the lease, the follower sends its current time to the leader, and the leader sends that timestamp back. The new lease starts at
+ * the timestamp, so network delays and process pauses cannot extend it.
  */
 
 /** A lease renewal from the leader that has not taken effect yet. */
 interface Confirmation {
   readonly startsAt: number;
-  /** Index of the entry that the follower must apply before the renewal takes effect: the leader's last entry when it sent the renewal. */
+  /** The leader's last log index when it sent the renewal. The renewal takes effect once the follower has applied this entry. */
   readonly index: number;
   readonly term: number;
 }
 
 export class FollowerLease {
   /**
-   * Random value added to the timestamps that the leader echoes to renew the lease. It differs in each process, so that a restarted
-   * follower ignores renewals that were meant for its previous process.
+   * Random number, chosen at startup, that is added to every timestamp sent to the leader. It lets the follower recognize and ignore lease
+   * renewals that it requested before a restart.
    */
   readonly #offset: number;
   #startsAt = -Infinity;
@@ -34,9 +34,9 @@ export class FollowerLease {
   }
 
   /**
-   * Records a lease renewal from the leader. The renewal takes effect once the entry at `index` is applied.
-   * Call this after appending the entries that arrived in the same message.
-   * @param stamp a timestamp from `stamp()` that the leader has echoed.
+   * Records a lease renewal, which takes effect once the entry at `index` is applied. If the leader's message also contains entries, append
+   * them before calling this method.
+   * @param stamp the follower's own timestamp from `stamp()`, which the leader has sent back.
    */
   confirmed(stamp: number, index: number, term: number, now: number): void {
     const startsAt = stamp - this.#offset;
@@ -45,7 +45,7 @@ export class FollowerLease {
     if (this.#next === null || this.#next.term !== term) this.#next = { startsAt, index, term };
   }
 
-  /** Returns the start of the latest lease, or -Infinity. @param applied index of the last applied entry. */
+  /** Returns the start time of the latest lease, or -Infinity if there is none. @param applied index of the last applied entry. */
   startsAt(applied: number): number {
     if (this.#next !== null && this.#next.index <= applied) {
       this.#startsAt = Math.max(this.#startsAt, this.#next.startsAt);

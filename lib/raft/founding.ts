@@ -1,14 +1,16 @@
 /**
- * Decides when a node with an empty disk may vote. After a disk replacement, a node has forgotten its votes and entries, so it could help
- * elect a leader that lacks committed entries. It therefore starts as a learner, which copies the log but neither votes nor counts toward a
- * majority. A learner becomes a voter in one of two ways:
+ * Decides when a node with an empty disk may vote.
  *
+ * A node whose disk was replaced has lost its votes and its log. If it voted at once, it could help elect a leader that lacks committed
+ * entries. So it starts as a learner, which copies the log but neither votes nor counts toward a majority.
+ *
+ * A learner becomes a voter in one of two ways:
  * - New cluster: all other voters report an empty log, so nothing was ever committed. The learner adopts the highest reported term. It does
- *   not vote in that term, because it may have done so before the disk was replaced.
- * - Existing cluster: the leader appends a no-op entry, and promotes the learner once the entry is committed and the learner has it.
- *   Candidates that this node voted for before the disk was replaced lack this entry, so they can no longer win.
+ *   not vote in that term, in case it already did so with its old disk.
+ * - Existing cluster: the leader appends a no-op entry. Once that entry is committed and in the learner's log, the leader promotes the
+ *   learner. The learner's lost votes are then harmless: they went to candidates that lack the no-op entry and so cannot win.
  *
- * Messages from before a node's restart must not arrive after its newer messages. The connections between nodes guarantee this.
+ * This relies on a guarantee of the network layer: messages sent before a restart never arrive after messages sent since.
  */
 import type { RaftState } from "./state.ts";
 import type { Message, NodeId } from "./types.ts";

@@ -1,6 +1,6 @@
 /**
- * Assertions of the Raft core. If one fails, the code that runs the core stops the node.
- * `InvariantBroken` duplicates a class in `io/errors.ts`, because this module must not import `io`.
+ * Assertions for the Raft code. A failed assertion stops the node.
+ * `io/errors.ts` has its own `InvariantBroken` class, which cannot be used here because `raft` must not import `io`.
  */
 export class InvariantBroken extends Error {
   override readonly name = "InvariantBroken";
@@ -12,8 +12,8 @@ export function invariant(condition: unknown, why: string): asserts condition {
 }
 
 /**
- * Always throws. On hot paths, call this function inside an `if` instead of `invariant()`, so that the message is built only for a failure.
- * @throws {InvariantBroken}
+ * Reports a failed assertion. Hot paths use `if (…) broken(…)` instead of `invariant()`, to avoid building the message on every call.
+ * @throws {InvariantBroken} always.
  */
 export function broken(why: string): never {
   throw new InvariantBroken(`Invariant broken: ${why}`);

@@ -28,7 +28,7 @@ export class LeaderContact {
     this.#at = now;
   }
 
-  /** Call this for each message from a leader. From then on, only this leader can have a lease. */
+  /** Records that a message from `leader` has arrived. From now on, no other node can hold a leader lease. */
   heard(leader: NodeId, term: number, now: number): void {
     this.#at = now;
     this.#term = term;
@@ -37,14 +37,13 @@ export class LeaderContact {
   }
 
   /**
-   * Records that `node` is not a leader and therefore holds no lease, for example because it has asked for votes in a later term.
-   * Returns true if `node` was the last possible lease holder.
+   * Records that `node` is not a leader and so holds no lease. Returns true if this call has ruled out the last node that might hold one.
    */
   doesNotLead(node: NodeId): boolean {
     return this.#leaseHolders.delete(node) && this.#leaseHolders.size === 0;
   }
 
-  /** Returns the last leader that this process has heard from, if its term is `term`. Otherwise null. */
+  /** Returns the leader of `term`, or null if it is unknown. Only the most recently seen leader is remembered. */
   leaderOf(term: number): NodeId | null {
     return term === this.#term ? this.#leader : null;
   }

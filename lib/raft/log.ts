@@ -97,8 +97,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the last entry at or before `index` whose term is at most `term`. Leader and follower use this entry to skip a whole
-   * conflicting term with each message (thesis 5.3).
+   * Searches backward from `index` for the first entry with a term of at most `term`. When two logs conflict, this lets the leader go back
+   * a whole term at a time instead of one entry at a time (thesis 5.3).
    */
   findConflictByTerm(index: number, term: number): { readonly index: number; readonly term: number } {
     let at = Math.min(index, this.lastIndex);

@@ -13,19 +13,19 @@ export class Progress {
   /** Index of the last entry that is certainly durable on the follower. Always less than `next`. */
   match = 0;
   next: number;
-  /** Send time of the latest message that the follower has accepted, or -Infinity. Used to calculate the start of the leader's lease. */
+  /** Send time of the latest message that the follower has accepted, or -Infinity. The leader's lease is calculated from these times. */
   ackedSentAt = -Infinity;
   /**
-   * Send time of the latest message that the follower has answered, even with a rejection. Initially the time of the election, so that a
-   * new leader does not resign before its followers can reply.
+   * Send time of the latest message that the follower has accepted or rejected. Initialized to the time of the election, so that a new
+   * leader does not resign before its followers can reply.
    */
   contactAt: number;
   /**
-   * Arrival time of the follower's latest reply. Used to calculate when the follower's read lease expires.
+   * Arrival time of the follower's latest reply. The leader assumes that the follower's read lease started at this time.
    * Initialized to the time of the election, because the follower may still hold a lease from the previous leader.
    */
   heardAt: number;
-  /** The follower's timestamp in its latest reply, or 0. The leader echoes it to renew the follower's read lease. */
+  /** Timestamp in the follower's latest reply, or 0 if there is none. The leader sends it back to renew the follower's read lease. */
   repliedAt = 0;
   /** Time at which the follower last had all of the leader's entries, for DescribeQuorum. */
   caughtUpAt = -Infinity;
@@ -33,8 +33,8 @@ export class Progress {
   /** Random id that the follower uses while it is a learner, or 0 if it is a voter. Learners do not count toward a majority. */
   learner = 0;
   /**
-   * Index of the no-op entry that this learner needs to become a voter. The entry must be committed and in the learner's log.
-   * Null if the leader has not appended such an entry.
+   * Index of the no-op entry that the leader has appended for this learner, or null if there is none. The learner becomes a voter once it
+   * has stored that entry and the entry is committed.
    */
   votesFrom: number | null = null;
   /** Highest commit index that was sent to the follower. Heartbeats send the commit index again, in case the message was lost. */
@@ -70,7 +70,7 @@ export class Progress {
     this.snapshotSentAt = now;
   }
 
-  /** Allows another message in `probe` mode, because the previous one may have been lost. Called at every heartbeat. */
+  /** Called at every heartbeat. Lets the leader send a new probe, in case the previous probe was lost. */
   heartbeat(): void {
     this.#probing = false;
   }
@@ -82,7 +82,7 @@ export class Progress {
   }
 
   /**
-   * Records whether the follower is a learner or a voter. Resets the progress of a learner, because it has started with an empty disk.
+   * Records that the follower has become a learner or a voter. A new learner has an empty disk, so its progress is reset.
    * @param learner the learner's random id, or 0 for a voter.
    * @param next index of the first entry to send to a new learner.
    */
@@ -118,7 +118,7 @@ export class Progress {
     return changed;
   }
 
-  /** Handles a rejection. Returns false for a late rejection, which has no effect. */
+  /** Handles a rejected append by moving `next` back. Returns false if the rejection is stale and was ignored. */
   rejected(prevIndex: number, agreeIndex: number): boolean {
     if (this.mode === "snapshot" || prevIndex <= this.match) return false;
     if (this.mode === "replicate") {

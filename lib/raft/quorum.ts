@@ -1,4 +1,4 @@
-/** Calculates which value a majority of the voters has reached, for example which log index. */
+/** Majority calculations, such as finding the highest log index that a majority of the voters has stored. */
 
 /**
  * Returns the smallest number of voters that is a majority. Returns 1 if there are no voters, so that an empty set never has a majority.

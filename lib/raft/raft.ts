@@ -72,8 +72,8 @@ export class Raft {
     return this.#state.commit;
   }
   /**
-   * The current leader's commit index when this follower first heard from it. Null if this node is the leader or knows no leader.
-   * A restarted follower counts as caught up once it has applied the entries up to this index.
+   * The commit index in the first message from the current leader. Null if the local node is the leader or no leader is known. After a
+   * restart, a follower has caught up once it has applied this index.
    */
   get leaderCommit(): number | null {
     return this.#leaderCommit;
@@ -98,9 +98,8 @@ export class Raft {
   }
 
   /**
-   * Monotonic time in ms until which this leader may answer reads from its applied state. Check it right before sending a reply.
-   * The lease runs from the send time of the latest heartbeat that a majority has acknowledged.
-   * The value is Infinity in a cluster with one voter, and -Infinity if this node has no lease.
+   * Monotonic time in ms at which the leader's lease expires: -Infinity without a lease, Infinity in a cluster with one voter.
+   * Until then, the leader may answer reads from its applied state. Check the lease right before sending each reply.
    */
   get leaseUntil(): number {
     // No lease before an entry of this term is applied: until then, committed entries of earlier leaders may be missing in the applied
@@ -125,10 +124,7 @@ export class Raft {
     return term === null ? null : { index, term, voters: this.#voters.at(index) };
   }
 
-  /**
-   * Returns the entries that are not applied yet. A new leader must consider them when it checks proposals, because they may still be
-   * committed.
-   */
+  /** Returns the entries that are not applied yet. They may still take effect, so a new leader must validate proposals against them. */
   unapplied(): readonly Entry[] {
     return this.#log.slice(this.#state.applied + 1, Infinity, Infinity);
   }
@@ -182,12 +178,12 @@ export class Raft {
     else this.#preCampaign(now);
   }
 
-  /** Schedules an election shortly after the previous leader's lease expires. Until then, this node may not vote, even for itself. */
+  /** Schedules an election for shortly after the previous leader's lease expires, which is the earliest time that this node may vote. */
   #electSoon(now: number): void {
     if (this.#replication === null && this.#role !== "candidate") this.#election.soonAfter(Math.max(now, this.#leaderContact.endsAt));
   }
 
-  /** Call this when `node` can no longer hold a leader lease, because it has requested votes for a later term or has exited. */
+  /** Records that `node` is no longer a leader, and schedules an election if no other node can hold a leader lease. */
   #doesNotLead(node: NodeId, now: number): void {
     if (!this.#leaderContact.doesNotLead(node)) return;
     if (this.#leader === node) this.#become("follower", null);
@@ -254,7 +250,7 @@ export class Raft {
     this.#replication = null;
   }
 
-  /** Returns whether the current leader may still have a lease. If so, this node must not vote for a candidate. */
+  /** Returns whether a leader's lease may still be valid, in which case the local node must refuse to vote. */
   #hasLeaderContact(now: number): boolean {
     return this.#role === "leader" || now < this.#leaderContact.endsAt;
   }
@@ -356,7 +352,7 @@ export class Raft {
     this.#replication?.append(data.map((bytes) => ({ kind: "command" as const, data: bytes })), now);
   }
 
-  /** Steps down and asks the best follower to start an election. This node's lease ends first, so the successor need not wait for it. */
+  /** Steps down and asks the most up-to-date follower to start an election. Stepping down ends the lease, so the follower need not wait. */
   #resign(now: number): void {
     const successor = this.#replication?.successor(now);
     if (this.#replication === null) return;

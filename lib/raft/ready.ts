@@ -10,7 +10,7 @@ export class ReadyBuilder {
   #send: Message[] = [];
   #sendOncePersisted: Message[] = [];
   #snapshot: { readonly meta: SnapshotMeta; readonly data: Uint8Array } | null = null;
-  /** Cached `Ready` that has no work, only a wake-up time. Reused while that time is unchanged, to avoid allocations. */
+  /** Cached result for steps that produce no work. Reused as long as its `wakeAt` is still correct, to avoid allocations. */
   #quiet = quietUntil(null);
 
   send(message: Message): void {

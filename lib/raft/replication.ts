@@ -25,8 +25,8 @@ export class Replication {
   readonly #values: number[] = [];
 
   /**
-   * @param now monotonic time at which this node was elected, in milliseconds. All followers count as having replied at that time.
-   * @param deposed leader of the previous term, if known. Unlike the other followers, that node cannot still hold a follower's read lease.
+   * @param now monotonic time of the election, in milliseconds. All followers are treated as if they had replied at that time.
+   * @param deposed leader of the previous term, if known. It was not a follower in that term, so it holds no follower read lease.
    */
   constructor(state: RaftState, now: number, deposed: NodeId | null) {
     this.#state = state;
@@ -95,7 +95,7 @@ export class Replication {
     for (const follower of this.#followers) this.#sendAppend(follower, now, false);
   }
 
-  /** Updates the list of followers. A membership change takes effect as soon as it is appended. */
+  /** Rebuilds the list of followers from the current voters. Called as soon as a membership change is appended to the log. */
   #followVoters(now: number): void {
     const { id: own, log, voters } = this.#state;
     this.#followers = voters.except(own).map((id) => this.#follower(id) ?? new Progress(id, log.lastIndex, now));
@@ -182,8 +182,9 @@ export class Replication {
   }
 
   /**
-   * Returns the largest value that a majority of the voters has reached.
-   * @param own Value of this node. Ignored if this node is not a voter.
+   * Returns the highest value, such as a log index or a time, that a majority of the voters has reached.
+   * @param own The leader's own value. Ignored if the leader is not a voter.
+   * @param of Returns a follower's value.
    */
   #reached(own: number, of: (follower: Progress) => number): number {
     const { id, voters } = this.#state;

@@ -7,12 +7,14 @@ export interface RaftSettings {
   readonly leaseMs: number;
   /** How long a follower refuses to vote after a message from the leader. This protects the leader's lease. */
   readonly voteRefusalMs: number;
-  /** Range of the election timeout. `electionMinMs` is also how long a leader waits for replies from a majority before it resigns. */
+  /** Minimum election timeout. A leader also resigns if it has not heard from a majority for this long. */
   readonly electionMinMs: number;
   readonly electionMaxMs: number;
   /**
-   * Delay between the start of a node and its first pre-vote. May be shorter than a leader lease: a node that sends a pre-vote shows that
-   * it is not the leader, so a cluster in which all voters have restarted can elect a leader at once.
+   * Delay between the start of a node and its first pre-vote.
+   *
+   * The delay need not outlast a leader lease. After a restart, a node refuses to vote while another node may hold a lease. A pre-vote
+   * proves that its sender holds none, so after a restart of all voters, early pre-votes allow an immediate election.
    */
   readonly firstElectionMs: number;
   /** Limits for one append message. A single entry may exceed the byte limit. */
@@ -23,8 +25,8 @@ export interface RaftSettings {
 }
 
 /**
- * The default settings. Election timeouts are at least ten times the longest expected event-loop pause (50 ms).
- * The lease needs less margin: if it expires, the leader only has to commit an extra entry to confirm its leadership.
+ * The default settings. Election timeouts are at least ten times the longest expected event-loop pause (50 ms), to avoid needless
+ * elections. The lease can be shorter, because its expiry is cheap: the leader just commits an extra entry to confirm its leadership.
  */
 export const defaultRaftSettings: RaftSettings = {
   heartbeatMs: 100,

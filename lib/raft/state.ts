@@ -18,8 +18,8 @@ export interface RaftOptions {
    */
   readonly voters: readonly NodeId[];
   /**
-   * Data that the node read from its disk when it started. The caller must load the snapshot's data into its state machine itself: only
-   * entries after the snapshot are returned in `Ready.apply`.
+   * State that the node read from disk at startup. The caller must restore its state machine from the snapshot, because `Ready.apply`
+   * returns only the entries after the snapshot.
    */
   readonly recovered: {
     readonly hardState: HardState | null;
@@ -28,8 +28,8 @@ export interface RaftOptions {
   };
   readonly settings: RaftSettings;
   /**
-   * Id that this node uses as a non-voting learner if it starts with an empty disk (see `founding.ts`). Must be a positive random integer,
-   * new for each process. If omitted, the node may vote at once, even with an empty disk.
+   * A positive random integer, new for each process. A node that starts with an empty disk uses it as its id while it is a non-voting
+   * learner (see `founding.ts`). If omitted, the node may vote at once, even with an empty disk.
    */
   readonly learnerId?: number;
   /** Returns a number in [0, 1) to randomize election timeouts. */
@@ -53,13 +53,13 @@ export class RaftState {
   #applied: number;
   /** Index of the last entry that is synced to this node's disk. */
   #durable: number;
-  /** Index of the last entry that the driver has received for writing. */
+  /** Index of the last entry that was passed to the caller in `Ready.persist`. The entry may not be on disk yet. */
   #emitted: number;
-  /** Term in which the log was last truncated. `persisted` ignores writes from earlier terms, because their entries may be gone. */
+  /** Term in which the log was last truncated. A disk write that began in an earlier term may contain entries that are now removed. */
   #truncatedInTerm = 0;
   /** Latest term that is on disk. Messages with a newer term wait until that term is on disk. */
   #durableTerm: number;
-  /** The term most recently output for writing to disk. Used to skip the write if the hard state has not changed. */
+  /** Last term that was passed to the caller in `Ready.persist`. Used to avoid writing an unchanged hard state again. */
   #emittedTerm: number;
   #emittedVote: NodeId | null;
   #emittedCommit: number;
@@ -132,8 +132,8 @@ export class RaftState {
   // ── writes to disk ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Marks the entries up to `index` as durable after a disk write has completed. If the log was truncated while the write was pending,
-   * those entries may be gone: the method then leaves the durable index unchanged and returns false.
+   * Marks the entries up to `index` as durable after a disk write has completed. Returns false and marks nothing if the log was truncated
+   * during the write, because the written entries may no longer be in the log.
    */
   persisted(term: number, index: number): boolean {
     this.#durableTerm = Math.max(this.#durableTerm, term);
@@ -144,7 +144,7 @@ export class RaftState {
 
   /**
    * Sends a message as soon as the current term is on disk.
-   * Does not wait for a new vote or new entries to reach the disk: use `ready.sendOncePersisted` for that.
+   * If the message also depends on a vote or on new entries being on disk, use `ready.sendOncePersisted` instead.
    */
   sendDurable(message: Message): void {
     if (this.term === this.#durableTerm) this.ready.send(message);

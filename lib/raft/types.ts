@@ -1,6 +1,6 @@
 /**
- * Types of the Raft core, with the terms of Ongaro's thesis. The core is a synchronous step function: it takes one input and returns one
- * `Ready`. The driver in `controller/` executes the work in `Ready`.
+ * Types of the Raft state machine, named as in Ongaro's thesis. Each step of the state machine takes one input and returns a `Ready`, which
+ * lists the messages to send and the data to store. The driver in `controller/` performs that I/O.
  */
 import type { NodeId } from "../protocol/ids.ts";
 
@@ -29,18 +29,24 @@ export interface SnapshotMeta {
   readonly voters: readonly NodeId[];
 }
 
-/** Work that the caller must do after a Raft step. Handle the fields in the order of declaration, but store `snapshot` before `persist`. */
+/**
+ * Work that the caller must do after a Raft step. Process the fields from top to bottom, except that `snapshot` must be stored before
+ * `persist`.
+ */
 export interface Ready {
   /** Messages that need not wait for the disk. Send them at once. */
   readonly send: readonly Message[];
-  /** Data to write and sync to disk. If the stored log already has the index of the first new entry, truncate the log there first. */
+  /**
+   * Data to write and sync to disk. If the new entries overlap the stored log, first truncate the log at the index of the first new entry.
+   */
   readonly persist: {
     readonly hardState: HardState | null;
     readonly entries: readonly Entry[];
     /**
-     * Identifies this write. Null if there is nothing to write.
-     * `term` is the node's current term. `index` is that of the last entry written, or 0 if only the hard state is written.
-     * Once the write is durable, the driver passes both back in a `persisted` input. Writes must be reported in order.
+     * Identifies this write, or null if there is nothing to write. When the write is durable, the caller must pass these values back in a
+     * `persisted` input, in the order of the writes.
+     * - `term`: the node's current term.
+     * - `index`: index of the last entry to write, or 0 if there are no entries.
      */
     readonly mark: { readonly term: number; readonly index: number } | null;
   };
@@ -75,7 +81,7 @@ export interface RaftStatus {
     /** Index of the last entry that the follower has certainly applied. */
     readonly applied: number;
     readonly contactAt: number;
-    /** Arrival time of the follower's latest reply. This is also the latest possible start time of the follower's read lease. */
+    /** Arrival time of the follower's latest reply. The follower's read lease cannot have started later than this. */
     readonly heardAt: number;
     readonly caughtUpAt: number;
   }[];
@@ -86,24 +92,18 @@ export type Role = "follower" | "precandidate" | "candidate" | "leader";
 export type Input =
   | { readonly kind: "tick"; readonly now: number }
   | { readonly kind: "message"; readonly message: Message; readonly now: number }
-  /**
-   * Appends entries with indexes from `lastIndex + 1` on. Only the leader accepts this input. Other nodes ignore it, so check `Raft.role`
-   * first.
-   */
+  /** Appends new entries to the leader's log, starting at `lastIndex + 1`. Ignored on a non-leader, so check `Raft.role` first. */
   | { readonly kind: "propose"; readonly data: readonly Uint8Array[]; readonly now: number }
   /**
-   * Adds or removes one voter (thesis 4.1). Ignored if this node does not lead, another change is in progress, or no entry of this term is
-   * committed yet.
+   * Adds or removes one voter (thesis 4.1). Ignored unless the local node is the leader, has committed an entry in its term, and has no
+   * other membership change in progress.
    */
   | { readonly kind: "changeVoters"; readonly voters: readonly NodeId[]; readonly now: number }
-  /**
-   * Gives up leadership, and lets the follower with the most entries start an election at once (thesis 3.10). Other nodes ignore this
-   * input.
-   */
+  /** Makes the leader step down and ask its most up-to-date follower to start an election (thesis 3.10). Ignored on a non-leader. */
   | { readonly kind: "resign"; readonly now: number }
   /**
-   * Reports that `node` seems to be down. If it was the leader, an election starts soon after its lease expires.
-   * If `hasEnded` is true, its process is known to have exited, so the election does not wait for the lease.
+   * Reports that `node` seems to be down. If `node` was the leader, an election starts soon after its lease expires.
+   * Set `hasEnded` if the process is known to have exited. The election then starts without waiting for the lease.
    */
   | { readonly kind: "peerDown"; readonly node: NodeId; readonly hasEnded: boolean; readonly now: number }
   /** Reports that a write is durable. Copy `term` and `index` from the `Ready.persist.mark` that came with the write. */
@@ -139,13 +139,13 @@ export type Message =
     readonly prevTerm: number;
     readonly entries: readonly Entry[];
     readonly commit: number;
-    /** Send time on the leader's monotonic clock. The follower echoes it in the reply, and the leader measures its lease from it. */
+    /** Send time on the leader's monotonic clock. The follower returns this value in its reply, so that the leader can renew its lease. */
     readonly sentAt: number;
-    /** Id of a learner that becomes a voter with this message. */
+    /** If set, this message promotes the receiver from learner to voter. The value is the receiver's learner id. */
     readonly promotes?: number;
     /**
-     * Grants the follower a read lease that starts at this time. The value is the timestamp (`repliedAt`) of the follower's latest reply.
-     * Absent if the leader has no lease itself, or still has more entries to send.
+     * Start time of a read lease that the leader grants to the follower. Copied from `repliedAt` in the follower's latest reply.
+     * The leader grants a lease only if it holds one itself and has no more entries to send.
      */
     readonly leaseFrom?: number;
   })

@@ -1,7 +1,8 @@
 /**
- * Requests that wait for an acknowledgement, ordered by offset. Each partition has two such queues: with `acks=1`, a request waits until
- * this node has synced its record to disk, and with `acks=all`, until the high watermark has passed the record. All requests of a queue
- * share one timer for the earliest deadline.
+ * A queue of requests that wait for their records to be acknowledged, ordered by offset. One timer serves all deadlines in the queue.
+ *
+ * Each partition has two queues. Requests with `acks=1` wait for the sync to the local disk. Requests with `acks=all` wait for the high
+ * watermark.
  */
 import type { Deadline, Deadlines, TimerHandle } from "../io/deadline.ts";
 import type { Clock } from "../io/io.ts";
@@ -15,7 +16,7 @@ interface Wait {
   readonly tag: number;
 }
 
-/** Number of completed waits at which they are removed from the queue all at once. Removing them one by one would be slow. */
+/** Completed requests are removed from the queue in bulk once this many have accumulated. Removing them one by one would be slow. */
 const COMPACT_AT = 1024;
 
 export class Acknowledgements {
@@ -52,7 +53,7 @@ export class Acknowledgements {
     if (deadline.at < this.#wakeAt) this.#arm(deadline);
   }
 
-  /** Calls all waiters whose offset is below `endOffset`. */
+  /** Acknowledges all waiting requests whose offset is below `endOffset`. */
   advanceTo(endOffset: number): void {
     const waits = this.#waits;
     while (this.#head < waits.length) {

@@ -10,8 +10,8 @@ import { RecordsNotDeletable } from "./errors.ts";
 import type { LocalPartition } from "./partition.ts";
 
 /**
- * Returns the log start that a DeleteRecords request asks for. An `offset` of -1 means the high watermark. @throws {RecordsNotDeletable}
- * @throws {OffsetOutOfRange}
+ * Validates the offset of a DeleteRecords request and returns the new log start offset. An `offset` of -1 means the high watermark.
+ * @throws {RecordsNotDeletable} @throws {OffsetOutOfRange}
  */
 export function deletionTarget({ topic, partition, settings, highWatermark, logStartOffset }: LocalPartition, offset: number): number {
   if (!settings.log.cleanupPolicy.delete) throw new RecordsNotDeletable(topic, partition);
@@ -36,8 +36,8 @@ export class Deletions {
   }
 
   /**
-   * Resets the tracking at the start of a leader epoch.
-   * @param logStart this node's log start offset. Followers must delete their records below it before they can join the ISR.
+   * Discards the log start offsets that followers have reported. Call this at the start of a leader epoch.
+   * @param logStart the local log start offset. A follower must delete its records below this offset before it can join the ISR.
    */
   restart(logStart: number): void {
     this.#logStarts.clear();
@@ -51,14 +51,14 @@ export class Deletions {
     this.check();
   }
 
-  /** Returns whether a follower has carried out every deletion that was confirmed to clients. Only then may it join the ISR. */
+  /** Returns whether a follower has applied all completed DeleteRecords requests, which is required for joining the ISR. */
   hasAll(follower: NodeId): boolean {
     return this.#hasDeleted(follower, this.#completeTo);
   }
 
   /**
    * Waits until all followers that may become leader have deleted their records below `offset`.
-   * @throws {DeadlineExceeded} if the outcome is unknown.
+   * @throws {DeadlineExceeded} if the deadline passes or the local node loses leadership. The deletion may still take effect.
    */
   complete(offset: number, deadline: Deadline): Promise<void> {
     let check = (): void => {};

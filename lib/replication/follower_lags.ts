@@ -6,12 +6,12 @@ export interface FollowerLag {
   readonly node: NodeId;
   /** Records that the follower does not have on its disk yet. */
   readonly records: number;
-  /** Approximate size of these records. */
+  /** Approximate size of the records that the follower is missing. */
   readonly bytes: number;
 }
 
 export class FollowerLags {
-  /** End of the records that a follower has on its disk, by follower and partition. */
+  /** Durable log end offset that each follower has reported for each partition. */
   readonly #ends = new Map<NodeId, Map<LocalPartition, number>>();
 
   reported(partition: LocalPartition, follower: NodeId, end: number): void {
@@ -20,7 +20,7 @@ export class FollowerLags {
     ends.set(partition, end);
   }
 
-  /** Forgets what a follower has reported about a partition. */
+  /** Discards the log end offset that a follower has reported for a partition. */
   forget(partition: LocalPartition, follower: NodeId): void {
     this.#ends.get(follower)?.delete(partition);
   }

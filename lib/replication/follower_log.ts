@@ -32,7 +32,7 @@ export class FollowerLog {
   /** Pending deletion of records at the beginning of the log. Null if there is none. */
   #deletion: Promise<void> | null = null;
 
-  /** @param onChanged called when a truncation or a restart of the log has succeeded or failed. `isChanging` is then false again. */
+  /** @param onChanged called after each attempt to truncate or empty the log, even a failed one. `isChanging` is false by then. */
   constructor(io: Io, log: PartitionLog, onChanged: () => void) {
     this.#io = io;
     this.#log = log;
@@ -60,8 +60,8 @@ export class FollowerLog {
   }
 
   /**
-   * Appends the leader's records, skipping those that this log already has. The result `copied` means that both logs match up to
-   * `endOffset`. The new records may not be durable yet.
+   * Appends the leader's records, skipping those that the local log already has. Does not wait for the disk.
+   * If the result is `copied`, the local log matches the leader's log up to the returned `endOffset`.
    */
   copy(leader: LeaderRecords, lease: Lease): CopyResult {
     if (this.#isChanging) return BUSY;
@@ -97,9 +97,7 @@ export class FollowerLog {
     return { result: "copied", endOffset, epoch: -1 };
   }
 
-  /**
-   * Checks that this log matches the leader's log below `startOffset`. Returns null if so, otherwise the response to send to the leader.
-   */
+  /** Returns null if the local log matches the leader's log below `startOffset`. Otherwise returns the response for the leader. */
   #differenceBefore({ startOffset, previousEpoch, logStartOffset, records }: LeaderRecords): CopyResult | null {
     const { logEndOffset, logStartOffset: ownStart } = this.#log;
     // `startOffset` may be in the middle of a batch, because the log start can be there. The first batch then begins earlier.
@@ -119,8 +117,10 @@ export class FollowerLog {
   }
 
   /**
-   * Returns whether this log already has the leader's batch, by comparing the leader epochs at the batch's offset.
-   * Below the log start there is no epoch to compare. A batch there counts as present unless its epoch is newer than the first record's.
+   * Returns whether the local log already contains the leader's batch, that is, whether it has the same leader epoch at that offset.
+   *
+   * If the batch starts below the local log start, there is no local epoch to compare. The batch then counts as present if its epoch is at
+   * most that of the first local record.
    */
   #has(records: Uint8Array, at: number): boolean {
     const { logStartOffset } = this.#log;

@@ -1,6 +1,6 @@
 /**
- * Tracks on the leader which records a follower of a partition has, and determines which to send next. Pure. Works like the progress of a
- * Raft follower (thesis 10.2.1).
+ * The leader's view of one follower of a partition: which records the follower has, and which to send next. Does no I/O. Modeled on Raft's
+ * tracking of follower progress (thesis 10.2.1).
  */
 import type { CopyResult } from "./messages.ts";
 
@@ -11,7 +11,7 @@ export class FollowerProgress {
   durableEnd = 0;
   /** The follower has deleted all records below this offset. */
   logStart = 0;
-  /** The high watermark and log start offset most recently sent to the follower. -1 forces the leader to send them again. */
+  /** High watermark that was last sent to the follower. Set to -1 to force a resend. `sentLogStart` works the same way. */
   sentHighWatermark = -1;
   sentLogStart = -1;
   /**
@@ -20,12 +20,12 @@ export class FollowerProgress {
    */
   isMatched = false;
   /**
-   * Counter that is incremented whenever `restart` rewinds the send position. Each request is tagged with the current value, so that
-   * responses to requests from before the rewind can be ignored.
+   * Number of times that `restart` has rewound the send position. The leader remembers this number for each request, and ignores the
+   * response if the number has changed in the meantime.
    */
   #round = 0;
   #inFlight = 0;
-  /** The leader's log end offset when the current lag measurement began. The lag is reset when the follower reaches this offset. */
+  /** Offset that the follower must reach to reset its lag time. It was the leader's log end offset at `#behindSince`. */
   #target = 0;
   #behindSince = Infinity;
 
@@ -49,8 +49,8 @@ export class FollowerProgress {
   }
 
   /**
-   * Handles the follower's response for this partition. Returns false if the response is stale and was ignored, that is, if `restart` has
-   * rewound the send position since the request was sent.
+   * Handles the follower's response for this partition. Ignores the response and returns false if `restart` was called after the request
+   * was sent.
    * @param epochEnd returns the offset at which a given epoch ends in the leader's log.
    * @param sentLogStart the log start offset that the leader sent in the request.
    */
@@ -76,15 +76,16 @@ export class FollowerProgress {
 
   /**
    * Returns whether the leader must send its high watermark even without new records.
-   * Always true while records are uncommitted, so that a deposed leader keeps sending requests and learns of its successor from the
-   * responses.
+   *
+   * Always true while the log has uncommitted records. The leader may have been replaced without knowing it, and the follower's response
+   * would reveal that.
    */
   needsHighWatermark({ highWatermark, logEndOffset }: { readonly highWatermark: number; readonly logEndOffset: number }): boolean {
     if (highWatermark < logEndOffset) this.sentHighWatermark = -1;
     return this.sentHighWatermark < highWatermark;
   }
 
-  /** Continues sending at `offset`, because the logs differ, or because the follower could not write the records. */
+  /** Rewinds the send position to `offset`. Responses to earlier requests are ignored from now on. */
   restart(offset: number): void {
     this.#round++;
     this.#inFlight = 0;
@@ -103,7 +104,9 @@ export class FollowerProgress {
 
   /**
    * Returns how long the follower has been lagging, for comparison with `replica.lag.time.max.ms`.
-   * The lag restarts from 0 whenever the follower reaches the offset at which the leader's log ended when the lag began.
+   *
+   * A follower of a busy partition may never quite reach the end of the log. So this method notes the leader's current end offset, and
+   * resets the lag when the follower reaches that offset.
    */
   behindMs(now: number, leaderEnd: number): number {
     if (this.isMatched && this.durableEnd >= leaderEnd) this.#behindSince = Infinity;

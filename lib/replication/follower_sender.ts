@@ -41,7 +41,7 @@ interface Followed {
   readonly since: number;
 }
 
-/** One of the partitions in a request that has no response yet. */
+/** The part of an in-flight replication request that belongs to one partition. */
 interface Sent {
   readonly followed: Followed;
   readonly round: number;
@@ -61,18 +61,18 @@ export class FollowerSender {
   readonly #followed = new Map<LocalPartition, Followed>();
   /** Partitions that may have something to send, in the order in which they were added. */
   readonly #ready = new Set<Followed>();
-  /** Partitions that wait for their turn to read from the segment files. At most `olderReads` partitions read at a time. */
+  /** Partitions that are queued to read from their segment files, because the limit `settings.olderReads` was reached. */
   readonly #waitingToRead = new Set<Followed>();
   readonly #events: SenderEvents;
   #inFlightBytes = 0;
   #inFlightRequests = 0;
-  /** Number of partitions that are reading records from the segments, or have read some that are not sent yet. */
+  /** Number of segment file reads that are in progress, or whose records have not been sent yet. */
   #olderReads = 0;
-  /** Number of partitions whose records were read from the segments and sent, but not confirmed yet. */
+  /** Number of segment file reads whose records have been sent to the follower but not acknowledged yet. */
   #olderInFlight = 0;
   #isScheduled = false;
   #isSharingHighWatermarks = false;
-  /** Next check of whether the follower is too slow. Null while it has all records. */
+  /** Timer for the next check of the follower's lag. Null while the follower has all records. */
   #lagTimer: Timer | null = null;
   #isAwaitingConnection = false;
   #isUnreachable = false;
@@ -94,8 +94,8 @@ export class FollowerSender {
   }
 
   /**
-   * Starts replicating a partition to this follower. Keeps the existing progress if the leader epoch is unchanged.
-   * Call this after each metadata change of the partition, so that a follower can rejoin the ISR even if no new records arrive.
+   * Starts replicating a partition to this follower, or continues if the leader epoch is unchanged.
+   * Call this after each metadata change of the partition. Otherwise the follower of an idle partition might not rejoin the ISR.
    */
   follow(partition: LocalPartition): void {
     const known = this.#followed.get(partition);
@@ -351,7 +351,7 @@ export class FollowerSender {
     this.#awaitConnection();
   }
 
-  /** Reports the follower as too slow if it stays unreachable. */
+  /** Waits `unreachableMs` for the connection to open. If it is still closed then, reports the follower as too slow for all partitions. */
   #awaitConnection(): void {
     if (this.#isAwaitingConnection) return;
     this.#isAwaitingConnection = true;
@@ -363,7 +363,7 @@ export class FollowerSender {
     });
   }
 
-  /** Reports the follower as too slow only after `readLeaseMs`. If it was the previous leader, it may serve reads until then. */
+  /** Delays `tooSlow` events by `readLeaseMs`, because the follower may be a former leader that still serves reads under its lease. */
   #awaitLeaseEnd(): void {
     if (this.#isAwaitingLeaseEnd) return;
     this.#isAwaitingLeaseEnd = true;
@@ -391,7 +391,7 @@ export class FollowerSender {
   }
 }
 
-/** Returns the offset after the last record, or `next` if there are no records. */
+/** Returns the offset after the last record in `chunks`, or `next` if `chunks` has no records. */
 function endOf({ chunks }: LogRead, next: number): number {
   const last = chunks.at(-1);
   let end = next;

@@ -1,6 +1,6 @@
 /**
- * Asks the controller to add followers to the in-sync replicas when they have all committed records, and to remove followers that are too
- * slow. One command contains the changes of all partitions that need one. Source: KIP-497.
+ * Asks the controller to change the in-sync replicas (ISR). A follower is added once it has all committed records, and removed if it is too
+ * slow. Changes to several partitions are batched into one request. Source: KIP-497.
  */
 import type { Io } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";

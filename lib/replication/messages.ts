@@ -48,8 +48,8 @@ export const Replicate = api(
 /**
  * Results of a request for one partition:
  * - `copied`: the follower has all records of the leader below `endOffset` on its disk.
- * - `differs`: the logs diverge before the first offset of the request. The response names the follower's latest leader epoch that the leader
- *   may have too (`epoch`), and the offset at which that epoch ends (`endOffset`).
+ * - `differs`: the logs diverge before the first offset of the request. As in Kafka's OffsetForLeaderEpoch, `epoch` is the latest leader
+ *   epoch that both logs may share, and `endOffset` is where that epoch ends on the follower.
  * - `busy`: the follower is truncating, is overloaded, or does not know the partition or the leader epoch yet. The leader retries soon.
  * - `outdated`: the partition has a newer leader.
  * - `failed`: the follower cannot write to its log.

@@ -1,11 +1,11 @@
 /**
- * Detects stale metadata on this node. The metadata is stale if another node reports a newer leader epoch and this node does not receive
- * that epoch soon. Clients must then use other nodes, because this node would direct them to former leaders.
+ * Detects that the local metadata is stale: another node has reported a newer leader epoch, but the matching metadata update has not
+ * arrived in time. Stale metadata would direct clients to former leaders, so clients must then use other nodes.
  */
 import type { Io, Timer } from "../io/mod.ts";
 import type { LocalPartition } from "./partition.ts";
 
-/** Time that this node's metadata has to catch up after another node reports a newer leader epoch. After that, it counts as outdated. */
+/** How long to wait for a metadata update after learning of a newer leader epoch. After this time, the local metadata is outdated. */
 const OUTDATED_MS = 700;
 
 export class OutdatedMetadata {
@@ -22,8 +22,8 @@ export class OutdatedMetadata {
   }
 
   /**
-   * Call this when another node reports a newer leader epoch than this node's metadata has.
-   * The metadata counts as outdated unless it catches up within `OUTDATED_MS`.
+   * Records that another node has reported a leader epoch that is newer than the one in the local metadata. The local metadata must catch
+   * up within `OUTDATED_MS`, or it is marked as outdated.
    */
   foundLaterEpoch(partition: LocalPartition, leaderEpoch: number): void {
     const since = this.#later.get(partition)?.since ?? this.#io.clock.mono();

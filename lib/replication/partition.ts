@@ -45,7 +45,9 @@ export class LocalPartition implements Partition {
   readonly #followerLog: FollowerLog;
   readonly #listener: ReplicationListener | null;
   #image: PartitionImage;
-  /** Metadata update that is deferred until the running truncation ends, so that this node cannot become leader in the middle of it. */
+  /**
+   * Metadata update that arrived during a log truncation. It is applied afterward, so that a replica never becomes leader mid-truncation.
+   */
   #nextImage: PartitionImage | null = null;
   /** Log end offset at the start of the current leader epoch. All records committed in earlier epochs are below this offset. */
   #epochStart = 0;
@@ -122,7 +124,7 @@ export class LocalPartition implements Partition {
   get settings(): TopicConfig {
     return this.#settings;
   }
-  /** Number of subscriptions, including those of delayed fetches. */
+  /** Number of callbacks that are subscribed to changes of this partition, for example by delayed fetches. */
   get watcherCount(): number {
     return this.#watchers.size;
   }
@@ -310,7 +312,7 @@ export class LocalPartition implements Partition {
     this.#step({ kind: "inSyncRequested", isr });
   }
 
-  /** Undoes `inSyncRequested`. Call this when the controller has refused all ISR changes proposed since the last metadata update. */
+  /** Call this when the controller has refused all pending ISR changes. The high watermark then stops waiting for the proposed replicas. */
   inSyncRefused(): void {
     this.#step({ kind: "inSyncRefused" });
   }
@@ -362,9 +364,7 @@ export class LocalPartition implements Partition {
     return reader === "committed" ? this.lastStableOffset : this.highWatermark;
   }
 
-  /**
-   * Requests a callback for the next completed sync. If that sync does not include the latest records, the callback requests another one.
-   */
+  /** Arranges for `#synced` to run when the log's next disk sync completes. Does nothing if that is already arranged. */
   #awaitSync(): void {
     if (this.#awaitsSync) return;
     this.#awaitsSync = true;

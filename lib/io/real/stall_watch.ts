@@ -1,6 +1,8 @@
 /**
- * Kills the process if the main thread hangs, for example in an endless loop. A watchdog thread checks for progress at intervals. It counts
- * checks instead of measuring elapsed time, so a suspended machine is not mistaken for a hang.
+ * Kills the process if the main thread hangs, for example in an endless loop.
+ *
+ * A watchdog thread wakes up at intervals and checks whether the main thread has made progress. The timeout is a number of failed checks,
+ * not a duration. A suspended machine runs no checks, so a suspension is not mistaken for a hang.
  */
 import { Worker } from "node:worker_threads";
 
@@ -11,7 +13,7 @@ export interface StallWatch {
   ends(): void;
 }
 
-/** Number of checks without progress before the thread counts as hung. */
+/** The main thread counts as hung after the watchdog has seen no progress this many times in a row. */
 const LOOKS = 20;
 const TEXT_BYTES = 400;
 /**

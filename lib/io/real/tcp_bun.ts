@@ -7,8 +7,8 @@ import { type Accept, failed, isIpAddress, KEEP_ALIVE_MS, plainIp, type Tcp } fr
 /** Maximum number of IP addresses that `dial` tries in parallel for one host name. Bun uses the same limit. */
 const ATTEMPTS_MAX = 4;
 /**
- * Minimum size of a received chunk that is freed right after use, instead of by the garbage collector. The next chunk can then reuse the
- * memory, which is faster than getting fresh memory from the kernel.
+ * Received chunks of at least this size are freed right after use, without waiting for the garbage collector. This lets the next chunk
+ * reuse the memory, which is faster than getting new memory from the kernel.
  */
 const FREED_BYTES_MIN = 16 * 1024;
 

@@ -127,8 +127,8 @@ class NodeSocket implements Socket {
   }
 
   /**
-   * Closes the connection after the peer has closed its side. If the socket is paused, closing waits until it is resumed, so that requests
-   * that have already arrived are still processed (for example Produce with acks=0).
+   * Closes the connection after the peer has closed its side. A paused socket stays open until it is resumed, because it may still hold
+   * unread requests, such as Produce with acks=0.
    */
   #onPeerEnd(): void {
     this.#hasPeerEnded = true;

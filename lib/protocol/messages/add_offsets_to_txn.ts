@@ -1,5 +1,6 @@
 /**
- * Kafka API that announces that a transaction will commit offsets of a group. Producers with `transaction.version` 2 do not need it.
+ * Kafka API that adds a consumer group to a transaction, so that the transaction can commit the group's offsets. Producers skip this
+ * request if `transaction.version` is 2.
  * Source: KIP-98, KIP-890.
  */
 import { anyInt64, api, type Draft, type Infer, int16, int32, message, optional, string } from "../schema/mod.ts";

@@ -79,8 +79,8 @@ export const ConsumerGroupMemberMetadataValue = message({
     rebalanceTimeoutMs: optional(int32, -1),
     serverAssignor: nullable(string),
     /**
-     * Set for members that use the classic protocol, otherwise null. Null is written explicitly, because Kafka reads an absent field as an
-     * empty struct.
+     * Null unless the member uses the classic protocol. The encoder writes this field even if it is null, because Kafka would read a
+     * missing field as an empty struct.
      */
     classicMemberMetadata: tagged(
       0,

@@ -20,7 +20,7 @@ import {
   uuid,
 } from "../schema/mod.ts";
 
-/** Type codes that mark a record key as an `OffsetCommitKey`. Old Kafka versions wrote 0 instead of 1, with the same layout. */
+/** Record key types that identify an offset commit. Old Kafka versions wrote type 0, newer ones write 1. Both have the same fields. */
 export const OFFSET_COMMIT_KEY_TYPES = { legacy: 0, current: 1 } as const;
 export const GROUP_METADATA_KEY_TYPE = 2;
 

@@ -27,9 +27,7 @@ export const JoinGroupRequest = message({
   fields: {
     groupId: string,
     sessionTimeoutMs: int32,
-    /**
-     * Time that members have to rejoin in a rebalance. Version 0 of the request lacks this field (-1) and uses the session timeout instead.
-     */
+    /** How long the coordinator waits for members to rejoin in a rebalance. -1 in v0 requests, which use the session timeout instead. */
     rebalanceTimeoutMs: since(1, int32, -1),
     /** Empty in the first request of a new member. */
     memberId: string,

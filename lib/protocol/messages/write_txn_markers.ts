@@ -20,8 +20,8 @@ export const WriteTxnMarkersRequest = message({
       /** Leader epoch of the coordinator's partition of `__transaction_state`. */
       coordinatorEpoch: int32,
       /**
-       * Level of the feature `transaction.version` that the transaction uses. At level 2, the marker must have a higher producer epoch than
-       * the transaction's records.
+       * The `transaction.version` of the transaction. With version 2, the marker must have a higher producer epoch than the transaction's
+       * records.
        */
       transactionVersion: since(2, int8, 0),
     }),

@@ -34,7 +34,8 @@ export class AbortedTransactions {
   }
 
   /**
-   * Returns whether a transactional batch of `producerId` that ends at `lastOffset` was aborted. Call it for all batches in offset order.
+   * Returns whether a transactional batch was aborted. Batches must be checked in offset order.
+   * @param lastOffset offset of the batch's last record.
    */
   isAborted(producerId: number, lastOffset: number): boolean {
     this.#advance(lastOffset);

@@ -25,8 +25,8 @@ export interface TransactionMarker {
   /** Leader epoch of the coordinator's partition of `__transaction_state`. */
   readonly coordinatorEpoch: number;
   /**
-   * True if the coordinator bumped `producerEpoch` for this marker. The new epoch prevents delayed batches of the ended transaction from
-   * becoming part of the next one (KIP-890).
+   * True if the coordinator bumped `producerEpoch` when it ended the transaction. The bump fences late batches, so that they cannot become
+   * part of the producer's next transaction (KIP-890).
    */
   readonly isNewEpoch: boolean;
 }

@@ -11,7 +11,7 @@ type Checksum = (bytes: Uint8Array, seed: number) => number;
 
 /** Minimum input size for the native module. For shorter inputs the lookup table is faster. */
 const NATIVE_MIN_BYTES = 96;
-/** Number of bytes to checksum in JavaScript before the native module is loaded. Loading is slow, so a broker with little data skips it. */
+/** The native module is loaded only after this many bytes have been checksummed in JavaScript, because loading it is slow. */
 const BEFORE_NATIVE_BYTES = 32 * 1024;
 const POLYNOMIAL = 0x82f63b78;
 

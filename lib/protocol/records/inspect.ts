@@ -54,7 +54,7 @@ interface DeltaRules {
   readonly baseTimestamp: Int64;
   readonly oldest: number;
   readonly newest: number;
-  /** Timestamp delta of a record that has no timestamp (-1). Equals `-1 - baseTimestamp`. */
+  /** The timestamp delta that means "no timestamp". Adding it to the batch's base timestamp gives -1. */
   readonly none: number;
 }
 
@@ -176,11 +176,11 @@ function inspectNear(bytes: Uint8Array, start: number, recordCount: number, rule
   return { maxDelta, keyless, badTimestamps, badRecords: badRecords ?? NO_BAD_RECORDS };
 }
 
-/** Returns `to - from` as a number. A result beyond 2^53 is rounded, which does not affect comparisons with safe integers. */
+/** Returns `to - from` as a number. Results beyond 2^53 are rounded, but still compare correctly with any safe integer. */
 const distance = (from: Int64, to: Int64): number =>
   typeof to === "number" && (typeof from === "number" || !Number.isFinite(to)) ? to - Number(from) : Number(BigInt(to) - BigInt(from));
 
-/** Validates records like `inspectNear`, but three times slower. Supports timestamps that are more than 2^53 apart. */
+/** Validates records with exact 64-bit arithmetic. This is the slow path, for batches whose timestamps are more than 2^53 apart. */
 function inspectExactly(bytes: Uint8Array, start: number, header: BatchHeader, { keys, oldestMs, newestMs }: RecordRules): Inspection {
   let maxTimestamp: Int64 = -1;
   let keyless = 0;

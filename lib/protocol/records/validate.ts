@@ -194,8 +194,9 @@ function recordRules(rules: BatchRules, nowMs: number): RecordRules {
 }
 
 /**
- * Returns whether the timestamp of each record must be checked. This is the case if the topic rejects old timestamps, because the batch
- * header holds only the newest one. It is also the case if that newest timestamp is too far in the future.
+ * Returns whether the batch header is not enough to validate timestamps, so that each record must be read. There are two cases:
+ * - The topic rejects old timestamps. The header has only the newest timestamp.
+ * - The newest timestamp is too far in the future. The error must list the invalid records.
  */
 function wantsTimestampsRead({ maxTimestamp }: BatchHeader, rules: BatchRules, nowMs: number): boolean {
   return rules.timestampType === "CreateTime" &&

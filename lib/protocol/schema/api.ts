@@ -4,8 +4,8 @@
 import type { Message } from "./message.ts";
 
 /**
- * A Kafka API with the types of its messages. The broker's handler receives a `Request` and returns a `Response`. A client sends a
- * `RequestDraft`, in which fields with a default are optional, and receives a `ResponseRead`, in which every field is set.
+ * A Kafka API and the types of its messages. The broker receives a `Request` and returns a `Response`. A client sends a `RequestDraft` and
+ * receives a `ResponseRead`. The types differ because a sender may omit fields that have a default.
  */
 export interface Api<Request, Response, RequestDraft = never, ResponseRead = unknown> {
   /** Kafka's name of the API, for example `OffsetForLeaderEpoch`. */

@@ -3,10 +3,10 @@ import type { Reader } from "../wire/mod.ts";
 import { bytesMin, elementMemory, type Layout, presentSlots, type Shape, taggedSlots } from "./layout.ts";
 import { countMethod, evaluate, identifier, literal, primitiveMethod } from "./source.ts";
 
-/** Array length from which `new Array(length)` creates a slower, sparse array in JavaScriptCore. */
+/** In JavaScriptCore, `new Array(length)` creates a slow, sparse array if `length` is at least this large. */
 const SPARSE_FROM = 50_000;
 
-/** Returns the decoder of a message. Generates one function per struct, in which `r` is the reader and `$name` the value of a field. */
+/** Generates and compiles the decoder of a message. In the generated code, `r` is the reader and `$name` holds the field `name`. */
 export function compileDecoder(layout: Layout): (reader: Reader) => unknown {
   const functions: string[] = [];
   return evaluate(functions, readStruct(layout, functions));
@@ -44,8 +44,8 @@ function readTags(layout: Layout, functions: string[]): string[] {
 
 /**
  * Returns source code that decodes a value and assigns it to the variable `target`.
- * @param isPresent expression that reads the marker byte before a nullable struct and is true if the struct is not null.
- * The default treats -1 as null. Tagged fields need a different expression, because they encode null as 0.
+ * @param isPresent source code that reads the null marker of a nullable struct, and yields false for null. Tagged fields override the
+ * default, because their null marker is 0 instead of -1.
  */
 function readValue(
   shape: Shape,

@@ -104,10 +104,7 @@ function structIsFallback(layout: Layout, functions: string[]): string {
   return name;
 }
 
-/**
- * Throws if a tagged field contains record batches. The writer does not copy batches, but remembers their positions in the message.
- * Inserting the field's size in front of its value afterwards would make these positions wrong.
- */
+/** Throws if a tagged field contains record batches. `Writer` cannot encode such a field: see `Writer.beginSized`. */
 function refuseForeign(slot: Slot): void {
   const foreign = (shape: Shape): boolean =>
     shape.kind === "records" || (shape.kind === "array" && foreign(shape.of)) ||

@@ -43,8 +43,8 @@ export function layoutOf(message: Versioned, version: number): Layout {
 }
 
 /**
- * Returns the minimum encoded size of a value in bytes, at least 1. The decoder uses it to reject array lengths that cannot fit into the
- * message.
+ * Returns the minimum encoded size of a value in bytes, which is at least 1. The decoder uses this size to reject an array that claims more
+ * elements than the message can hold.
  */
 export function bytesMin(shape: Shape, flexible: boolean): number {
   if (shape.kind === "struct") return shape.nullable ? 1 : structBytesMin(shape.layout);
@@ -120,10 +120,7 @@ const ARRAY_BYTES = 48;
 const TEXT_BYTES = 16;
 const VIEW_BYTES = 96;
 
-/**
- * Returns the approximate memory of a value in bytes, without the reference to it. 0 for numbers, which need no memory beyond the
- * reference.
- */
+/** Estimates the heap size of a decoded value in bytes, excluding the pointer to it. Returns 0 for numbers, which are stored inline. */
 function memoryOf(shape: Shape): number {
   switch (shape.kind) {
     case "struct":

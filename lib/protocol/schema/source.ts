@@ -1,6 +1,6 @@
 /**
- * Helpers that generate the source code of encoders and decoders. The generated functions decode twice as fast as composed closures, and
- * encode three times as fast. Their source contains only names and values from our declarations, never data from the network.
+ * Helpers that generate the source code of encoders and decoders. Generated code is two to three times as fast as an implementation with
+ * closures. It is safe to evaluate, because it is built only from our message declarations, never from network data.
  */
 import type { Shape } from "./layout.ts";
 import type { PrimitiveKind } from "./types.ts";

@@ -26,13 +26,13 @@ export interface Type<Read, Written = Read> {
   readonly kind: PrimitiveKind | "array" | "struct";
   /** First version in which the value can be null. Absent if it never can. */
   readonly nullableSince?: number;
-  /** Maximum characters of a string. The encoder shortens longer strings by removing their middle. */
+  /** Maximum length of a string in characters. The encoder shortens a longer string by cutting out the middle. */
   readonly charsMax?: number;
   /** Element type of an array. */
   readonly of?: AnyType;
   /** Fields of a struct, in wire order. */
   readonly fields?: Fields;
-  /** Never set. `read` and `written` only carry the TypeScript types `Read` and `Written`. */
+  /** `read` and `written` exist only for TypeScript's type inference. They are never set at runtime. */
   readonly read?: Read;
   readonly written?: (value: Written) => void;
 }

@@ -1,4 +1,4 @@
-/** Errors of encoding and decoding. The broker selects the Kafka error that the client receives. */
+/** Errors that encoders and decoders throw. They carry no Kafka error code: the broker chooses the code for the response. */
 
 /** Thrown if received bytes violate the protocol. */
 export class DecodeError extends Error {

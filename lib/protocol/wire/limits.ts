@@ -1,14 +1,14 @@
 /** Limits that decoders check before they allocate memory. Sources: Kafka 4.4, and entry N4 (malformed input) in docs/hazards.md. */
 
 export const ARRAY_ELEMENTS_MAX = 1_000_000;
-/** Maximum number of elements in all arrays of a message. Nested arrays could otherwise take many times the memory of the message. */
+/** Maximum total number of array elements in one message. Prevents nested arrays from using excessive memory when decoded. */
 export const MESSAGE_ELEMENTS_MAX = 4_000_000;
 /**
- * Maximum ratio between the memory of a message's decoded arrays and the message's encoded size. Real Kafka messages have a ratio of at
- * most 12. Without this limit, a malicious message could reach 53.
+ * Bytes of memory that a message's decoded arrays may use for each encoded byte. Real Kafka messages need at most 12. Without this limit, a
+ * malicious message could use 53.
  */
 export const MEMORY_PER_BYTE_MAX = 16;
-/** Fixed memory allowance for the decoded arrays of each message, in bytes. Added to the limit from `MEMORY_PER_BYTE_MAX`. */
+/** Bytes of memory that the decoded arrays of any message may use, in addition to `MEMORY_PER_BYTE_MAX` for each encoded byte. */
 export const MEMORY_BYTES_FREE = 64 * 1024;
 /** Maximum number of tagged fields in a struct. */
 export const TAGGED_FIELDS_MAX = 10_000;

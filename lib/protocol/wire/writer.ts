@@ -11,7 +11,7 @@ const TWO_32 = 4_294_967_296;
 const NULL = -1;
 /** Size of the buffer that consecutive messages share. Most responses are small, and allocating a buffer for each would be slow. */
 const SLAB_BYTES = 64 * 1024;
-/** Maximum size of a buffer that is reused for the next message. */
+/** If the write buffer has grown beyond this size, it is replaced after the current message instead of being reused. */
 const SLAB_KEPT_BYTES_MAX = 1024 * 1024;
 /** Record data up to this size is copied into the buffer, because that is faster than sending it as a separate chunk. */
 const COPIED_RECORDS_BYTES_MAX = 512;
@@ -21,8 +21,9 @@ const UTF8_BYTES_PER_UNIT_MAX = 3;
 export type Chunks = Uint8Array | readonly Uint8Array[];
 
 /**
- * Reusable message encoder: write the fields, then call `finish` to get the message and start the next one. Large record data is referenced
- * instead of copied. A `mark` is a byte position in the current message, not counting such referenced data.
+ * Encodes one message at a time. Write the fields, then call `finish` to get the message and start the next one.
+ *
+ * Large record data is not copied into the writer's buffer. Positions in a message (`mark`) count only the bytes in that buffer.
  */
 export class Writer {
   /** Name of the message that is being encoded, for the text of an `EncodeError`. Set by the message encoders. */
@@ -240,7 +241,7 @@ export class Writer {
     this.#at += value.length;
   }
 
-  /** Adds bytes to the message without a length. Copies only short chunks. */
+  /** Appends bytes without a length prefix. Short chunks are copied, and long ones are kept by reference. */
   chunks(value: Chunks): void {
     if (value instanceof Uint8Array) this.#chunk(value);
     else for (const chunk of value) this.#chunk(chunk);
@@ -272,7 +273,9 @@ export class Writer {
 
   /**
    * Starts the value of a tagged field. After writing the value, pass the returned position to `endSized`, which inserts the size prefix.
-   * The value must not contain record batches: inserting the prefix can move bytes, which would invalidate the batches' saved positions.
+   *
+   * The value must not contain record batches. The writer stores large batches separately, together with their positions in the message.
+   * `endSized` may shift the value to make room for the prefix, and does not update those positions.
    */
   beginSized(): number {
     const mark = this.#at - this.#start;

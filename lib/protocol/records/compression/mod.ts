@@ -68,7 +68,7 @@ export function decompress(codec: CompressionType, bytes: Uint8Array, maxOutputB
   }
 }
 
-/** Decompresses like `decompress`, but gzip and zstd run on the thread pool. Run it as a job of `Io.cpu`. */
+/** Asynchronous version of `decompress`, which runs gzip and zstd on the thread pool. Call it through `io.cpu.run`. */
 export function decompressAsync(codec: CompressionType, bytes: Uint8Array, maxOutputBytes: number): Promise<Uint8Array> {
   if (codec !== "gzip" && codec !== "zstd") return Promise.resolve().then(() => decompress(codec, bytes, maxOutputBytes));
   return new Promise((resolve, reject) => {

@@ -1,7 +1,7 @@
 /**
- * Compresses and decompresses both forms of Snappy that Kafka clients use. librdkafka sends a single plain block. Java and kafkajs use the
- * framing of xerial's snappy-java: a 16-byte header, then blocks, each preceded by its length. snappyjs processes the blocks after their
- * sizes are checked.
+ * Compresses and decompresses Snappy data with the snappyjs package. Kafka clients use two formats:
+ * - librdkafka sends a single plain block.
+ * - Java and kafkajs use the framing of xerial's snappy-java: a 16-byte header, followed by length-prefixed blocks.
  */
 import { compress, uncompress } from "snappyjs";
 import { readInt32, writeInt32 } from "../batch.ts";

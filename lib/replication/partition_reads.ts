@@ -34,8 +34,8 @@ export async function readRecords(
 }
 
 /**
- * Returns the result of `read`. If the read finds damaged records and another replica is in sync, takes the log offline, so that the other
- * replica becomes leader.
+ * Awaits `read` and returns its result. If the leader's log turns out to be corrupt and another replica is in sync, takes the log offline
+ * to force a leader change.
  * @param takenOffline called after the log was taken offline.
  * @throws {Closed} if the log was taken offline. The client then looks for the new leader.
  */

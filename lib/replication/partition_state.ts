@@ -1,7 +1,9 @@
 /**
- * The replication rules of one partition, as a step function: takes one input and returns what has changed. Decides whether this node
- * leads, which records are committed, and which requests are refused. Has no side effects: `LocalPartition` runs the log, the timers and
- * the requests. Sources: KIP-320 (leader epochs), KIP-966 (`min.insync.replicas`).
+ * The replication state machine of one partition. Decides whether the local node is the leader, which records are committed, and which
+ * requests to reject.
+ *
+ * It does no I/O: `LocalPartition` feeds it events and acts on the results.
+ * See KIP-320 (leader epochs) and KIP-966 (`min.insync.replicas`).
  */
 import type { KafkaErrorName } from "../protocol/errors.ts";
 import type { NodeId } from "../protocol/ids.ts";
@@ -21,13 +23,14 @@ export type PartitionInput =
    */
   | { readonly kind: "followerLost"; readonly follower: NodeId }
   /**
-   * This leader has proposed `isr` to the controller (KIP-497). The controller may accept the proposal even if no response arrives.
-   * The high watermark therefore waits for both the old and the proposed ISR until the partition's metadata changes.
+   * The leader has proposed a new ISR to the controller (KIP-497).
+   * Until the partition's metadata changes, the high watermark waits for the replicas of both the old and the new ISR. This holds even if
+   * no response arrives, because the controller may have accepted the proposal.
    */
   | { readonly kind: "inSyncRequested"; readonly isr: readonly NodeId[] }
   /** The controller has refused all ISR changes that this leader has proposed since the last metadata update. */
   | { readonly kind: "inSyncRefused" }
-  /** The leader has sent its high watermark to this follower. Both logs are equal up to `end`. */
+  /** This follower has received the leader's high watermark. Its log matches the leader's log up to offset `end`. */
   | { readonly kind: "leaderCommitted"; readonly highWatermark: number; readonly end: number }
   /**
    * Another node has reported a newer leader epoch. This node must not lead until its own metadata has that epoch.
@@ -39,7 +42,7 @@ export type PartitionInput =
   /** The partition was deleted or moved to another node, or this node is stopping. */
   | { readonly kind: "closed" };
 
-/** Result of a step: the changes that `LocalPartition` must react to, in the order of the fields. */
+/** The changes that an input caused. `LocalPartition` must handle them in the order listed here. */
 export interface PartitionChange {
   /** True if this node was the leader until this step. Pending requests must fail. */
   readonly hasLostLeadership: boolean;
@@ -62,9 +65,10 @@ export class PartitionState {
   /** The in-sync replicas without this node. */
   #inSyncFollowers: readonly NodeId[] = [];
   /**
-   * True if the partition has eligible leader replicas (KIP-966): replicas outside the ISR that may still become leader.
-   * While true, the high watermark must not advance, because those replicas would lack the newly committed records.
-   * Comparing the ISR size with `min.insync.replicas` is not enough: the controller may use a different value for that setting.
+   * True if the partition has eligible leader replicas (KIP-966), which are outside the ISR but may still become leader.
+   * These replicas may lack new records, so the high watermark must not advance while any exist.
+   *
+   * Comparing the ISR size with `min.insync.replicas` cannot replace this flag: the controller may use another value for that setting.
    */
   #hasEligibleReplicas = false;
   #replicaCount = 0;
@@ -83,8 +87,8 @@ export class PartitionState {
 
   /**
    * @param committedEnd initial high watermark.
-   * @param firstLedEpoch first leader epoch in which this node may lead. A restarted leader must wait for a new epoch, because it may have
-   * lost records. In the old epoch, it could reuse their offsets for different records, and the followers would not notice.
+   * @param firstLedEpoch lowest leader epoch in which the local node may lead. A leader may lose records in a restart. If it continued in
+   * the same epoch, it could write different records at the same offsets without its followers noticing.
    */
   constructor(nodeId: NodeId, committedEnd: number, minInsyncReplicas: number, firstLedEpoch = 0) {
     this.#nodeId = nodeId;
@@ -145,7 +149,7 @@ export class PartitionState {
     }
   }
 
-  /** Followers that are in sync, or that this leader has asked the controller to add. Each of them may become leader. */
+  /** Followers that the high watermark waits for: those in the ISR, and those that the leader has proposed to add to it. */
   get countedFollowers(): readonly NodeId[] {
     return this.#counted;
   }
@@ -162,10 +166,7 @@ export class PartitionState {
     return { error: "NOT_ENOUGH_REPLICAS", why: `${this.#inSyncCount} replicas are in sync, fewer than "min.insync.replicas"` };
   }
 
-  /**
-   * Returns an error if the client's leader epoch differs from this node's, or if this node is not the leader. Otherwise returns null.
-   * Pass -1 to skip the epoch check.
-   */
+  /** Returns null if the local node is the leader in `currentLeaderEpoch`, and otherwise an error. Pass -1 to accept any epoch. */
   checkEpoch(currentLeaderEpoch: number): KafkaErrorName | null {
     if (currentLeaderEpoch >= 0) {
       if (currentLeaderEpoch < this.#leaderEpoch) return "FENCED_LEADER_EPOCH";

@@ -30,14 +30,14 @@ export class ReadableBytes {
   }
 }
 
-/** Number of processed elements at which they are removed from `#appends` all at once. Removing them one by one would be slow. */
+/** Number of processed elements that may pile up in `#appends` before they are removed. Removing them one by one would be slow. */
 const COMPACT_AT = 1024;
-/** Maximum length of the array that tracks appends until they become readable. When the array is full, adjacent appends are merged. */
+/** Maximum length of the `#appends` array. At this length, adjacent entries are merged to save memory. */
 const ITEMS_MAX = 8192;
 
-/** Keeps a running total of the bytes appended below an advancing offset, such as the high watermark. */
+/** Counts the appended bytes that lie below a moving offset, such as the high watermark. */
 class BytesBelow {
-  /** Appends that wait to be counted, in offset order. Each takes two elements: its end offset and its size in bytes. */
+  /** Appends not yet counted in `total`, in offset order. Stored as flat pairs: end offset, size in bytes. */
   #appends: number[] = [];
   /** Elements before this index are already counted in `total`. */
   #head = 0;
@@ -69,8 +69,8 @@ class BytesBelow {
   }
 
   /**
-   * Halves the array by merging adjacent appends in pairs. A merged pair keeps the lower end offset, so some bytes count as readable too
-   * early. Counting them too late would be worse: a delayed fetch would keep waiting although records are available.
+   * Halves `#appends` by merging neighboring entries.
+   * A merged entry keeps the lower end offset. A delayed fetch may therefore wake up early, but never misses readable records.
    */
   #addPairs(): void {
     const appends = this.#appends;

@@ -113,8 +113,8 @@ export class ReplicaSet implements Partitions {
   }
 
   /**
-   * Opens, updates and removes partitions of a topic, so that this node hosts exactly those that the metadata assigns to it.
-   * @param isRestart true at startup. A restarted node needs a new leader epoch before it may lead a partition again.
+   * Opens, updates and removes the local partitions of a topic to match the replica assignment in the metadata.
+   * @param isRestart true at startup. The node then does not lead these partitions until they have a new leader epoch.
    */
   #sync(topic: TopicImage, isRestart = false): void {
     const { nodeId, settingsOf } = this.#dependencies;

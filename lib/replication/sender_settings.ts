@@ -9,8 +9,8 @@ export interface SenderSettings {
   /** Maximum number of partitions in one request. Also the maximum number of partitions that one event-loop turn checks for new records. */
   readonly requestPartitions: number;
   /**
-   * Maximum number of partitions that catch up from the segment files at the same time. Each needs up to `requestBytes` of memory until the
-   * follower has written the records. The limit also keeps catch-up traffic from delaying new records.
+   * Maximum number of partitions whose records are read from disk at the same time for a lagging follower.
+   * Limits memory use (up to `requestBytes` per partition) and keeps catch-up traffic from delaying new records.
    */
   readonly olderReads: number;
   /** Delay before the records of a partition are sent again to a follower that was busy. */

@@ -1,7 +1,8 @@
 /**
- * Prevents hanging transactions in one partition (KIP-890). Before the leader appends the first batch of a transaction, it asks the
- * coordinator to add the partition to the transaction. This step is called a join. If the transaction ends during the join, the leader
- * rejects the batch. Appending it would open a transaction that no coordinator ever ends.
+ * Prevents hanging transactions in one partition (KIP-890).
+ *
+ * Before appending the first batch of a transaction, the leader asks the coordinator to add the partition to the transaction (a "join"). If
+ * the transaction ends in the meantime, the batch must be rejected. Otherwise it would open a transaction that never ends.
  */
 import type { KafkaErrorName } from "../protocol/errors.ts";
 import { type BatchHeader, isTransactional, readBatchHeader, type TransactionMarker } from "../protocol/records/mod.ts";
@@ -21,15 +22,15 @@ interface Join extends TransactionJoin {
 
 type Batch = Pick<BatchHeader, "producerId" | "producerEpoch" | "baseSequence">;
 
-/** Maximum number of producers in `#postponed`, which tracks rejected batches that must be retried. The oldest is evicted first. */
+/** Maximum number of producers for which a rejected batch is remembered (`#postponed`). The oldest entry is evicted first. */
 const POSTPONED_MAX = 1_000;
 
 export class TransactionJoins {
   readonly #joins = new Map<number, Set<Join>>();
-  /** By producer id: the batch that was rejected because the partition was not in the transaction yet. The producer must retry it first. */
+  /** The rejected batch that each producer must retry before its later batches are accepted, by producer id. See `postpone`. */
   readonly #postponed = new Map<number, Batch>();
 
-  /** Call this before you ask the coordinator to add the partition to the transaction, and call `end` after the append. */
+  /** Starts a join. Call this before asking the coordinator to add the partition to the transaction. Call `end` after the append. */
   begin(producerId: number, producerEpoch: number): TransactionJoin {
     const join: Join = { producerId, producerEpoch, isValid: true };
     const others = this.#joins.get(producerId);
@@ -44,8 +45,8 @@ export class TransactionJoins {
   }
 
   /**
-   * Remembers a batch that was rejected because the coordinator could not add the partition to the transaction yet. To preserve the order,
-   * the producer's later batches are rejected too, until it retries this one.
+   * Remembers a batch that was rejected because its partition could not be added to the transaction yet.
+   * Until the producer retries this batch, its later batches are rejected too, which keeps them in order.
    */
   postpone({ producerId, producerEpoch, baseSequence }: Batch): void {
     const first = this.#postponed.get(producerId);
@@ -74,9 +75,9 @@ export class TransactionJoins {
   }
 
   /**
-   * Call this when a transaction marker is appended. Revokes the producer's pending permissions to write a first batch (`TransactionJoin`),
-   * so that late batches of the ended transaction are rejected.
-   * If the marker bumps the producer epoch, permissions for the new epoch stay valid: they belong to the next transaction.
+   * Call this when a commit or abort marker is appended. Invalidates the producer's pending `TransactionJoin`s, so that a late batch cannot
+   * reopen the transaction.
+   * If the marker bumps the producer epoch, joins with the new epoch stay valid, because they belong to the next transaction.
    */
   ended({ producerId, producerEpoch, isNewEpoch }: Pick<TransactionMarker, "producerId" | "producerEpoch" | "isNewEpoch">): void {
     this.#postponed.delete(producerId);

@@ -24,7 +24,9 @@ export interface AppendOptions {
   readonly produceVersion?: number;
   /** Whether the producer gets a new epoch for each transaction (KIP-890). */
   readonly isNewEpoch?: boolean;
-  /** Proof that the coordinator has added this partition to the transaction. Required for the transaction's first batch here. */
+  /**
+   * Proof that the coordinator has added this partition to the transaction. Required for the transaction's first batch in the partition.
+   */
   readonly join?: TransactionJoin | null;
 }
 
@@ -93,8 +95,8 @@ export interface Partition {
   readonly sizeBytes: number;
 
   /**
-   * Validates a batch (checksum, size, timestamps, keys on compacted topics, producer sequence), adjusts its header and appends it. Runs
-   * synchronously, so that batches are in the order of the calls.
+   * Validates a batch, adjusts its header and appends it. Runs synchronously, so batches are appended in call order.
+   * Validation covers the checksum, size, timestamps and producer sequence, and that records of compacted topics have keys.
    * @param lease reference to the pooled buffer that holds `records`. The log retains it as long as it needs the bytes.
    */
   append(records: Uint8Array, lease: Lease, options: AppendOptions): AppendResult;
@@ -102,8 +104,8 @@ export interface Partition {
   isInTransaction(producerId: number, producerEpoch: number): boolean;
   readonly joins: TransactionJoins;
   /**
-   * Appends the marker that ends a transaction in this partition. For a duplicate marker, appends nothing and returns the log's last
-   * offset, so that the caller can still wait for the acknowledgement.
+   * Appends a commit or abort marker to this partition.
+   * A duplicate marker is not appended. The result then holds the log's last offset, which the caller can wait on as usual.
    */
   endTransaction(marker: TransactionMarker): AppendResult;
   /** Returns whether the record is synced to this node's disk (for `acks` 1) or below the high watermark (for `acks` -1). */
@@ -121,8 +123,8 @@ export interface Partition {
    */
   availableBytes(offset: number, reader: Reader): number;
   /**
-   * Returns how many bytes have become readable since this partition was opened. A delayed fetch compares two values to see how many bytes
-   * have arrived, without reading the log.
+   * Returns the total number of bytes that have become readable since this partition was opened.
+   * A delayed fetch watches this counter to see how much data has arrived, without reading the log.
    */
   readableBytes(reader: Reader): number;
   /** Calls `changed` when the high watermark, last stable offset or log start changes, and when the partition closes. */
@@ -137,7 +139,7 @@ export interface Partition {
   findTimestamp(timestamp: Int64, deadline: Deadline): Promise<TimestampOffset | null>;
   maxTimestamp(deadline: Deadline): Promise<TimestampOffset | null>;
   /**
-   * Deletes records below `offset` and returns the new log start. -1 means the high watermark.
+   * Deletes the records below `offset` and returns the new log start offset. Pass -1 to delete up to the high watermark.
    * @throws {OffsetOutOfRange} if `offset` is above the high watermark.
    */
   deleteRecords(offset: number, deadline: Deadline): Promise<number>;

@@ -1,7 +1,6 @@
 /**
- * The history of a run: every operation of the simulated clients with its outcome, in the order of completion. After the run, the checks in
- * `oracles/` use only this history. The tests with real processes (`tests/crash`) write the same format, one JSON object per line, so the
- * same checks work for both.
+ * The history of a run: every client operation with its outcome, in the order of completion. It is the only input of the checks in
+ * `oracles/`. The crash tests (`tests/crash`) record the same format as JSON lines, so they can use these checks too.
  */
 
 /**
@@ -16,20 +15,15 @@ export type RequestOutcome = "ok" | "failed" | "unknown";
 interface Operation {
   /** Name of the client process. A restarted client gets a new name. */
   readonly client: string;
-  /**
-   * Time at which the client sent the request. For a `Read` event, this may be the time at which the consumer started, because a consumer
-   * does not report when it fetched a record.
-   */
+  /** Time at which the client sent the request. Consumers do not report fetch times, so a `Read` may use the consumer's start time. */
   readonly invokedAt: number;
   /** Time at which the client got the response, or gave up. */
   readonly completedAt: number;
-  /**
-   * Set if the client used the HTTP API. The result may then be stale, because a node answers even for partitions that it does not lead.
-   */
+  /** Set if the client used the HTTP API. Such reads may be stale, because any node answers them, not only the partition's leader. */
   readonly isFromHttp?: true;
   /**
-   * Position of the request in the order of sending, for clients that send requests without waiting for responses. Such clients use a
-   * different `client` name for each connection.
+   * Sequence number of the request on its connection. Set only by clients that pipeline requests.
+   * These clients record each connection under a separate `client` name.
    */
   readonly position?: number;
 }
@@ -89,7 +83,7 @@ export interface Assigned extends Operation {
   readonly member: string;
   /** Group generation, or -1 under the consumer protocol (KIP-848). */
   readonly generation: number;
-  /** The member's full assignment. Under the consumer protocol, only the newly added partitions. */
+  /** The partitions assigned to the member. Under the KIP-848 consumer protocol, lists only the newly added ones. */
   readonly partitions: readonly string[];
 }
 
@@ -159,10 +153,7 @@ export interface Listed extends Operation {
 /** A client read a whole partition at the end of the run, after all faults had ended. */
 export interface FinalRead extends PartitionId {
   readonly kind: "finalRead";
-  /**
-   * Name of this complete read. Each partition is read several times, with a restart of the broker in between. All reads must return the
-   * same records.
-   */
+  /** Name that identifies this read in error messages. Each partition is read more than once, before and after a broker restart. */
   readonly reader: string;
   readonly logStart: number;
   readonly end: number;

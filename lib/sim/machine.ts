@@ -132,8 +132,8 @@ export class Machine {
   }
 
   /**
-   * Continues the process, like SIGCONT, and delivers the events that were due during the pause. Sometimes all timers fire before the other
-   * events, as in real event loops.
+   * Resumes the process, like SIGCONT, and delivers the events that became due while it was paused.
+   * Half of the time, timers are delivered first, as a real event loop may do.
    */
   resume(): void {
     const held = this.#process?.resume() ?? [];
@@ -206,8 +206,8 @@ class MachineTimer implements Timer {
   readonly #dueAt: number;
   #event: ScheduledEvent;
   /**
-   * True after `cancel()`. Cancelling `#event` is not always enough: if the timer expires while its process is paused, it is queued again
-   * as a different event.
+   * True after `cancel()`. This flag is needed because a timer that expires while its process is paused is queued again as a new event,
+   * which cancelling `#event` would miss.
    */
   #isCancelled = false;
 

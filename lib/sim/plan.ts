@@ -48,7 +48,7 @@ export type ProcessFault =
   /** The monotonic clock and the wall clock run at `rate` times their normal speed. */
   | NodeFault & Lasting & { readonly kind: "drift"; readonly rate: number };
 
-/** The same as the faults `pause` and `drift`, but for the machine of a client. `machine` is the name of this machine. */
+/** A fault that pauses a client or changes the speed of its clock. `machine` is the name of the client's machine. */
 export type ClientFault =
   | Timed & Lasting & { readonly kind: "clientPause"; readonly machine: string }
   | Timed & Lasting & { readonly kind: "clientDrift"; readonly machine: string; readonly rate: number };
@@ -89,8 +89,8 @@ export type NetFault =
   | Timed & Lasting & { readonly kind: "throttle"; readonly from: string; readonly to: string; readonly bytesPerMs: number };
 
 /**
- * Cuts the next elected Raft leader off from all other nodes after it has sent `messages` messages. At the same moment, reconnects any node
- * that the previous `leaderCut` fault cut off.
+ * Isolates the next elected Raft leader after it has sent `messages` messages.
+ * If an earlier fault of this kind still isolates a node, that node is reconnected at the same moment.
  */
 export type LeaderFault = Timed & Lasting & { readonly kind: "leaderCut"; readonly messages: number };
 
@@ -105,10 +105,7 @@ export interface RunResult {
   readonly virtualMs: number;
   /** Number of times the run reached each coverage point. A coverage point is a call of `io.coveragePoint(name)` in the broker's code. */
   readonly coverage: ReadonlyMap<string, number>;
-  /**
-   * Number of completed operations by kind, for example `acknowledged`, `read` and `committed`. Low numbers show that the faults left no
-   * time for work.
-   */
+  /** Number of completed operations by kind, such as `acknowledged` or `read`. Shows whether clients made progress despite the faults. */
   readonly counts: Readonly<Record<string, number>>;
   /** The last events as text, if the run was traced. */
   readonly lines: readonly string[];

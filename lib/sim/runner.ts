@@ -107,7 +107,7 @@ export interface SeedsOptions {
   readonly count: number;
   /** Real time in milliseconds after which no further seed starts. Default: no limit. */
   readonly forMs?: number;
-  /** The real clock, for `forMs`. */
+  /** The real (not simulated) clock, used to enforce the time limit `forMs`. */
   readonly clock: Clock;
   readonly stopAtFirst?: boolean;
   /** How often a seed runs twice, to check determinism: 10 means every tenth seed, 0 means never. */

@@ -77,7 +77,7 @@ export function parseScript(text: string): Script {
 
 const TIER_NAMES: readonly TierName[] = ["raft", "peers", "metadata", "storage", "broker", "cluster", "failover"];
 
-/** The field names of a fault kind, except `at` and `kind`. Lets the compiler check the names listed in `FAULTS`. */
+/** The field names of the fault type with the given `Kind`, except `at` and `kind`. Used to type-check the `FAULTS` table. */
 type FieldsOf<F, Kind> = F extends { readonly kind: infer Own } ? Kind extends Own ? Exclude<keyof F, "at" | "kind"> : never : never;
 const FAULTS: { readonly [Kind in Fault["kind"]]: readonly FieldsOf<Fault, Kind>[] } = {
   kill: ["node", "forMs"],

@@ -88,8 +88,8 @@ const CLASSES: Readonly<Record<string, readonly [countMax: number, make: Make]>>
 };
 
 /**
- * Multipliers for the chance that a kind of fault occurs in a run (default 1). Bit rot is made rarer, because it may end the run early.
- * Stalled syncs are made more frequent, because they delay clients and so lead to many unusual situations.
+ * Multipliers for the chance that a kind of fault occurs in a run (default 1).
+ * Bit rot is rarer because it can end a run early. Sync stalls are more frequent because they lead to many unusual timings.
  */
 const CHANCE_FACTORS: Readonly<Record<string, number>> = { bitRot: 0.2, syncStalls: 2.5 };
 
@@ -108,8 +108,8 @@ export function drawFaults(draws: Draws, { horizonMs, clients }: Situation): rea
 }
 
 /**
- * Removes all power losses if the faults include `syncLies` (syncs that succeed but make nothing durable). Together the two can destroy any
- * data, so the checks could not decide whether a missing record is a bug.
+ * Removes all power losses if the faults include `syncLies`, which makes the disk ignore syncs.
+ * A power loss could then destroy any record, so the checks could not tell data loss from a bug.
  */
 function withoutUndecidable(faults: readonly Fault[]): Fault[] {
   const lies = faults.some(({ kind }) => kind === "syncLies");

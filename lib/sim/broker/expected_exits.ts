@@ -32,8 +32,8 @@ const EXPLAINS: Readonly<Partial<Record<Kind, RegExp>>> = {
   pause: DELAYED,
 };
 /**
- * Pairs of a fault kind and a pattern for the error messages that the fault can cause.
- * An error is attributed to the first active fault that matches, so specific patterns must come before general ones.
+ * The entries of `EXPLAINS`: each fault kind with a pattern for the error messages it can cause.
+ * The first match wins, so list specific patterns before general ones.
  */
 const EXPLAINED = Object.entries(EXPLAINS) as readonly (readonly [Kind, RegExp])[];
 /** Faults that make exactly one disk call fail, and so can cause at most one broker exit. */
@@ -41,12 +41,12 @@ const SINGLE_CALL: ReadonlySet<Kind> = new Set<Kind>(["readFails", "writeFails",
 
 export class ExpectedExits {
   readonly #until = new Map<Kind, number>();
-  /** For each fault kind in `SINGLE_CALL`: the number of injected faults that have not been matched to a broker exit yet. */
+  /** Number of injected faults that can still explain a broker exit, by kind. Tracks only faults that fail a single disk call. */
   readonly #unused = new Map<Kind, number>();
 
   /**
    * Registers an injected fault.
-   * @param forMs duration in milliseconds. Pass Infinity if the fault stays armed until a disk call triggers it.
+   * @param forMs duration of the fault in milliseconds. Pass Infinity for a fault that waits for the next matching disk call.
    */
   add(kind: Kind, now: number, forMs: number): void {
     this.#until.set(kind, Math.max(this.#until.get(kind) ?? 0, now + forMs + PATIENCE_MS));

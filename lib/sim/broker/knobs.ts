@@ -79,10 +79,7 @@ export const ALWAYS: Knobs = {
   "log.min.free.bytes": 64 * KIB,
 };
 
-/**
- * Share of runs in which the clocks of clients run fast or slow, so that sometimes the client and sometimes the broker gives up on a
- * request first.
- */
+/** Share of runs in which client clocks run fast or slow. This varies whether a request times out first on the client or the broker. */
 const CLOCK_CHANCE = 0.4;
 /** Share of runs in which crashes wait for a critical moment, such as a disk write (`TargetedFaults`). */
 const TARGETED_CHANCE = 0.7;
@@ -101,8 +98,8 @@ export function drawKnobs(draws: Draws): Knobs {
 }
 
 /**
- * Number of connections that the clients may need at the same time. The connection rate limit must let this many open within one idle
- * timeout. Otherwise the broker would close the first connections as idle before it has accepted the last ones.
+ * Number of connections that the clients may need at once.
+ * The connection rate limit must admit them all within one idle timeout, or the first would time out before the last is accepted.
  */
 const CONNECTIONS_WANTED = 30;
 

@@ -88,7 +88,7 @@ export class Nodes {
     }
   }
 
-  /** Notifies the leaders of the changed partitions, which triggers any crash that was scheduled to follow an election. */
+  /** Triggers the crashes that are waiting for an election, on each node that leads one of the changed partitions. */
   #changed({ topicsChanged }: MetadataDelta): void {
     const leaders = new Set(topicsChanged.flatMap(({ partitions }) => partitions.map(({ leader }) => leader)));
     for (const [at, { targetedFaults }] of this.#nodes.entries()) if (leaders.has(at + 1)) targetedFaults.partitionsChanged();
@@ -149,7 +149,7 @@ const PROCESS_FAULTS: ReadonlySet<string> = new Set<ProcessFault["kind"]>(["kill
 const isOfProcess = (fault: ProcessFault | DiskFault): fault is ProcessFault => PROCESS_FAULTS.has(fault.kind);
 
 /**
- * Returns whether the `bitRot` fault may corrupt this file. Only topic data qualifies. Corruption at the end of the write-ahead log would
- * look like a torn write, and corruption in other files would just keep the broker from starting.
+ * Returns whether the `bitRot` fault may corrupt this file. Only topic data qualifies.
+ * Other files are excluded because corruption there would either look like a torn WAL write or just keep the broker from starting.
  */
 const canRot = (path: string): boolean => path.includes("/topics/");

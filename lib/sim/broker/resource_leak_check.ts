@@ -8,7 +8,7 @@ import { kafkaLimits, storageSettings } from "../../node_settings.ts";
 import { Violation } from "../world.ts";
 
 const PARTIAL_REQUESTS = "bytes of incomplete requests";
-/** Maximum size of a record batch. An empty commit queue accepts a batch even if the batch exceeds the queue's limit. */
+/** Maximum size of a record batch. The write queue always accepts one batch, so it may hold this much even if its limit is lower. */
 const BATCH_BYTES_MAX = 1024 * 1024;
 /** Upper bound for fetched data in memory: large enough for the broker's fetch memory limit plus one extra batch per client. */
 const FETCHED_BYTES_MAX = 128 * 1024 * 1024;

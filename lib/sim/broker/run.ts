@@ -45,7 +45,7 @@ export class BrokerRun {
   readonly #world: World;
   readonly #network: Network;
   readonly #nodes: Nodes;
-  /** Null for a single broker. */
+  /** Checks that compare the nodes of a cluster. Null if the run has only one broker. */
   readonly #clusterChecks: ClusterChecks | null;
   readonly #workloads: readonly { readonly workload: Workload; readonly context: WorkloadContext }[];
   readonly #history: HistoryEvent[] = [];
@@ -270,8 +270,8 @@ export class BrokerRun {
   }
 
   /**
-   * Returns an object whose `isDone` becomes true when the workload succeeds.
-   * If the workload fails, the run fails too. Only Kafka errors in a run with injected data corruption are tolerated.
+   * Watches a running workload. Returns an object whose `isDone` becomes true when the workload succeeds.
+   * A failed workload fails the run. The exception is a Kafka error in a run that corrupts data on purpose.
    */
   #started(work: Promise<void>): { readonly isDone: boolean } {
     const state = { isDone: false };

@@ -168,7 +168,7 @@ export class SupervisedNode {
     this.#expectedExits.add(fault.kind, this.#world.now, "forMs" in fault ? fault.forMs : Infinity);
   }
 
-  /** Ends all faults and starts the broker if it is down. Errors can surface late, so exits are still tolerated for a grace period. */
+  /** Ends all faults and starts the broker if it is down. For a grace period, a broker exit may still be blamed on these faults. */
   heal(): void {
     this.machine.resume();
     this.machine.clock.drift(1);

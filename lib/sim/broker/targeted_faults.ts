@@ -12,8 +12,8 @@ const DELAY_MS_MAX = 400;
 const AT_ELECTION_CHANCE = 0.4;
 const AFTER_ELECTION_MS_MAX = 50;
 /**
- * Chance that a delayed crash is timed to follow the next acknowledgement to a client, rather than to interrupt the next disk write.
- * Applies only to crashes that were not already timed to follow an election.
+ * Chance that a delayed crash happens right after the next acknowledgement to a client, rather than during the next disk write.
+ * In a cluster, `AT_ELECTION_CHANCE` is applied first.
  */
 const AT_CONFIRMATION_CHANCE = 0.5;
 
@@ -84,8 +84,9 @@ export class TargetedFaults {
   }
 
   /**
-   * Arranges for the crash callback `hit` to run exactly once, by default after `DELAY_MS_MAX`.
-   * @returns a function that reschedules the crash to `delayMs` from now.
+   * Schedules a crash (`hit`) for `DELAY_MS_MAX` from now.
+   * @param onTimeout called just before the crash, unless the crash was rescheduled.
+   * @returns a function that reschedules the crash to `delayMs` after the call.
    */
   #once(kind: string, hit: () => void, onTimeout: () => void): (delayMs: number) => void {
     const timeout = this.#world.after(DELAY_MS_MAX, kind, null, () => {

@@ -1,8 +1,9 @@
 /**
- * Compares the nodes of a cluster with each other.
- * - During the run: all nodes have the same state after each metadata change, each leader epoch of a partition belongs to one broker, and
- *   only a broker with all committed records becomes leader.
- * - At the end: all replicas are in sync and have the same committed records.
+ * Checks that the nodes of a cluster agree with each other:
+ * - All nodes have the same state after each metadata change.
+ * - A partition has only one leader per leader epoch.
+ * - Only a broker with all committed records becomes leader.
+ * - At the end of the run, all replicas are in sync and have the same committed records.
  */
 import type { RunningNode } from "../../node.ts";
 import { batchSize, forEachBatch, lastOffsetOf, type NodeId } from "../../protocol/mod.ts";

@@ -1,6 +1,6 @@
 /**
- * The simulation of failovers (failover tier): a cluster with default timeouts, in which one node fails at a time. The cluster tier checks
- * that a cluster recovers after its faults. This tier checks that clients continue during a fault.
+ * Simulates failovers: in a cluster with default timeouts, one node fails at a time.
+ * Unlike the general cluster simulation, it checks that clients make progress while the node is still down.
  */
 import { ALWAYS } from "../broker/knobs.ts";
 import { nodeName } from "../broker/names.ts";
@@ -13,8 +13,9 @@ const NODES = 3;
 /** Time for the cluster to start, and for the clients to connect. */
 const FIRST_FAULT_AT_MS = 4_000;
 /**
- * Shortest and longest duration of a fault. Every fault lasts longer than clients are allowed to wait, so a run passes only if the cluster
- * fails over. The longest disk stalls also exceed `wal.sync.exit.ms`, which makes the node exit.
+ * Minimum and maximum duration of a fault.
+ * The minimum exceeds the time that clients may wait, so a run passes only if the cluster fails over.
+ * The maximum exceeds `wal.sync.exit.ms`, so a long disk stall makes the node exit.
  */
 const FAULT_MS = [WAIT_MS_MAX + 2_000, 12_000] as const;
 /** Maximum pause between two faults. Long enough for leadership to move back to the preferred replicas. */

@@ -6,8 +6,8 @@ import type { World } from "../world.ts";
 const CHECK_MS_MAX = 500;
 
 /**
- * Injects the faults in order. Each starts at its planned time or later: when the previous fault has ended and `hasRecovered` returns true.
- * Faults with the same planned time start together, for example the cuts of both directions of a link.
+ * Injects the faults in order. A fault is delayed until the previous one has ended and `hasRecovered` returns true.
+ * Faults planned for the same time start together, such as the two faults that cut a link in both directions.
  */
 export function injectOneAtATime(world: World, faults: readonly Fault[], hasRecovered: () => boolean, apply: (fault: Fault) => void): void {
   const draws = world.draws("one fault at a time");

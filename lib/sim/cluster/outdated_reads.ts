@@ -1,8 +1,8 @@
 /**
- * Relaxes the history checks for a cluster, where these reads may be stale:
- * - Metadata reads, because an isolated broker answers from its own state, as in Apache Kafka.
- * - Reads through the HTTP API, because it shows the state of one node.
- * - Reads of records and offsets through Kafka's protocol, but only if clocks drift, which makes leader leases unreliable.
+ * Relaxes the history checks for a cluster, which may return stale results for:
+ * - Metadata reads. An isolated broker answers from its own state, as in Apache Kafka.
+ * - Reads through the HTTP API, which shows only the state of one node.
+ * - Reads of records and offsets in runs with clock drift. A deposed leader may then believe that its lease is still valid.
  */
 import type { History, HistoryEvent } from "../history.ts";
 import { changesOf, partitionName } from "../oracles/facts.ts";
@@ -13,8 +13,8 @@ const METADATA_READS: Kinds = new Set<HistoryEvent["kind"]>(["listed", "describe
 const ALL_READS: Kinds = new Set<HistoryEvent["kind"]>([...METADATA_READS, "read", "endOffsetSeen", "logStartSeen", "committedOffsetSeen"]);
 
 /**
- * Returns a copy of the history in which reads that may be stale are backdated to start at time 0. A backdated read overlaps all earlier
- * writes, so the checks accept any older value as its result.
+ * Returns a copy of the history in which the checks accept stale reads.
+ * It moves the start of each affected read back to time 0, so that the read appears concurrent with all earlier writes.
  * @param healedAt time from which each partition has only one leader. Later reads are not changed.
  * @param hasDrift whether clocks have run at different speeds.
  */
@@ -28,9 +28,10 @@ export function withOutdatedReads(history: History, healedAt: number, hasDrift: 
 }
 
 /**
- * Returns a copy of the history in which each read of a log start offset is extended until the matching DeleteRecords has succeeded.
- * The checks then allow deleted records to reappear before that time. This can happen in Apache Kafka too: the leader exposes the new log
- * start offset before its followers have it, and may then fail.
+ * Returns a copy of the history that lets deleted records reappear until their DeleteRecords request has succeeded.
+ *
+ * A leader exposes a new log start offset before its followers have it, so a failover can undo the deletion, as in Apache Kafka. To allow
+ * this, each read of a log start offset is treated as still in progress until the deletion succeeds.
  * @param healedAt time from which all replicas have the same records.
  */
 export function withUnconfirmedDeletions(history: History, healedAt: number): History {

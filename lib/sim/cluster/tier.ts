@@ -24,8 +24,8 @@ const KINDS = ["log", "sequences", "groups", "retention", "topics"] as const;
  */
 const WITHOUT_LOSSES = { acks1Share: 0, retentionBytes: 0, retentionMs: 0 };
 /**
- * Long disk timeouts for runs with the consumer protocol (KIP-848). With short ones, a slow disk causes repeated coordinator failovers.
- * Each failover resets the session timers, so a crashed member would never expire.
+ * Long disk timeouts that keep the group coordinator from failing over on a slow disk. Used in runs with KIP-848 consumers.
+ * Each failover resets the session timers, so with frequent failovers a crashed member would never expire.
  */
 const STEADY_COORDINATOR = { "wal.sync.stall.ms": 1_000, "wal.sync.exit.ms": 10_000 };
 /**

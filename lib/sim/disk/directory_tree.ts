@@ -1,7 +1,6 @@
 /**
- * The directories of a simulated disk. Each directory has current entries and durable entries. Only the latter survive a power loss.
- * As in ext4, every change goes to a journal, and syncing a directory makes its changes durable. On a power loss, the journal of unsynced
- * changes is cut at a random point: earlier changes survive, later ones are lost.
+ * The directories of a simulated disk. As in ext4, directory changes go to a journal and become durable when the directory is synced.
+ * A power loss keeps a random prefix of the unsynced changes and discards the rest.
  */
 import { type DirectoryEntry, IoFailed } from "../../io/mod.ts";
 import type { Draws } from "../random.ts";
@@ -20,8 +19,8 @@ interface Location {
   readonly name: string;
 }
 /**
- * A change to the directory entry `to`. `node` is the entry's new file or directory, or null if the entry is removed.
- * For a rename, `from` is the old entry.
+ * A change that sets the directory entry `to` to the file or directory `node`. A null `node` removes the entry.
+ * A rename also removes the entry `from`.
  */
 interface Change {
   readonly order: number;

@@ -1,6 +1,6 @@
 /**
- * A simulated disk with a page cache: other programs can read written data at once, but only a sync protects the data against a power loss.
- * The seed of the run determines how long calls take, and which unsynced data a power loss destroys.
+ * A simulated disk with a page cache. Written data is readable at once, but is safe from a power loss only after a sync.
+ * The run's random seed determines how long calls take and which unsynced data is lost.
  */
 import { type Deadlines, type Disk, IoFailed, SyncGate } from "../../io/mod.ts";
 import type { EndKind } from "../machine.ts";

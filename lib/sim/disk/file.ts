@@ -64,7 +64,7 @@ export class SimFile {
   /** The smallest size to which the file was truncated since the last sync. Infinity if it was not truncated. */
   #truncatedTo = Infinity;
   #sizeOrder = 0;
-  /** Sequence number of the latest sync or O_DSYNC write. These numbers keep a slow sync from overwriting newer durable data. */
+  /** Counter that numbers syncs and O_DSYNC writes in order, so that a slow sync cannot overwrite data from a later one. */
   #lastOrder = 0;
 
   get size(): number {
@@ -122,7 +122,7 @@ export class SimFile {
     return sync;
   }
 
-  /** Ends a successful sync: makes its pages durable, except for those with newer durable content. */
+  /** Completes a successful sync by making its pages durable. Skips pages that a later sync or write has already made durable. */
   endSync(sync: PendingSync): void {
     this.failSync(sync);
     const { pages, versions, bytes, size, truncatedTo, order } = sync;
@@ -279,7 +279,7 @@ export class SimFile {
     this.#durableSize = Math.min(this.#durableSize, size);
   }
 
-  /** Makes the array of the durable content as long as the array of the current content. */
+  /** Grows `#durable` to at least the length of `#current`. */
   #growDurable(): void {
     if (this.#durable.length < this.#current.length) this.#durable = grown(this.#durable, this.#current.length);
   }
@@ -299,8 +299,8 @@ export class SimFile {
   }
 
   /**
-   * Returns the content that a sync in progress will write to this page. Null if there is no such sync, or if newer content is durable
-   * already.
+   * Returns the data that a pending sync is writing to this page.
+   * Returns null if no sync is writing the page, or if a newer version of the page is already durable.
    */
   #contentInSync(page: number): Uint8Array | null {
     for (const { pages, bytes, order } of this.#pendingSyncs.toReversed()) {
@@ -331,8 +331,8 @@ export class SimFile {
 }
 
 /**
- * Possible effects of a power loss on the unsynced pages: the disk has written none of them, all of them, the first ones in file order
- * (`prefix`), or a random selection (`torn`). `torn` is listed twice, so it occurs twice as often.
+ * Which unsynced pages reach the disk in a power loss: none, all, the first few in file order (`prefix`), or a random subset (`torn`).
+ * `torn` is listed twice to double its probability.
  */
 const LOSSES = ["nothing", "all", "prefix", "torn", "torn"] as const;
 

@@ -64,8 +64,8 @@ export class Kernel {
   }
 
   /**
-   * Registers a one-shot listener for the next I/O call that waits for the disk. The listener runs when that call starts and receives its
-   * duration, so it can, for example, schedule a crash in mid-write. Pass null to remove the listener.
+   * Calls `listener` once, when the next call that waits for the disk starts. Pass null to remove the listener.
+   * The listener receives the duration of that call, which lets it schedule a crash in the middle of a write.
    */
   onNextDeviceCall(listener: ((delayMs: number) => void) | null): void {
     this.#deviceCallListener = listener;

@@ -62,7 +62,7 @@ export class MarkerIndex {
   }
 }
 
-/** Returns whether the first bytes of `chunk` contain a `~`, which could close a record marker that began in the previous chunk. */
+/** Returns whether `chunk` may start with the rest of a test record's marker. Looks for the marker's closing `~` in the first bytes. */
 function endsEarly(chunk: Uint8Array): boolean {
   for (let at = Math.min(MARKER_BYTES - 1, chunk.length) - 1; at >= 0; at--) if (chunk[at] === TILDE) return true;
   return false;

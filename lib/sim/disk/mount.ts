@@ -169,7 +169,7 @@ export class SimMount implements Disk {
 
   /**
    * Executes a disk call that only needs the page cache.
-   * @param interrupted a replacement for `effect`. If the process dies during the call, it runs with a probability of 50 %.
+   * @param interrupted if the process dies during the call, this function has a 50 % chance of running in place of `effect`.
    */
   callWithoutDevice<T>(
     kind: string,

@@ -9,9 +9,7 @@ import type { World } from "../world.ts";
 export interface AcknowledgedTopic {
   readonly name: string;
   readonly partitions: number;
-  /**
-   * Unique text that is stored in the topic's configuration (under the name `mark`). Every node must still have it at the end of the run.
-   */
+  /** Unique text stored in the topic's `mark` setting. At the end of the run, every node must still have this value. */
   readonly marker: string;
 }
 

@@ -140,8 +140,8 @@ class MetadataMember implements Member {
   }
 
   /**
-   * Checks after a start that the snapshot and the restored metadata match those of the other nodes. Hashing is slow, so the metadata is
-   * not checked again if the node restarts from the same snapshot.
+   * Checks that the snapshot and metadata loaded at startup match those of the other nodes.
+   * Skips the slow metadata check if the previous startup loaded the same snapshot.
    */
   #checkRecovered(controller: NodeController, { recovered: { snapshot } }: RaftStore): void {
     const { oracles } = this.#context;

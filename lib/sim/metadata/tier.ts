@@ -1,7 +1,6 @@
 /**
- * The simulation of the cluster metadata (metadata tier): runs the real controller on three or five nodes, with the same faults as in
- * simulations of Raft. Half of the runs use the real storage on a simulated disk. The others use a simple replacement (`ModelDisk`), which
- * is four times as fast.
+ * Simulates the cluster metadata: runs the real controller on three or five nodes, with the same faults as the Raft simulation.
+ * Half of the runs store the Raft log with the real storage code. The rest use `ModelDisk`, a fake that is four times as fast.
  */
 import type { Plan, Tier } from "../plan.ts";
 import { runRaft } from "../raft/run.ts";

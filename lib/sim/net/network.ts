@@ -111,8 +111,8 @@ export class Network implements SimNet {
   }
 
   /**
-   * Ends all network cuts and bandwidth limits, and reduces packet loss to the default, so that the clients can finish in time.
-   * @param host if given, only the links of this machine are healed, and packet loss stays unchanged.
+   * Ends all network cuts and bandwidth limits, and lowers packet loss to its default.
+   * @param host if given, heals only the links of this machine and leaves packet loss unchanged.
    */
   heal(host?: string): void {
     if (host !== undefined) {

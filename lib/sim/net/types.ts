@@ -13,6 +13,6 @@ export interface SimNet {
    */
   detach(owner: Owner, kind: EndKind): void;
   apply(fault: NetFault): void;
-  /** Ends all faults. Half-open connections stay open until the surviving end writes data or times out. */
+  /** Ends all network faults. Does not close half-open connections: they break on the next write or when they time out. */
   heal(): void;
 }

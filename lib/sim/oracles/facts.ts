@@ -1,6 +1,4 @@
-/**
- * Functions that several checks (oracles) use: events of one kind, partition names, and topics from which the broker may delete records.
- */
+/** Helpers shared by the history checks. They filter events, name partitions, and determine where records may legitimately be missing. */
 import type { Changed, FinalRead, History, HistoryEvent, Produced, Read } from "../history.ts";
 
 export const partitionName = ({ topic, partition }: { readonly topic: string; readonly partition: number }): string =>

@@ -9,10 +9,7 @@ import type { Assigned, Heartbeat, History, Oracle } from "../history.ts";
 import { changesOf, eventsOf, happensBefore, latestEffectAt, lossesOf, mayHaveGaps, partitionName } from "./facts.ts";
 import { impossibleReads, initialWrite } from "./register.ts";
 
-/**
- * Returns all assignments by group, except for groups that were deleted. After a deletion the generation numbers start again, so old and
- * new ones cannot be compared.
- */
+/** Returns the partition assignments of each group. Omits deleted groups, because deleting a group resets its generation number. */
 function assignmentsByGroup(history: History): ReadonlyMap<string, readonly Assigned[]> {
   const deleted = new Set(changesOf(history, "deleteGroup").map(({ topic }) => topic));
   return Map.groupBy(eventsOf(history, "assigned").filter(({ group }) => !deleted.has(group)), ({ group }) => group);
@@ -65,8 +62,8 @@ export const exclusiveOwners: Oracle = (history) => {
 };
 
 /**
- * Checks that old group generations are fenced. Once any member has an assignment in a newer generation, no member may get an assignment or
- * commit offsets in an older one.
+ * Checks that old group generations are fenced: once a member has an assignment in a new generation, older generations get no more
+ * assignments and cannot commit offsets.
  */
 export const generations: Oracle = (history) => {
   const problems: string[] = [];
@@ -97,10 +94,8 @@ export const generations: Oracle = (history) => {
 };
 
 /**
- * Checks that clients see the latest committed offset of each group and partition, or -1 if there is none. See `register.ts` for the rules
- * on concurrent operations.
- *
- * As in Kafka, the committed offsets of a deleted topic may stay visible, but only until the topic is recreated.
+ * Checks that clients see a group's latest committed offset, or -1 if there is none. `register.ts` has the rules for concurrent operations.
+ * Offsets of a deleted topic may stay visible until the topic is recreated, as in Kafka.
  */
 export const committedOffsets: Oracle = (history) => {
   const created = changesOf(history, "createTopic").filter(({ outcome }) => outcome === "ok");

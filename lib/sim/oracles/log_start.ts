@@ -67,7 +67,7 @@ const leastOf = (deletions: readonly Changed[]): number =>
 
 /**
  * Returns the highest log start offset that these DeleteRecords requests could have produced.
- * @param all fallback for a "delete all records" request whose resulting offset is unknown because no response arrived.
+ * @param all offset to assume for a "delete all records" request that got no response.
  */
 const mostOf = (deletions: readonly Changed[], all: number): number =>
   Math.max(0, ...deletions.map(({ detail }) => Number(detail) < 0 ? all : Number(detail)));

@@ -1,13 +1,13 @@
 /**
- * Checks that an offset always belongs to the same record, for all producers and consumers, before and after restarts. Also checks that
- * offsets have no gaps and that logs do not become shorter. Source: Jepsen's `inconsistent-offsets`.
+ * Checks that all clients see the same record at a given offset, even across restarts (Jepsen's `inconsistent-offsets`).
+ * Also checks that offsets have no gaps and that logs do not get shorter.
  */
 import type { History, Oracle } from "../history.ts";
 import { byPartition, eventsOf, lossesOf, partitionName } from "./facts.ts";
 
 /**
- * Checks that all clients see the same record at an offset. For deleted topics, checks only the reads at the end of the run, because a new
- * topic of the same name starts at offset 0 again.
+ * Checks that all clients see the same record at a given offset.
+ * A recreated topic reuses offsets, so for topics that were deleted during the run, only the final reads are checked.
  */
 export const oneRecordPerOffset: Oracle = (history) => {
   const problems: string[] = [];
@@ -58,10 +58,7 @@ function gapIn(
   return next < end && !isCompacted ? `has no record at offset ${next}, but its end is ${end}` : null;
 }
 
-/**
- * Compares the complete reads of a partition at the end of the run. The broker restarts between them, and neither the log start nor the log
- * end may decrease.
- */
+/** Checks that the log start and end offsets do not decrease across the broker restart at the end of the run. */
 export const monotonicLogs: Oracle = (history) => {
   const problems: string[] = [];
   const { compacted, deleted } = lossesOf(history);

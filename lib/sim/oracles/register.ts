@@ -1,7 +1,9 @@
 /**
- * Checks reads of a value that several clients set and read at the same time, for example a committed offset. A read must return a value
- * that was written and not yet overwritten. Once a read has returned a newer value, later reads must not return the older one.
- * Linearizability requires more, but these rules are cheap to check.
+ * Checks concurrent reads and writes of a single value, such as a committed offset:
+ * - A read must return a value that was written and not yet overwritten.
+ * - Once a read has returned a value, later reads must not return an older one.
+ *
+ * These rules are weaker than linearizability, but cheap to check.
  */
 import { happensBefore } from "./facts.ts";
 

@@ -1,14 +1,13 @@
 /**
- * Checks that pipelined requests on a connection take effect in the order they were sent. A response must reflect all earlier requests and
- * no later ones. The check uses end offsets and committed offsets, because these only increase in this test.
+ * Checks that pipelined requests on a connection take effect in the order they were sent: a response must reflect all earlier requests and
+ * no later ones.
+ * It compares log end offsets and committed offsets, which only increase in this test and so reveal the order.
  */
 import type { HistoryEvent, Oracle } from "../history.ts";
 import { partitionName } from "./facts.ts";
 
 interface Request {
-  /**
-   * Groups the requests that must take effect in order: those on the same connection that access the same end offset or committed offset.
-   */
+  /** Identifies the connection and the offset that the request reads or changes. Requests with the same key must take effect in order. */
   readonly key: string;
   readonly position: number;
   readonly type: "write" | "read";

@@ -1,6 +1,6 @@
 /**
- * Checks what consumers with `read_committed` see of transactions: all records of a transaction or none, and its offsets only together with
- * its records. Source: KIP-98, Jepsen's `G1a` and `fractured read`.
+ * Checks that transactions are atomic for `read_committed` consumers: all records and offset commits of a transaction become visible, or
+ * none do. Sources: KIP-98, Jepsen's `G1a` and `fractured read`.
  */
 import type { History, Oracle } from "../history.ts";
 import { byPartition, eventsOf, partitionName } from "./facts.ts";

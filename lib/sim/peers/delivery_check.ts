@@ -10,7 +10,7 @@ import type { World } from "../world.ts";
 const SNAPSHOTS_MAX = 20;
 
 interface Route {
-  /** Messages that may still arrive, in the order of sending. When one arrives, all earlier ones count as lost. */
+  /** Messages that may still arrive, oldest first. When a message arrives, those sent before it are considered lost. */
   messages: Message[];
   readonly snapshots: Message[];
 }

@@ -1,6 +1,6 @@
 /**
- * The simulation of Raft over TCP (peers tier): the same runs as in the simulation of Raft, but with the connections that Barnabas uses
- * between nodes, on a simulated TCP network. This network also resets, slows down and silently drops connections.
+ * Simulates Raft over TCP. It is like the plain Raft simulation, but runs the real node-to-node transport on a simulated TCP network.
+ * Additional faults reset, slow down or silently drop connections.
  */
 import { METADATA } from "../metadata/member.ts";
 import type { Fault, Plan, Tier } from "../plan.ts";

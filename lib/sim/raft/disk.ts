@@ -57,10 +57,7 @@ class Write {
   get kind(): "persist" | "snapshot" {
     return this.snapshot === null ? "persist" : "snapshot";
   }
-  /**
-   * Number of atomic steps of this write: one for the hard state and one for each entry, or a single one for a snapshot.
-   * A crash can interrupt the write after any step.
-   */
+  /** Number of items in this write. An item is the hard state, one entry or a snapshot. A crash can interrupt the write between items. */
   get parts(): number {
     return this.snapshot !== null ? 1 : (this.hardState === null ? 0 : 1) + this.entries.length;
   }

@@ -24,7 +24,7 @@ const WORLD = {
   reorder: 0,
   /** Number of additional bytes in each proposal. */
   padding: 0,
-  /** Id of the only faulty node, or 0 if any node may have faults. A single faulty node must not force the others into a new election. */
+  /** Id of the only node that gets faults, or 0 if any node may. If set, the run checks that the healthy nodes keep their leader. */
   flap: 0,
   /**
    * Selects the Raft log store in simulations of the cluster metadata: 1 for the real storage on a simulated disk, 0 for the much faster

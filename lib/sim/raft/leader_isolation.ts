@@ -1,6 +1,6 @@
 /**
- * Disconnects Raft leaders shortly after their election, when few other nodes have their new entries. The next leader continues without
- * these entries. Finds bugs in the rule that decides which entries are committed (Raft thesis, figure 3.7).
+ * Disconnects a Raft leader shortly after its election, while its new entries are only partly replicated.
+ * This tests Raft's rule for committing entries from earlier terms (Raft thesis, figure 3.7).
  */
 import type { NodeId } from "../../protocol/mod.ts";
 import type { Message } from "../../raft/mod.ts";

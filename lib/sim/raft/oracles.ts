@@ -39,7 +39,7 @@ export class Oracles implements DiskObserver {
   #nodes: readonly ObservedNode[] = [];
   #majority = 1;
   readonly #committedEntries: Entry[] = [];
-  /** Upper bound on the term in which each entry was committed, by entry index. Taken from the first node that applies the entry. */
+  /** For each entry index: the current term of the first node that applied the entry. The entry was committed in this term or earlier. */
   readonly #committedIn: number[] = [];
   /** State after each entry, by entry index. It must be the same on all nodes. */
   readonly #states: (number | string)[] = [];
@@ -50,17 +50,17 @@ export class Oracles implements DiskObserver {
   /** All entries that were ever on a disk, by index and term. `before` is the term of the previous entry. */
   readonly #knownEntries = new Map<number, { readonly entry: Entry; readonly before: number }>();
   /**
-   * Term of the last entry in each append message, indexed as `[leader's term][entry index]`. When a follower acknowledges an index, the
-   * entry on its disk must have the term recorded here.
+   * Terms of the entries that leaders have sent, indexed as `[leader's term][entry index]`. Holds only the last entry of each message.
+   * Used to check that a follower really has the entry that it acknowledges.
    */
   readonly #sentTerms: number[][] = [];
   /** Highest term of each node, according to its messages. It must never decrease. */
   readonly #highestTerm: number[] = [];
-  /** Latest acknowledgement that each node has sent to a leader: the term, and the last log index acknowledged in that term. */
+  /** The term and log index of each node's latest acknowledgement to a leader. */
   readonly #acknowledgedEnds: { term: number; index: number }[] = [];
   /**
-   * Last log index on each node's old disk, if the disk was replaced. The check that a majority stores each committed entry still counts
-   * the node for entries up to this index, because they may have been committed before the replacement.
+   * For each node whose disk was replaced: the last log index on the old disk.
+   * Entries up to this index may have been committed before the replacement, so the node still counts toward their majority.
    */
   readonly #replaced: number[] = [];
   /** State of each node at the last check. */
@@ -69,8 +69,8 @@ export class Oracles implements DiskObserver {
   /** The newest term with a leader. */
   #newestTerm = 0;
   /**
-   * Term of the first leader elected among the healthy nodes, or 0 if there is none yet. Used only in runs where `#flappingNode` is the
-   * only faulty node. In these runs, it is a violation if a healthy node wins another election.
+   * Term in which a healthy node first won an election, or 0 if none has yet.
+   * In runs with only one faulty node (`#flappingNode`), a second win by a healthy node is a violation.
    */
   #settledTerm = 0;
   #flappingNode: number;
@@ -92,7 +92,7 @@ export class Oracles implements DiskObserver {
     }
   }
 
-  /** Turns off the check that the healthy nodes keep their leader. That check applies to runs in which only one node has faults. */
+  /** Turns off the check that a single faulty node cannot force the healthy nodes into a new election. */
   allowLeaderChanges(): void {
     this.#flappingNode = 0;
   }
@@ -177,8 +177,8 @@ export class Oracles implements DiskObserver {
   }
 
   /**
-   * Checks that it is safe for a node to overwrite its copy of a committed entry. This can happen when a lagging node accepts a delayed
-   * append from an old leader. It is safe only if the commit did not rely on this copy and a majority still has the entry.
+   * Checks that it is safe for a node to overwrite a committed entry, which a delayed append from an old leader can cause.
+   * It is safe only if the node's copy did not count toward the commit and a majority still has the entry.
    */
   #checkOverwrite(node: number, { index, term }: Entry): void {
     const others = this.#nodes.filter(({ id, disk }) => id !== node && disk!.holds(index, term)).length;

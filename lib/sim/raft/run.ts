@@ -199,7 +199,7 @@ class Run {
   }
 
   /**
-   * Checks that any leader cut off from the majority resigns in time. Otherwise its clients would not look for the new leader.
+   * Checks that a leader that is cut off from the majority steps down in time, so that its clients look for the new leader.
    * @param core the nodes of the connected majority.
    */
   #checkOthersResign(core: readonly Member[]): void {

@@ -1,6 +1,6 @@
 /**
- * Creates the plans for simulations of Raft and of the cluster metadata. The seed decides which kinds of faults occur at all, how often,
- * and with which settings. Runs with few kinds of faults find other bugs than runs with all of them (swarm testing).
+ * Creates random plans for simulations of Raft and of the cluster metadata.
+ * Each plan enables only some kinds of faults, because different combinations expose different bugs (swarm testing).
  */
 import type { Fault, Plan } from "../plan.ts";
 import { Draws } from "../random.ts";
@@ -11,7 +11,7 @@ const FIVE_VOTERS_SHARE = 0.35;
 const ROLLING_SHARE = 0.3;
 const LEADER_CUTS_SHARE = 0.2;
 const NEW_DISKS_SHARE = 0.2;
-/** Share of plans in which only one node has faults, and the others must keep their leader. */
+/** Share of runs in which all faults hit the same node. These runs check that the healthy nodes keep their leader. */
 const FLAP_SHARE = 0.05;
 
 export function planRaft(seed: number): Plan {
@@ -62,7 +62,7 @@ function anything(draws: Draws, seed: number, nodes: number): Plan {
   return plan(draws, seed, nodes, knobs, faults);
 }
 
-/** Returns faults that replace a node's disk. Each fault keeps the node down until none of its old messages can still be in transit. */
+/** Returns faults that replace a node's disk with an empty one. The node stays down until its earlier messages have left the network. */
 function newDisks(draws: Draws, nodes: number, strayMs: number): Fault[] {
   if (!draws.chance(NEW_DISKS_SHARE)) return [];
   const faults: Fault[] = [];
@@ -85,8 +85,8 @@ function leaderCuts(draws: Draws, electionMinMs: number): Fault[] {
 }
 
 /**
- * Returns a series of back-to-back network partitions, each isolating a random minority. An old leader can then reconnect just as the new
- * leader is cut off. Their logs differ, so this tests that the next election picks a node with an up-to-date log.
+ * Returns a series of back-to-back network partitions, each isolating a random minority.
+ * This forces elections among nodes whose logs have diverged, and tests that only a node with an up-to-date log can win.
  */
 function rolling(draws: Draws, nodes: number, electionMaxMs: number): Fault[] {
   const faults: Fault[] = [];

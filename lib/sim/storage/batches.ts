@@ -44,10 +44,7 @@ export function makeBatch(draws: Draws, knobs: Knobs, nowMs: number, nextMarker:
   return producer?.transactional === true ? { ...batch, transaction: { producerId: producer.producerId, end: null } } : batch;
 }
 
-/**
- * Wraps an encoded control batch (commit or abort) as a `NewBatch`, in which the control record is modeled as a tombstone with an empty
- * key.
- */
+/** Wraps an encoded commit or abort marker as a `NewBatch`. The model treats the marker as a tombstone with an empty key. */
 export function markerBatch(bytes: Uint8Array, marker: number, nowMs: number, transaction: TransactionPart): NewBatch {
   return { bytes, markers: [marker], keys: [""], timestamp: nowMs, isTombstone: true, transaction };
 }

@@ -1,6 +1,6 @@
 /**
- * Drives a partition log as a follower replica would. Appends batches from a simulated leader, advances the high watermark, and truncates
- * the log as if the leader had changed. Sometimes it resets the log to empty, as if the leader had deleted its oldest records.
+ * Acts as a follower replica: appends batches from a simulated leader to a partition log and advances the high watermark.
+ * It also truncates the log, as after a leader change, and sometimes empties it, as after falling behind the leader's log start.
  */
 import { type Deadline, IoFailed } from "../../io/mod.ts";
 import { encodeEndTransactionMarker, patchBaseOffset, patchCrc, patchLeaderEpoch, writeInt32 } from "../../protocol/records/mod.ts";
@@ -253,8 +253,8 @@ export class Follower extends Actor {
   }
 
   /**
-   * Schedules a checkpoint for about the time when the next disk sync completes. This tests checkpoints in the middle of a log change, such
-   * as a truncation, when the in-memory state and the files disagree.
+   * Schedules a checkpoint for about the time when the next disk sync completes.
+   * The goal is to checkpoint in the middle of an operation such as a truncation, while memory and disk disagree.
    */
   #checkpointMeanwhile({ storage, incarnation }: RunningNode): void {
     const { run, draws } = this;

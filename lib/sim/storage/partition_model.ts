@@ -37,7 +37,7 @@ export class PartitionModel {
   #truncatingTo: number | null = null;
   /** Start offset of the empty log that is about to replace the current one (`restartAt`). Null if no replacement is in progress. */
   #restartingAt: number | null = null;
-  /** The largest high watermark that was reported to the log of a follower. */
+  /** The largest high watermark that the simulated leader has sent. Used only for a follower's log. */
   committedEnd = 0;
   /** True if the log is no longer checked, because its content is unknown: the disk only pretended to sync and then lost power. */
   isUnknown = false;
@@ -101,8 +101,8 @@ export class PartitionModel {
   }
 
   /**
-   * True if the next batch from the simulated leader should straddle the log start offset, a case that can occur after `restartAt`. The
-   * simulation tests this case whenever a follower's log is empty and starts at an odd offset.
+   * True if the simulated leader should send a batch that begins before the log start offset and ends after it.
+   * To cover this case in some runs, it is true whenever a follower's log is empty and starts at an odd offset.
    */
   get isSplitAtStart(): boolean {
     return this.hasGaps && this.#batches.length === 0 && this.start === this.#emptyEnd && this.start % 2 === 1;
@@ -151,7 +151,7 @@ export class PartitionModel {
     if (!this.isUnknown && !this.isOffline && !this.isCutting) this.acknowledge(this.end);
   }
 
-  /** Call this before truncating the log to `offset`. The model then tolerates the loss of records at or above `offset` in a restart. */
+  /** Call this before truncating the log to `offset`. From then on, records at or above `offset` need not survive a restart. */
   truncationStarted(offset: number): void {
     this.#truncatingTo = offset;
     this.truncations++;
@@ -167,9 +167,7 @@ export class PartitionModel {
     if (logEnd !== end) this.#violated(`the log ends at ${logEnd} after a truncation to ${end}`);
   }
 
-  /**
-   * Call this before `restartAt(offset)` replaces the log with an empty one. Crash recovery may then find either the old or the new log.
-   */
+  /** Call this before replacing the log with an empty one that starts at `offset`. If a crash interrupts this, either log may survive. */
   restartStarted(offset: number): void {
     this.#restartingAt = offset;
     this.truncations++;
@@ -215,10 +213,10 @@ export class PartitionModel {
   }
 
   /**
-   * Updates the model if recovery brought back an older copy of an unacknowledged batch, with an earlier leader epoch. This can happen:
-   * 1. A power loss leaves the batch's WAL frame partly written.
-   * 2. The batch is written again at the same offset, with a newer epoch, and only the end of this write reaches the disk.
-   * 3. Both frames end with the same bytes, so the old frame is now complete and valid.
+   * Updates the model if crash recovery restored an earlier write of an unacknowledged batch. This happens as follows:
+   * 1. A power loss interrupts the write of the batch to the WAL, so its end is missing.
+   * 2. The batch is written again with a newer leader epoch, but this time only its end reaches the disk.
+   * 3. Both writes end with the same bytes, so the first write is now complete and valid.
    */
   #restoreCopies(epochAt: (offset: number) => number): void {
     for (let at = this.#batches.length - 1; at >= 0; at--) {
@@ -234,8 +232,8 @@ export class PartitionModel {
   }
 
   /**
-   * Resets the model to the content of the recovered log. Call this after the disk has lost data that it had reported as synced.
-   * Acknowledged batches may be missing, but the rest must have no unexpected gaps and must match what was written.
+   * Resets the model to match the recovered log. Call this after a faulty disk has lost synced data.
+   * Tolerates the loss of acknowledged batches, but still checks the remaining ones for gaps and wrong content.
    */
   recoveredFromLies(start: number, end: number, chunks: readonly Uint8Array[]): void {
     this.#truncatingTo = this.#restartingAt = null;

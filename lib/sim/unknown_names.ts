@@ -1,6 +1,6 @@
 /**
- * Finds unknown workload, fault and setting names in a saved script, which may be misspelled or come from another version. A name counts as
- * known if it appears in any of a large sample of generated plans.
+ * Finds workload, fault and setting names in a saved simulation script that the simulator does not know, for example because of a typo. The
+ * known names are collected by generating a large number of random plans.
  */
 import type { Plan, Tier } from "./plan.ts";
 

@@ -49,7 +49,7 @@ export class Violation extends Error {
 
 /** Maximum number of events in a run. A run with more is reported as an endless loop. */
 const EVENTS_MAX = 20_000_000;
-/** Minimum delay of an event. Because every event takes time, no loop can stop the virtual clock. */
+/** Minimum delay of an event. It ensures that virtual time advances even if events keep scheduling each other with zero delay. */
 export const INSTANT_MS = 0.001;
 
 export class World {

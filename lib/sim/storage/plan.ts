@@ -198,8 +198,8 @@ function faultsOf(draws: Draws): Fault[] {
 const downMs = (draws: Draws): number => Math.round(draws.skewed(1, 800));
 
 /**
- * Adds a busy topic and kills the process again and again, shortly after each start. Finds bugs that make the recovery longer with each
- * crash.
+ * Adds a busy topic and a crash loop to the plan: the process is killed repeatedly, shortly after each start. This detects bugs that make
+ * recovery take longer after each crash.
  */
 function withCrashLoop(plan: Plan, draws: Draws): Plan {
   const kills: Fault[] = [];

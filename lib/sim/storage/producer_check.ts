@@ -11,8 +11,8 @@ export const PRODUCERS = [1, 2, 3];
 const BATCHES_KEPT = 5;
 
 /**
- * Checks that the log has the correct last sequence number for each producer, and detects retries of recent batches as duplicates.
- * @throws {Violation}
+ * Checks the log's producer state: each producer's last sequence number must be correct, and a retry of a recent batch must be recognized
+ * as a duplicate. @throws {Violation}
  */
 export function checkProducers(model: PartitionModel, log: PartitionLog): void {
   const states = new Map(log.producers().map((producer) => [producer.producerId, producer.lastSequence]));

@@ -1,4 +1,4 @@
-/** The expected content of the Raft log store. Only one write is in progress at a time, so a crash leaves at most one outcome unknown. */
+/** The expected content of the Raft log store. Writes run one at a time, so after a crash at most one write has an unknown outcome. */
 import type { Entry, HardState, SnapshotMeta } from "../../raft/types.ts";
 import type { RaftStore } from "../../storage/types.ts";
 import { Violation } from "../world.ts";
@@ -66,7 +66,10 @@ export class RaftModel {
     this.#next = this.#doubtful = null;
   }
 
-  /** Accepts any content after a restart. Call this after the disk has lost data that it had reported as synced. */
+  /**
+   * Resets the model to whatever the store has recovered, without checking it. Call this after the disk has lost data that it reported as
+   * synced.
+   */
   recoveredFromLies({ hardState, entries, snapshot }: RaftStore["recovered"]): void {
     this.state = { hardState, entries, snapshot: snapshot?.meta ?? null };
     this.#next = this.#doubtful = null;

@@ -1,6 +1,6 @@
 /**
- * A consumer that reads from random offsets and looks up offsets by timestamp. It holds on to some read results and checks them again
- * later, to detect a storage that reuses a buffer before the consumer has released it.
+ * A simulated consumer that reads from random offsets and looks up offsets by timestamp. It keeps some read buffers and checks them again
+ * later, to verify that the storage does not reuse a buffer before it is released.
  */
 import { type PartitionLog } from "../../storage/mod.ts";
 import { Closed } from "../../io/mod.ts";

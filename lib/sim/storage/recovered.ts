@@ -13,13 +13,15 @@ const READ_MS = 60_000;
 const PIECE_BYTES = 64 * 1024;
 
 /**
- * Extra bytes that recovery may replay beyond the WAL replay limit. They cover Raft entries, log start changes and truncations, which are
- * not subject to the size limit of the commit queue.
+ * Extra bytes that recovery may replay beyond `recoveryWalBytesMax`. This allows for WAL entries that the write queue accepts even when it
+ * is full: Raft entries, log start offset changes and truncations.
  */
 const OTHER_ENTRIES_BYTES = 8 * 1024;
 /**
- * Extra bytes that recovery may replay beyond the WAL replay limit when `largeCommitBytes` is very small. A commit larger than
- * `largeCommitBytes` writes each log's state to the WAL instead of its batches. With small batches, the state can take more space.
+ * Extra bytes that recovery may replay beyond its limit in runs with a very small `largeCommitBytes`.
+ *
+ * For a group commit above that size, the WAL stores a state entry for each affected log instead of the batches. If the batches are tiny,
+ * the state entries are larger than the batches that they replace.
  */
 const STATES_BYTES = 4 * 1024;
 

@@ -29,7 +29,7 @@ export interface RunningNode {
   heldReads: number;
 }
 
-/** A simulated client of the storage. It continues when the storage process restarts. */
+/** A simulated client of the storage. The client survives restarts of the storage process. */
 export interface Workload {
   started(node: RunningNode): void;
   /** Called when the simulated broker process has ended. The outcome of calls in progress is then unknown. */
@@ -42,8 +42,8 @@ export interface Workload {
 
 export const DIRECTORY = "/data";
 /**
- * Longest time that the disk can stay full without a Raft write timing out. The write timeout is 10 s, and the storage needs up to 1 s to
- * notice free space.
+ * Longest time that the disk can stay full before a Raft write may time out. This is the 10 s write timeout, minus up to 1 s for the
+ * storage to notice that space is free again.
  */
 const FULL_MS_MAX = 9_000;
 const CLOSE_MS = 30_000;
@@ -74,8 +74,8 @@ export class StorageRun {
   serving: RunningNode | null = null;
   largestBatchBytes = 0;
   /**
-   * True if duplicate batches are tolerated, because the storage may drop the state of a producer that is still retrying. Set in runs with
-   * clock jumps, a short producer expiration or a low limit on producers per log.
+   * True if the storage may drop a producer's state while the producer is still retrying. The checks then tolerate duplicate batches. Set
+   * in runs with clock jumps, a short producer expiration or a low limit on producers per log.
    */
   readonly mayForgetProducers: boolean;
   /** True if the wall clock never jumps in this run. */
@@ -175,8 +175,8 @@ export class StorageRun {
   }
 
   /**
-   * Clears `pastFaults`, so that errors are no longer tolerated. Keeps only the `syncLies` fault (syncs that persist nothing), whose data
-   * loss can surface at any later time.
+   * Clears `pastFaults`, so that the run no longer tolerates errors from earlier faults. The exception is `syncLies` (the disk falsely
+   * reports syncs as complete), because the resulting data loss can show up at any later time.
    */
   forgetFaults(): void {
     const lied = this.pastFaults.has("syncLies");
@@ -264,7 +264,9 @@ export class StorageRun {
   }
 }
 
-/** Returns the longest time for which the disk stays full. The faults of a plan are in the order of their times, and may overlap. */
+/**
+ * Returns the longest continuous time for which the disk is full, merging overlapping `diskFull` faults. `faults` must be sorted by time.
+ */
 function longestFullMs({ faults }: Plan): number {
   let [start, end, longest] = [0, 0, 0];
   for (const fault of faults) {

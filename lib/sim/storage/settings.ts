@@ -7,7 +7,7 @@ export type Knobs = Readonly<Record<string, number>>;
 
 export const NODE_ID = 1;
 
-/** Builds a run's storage settings from the entries of `knobs` that are named like a field of `StorageSettings`. */
+/** Builds the storage settings from a run's random settings (`knobs`). Ignores entries that are not fields of `StorageSettings`. */
 export function storageSettings(knobs: Knobs): Partial<StorageSettings> & { readonly nodeId: number } {
   const settings: Record<string, unknown> = { minFreeBytes: 0, retentionCheckMs: 0, idleBufferBytes: 0 };
   for (const [name, value] of Object.entries(knobs)) {
@@ -16,7 +16,7 @@ export function storageSettings(knobs: Knobs): Partial<StorageSettings> & { read
   return { ...settings, nodeId: NODE_ID };
 }
 
-/** Returns the settings of a topic. `compacted: 1` means `cleanup.policy=compact`. */
+/** Builds a topic's config from a run's random settings (`knobs`). The entry `compacted: 1` selects `cleanup.policy=compact`. */
 export function topicConfig(knobs: Knobs): TopicConfig {
   const changed: Record<string, number> = {};
   for (const [name, value] of Object.entries(knobs)) if (name in DEFAULT_LOG_SETTINGS && name !== "cleanupPolicy") changed[name] = value;

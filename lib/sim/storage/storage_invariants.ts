@@ -6,7 +6,7 @@ import type { RunningNode, StorageRun } from "./run.ts";
 const EVERY_MS = 400;
 /** Tolerance for late timers: the storage must report a stalled sync within `syncStalledMs` plus this time. */
 const LATE_MS = 30;
-/** Number of open files allowed above the file cache's limit, because reads, writes and background tasks keep files open while they run. */
+/** Number of open files tolerated beyond `openFilesMax`. The file cache can exceed that limit, because it cannot close files in use. */
 const FILES_IN_USE_MAX = 16;
 
 export function watchAccounts(run: StorageRun): void {

@@ -12,7 +12,7 @@ export interface TransactionPart {
 /** A batch that is not in the log yet. */
 export interface NewBatch {
   readonly bytes: Uint8Array;
-  /** Unique id of each record. `markerOf` converts an id to the text at the start of the record value. */
+  /** The unique id of each record in the batch. Each record's value starts with its id, formatted by `markerOf`. */
   readonly markers: readonly number[];
   readonly keys: readonly string[];
   readonly timestamp: number;

@@ -1,6 +1,5 @@
 /**
- * The simulation of the storage (storage tier): runs the write-ahead log and the partition logs of one node on a simulated disk, without a
- * network.
+ * Entry point of the storage simulation, which runs one node's write-ahead log and partition logs on a simulated disk, without a network.
  */
 import type { Fault, Plan, RunResult, Tier, WorkloadPlan } from "../plan.ts";
 import { Violation } from "../world.ts";
@@ -16,7 +15,7 @@ import { StorageRun } from "./run.ts";
 import { TransactionWriter } from "./transaction_writer.ts";
 import { Writer } from "./writer.ts";
 
-/** Time limit for each step after the last fault, in virtual milliseconds. */
+/** Time limit, in virtual milliseconds, for each phase of the final checks that run after all faults have ended. */
 const CONVERGE_MS = 120_000;
 /** Maximum time that a crash is delayed in order to interrupt a disk write. If no write starts by then, the crash happens anyway. */
 const AIM_MS = 400;
@@ -107,7 +106,7 @@ function employ(run: StorageRun, { kind, clients, operations, knobs }: WorkloadP
   }
 }
 
-/** Calls `hit` to crash the process in the middle of the next disk write. If no write starts within `AIM_MS`, calls `hit` anyway. */
+/** Schedules the crash `hit` for the middle of the next disk write. If no write starts within `AIM_MS`, the crash happens anyway. */
 function aim({ world, plan, disk: { kernel } }: StorageRun, hit: () => void): void {
   const inTime = (): void => {
     if (world.now < plan.horizonMs) hit();

@@ -50,7 +50,7 @@ export class Topics {
   readonly #wall: () => number | null;
   #created = 0;
 
-  /** @param wall returns the wall clock of the machine, or null if the clock may have jumped. */
+  /** @param wall returns the simulated machine's wall-clock time, or null in runs where that clock can jump. */
   constructor(wall: () => number | null) {
     this.#wall = wall;
   }

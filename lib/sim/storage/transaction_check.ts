@@ -39,8 +39,7 @@ export async function checkAborted(model: PartitionModel, log: PartitionLog): Pr
 const nameOf = ({ producerId, firstOffset }: AbortedTransaction): string => `${producerId}@${firstOffset}`;
 
 /**
- * Checks the list of aborted transactions that a read returned. A consumer that filters the records with this list must drop all aborted
- * records and no others.
+ * Checks the list of aborted transactions in a read result. Filtering the records by this list must remove exactly the aborted records.
  * @param isCommitted true for a `read_committed` read, which must not return records of open transactions.
  * @throws {Violation}
  */

@@ -56,9 +56,9 @@ export class TransactionList {
   }
 
   /**
-   * Returns the offsets needed to abort this producer's open transaction, or null if it has none:
-   * - `firstOffset`: the start of that transaction.
-   * - `firstOpenOffset`: the start of the oldest other open transaction.
+   * Returns the offsets to store when this producer's open transaction is aborted, or null if it has no open transaction.
+   * - `firstOffset`: the first offset of the transaction.
+   * - `firstOpenOffset`: the first offset of the oldest transaction that remains open.
    */
   abortedOffsets(producerId: number): AbortedOffsets | null {
     const transaction = this.#open.get(producerId);

@@ -1,7 +1,6 @@
 /**
- * A transactional producer for one partition, together with its transaction coordinator: appends batches, then the marker that commits or
- * aborts them. Repeats each step until its outcome is known, also after a restart of the broker.
- * Source: KIP-98, KIP-890.
+ * Simulates a transactional producer and its coordinator for one partition. Appends batches, followed by a commit or abort marker. Retries
+ * each append until its outcome is known, even across broker restarts. Source: KIP-98, KIP-890.
  */
 import { patchBaseOffset, patchLeaderEpoch, readEndTransactionMarker } from "../../protocol/records/mod.ts";
 import type { AppendResult, Partition } from "../../replication/mod.ts";

@@ -44,8 +44,8 @@ function startChange(client: Client, change: Change) {
 type PendingChange = ReturnType<typeof startChange>;
 
 /**
- * Sets the outcome of each change when the response arrives.
- * @param codeOf returns the error code of a topic, or undefined if the response does not contain the topic.
+ * Returns a recorder that sets the outcome of each change from its topic's error code in the response.
+ * @param codeOf returns a topic's error code, or undefined if the response does not contain the topic.
  */
 function byTopic<Reply>(changes: readonly PendingChange[], codeOf: (reply: Reply, topic: string) => number | undefined) {
   return {
@@ -90,7 +90,7 @@ function createPartitions(client: Client, { topics }: Draft<typeof CreatePartiti
   );
 }
 
-/** Adds changes of topic settings to the history. An empty value means that the setting was removed from the topic. */
+/** Records changes of topic configs in the history as `name=value`. A removed config is recorded with an empty value. */
 function alterConfigs(client: Client, { resources }: Draft<typeof IncrementalAlterConfigs.request>) {
   const changes = resources.filter(({ resourceType }) => resourceType === TOPIC).map(({ resourceName, configs }) => {
     const detail = configs.map(({ name, value }) => `${name}=${value ?? ""}`).join(" ");

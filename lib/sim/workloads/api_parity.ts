@@ -72,7 +72,7 @@ export const apiParity: Workload = {
   oracles: namedOracles([...RECORD_ORACLES, "read-of-deleted", "committed-offsets", "topic-lists"]),
 };
 
-/** Share of confirmed changes that the client reads back immediately. */
+/** Probability that the client verifies a successful change by reading it back immediately. */
 const CHECK_CHANCE = 0.5;
 
 /** Swallows a `KafkaError`, which is expected while faults are active. Rethrows any other error. */

@@ -1,6 +1,6 @@
 /**
- * One process of a simulated client on its own machine. Adds the operations of the process to the history, under a name that is unique to
- * the process. If the process is killed, its pending operations get the outcome `unknown`.
+ * One process of a simulated client, running on its own machine. Each process records its operations in the history under a unique name. If
+ * the process is killed, its pending operations get the outcome `unknown`.
  */
 import { KafkaError } from "../../client/mod.ts";
 import type { Io } from "../../io/mod.ts";
@@ -49,8 +49,8 @@ export class Client {
 
   /**
    * Starts recording an operation in the history. Call this when the client sends the request.
-   * @param onUnknown builds the event to record if the process dies first. If null, nothing is recorded in that case.
-   * @returns a callback to call with the final event, or with null to record nothing. Repeated calls are ignored.
+   * @param onUnknown builds the event to record if the process dies before the operation completes. Null records nothing.
+   * @returns a function that completes the operation. Pass it the event to record, or null for none. Only the first call has an effect.
    */
   invoke(onUnknown: EventBuilder | null): (event: EventBuilder | null) => void {
     const invokedAt = this.world.now;
@@ -73,9 +73,9 @@ export class Client {
   }
 
   /**
-   * Reports a violation if the record identified by `marker` would not survive a power loss. Do not call this for topics whose records may
-   * be deleted.
-   * @param how a phrase for the error message that describes how the client saw the record.
+   * Reports a violation if a record would not survive a power loss. Do not call this for topics whose records may be deleted.
+   * @param marker the unique string that the record contains.
+   * @param how what the client did with the record, for example "committed". Used in the error message.
    */
   expectDurable(marker: string, how: string): void {
     if (!this.#isGone && !this.context.isDurable(marker)) {
@@ -84,8 +84,8 @@ export class Client {
   }
 
   /**
-   * Returns a unique client name under which to record the results of one fetch. The checks expect each client to read in order, so
-   * independent fetches must appear as different clients.
+   * Returns a new, unique client name for recording one fetch in the history. The history checks expect each client to read offsets in
+   * order, so unrelated fetches must be recorded under different names.
    */
   nextReaderName(): string {
     return `${this.name}/${++this.#readings}`;
@@ -182,8 +182,8 @@ function runProcess(
 }
 
 /**
- * Runs other clients until `work` is done. Rejects as soon as one of the clients or `work` fails.
- * @param startOthers starts the other clients. They must stop when `isOver` returns true.
+ * Runs `work` with background clients alongside it. Rejects as soon as `work` or a background client fails.
+ * @param startOthers starts the background clients. They must stop when `isOver` returns true, which happens once `work` is done.
  */
 export async function runAlongside(
   startOthers: (isOver: () => boolean) => readonly Promise<void>[],

@@ -91,7 +91,7 @@ export class CoordinatorRequests {
     return error === "NONE" ? reply : null;
   }
 
-  /** Adds partitions to the transaction. Needed only for older producers, which keep their epoch after a transaction. */
+  /** Sends AddPartitionsToTxn, which adds partitions to the transaction. Only producers from before KIP-890 need this request. */
   async addPartitions({ producerId, producerEpoch }: Identity, topic: string, partitions: readonly number[]): Promise<Answer<unknown>> {
     const request = {
       v3AndBelowTransactionalId: this.#transactionalId,

@@ -1,7 +1,9 @@
 /**
- * Tests a consumer group while producers write, with the classic protocol or the consumer protocol (KIP-848). Members with and without a
- * static id (KIP-345) join, leave, crash, and stop reading for a while. Each partition must have one owner, and members that were removed
- * from the group must not commit. At the end the group must have read and committed everything.
+ * Workload that tests a consumer group, with either the classic or the KIP-848 protocol. While producers write, static and dynamic members
+ * join, leave, crash and pause. It checks that:
+ * - Each partition has one owner.
+ * - Members that were removed from the group cannot commit.
+ * - By the end, the group has read and committed all records.
  */
 import {
   type Assignor,
@@ -124,10 +126,10 @@ export const groups = groupWorkload("groups", ["one-owner", "generations"]);
 export const consumerGroups = groupWorkload(CONSUMER_PROTOCOL, ["exclusive-owner"]);
 
 export const GROUP_KINDS: ReadonlySet<string> = new Set([groups.kind, consumerGroups.kind]);
-/** Share of group workloads with the consumer protocol. */
+/** Probability that a group workload uses the consumer protocol (KIP-848) instead of the classic protocol. */
 const CONSUMER_PROTOCOL_CHANCE = 0.4;
 
-/** Returns `kind`, but sometimes replaces the classic group workload with its variant for the consumer protocol (KIP-848). */
+/** If `kind` names the classic group workload, randomly returns either it or its KIP-848 variant. Returns any other `kind` unchanged. */
 export const withGroupProtocol = (kind: string, draws: Draws): string =>
   kind === groups.kind && draws.chance(CONSUMER_PROTOCOL_CHANCE) ? CONSUMER_PROTOCOL : kind;
 
@@ -198,7 +200,7 @@ async function commitFromOldGenerations(client: Client, assigned: readonly Assig
   await pool.close();
 }
 
-/** Runs a member that joins and leaves the group repeatedly. After its last join, it stays until the group has committed all records. */
+/** Runs a member that joins and leaves the group repeatedly. After its last join, it stays in the group until `isOver` returns true. */
 async function runMember(client: Client, groupInstanceId: string | null, memberships: Budget, isOver: () => boolean): Promise<void> {
   const { context, draws, world } = client;
   while (!isOver()) {

@@ -1,6 +1,6 @@
 /**
- * Changes and reads topics, records and groups through the HTTP API. Adds the operations to the same history as those through Kafka's
- * protocol, so that both are checked together.
+ * Reads and changes topics, records and groups through the HTTP API. HTTP and Kafka protocol operations are recorded in one history, so
+ * that they are checked together.
  */
 import type { Changed } from "../history.ts";
 import type { Client } from "./client.ts";
@@ -98,10 +98,9 @@ export class HttpAdmin {
   }
 
   /**
-   * Produces one record.
-   * @param repeatKey idempotency key to use if the caller will send the request again. A duplicate record is then tolerated, because the
-   * broker loses its idempotency keys if it restarts in between.
-   * @returns the request, for sending again, and its outcome.
+   * Produces one record. Returns the request, so that the caller can resend it, and its outcome.
+   * @param repeatKey idempotency key. Pass one if the request will be resent. The checks then tolerate a duplicate record, because a broker
+   *   restart erases all idempotency keys.
    */
   async produce(
     topic: string,

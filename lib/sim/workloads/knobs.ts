@@ -23,8 +23,8 @@ const SPAN_MS_MAX = 7_000;
 const SPREAD_CHANCE = 0.7;
 
 /**
- * Picks the pause between a client's operations. Usually it spreads the operations over a long period, so that they overlap with the
- * faults. Otherwise it picks a random pause of at most `longestMs`.
+ * Picks the length of the pause between a client's operations. In most runs, the pause is chosen to spread the operations over a long
+ * period, so that they overlap with the faults. In the other runs, it is a random value up to `longestMs`.
  * @param rounds number of operations.
  */
 export function paceMs(draws: Draws, rounds: number, longestMs: number): number {

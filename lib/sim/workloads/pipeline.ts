@@ -1,9 +1,8 @@
 /**
- * A workload whose clients pipeline requests of many types and sometimes close their connections. Each request must get exactly one
- * response. Responses must arrive, and records must be appended, in request order.
- *
- * After the faults end, the workload also checks that delayed requests wake up promptly. For example, a waiting fetch must return when
- * records arrive, not when it times out.
+ * A workload whose clients pipeline requests of many types and sometimes close their connections. It checks that:
+ * - Each request gets exactly one response.
+ * - Responses arrive, and records are appended, in request order.
+ * - Once all faults have ended, delayed requests complete promptly. For example, a waiting fetch returns as soon as records arrive.
  */
 import { namedOracles, RECORD_ORACLES } from "../oracles/mod.ts";
 import { runClient } from "./client.ts";

@@ -81,7 +81,7 @@ export const fetchRequest = (
   topics: [{ topic, topicId: ZERO_UUID, partitions: [{ partition, fetchOffset: offset, partitionMaxBytes: bytesMax }] }],
 });
 
-/** Adds the log start offset of a response to the history. Ignores -1, which stands for an unknown offset in old API versions. */
+/** Adds the log start offset from a response to the history. Does nothing if the offset is -1 (unknown). */
 export function recordLogStart(
   client: Client,
   topic: string,

@@ -13,7 +13,7 @@ import { valueOf } from "./values.ts";
 /** Share of runs in which the producers have very short timeouts. */
 const HURRIED_CHANCE = 0.35;
 
-/** Largest `lingerMs` that is passed to a producer. If the randomly chosen value is higher, the producer uses its default instead. */
+/** Upper limit for the producer's `lingerMs`. If a run randomly picks a higher value, the producer uses its default `lingerMs` instead. */
 const LINGER_MS_MAX = 19;
 
 /** Returns random settings for the producers of a run. @param operations number of records that each producer sends. */
@@ -41,8 +41,8 @@ export function producerKnobs(draws: Draws, operations: number): Knobs {
 }
 
 /**
- * Returns random producer settings that make records time out between retries: a short delivery timeout, a long retry backoff and a slow
- * clock. This tests whether the producer reports the correct outcome for those records.
+ * Returns random producer settings under which records expire while waiting for a retry. This tests that the producer reports the correct
+ * outcome for expired records. The settings combine a short delivery timeout, a long retry backoff and a slow clock.
  */
 function hurriedKnobs(draws: Draws, lingerMs: number): Knobs {
   const requestTimeoutMs = atLeastOne(draws.skewed(200, 1_000));
@@ -159,7 +159,7 @@ export class RecordingProducer {
     context.count(outcome === "ok" ? "acknowledged" : outcome);
   }
 
-  /** Sends `budget.left` records to random partitions. Occasionally waits for all records in flight before sending more. */
+  /** Sends records to random partitions until `budget.left` has counted down to 0. Occasionally pauses until no record is in flight. */
   async sendMany(budget: Budget, topic: string, partitions: number): Promise<void> {
     const { context, draws } = this.#client;
     const inFlight: Promise<void>[] = [];

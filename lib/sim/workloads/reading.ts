@@ -49,7 +49,7 @@ export async function offsetsAt(
   return offsets;
 }
 
-/** Reads the partitions until `isOver` returns true, and then up to the end offsets at that time. */
+/** Reads the partitions until `isOver` returns true. Then looks up their end offsets, and reads up to those offsets. */
 export async function readUntilOver(
   client: Client,
   partitions: readonly TopicPartition[],
@@ -93,8 +93,8 @@ export const readOwnTopic = (context: WorkloadContext, reader: string): Promise<
   );
 
 /**
- * Reads all records of the partitions and adds them to the history. Omits records that retention deletes meanwhile.
- * @param reader name that distinguishes this pass in the history, because a run reads all data more than once.
+ * Reads all records of the partitions and adds them to the history. Omits records that retention deletes during the read.
+ * @param reader name for this read in the history. A run reads all data several times, each time under a different name.
  */
 export async function readAllRecords(
   client: Client,

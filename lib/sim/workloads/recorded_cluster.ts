@@ -23,7 +23,7 @@ import type { Client } from "./client.ts";
 
 /** Adds one request to the history when its outcome is known. Either `replied` or `failed` is called, and only once. */
 export interface RequestRecorder<Reply> {
-  /** Request to send instead of the original, if any. It contains an extra unique string that the simulator can search for on disk. */
+  /** Replacement for the original request, if any. It is tagged with a unique string, so that the simulator can find its data on disk. */
   readonly request?: unknown;
   replied(reply: Reply): void;
   failed(outcome: RequestOutcome): void;

@@ -1,4 +1,7 @@
-/** One transaction in the history. All its records and offsets get the same outcome, when the transaction ends or the process is killed. */
+/**
+ * Records one transaction in the history. When the transaction ends or the client is killed, all its records and offset commits are
+ * recorded with the same outcome.
+ */
 import type { Committed, Produced, RequestOutcome } from "../history.ts";
 import type { Client } from "./client.ts";
 

@@ -1,7 +1,9 @@
 /**
- * An idempotent producer that behaves worse than any real client. It sends batches again over new connections while the old ones are open,
- * repeats acknowledged batches, skips sequence numbers, and changes its epoch at any time. Each record must still appear in the log at most
- * once and in order, and the broker must accept the batch with the next sequence number. Source: KIP-98, KIP-360.
+ * A deliberately badly behaved idempotent producer. It resends batches over new connections while the old ones are still open, repeats
+ * acknowledged batches, skips sequence numbers, and bumps its epoch at random.
+ *
+ * The broker must still append each record at most once and in order, and must accept any batch that has the expected sequence number.
+ * Source: KIP-98, KIP-360.
  */
 import { type Cluster, KafkaError, openCluster } from "../../client/mod.ts";
 import { encodeBatch, errorName, InitProducerId, type KafkaErrorName, Produce, ZERO_UUID } from "../../protocol/mod.ts";
@@ -15,8 +17,8 @@ import { valueOf } from "./values.ts";
 /** Last version of Produce that identifies topics by name. */
 const BY_NAME_MAX = 12;
 /**
- * Maximum number of batches from the oldest unacknowledged batch to the newest one. Matches the broker's duplicate detection, which
- * remembers the offsets of each producer's last five batches.
+ * Maximum number of batches sent since the oldest unacknowledged one, inclusive. The limit is five because the broker detects duplicates
+ * only among a producer's last five batches.
  */
 const PENDING_BATCHES_MAX = 5;
 /**
@@ -74,7 +76,7 @@ export class SequenceProducer {
     this.#partition = partition;
   }
 
-  /** Sends `budget.left` new batches. Resolves when each of them has an outcome. */
+  /** Sends new batches until `budget.left` has counted down to 0. Resolves when no batch is pending any more. */
   async run(budget: Budget): Promise<void> {
     const { context, draws } = this.#client;
     const share = (name: string): boolean => draws.chance(knob(context, name));
@@ -103,8 +105,8 @@ export class SequenceProducer {
   }
 
   /**
-   * Whether the next batch may be sent. Until the first acknowledgement, only one batch may be in flight. A broker accepts any sequence
-   * number from an unknown producer, so a second batch could overtake the first.
+   * Whether the next batch may be sent. Until the first acknowledgement, only one batch may be in flight. Otherwise the second batch could
+   * arrive first and be accepted, because a broker accepts any sequence number from a producer that it has not seen yet.
    */
   get #canSend(): boolean {
     const first = this.#pending[0]?.ordinal ?? this.#batches;
@@ -160,7 +162,7 @@ export class SequenceProducer {
     this.#identities++;
   }
 
-  /** Starts a new epoch and gives up all pending batches, as clients do if they no longer know what is in the log (KIP-360). */
+  /** Bumps the producer epoch and abandons all pending batches. Real clients do this to recover from unknown outcomes (KIP-360). */
   #raiseEpoch(): void {
     this.#abandonPending();
     this.#epoch++;
@@ -206,7 +208,7 @@ export class SequenceProducer {
     return (outcome, offset) => complete((invocation) => ({ ...invocation, ...event, client, outcome, offset }));
   }
 
-  /** Whether the broker has acknowledged a batch since the last epoch bump. From then on, it must reject batches with an older epoch. */
+  /** Whether the broker must now reject batches with an older epoch. True once it has acknowledged a batch after the latest epoch bump. */
   get #canUseOldEpoch(): boolean {
     return this.#epoch > this.#firstEpoch && this.#acknowledged.length > 0;
   }

@@ -23,8 +23,8 @@ export const STEADY_MS = 45_000;
 /** Request timeout of the clients. Clients detect a frozen node only through this timeout. */
 const REQUEST_TIMEOUT_MS = 2_000;
 /**
- * Time limit for acknowledging a record. The same limit then applies to consuming the record. It allows for two request timeouts on a
- * frozen node: one for the original request, and one for the metadata refresh that follows.
+ * Time limit for a record to be acknowledged, and again for it to be consumed. Long enough for two requests to a frozen node to time out:
+ * the original request and the metadata refresh that follows it.
  */
 export const WAIT_MS_MAX = 5_000;
 

@@ -144,7 +144,7 @@ async function kafkaOperation(client: Client, admin: AdminApi, cluster: Cluster,
   }
 }
 
-/** Performs one random operation on the topic through the HTTP API. For "describe" and "read", it requests the topic's details. */
+/** Performs one random operation on the topic through the HTTP API. */
 async function httpOperation(client: Client, http: HttpAdmin, topic: string): Promise<void> {
   const { draws } = client;
   const partition = draws.below(PARTITIONS_MAX);

@@ -13,7 +13,7 @@ import { RecordedTransaction } from "./recorded_transaction.ts";
 import type { Budget } from "./run_clients.ts";
 import { valueOf } from "./values.ts";
 
-/** Last Produce version of the older transaction protocol, which does not bump the producer epoch after each transaction (KIP-890). */
+/** Last Produce version before KIP-890. Up to this version, the producer epoch is not bumped after each transaction. */
 const OLD_EPOCH_MAX = 11;
 /** Last version of Produce that identifies topics by name. */
 const BY_NAME_MAX = 12;
@@ -211,8 +211,8 @@ export class TransactionalProducer {
 }
 
 /**
- * Returns whether the transaction can continue after this Produce error code. OUT_OF_ORDER_SEQUENCE_NUMBER only means that an earlier batch
- * failed, so the producer can recover by resending both batches.
+ * Returns whether the transaction can continue after this Produce error code. OUT_OF_ORDER_SEQUENCE_NUMBER is not fatal: it means that an
+ * earlier batch failed, and the producer resends that batch along with the rejected one.
  */
 const isRetriable = (error: KafkaErrorName): boolean =>
   error === "NONE" || error === "DUPLICATE_SEQUENCE_NUMBER" || error === "OUT_OF_ORDER_SEQUENCE_NUMBER" ||

@@ -1,6 +1,6 @@
 /**
- * A workload is a group of clients that use the broker while faults are injected. The clients run on their own machines and do not know of
- * the faults. They add all their operations to the history of the run, and the checks (`oracles`) of the workload judge only this history.
+ * A workload is a group of simulated clients that use the broker while faults are injected. The clients run on their own machines, unaware
+ * of the faults, and record all their operations in the run's history. The workload's checks (`oracles`) look only at this history.
  */
 import type { HistoryEvent, Oracle } from "../history.ts";
 import type { Machine } from "../machine.ts";

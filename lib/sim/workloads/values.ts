@@ -11,8 +11,8 @@ export function valueOf(marker: string, length: number): string {
 }
 
 /**
- * Returns the unique string (marker) at the start of a record value. If the value is corrupt, returns all of it, so that the record is
- * reported as one that no client wrote.
+ * Returns the unique string (marker) at the start of a record value. If the value is corrupt, returns the whole value instead. That matches
+ * no produced record, so the checks report a violation.
  */
 export function markerIn(value: Uint8Array | null): string {
   if (value === null) return "";

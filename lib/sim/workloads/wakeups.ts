@@ -26,12 +26,14 @@ import { WireConnection } from "./wire.ts";
 /** Timeout of the Fetch, Produce and JoinGroup requests under test. */
 const REQUEST_TIMEOUT_MS = 70_000;
 /**
- * Time within which the broker must answer a delayed request once it can complete, for example a Fetch after a record arrives. Much shorter
- * than the request timeout, but long enough for slow disks and networks.
+ * Maximum time for the broker to answer a waiting request after the awaited event, for example a Fetch after a record arrives. The value is
+ * far below the request timeout, but allows for slow disks and networks.
  */
 const RESPONSE_MS_MAX = 20_000;
 const CONNECT_TIMEOUT_MS = 10_000;
-/** Time allowed for a Fetch or SyncGroup request to reach the broker and start waiting, before the test triggers its response. */
+/**
+ * Delay between sending a Fetch or SyncGroup request and causing the event that it waits for. Gives the request time to reach the broker.
+ */
 const UNTIL_WAITING_MS = 1_500;
 const LATEST = -1;
 const JOIN_VERSION = 3;
@@ -185,9 +187,8 @@ async function hasCoordinator(client: Client, connection: WireConnection, groupI
 }
 
 /**
- * Sends a JoinGroup request and waits for the response.
- * @param expected the group must have `together` members, and a generation greater than `after`.
- * @returns null if the request failed or the response does not match `expected`.
+ * Sends a JoinGroup request and waits for the response. Returns null if the request fails or the response does not match `expected`.
+ * @param expected `together` is the expected number of members. `after` is a generation that the new generation must exceed.
  */
 async function join(
   connection: WireConnection,
@@ -220,10 +221,7 @@ async function syncMembers(client: Client, connect: Connect, groupId: string, me
   return await expectSoon(client, "a SyncGroup", synced) !== null;
 }
 
-/**
- * Resolves with all results, or with null as soon as one of them is null, because the other requests may then stay unanswered for a long
- * time.
- */
+/** Waits for all promises and returns their results. Returns null as soon as any result is null, without waiting for the rest. */
 function allOrNone<T>(answers: readonly Promise<T | null>[]): Promise<readonly T[] | null> {
   return new Promise((resolve) => {
     const results: T[] = [];

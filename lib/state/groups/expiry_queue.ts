@@ -1,8 +1,8 @@
 /**
  * A binary heap of timers, ordered by deadline. Each timer stores its heap index, so that it can be cancelled without a search.
  *
- * Almost every heartbeat postpones a timer, so postponing must be cheap. It only updates the timer's deadline. The timer is moved to its
- * new place in the heap later, when the old deadline is reached.
+ * Postponing a timer must be cheap, because almost every heartbeat does it. A postponed timer therefore keeps its place in the heap until
+ * its old deadline, and is moved only then.
  */
 
 /** A timer. It belongs to at most one queue. */

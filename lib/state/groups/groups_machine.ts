@@ -1,6 +1,6 @@
 /**
- * The state machine for the groups of one `__consumer_offsets` partition. Each method takes a command or the time, and returns the records
- * to append and the replies to send. `coordinator/shard_host.ts` appends the records and calls `appended` when they are durable.
+ * The group coordinator's state machine for one `__consumer_offsets` partition. It does no I/O: its methods return the records to append
+ * and the replies to send. `coordinator/shard_host.ts` does the I/O, and calls `appended` when the records are durable.
  *
  * Membership changes take effect at once. Committed offsets become visible only when they are durable.
  */
@@ -39,14 +39,14 @@ export class GroupsMachine {
   readonly #state: GroupsState;
   readonly #inFlight = new Map<number, InFlight>();
   #lastToken = 0;
-  /** Number of applied records. Gives each record its position in the log. */
+  /** Number of records applied so far. Used to number the records in log order. */
   #applied = 0;
 
   constructor(settings: GroupSettings) {
     this.#state = emptyState(settings);
   }
 
-  /** Runs a command. Its reply is in the result of this call or of a later one, and has the command's `requestId`. */
+  /** Runs a command. The reply is returned either by this call or by a later one, tagged with the command's `requestId`. */
   step(command: Command, now: Now): Effects {
     const context = new StepContext(this.#state, now);
     const consumerGroup = "groupId" in command ? this.#state.consumerGroups.get(command.groupId) : undefined;
@@ -125,8 +125,8 @@ export class GroupsMachine {
   }
 
   /**
-   * Applies one record while the log is loaded. Never fails.
-   * @param producerId producer whose transaction the record belongs to, or null.
+   * Applies one record during log replay. Never fails.
+   * @param producerId id of the transactional producer that wrote the record, or null if the record is not part of a transaction.
    */
   replay(record: GroupRecord, producerId: number | null = null): void {
     if (record.kind === "offset" && producerId !== null) {
@@ -141,7 +141,7 @@ export class GroupsMachine {
     }
   }
 
-  /** Applies the end of a transaction while the log is loaded. */
+  /** Applies a transaction's commit or abort marker during log replay. */
   replayMarker(producerId: number, isCommit: boolean): void {
     this.#endTransaction(producerId, isCommit, null);
   }
@@ -202,8 +202,7 @@ export class GroupsMachine {
   }
 
   /**
-   * Returns the error for a client that reads committed offsets, or NONE. Only groups with the protocol of KIP-848 check the client's
-   * member id and epoch.
+   * Validates the member id and epoch of an OffsetFetch request. Returns an error code, or NONE. Always returns NONE for classic groups.
    */
   refuseFetch(groupId: string, memberId: string | null, memberEpoch: number): KafkaErrorName {
     const group = this.#state.consumerGroups.get(groupId);
@@ -218,12 +217,12 @@ export class GroupsMachine {
     return this.#state.offsets.all(groupId);
   }
 
-  /** Returns whether an open transaction has committed an offset for the partition. */
+  /** Returns whether an open transaction has a pending offset commit for the partition. */
   isUndecided(groupId: string, topic: string, partition: number): boolean {
     return this.#state.transactional.has(groupId, topic, partition);
   }
 
-  /** Returns the partitions of a group for which an open transaction has committed an offset. */
+  /** Returns the group's partitions that have a pending offset commit in an open transaction. */
   undecided(groupId: string): readonly { readonly topic: string; readonly partition: number }[] {
     return this.#state.transactional.ofGroup(groupId);
   }
@@ -254,7 +253,7 @@ export class GroupsMachine {
 
   /**
    * Applies a transaction's offsets on commit, or discards them on abort.
-   * @param nowWallMs creation time for the group if it does not exist yet. If null (during replay), the offset's commit time is used.
+   * @param nowWallMs timestamp for any group that this call has to create. Null during log replay, which uses the offset's commit time.
    */
   #endTransaction(producerId: number, isCommit: boolean, nowWallMs: number | null): void {
     for (const { record, order } of this.#state.transactional.end(producerId)) {

@@ -52,9 +52,9 @@ export function join(context: StepContext, command: JoinCommand): void {
 }
 
 /**
- * Returns whether the member can join without exceeding `group.max.size`. What counts towards the limit depends on the group's state:
- * - Empty: member ids that were issued but not used yet.
- * - PreparingRebalance: only members that have already rejoined, so that a rebalance shrinks a group that is over the limit.
+ * Returns whether the member can join without exceeding `group.max.size`. The group's state determines what is counted:
+ * - Empty: member ids that were issued but not yet used to join.
+ * - PreparingRebalance: members that have already rejoined. An oversized group thus shrinks to the limit when it rebalances.
  * - Other states: all members.
  */
 function canAccept(group: ClassicGroup, command: JoinCommand, maxSize: number): boolean {

@@ -1,6 +1,6 @@
 /**
- * Committed offsets by group, topic and partition. An offset becomes visible when it is durable. The table also tracks writes in flight, so
- * that deleting a group or topic writes tombstones for those offsets too.
+ * Committed offsets by group, topic and partition. An offset becomes visible when it is durable. The table also tracks offsets that are
+ * still being written, because deleting a group or topic must delete those too.
  */
 import { type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
 import type { CommittedOffset, GroupRecord } from "./types.ts";
@@ -91,16 +91,16 @@ export class OffsetTable {
     return records;
   }
 
-  /** Counts a record that is about to be written. Call `applied` or `failed` afterwards. */
+  /** Marks an offset record as being written. Call `applied` or `failed` when the write ends. */
   pending({ groupId, topic, partition }: OffsetRecord): void {
     this.#entry(groupId, topic, partition).inFlight++;
   }
 
   /**
-   * Sets a partition's offset from a durable record, unless the current offset came from a later record. Records can arrive out of log
-   * order, because transactional offsets are applied only when their transaction commits.
+   * Applies an offset record that has become durable, unless a later record has already set the partition's offset. That can happen because
+   * transactional offsets are applied only when their transaction commits.
    * @param order position of the record in the log.
-   * @param wasPending whether `pending` was called for this record. False during replay at startup.
+   * @param wasPending whether `pending` was called for this record.
    */
   applied({ groupId, topic, partition, value }: OffsetRecord, order: number, wasPending: boolean): void {
     const entry = this.#entry(groupId, topic, partition);

@@ -30,7 +30,7 @@ export function prepareRebalance(context: StepContext, group: ClassicGroup): voi
   }
 }
 
-/** Completes the rebalance if all members have joined. The first rebalance of an empty group always waits for the initial delay. */
+/** Completes the rebalance if all members have joined. Does nothing while `group.initial.rebalance.delay.ms` is still running. */
 export function completeIfAllJoined(context: StepContext, group: ClassicGroup): void {
   if (group.state === "PreparingRebalance" && group.initialDelay === null && group.allJoined) completeJoin(context, group);
 }

@@ -1,6 +1,6 @@
 /**
- * The state of the group coordinator, and the context of one step (the handling of one command, timer or append result). The context holds
- * the current time and collects the step's output. The state changes only during a step.
+ * The group coordinator's state, and `StepContext`. A step is the handling of one command, timer or append result, and only steps change
+ * the state. The `StepContext` holds the current time and collects the step's output.
  */
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { TransactionMarker } from "../../protocol/records/mod.ts";
@@ -63,7 +63,7 @@ export class StepContext {
     this.replies.push({ requestId, reply });
   }
 
-  /** Adds records to the append of this step. Offsets in these records then count as pending. */
+  /** Adds records to the append that the current step will return. Their offsets are marked as pending in the `OffsetTable`. */
   append(records: readonly GroupRecord[], callback: AppendCallback): void {
     for (const record of records) {
       this.records.push(record);

@@ -1,6 +1,6 @@
 /**
- * Reads the subscribed topics from a consumer's join metadata. Offsets of subscribed topics must not expire or be deleted. Source:
- * ConsumerProtocolSubscription v0, which is a prefix of all later versions.
+ * Decodes the subscribed topics from a consumer's JoinGroup metadata. The coordinator needs them to protect their offsets from expiry and
+ * deletion. Reads only the fields of ConsumerProtocolSubscription v0, with which all later versions begin.
  */
 
 const utf8 = new TextDecoder();

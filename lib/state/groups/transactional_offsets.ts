@@ -1,6 +1,6 @@
 /**
- * Offsets that were committed in transactions that are still open. An offset takes effect when its transaction commits. Until then,
- * `OffsetTable` counts it as pending, so that deleting its group or topic also deletes this offset. Source: KIP-98, KIP-447.
+ * Pending offset commits of open transactions. Each takes effect only when its transaction commits. `OffsetTable` also tracks these
+ * offsets, so that they are deleted along with their group or topic. Source: KIP-98, KIP-447.
  */
 import type { GroupRecord } from "./types.ts";
 
@@ -15,7 +15,7 @@ export interface UndecidedOffset {
 export class TransactionalOffsets {
   /** Offsets of open transactions, by producer id and then by partition. */
   readonly #byProducer = new Map<number, Map<string, UndecidedOffset>>();
-  /** For each partition: number of open transactions that have committed an offset for it. */
+  /** Number of open transactions with a pending offset commit, by group and partition. */
   readonly #counts = new Map<string, number>();
 
   /** Adds an offset. Returns the one that it replaces in the same transaction, or null. */
@@ -53,12 +53,12 @@ export class TransactionalOffsets {
     return deleted;
   }
 
-  /** Returns whether an open transaction has committed an offset for the partition. */
+  /** Returns whether an open transaction has a pending offset commit for the partition. */
   has(groupId: string, topic: string, partition: number): boolean {
     return this.#counts.size > 0 && this.#counts.has(keyOf({ groupId, topic, partition }));
   }
 
-  /** Returns the partitions of a group for which an open transaction has committed an offset. */
+  /** Returns the group's partitions that have a pending offset commit in an open transaction. */
   ofGroup(groupId: string): readonly { readonly topic: string; readonly partition: number }[] {
     const found = new Map<string, OffsetRecord>();
     for (const offsets of this.#byProducer.values()) {

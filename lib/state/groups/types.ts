@@ -21,7 +21,9 @@ export interface GroupSettings {
   readonly maxSessionTimeoutMs: number;
   /** Time that a new group waits for further members: `group.initial.rebalance.delay.ms`. */
   readonly initialRebalanceDelayMs: number;
-  /** Maximum number of members: `group.max.size`. The same limit applies to member ids that were issued but not used yet (KIP-394). */
+  /**
+   * Maximum number of members: `group.max.size`. Also limits the number of member ids that are issued but not yet used to join (KIP-394).
+   */
   readonly maxSize: number;
   /**
    * Time for which a new member may wait for its first JoinGroup reply. Replaces the session timeout, because the member cannot send
@@ -145,8 +147,8 @@ export interface CommitCommand extends MemberFence {
   readonly kind: "commit";
   readonly requestId: RequestId;
   /**
-   * Producer whose transaction commits the offsets (TxnOffsetCommit): the offsets then take effect when the transaction commits. Absent for
-   * an ordinary commit.
+   * The transactional producer of a TxnOffsetCommit request. Absent for an ordinary OffsetCommit. If set, the offsets take effect only when
+   * the producer's transaction commits.
    */
   readonly producer?: ProducerIdentity;
   /** True for OffsetCommit v9 and later: a missing group is reported as GROUP_ID_NOT_FOUND instead of ILLEGAL_GENERATION. */
@@ -219,8 +221,8 @@ export type Command =
   | DeleteOffsetsCommand
   | { readonly kind: "topicsDeleted"; readonly topics: readonly { readonly topic: string; readonly topicId: Uuid }[] }
   /**
-   * Deletes the offsets of all topics that are not in this list. Sent after loading, because topics may have been deleted while the
-   * coordinator was stopped.
+   * Lists all existing topics, so that the coordinator can delete the offsets of any other topic. Sent after log replay, because topics may
+   * have been deleted while the coordinator was down.
    */
   | { readonly kind: "existingTopics"; readonly topics: ReadonlyMap<string, { readonly topicId: Uuid }> }
   /** Deletes expired offsets and groups. Sent regularly. */
@@ -328,8 +330,8 @@ export interface GroupAppend {
 /** Output of a step. The caller must handle the fields in the order in which they are declared. */
 export interface Effects {
   /**
-   * Records that the caller must append, or null. When they are durable, the caller must call `appended(append.token, …)`. These calls must
-   * be made in the order of the appends.
+   * Records that the caller must append, or null. Once they are durable, the caller must call `appended(append.token, …)`. Appends must be
+   * reported in the order in which they were returned.
    */
   readonly append: GroupAppend | null;
   readonly replies: readonly { readonly requestId: RequestId; readonly reply: Reply }[];

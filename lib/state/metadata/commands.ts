@@ -66,7 +66,7 @@ export interface BrokerToRegister {
 export interface BrokerInstance {
   readonly id: NodeId;
   readonly brokerEpoch: number;
-  /** If true, the broker is not fenced if a partition needs it to reach `min.insync.replicas`. Set when the broker's disk is full. */
+  /** If true, fences the broker only if all its partitions meet `min.insync.replicas` without it. Set when the broker's disk is full. */
   readonly unlessNeeded?: boolean;
 }
 
@@ -74,7 +74,7 @@ export interface BrokerInstance {
 export interface InSyncChange {
   readonly topicId: Uuid;
   readonly partition: number;
-  /** The leader's view of the leader epoch and (below) the partition epoch. The change is rejected if either is stale. */
+  /** Leader epoch as known to the leader. The change is rejected if this epoch or `partitionEpoch` is stale. */
   readonly leaderEpoch: number;
   readonly partitionEpoch: number;
   readonly isr: readonly NodeId[];

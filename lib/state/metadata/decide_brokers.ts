@@ -12,8 +12,9 @@ import type { MetadataState } from "./state.ts";
 /**
  * Registers a starting broker under a new epoch, so that late requests from its previous process can be rejected.
  *
- * A restart may lose unsynced records, so the broker hands over leadership of its partitions where possible. A restart never loses
- * committed records, so the broker stays in the ISRs. The exception is a broker with a new data directory, which has lost all its data.
+ * The broker gives up leadership of its partitions where possible, because the restart may have lost unsynced records. It stays in the
+ * ISRs, because committed records are always synced. However, a broker with a new data directory has lost all its data, and is removed from
+ * the ISRs.
  */
 export function registerBroker(
   state: MetadataState,
@@ -72,7 +73,10 @@ const isCurrent = (state: MetadataState, { id, brokerEpoch }: BrokerInstance): b
 
 export const isActive = (state: MetadataState, id: NodeId): boolean => state.brokers.get(id)?.fenced === false;
 
-/** Returns the records for the partitions that `change` modifies. For all others, `change` must return the same object. */
+/**
+ * Calls `change` for every partition, and returns metadata records for the partitions that changed.
+ * @param change returns the updated partition, or the same object to leave the partition unchanged.
+ */
 export function changePartitions(
   state: MetadataState,
   change: (partition: PartitionImage, topic: TopicImage) => PartitionImage,
@@ -91,8 +95,8 @@ export function changePartitions(
 /**
  * Returns records that clear the eligible leader replicas (ELR) of the selected topics. Called when `min.insync.replicas` changes.
  *
- * After the setting is lowered, a leader may commit records that the ELR members lack, so they are no longer safe to elect. Partitions with
- * an empty ISR cannot commit anything, so they keep their ELR.
+ * With a lower minimum, the leader may commit records that the ELR replicas do not have, which makes them unsafe to elect. A partition with
+ * an empty ISR keeps its ELR, because it cannot commit records at all.
  */
 export function withoutEligible(state: MetadataState, isConcerned: (topic: TopicImage) => boolean): MetadataRecord[] {
   return changePartitions(state, (partition, topic) => {

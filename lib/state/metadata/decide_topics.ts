@@ -257,8 +257,8 @@ function limitRefusal(topic: string, total: number, added: number, planned: Plan
 }
 
 /**
- * Returns all brokers, or INVALID_REPLICATION_FACTOR if there are fewer than `factor` or all are fenced. Fenced brokers are included, so
- * that topics can be created while a broker is down.
+ * Returns all brokers, including fenced ones, so that topics can be created while a broker is down. Returns INVALID_REPLICATION_FACTOR if
+ * there are fewer than `factor` brokers, or if all are fenced.
  */
 function brokersFor(state: MetadataState, factor: number, cannot: string): Row<readonly BrokerImage[]> {
   const brokers = [...state.brokers.values()];

@@ -45,7 +45,7 @@ export class DeltaRecorder {
   }
 }
 
-/** Returns the changes between two states, so that listeners handle a snapshot like any other change. */
+/** Returns the changes between two states. Used to notify listeners when a snapshot replaces the state. */
 export function deltaBetween(before: MetadataImage, after: MetadataImage): MetadataDelta {
   const topics = [...after.topics.values()];
   const types = ["broker", "group", "client-metrics"] as const;

@@ -3,10 +3,10 @@ import type { NodeId } from "../../protocol/ids.ts";
 import type { MetadataImage } from "./image.ts";
 
 /**
- * Returns whether every partition on broker `id` has enough other in-sync replicas to accept writes.
+ * Returns whether every partition on broker `id` would still meet `min.insync.replicas` without that broker.
  *
- * A broker with a full disk is fenced only if this is true. Otherwise fencing would not restore writes, and would also stop the broker from
- * serving reads and deletions.
+ * A broker with a full disk is fenced only in this case. In any other case, writes would fail even after fencing, so it is better that the
+ * broker keeps serving reads and deletions.
  * @param minInSync returns a topic's `min.insync.replicas`, given its configs.
  */
 export function canBeSpared(

@@ -31,8 +31,8 @@ export interface PartitionImage {
   /** In-sync replicas: a record is committed when all of them have it on disk. Contains no fenced broker. */
   readonly isr: readonly NodeId[];
   /**
-   * Eligible leader replicas (KIP-966): they are not in sync, but they have all committed records, because nothing was committed since they
-   * left the ISR.
+   * Eligible leader replicas (KIP-966): replicas that have left the ISR but are still safe to elect, because no record has been committed
+   * since they left.
    */
   readonly elr: readonly NodeId[];
 }

@@ -21,8 +21,8 @@ export function withInSync(partition: PartitionImage, isr: readonly NodeId[], mi
 }
 
 /**
- * Removes a replica that has lost its data from the ISR and the eligible leader replicas, so that it cannot be elected. Always bumps the
- * partition epoch, so that an ISR change still in flight from the leader cannot add the replica back.
+ * Removes a replica from the ISR and from the eligible leader replicas, so that it cannot be elected. Used when the replica has lost its
+ * data. Also bumps the partition epoch, which invalidates any in-flight ISR change that would add the replica back.
  */
 export function forgetReplica(partition: PartitionImage, id: NodeId, minInSync: number): PartitionImage {
   const { replicas, isr, elr, partitionEpoch } = partition;
@@ -32,8 +32,11 @@ export function forgetReplica(partition: PartitionImage, id: NodeId, minInSync: 
 }
 
 /**
- * Elects a new leader unless the current one is active and in sync. Chooses the first active replica in the ISR, or else the first active
- * eligible leader replica, in assignment order. Sets the leader to -1 if there is no candidate.
+ * Elects a new leader unless the current one is active and in the ISR. The candidates are, in order of preference:
+ * 1. The first active replica that is in the ISR.
+ * 2. The first active replica that is an eligible leader replica (ELR).
+ *
+ * Sets the leader to -1 if there is no candidate.
  */
 export function electLeader(partition: PartitionImage, isActive: IsActive, minInSync: number): PartitionImage {
   const { leader, replicas, isr, elr } = partition;
@@ -51,7 +54,7 @@ export function electPreferred(partition: PartitionImage): PartitionImage {
   return isPossible ? withLeader(partition, preferred) : partition;
 }
 
-/** Makes any active replica the leader of a partition without a leader. Committed records may be lost. */
+/** Performs an unclean election: if the partition has no leader, elects its first active replica. Committed records may be lost. */
 export function electUnclean(partition: PartitionImage, isActive: IsActive): PartitionImage {
   const next = partition.leader === -1 ? partition.replicas.find(isActive) : undefined;
   return next === undefined ? partition : { ...withLeader(partition, next), isr: [next], elr: [] };
@@ -66,9 +69,10 @@ function withLeader(partition: PartitionImage, leader: number): PartitionImage {
 }
 
 /**
- * Returns the eligible leader replicas (ELR) after the ISR changes to `isr`. The result is empty if `isr` meets `min.insync.replicas`.
+ * Returns the eligible leader replicas (ELR) after the ISR changes to `isr`. Returns none if `isr` meets `min.insync.replicas`.
  *
- * A smaller ISR cannot commit records. Replicas that leave it therefore still have all committed records, and are safe to elect.
+ * While the ISR is below that minimum, no records can be committed. Replicas that drop out of the ISR therefore still have all committed
+ * records, and are safe to elect.
  */
 function eligible({ replicas, isr: before, elr }: PartitionImage, isr: readonly NodeId[], minInSync: number): readonly NodeId[] {
   if (isr.length >= Math.min(minInSync, replicas.length)) return [];

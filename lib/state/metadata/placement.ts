@@ -6,10 +6,9 @@ import type { NodeId } from "../../protocol/ids.ts";
 import type { BrokerImage, PartitionImage } from "./image.ts";
 
 /**
- * Returns the replicas of each new partition. Uses fenced brokers only if there are too few active ones. A fenced broker catches up when it
- * returns.
+ * Chooses the replicas of each new partition. Uses fenced brokers only if there are too few active ones.
  * @param brokers all registered brokers. At least one must be active.
- * @param existingCount number of partitions that the topic already has. The round robin continues where these partitions left off.
+ * @param existingCount number of partitions that the topic already has. Round-robin placement continues after them.
  */
 export function place(brokers: readonly BrokerImage[], count: number, replicationFactor: number, existingCount: number): NodeId[][] {
   const active = brokers.filter(({ fenced }) => !fenced);

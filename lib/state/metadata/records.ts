@@ -73,7 +73,7 @@ function codec<Type extends MetadataRecord["type"], Read, Written>(
   };
 }
 
-/** Records on disk contain indexes into these lists. Only append to the lists. */
+/** The index of a value in these lists is its code on disk. Add new values only at the end. */
 const resources: readonly ConfigResourceType[] = ["topic", "broker", "group", "client-metrics"];
 const protocols: readonly EndpointImage["securityProtocol"][] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 

@@ -1,4 +1,7 @@
-/** Settings and checks that metadata decisions need. The controller provides them, because `state` must not import `config`. */
+/**
+ * The settings and validation functions that metadata commands depend on. The controller supplies them, because the `state` module must not
+ * import the `config` module.
+ */
 import type { ConfigResourceType } from "./image.ts";
 
 export interface MetadataRules {

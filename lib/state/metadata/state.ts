@@ -1,13 +1,15 @@
 /**
- * The metadata state. Only `replay` changes it, and `replay` accepts every record. Topics, partitions and brokers are immutable, so clones
- * share them.
+ * The in-memory cluster metadata. It changes only through `replay`, which never rejects a record. Topic, partition and broker objects are
+ * immutable, so clones of the state can share them.
  */
 import { type NodeId, type ProducerId, producerId, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
 import { DeltaRecorder } from "./delta.ts";
 import type { BrokerImage, ConfigResourceType, MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "./image.ts";
 import type { MetadataRecord } from "./records.ts";
 
-/** Maximum number of deleted topic ids to remember. A node that misses more deletions while it is down keeps some orphaned logs. */
+/**
+ * Maximum number of deleted topic ids to remember. If more topics are deleted while a node is down, some of their logs stay on its disk.
+ */
 const DELETED_TOPICS_MAX = 10_000;
 const NO_CONFIGS: ReadonlyMap<string, string> = new Map();
 

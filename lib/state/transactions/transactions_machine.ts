@@ -1,10 +1,9 @@
 /**
  * The transaction coordinator's state machine for one `__transaction_state` partition. It does no I/O: its methods return the records to
- * append, the replies to send and the markers to write. `coordinator/shard_host.ts` carries these out. Source: KIP-98, KIP-360, KIP-890.
+ * append, the replies to send and the markers to write. `coordinator/shard_host.ts` does the I/O. Source: KIP-98, KIP-360, KIP-890.
  *
- * A command changes the in-memory state at once, but its replies and markers wait until its records are durable.
- * Exception: if this log and all of the transaction's partitions exist only on this node, their writes reach the disk in order. Markers and
- * AddPartitionsToTxn replies then do not need to wait.
+ * A command changes the in-memory state at once, but its replies and markers wait until its records are durable. Markers and
+ * AddPartitionsToTxn replies skip this wait if all affected logs are only on the local node, where writes reach the disk in order.
  *
  * While a transaction is ending, new commands for it are queued. (Apache Kafka rejects them with CONCURRENT_TRANSACTIONS instead.)
  */
@@ -51,8 +50,8 @@ interface Transaction {
   /** Latest state that is durable. Before the first successful write, the initial state. */
   durable: StoredTransaction;
   /**
-   * The producer's previous epoch, or -1. InitProducerId still accepts it, in case the producer did not receive the new one. Kept only in
-   * memory: after a coordinator failover, such a producer gets an error.
+   * The producer's previous epoch, or -1. InitProducerId still accepts this epoch, because the response with the new epoch may have been
+   * lost. The field is not persisted, so the previous epoch is rejected after a coordinator failover.
    */
   lastProducerEpoch: number;
   /** Sequence number of the latest append that wrote this transaction's state. */
@@ -60,8 +59,8 @@ interface Transaction {
   /** Whether the tombstone is being written. */
   isDeleting: boolean;
   /**
-   * Whether the producer has already tried to commit this transaction while it was empty. The Java producer sometimes commits before it
-   * sends its records, so the first such attempt gets a retriable error. Later attempts get INVALID_TXN_STATE.
+   * Whether the producer has already tried to commit this transaction while it was empty. The first attempt gets a retriable error, because
+   * the Java producer sometimes commits before sending its records. Later attempts get INVALID_TXN_STATE.
    */
   isCommittedEarly: boolean;
   /** Commands that wait for the end of the transaction. */
@@ -93,7 +92,9 @@ export class TransactionsMachine {
   readonly #inFlight = new Map<number, Callback[]>();
   #lastToken = 0;
 
-  /** @param isOnSameDisk returns whether the given partitions and this `__transaction_state` partition exist only on this node. */
+  /**
+   * @param isOnSameDisk returns true if the given partitions and this `__transaction_state` partition are stored only on the local node.
+   */
   constructor(settings: TransactionSettings, isOnSameDisk: (partitions: TransactionPartitions) => boolean = () => false) {
     this.#settings = settings;
     this.#isOnSameDisk = isOnSameDisk;
@@ -107,7 +108,7 @@ export class TransactionsMachine {
     return this.#effects(context);
   }
 
-  /** Reports that an append is durable, or that it has failed with `error` and can never appear in the log. */
+  /** Reports the result of an append. `error` is null if the records are durable. Otherwise they must be certain never to reach the log. */
   appended(token: number, error: KafkaErrorName | null, now: Now): TransactionsEffects {
     const context = contextAt(now);
     const callbacks = this.#inFlight.get(token)!;
@@ -128,13 +129,13 @@ export class TransactionsMachine {
     return this.#effects(context);
   }
 
-  /** Applies one record while the log is loaded. */
+  /** Applies one record during log replay. */
   replay({ transactionalId, value }: TransactionRecord): void {
     if (value === null) this.#transactions.delete(transactionalId);
     else this.#transactions.set(transactionalId, transactionOf(transactionalId, value));
   }
 
-  /** Ends loading: continues transactions that were ending, and starts the timeouts of the others. */
+  /** Finishes log replay. Resumes the commits and aborts that were in progress, and starts the timeouts of open transactions. */
   loaded(now: Now): TransactionsEffects {
     const context = contextAt(now);
     for (const transaction of this.#transactions.values()) {
@@ -157,7 +158,7 @@ export class TransactionsMachine {
     return this.#transactions.get(transactionalId)?.stored ?? null;
   }
 
-  /** Returns whether the next epoch of the producer needs a new producer id. */
+  /** Returns whether the producer epoch has reached its maximum, so that the next bump requires a new producer id. */
   isEpochExhausted(transactionalId: string): boolean {
     return isEpochExhausted(this.#transactions.get(transactionalId)?.stored.producerEpoch ?? 0);
   }
@@ -241,7 +242,8 @@ export class TransactionsMachine {
   }
 
   /**
-   * Writes the transaction markers once the commit or abort decision is durable, or at once if `#isOnSameDisk` guarantees the write order.
+   * Writes the transaction markers after the commit or abort decision is durable. Does not wait if all affected logs are only on the local
+   * node, because their writes then reach the disk in order.
    */
   #writeMarkers(context: StepContext, transaction: Transaction): void {
     const { stored } = transaction;

@@ -52,10 +52,7 @@ export function reconcile(current: MemberAssignment, input: ReconcileInput): Mem
   return approachTarget(current, input);
 }
 
-/**
- * Returns whether the member still owns any partition in `revoking`. If the request lists no owned partitions (null), the member is assumed
- * to own them all.
- */
+/** Returns whether the member still owns any partition in `revoking`. If `reported` is null, assumes that it still owns all of them. */
 function stillOwns(revoking: OwnedPartitions, { reported }: ReconcileInput): boolean {
   return revoking.size > 0 && (reported === null || includesAny(revoking, reported));
 }

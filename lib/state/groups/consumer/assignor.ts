@@ -3,7 +3,7 @@ import type { Uuid } from "../../../protocol/ids.ts";
 import type { Partitions } from "./partitions.ts";
 
 export interface AssignorMember {
-  /** Instance id of a static member, otherwise the member id. The range assignor sorts new members by this name. */
+  /** Sort key for new members in the range assignor: the instance id of a static member, otherwise the member id. */
   readonly name: string;
   /** Ids of the subscribed topics that exist. */
   readonly topics: ReadonlySet<Uuid>;

@@ -1,10 +1,13 @@
 /**
- * Tracks the dirty records of a consumer group: those that have changed in memory and must be written to the log. If an append fails, its
- * records become dirty again and are written with the group's next change. The state in memory thus needs no rollback.
+ * Tracks the dirty records of a consumer group: those that have changed in memory and must be written to the log. A failed append does not
+ * roll back the in-memory state. Instead, its records are marked dirty again and written with the group's next change.
  */
 import type { GroupRecord } from "../types.ts";
 
-/** Record kinds in the order that Kafka's loader requires, for example a member before its assignment. Tombstones use the reverse order. */
+/**
+ * Record kinds in the order that Apache Kafka expects in the log, for example a member before its assignment. Tombstones are written in the
+ * reverse order.
+ */
 const ORDER = [
   "group",
   "consumerMember",

@@ -1,6 +1,6 @@
 /**
- * Handles the requests of members that still use the classic protocol in a consumer group. Such a member joins again whenever its
- * partitions must change. Source: KIP-848 (online migration).
+ * Handles requests from classic-protocol members of a KIP-848 consumer group. These members must rejoin the group whenever their partitions
+ * change. Source: KIP-848 (online migration).
  */
 import type { KafkaErrorName } from "../../../protocol/errors.ts";
 import { join } from "../join.ts";

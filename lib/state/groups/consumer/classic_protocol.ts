@@ -32,8 +32,8 @@ export function readSubscription(metadata: Uint8Array, topics: Topics): ClassicS
 }
 
 /**
- * Decodes the partitions in a classic member's assignment. Returns null if the assignment is not in the consumer protocol's format, or if
- * it has `userData`, which a KIP-848 group cannot store.
+ * Decodes the partitions in a classic member's assignment. Returns null if the bytes are not a valid ConsumerProtocolAssignment. Also
+ * returns null if the assignment has `userData`, because a KIP-848 group cannot store that.
  */
 export function readAssignment(assignment: Uint8Array, topics: Topics): PartitionList | null {
   if (assignment.length === 0) return [];

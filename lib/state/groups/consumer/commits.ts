@@ -22,8 +22,8 @@ export function refuseConsumerCommit(group: ConsumerGroup, command: CommitComman
 }
 
 /**
- * Returns whether the member has owned all partitions of the commit ever since the member epoch in the request. If so, the commit is safe
- * even with a stale epoch, because no other member can have committed offsets for them in the meantime.
+ * Returns whether the member has owned every partition in the request continuously since the request's member epoch. If so, a stale epoch
+ * is harmless: no other member can have committed offsets for these partitions in the meantime.
  */
 function ownedSince({ assignment: { assigned, revoking } }: ConsumerMember, { generation, topics }: CommitCommand): boolean {
   return topics.every(({ topicId, partitions }) =>
@@ -34,7 +34,10 @@ function ownedSince({ assignment: { assigned, revoking } }: ConsumerMember, { ge
   );
 }
 
-/** Returns the error for a member that reads committed offsets, or NONE. @param memberId Null if the client is not a member. */
+/**
+ * Validates the member id and epoch of an OffsetFetch request. Returns an error code, or NONE.
+ * @param memberId null if the client is not a member.
+ */
 export function refuseConsumerFetch(group: ConsumerGroup, memberId: string | null, memberEpoch: number): KafkaErrorName {
   if (memberId === null && memberEpoch < 0) return "NONE";
   const member = group.member(memberId ?? "");

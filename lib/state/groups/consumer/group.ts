@@ -27,7 +27,7 @@ export class ConsumerGroup {
   targetTimestampMs = 0;
   /** Value of `Topics.version` when the group last checked its subscribed topics for changes. -1 forces a new check. */
   topicsVersion = -1;
-  /** Time of the last target assignment, in monotonic milliseconds. -Infinity after loading. */
+  /** Time at which the target assignment was last computed, in monotonic milliseconds. -Infinity if not computed since log replay. */
   assignedAtMs = -Infinity;
   /** Callbacks that run when the latest append of this group has succeeded or failed. Null if no append is in progress. */
   lastAppend: AppendCallback[] | null = null;
@@ -158,7 +158,7 @@ export class ConsumerGroup {
     }
   }
 
-  /** Returns the current records for the given changes. */
+  /** Builds a log record for each change, from the group's current state. */
   records(changes: readonly Change[]): readonly GroupRecord[] {
     return inLoadOrder(changes.map((change) => this.#record(change)));
   }
@@ -191,7 +191,8 @@ export class ConsumerGroup {
   }
 
   /**
-   * Applies a record while the log is loaded. Tolerates gaps left by compaction, such as an assignment without an earlier member record.
+   * Applies a record during log replay. Earlier records may be missing because of compaction: for example, a member's assignment may appear
+   * before the member itself.
    */
   replay(record: ConsumerGroupRecord): void {
     switch (record.kind) {

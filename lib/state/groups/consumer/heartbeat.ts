@@ -17,8 +17,8 @@ import { leaveTemporarily, replaceStatic } from "./static_member.ts";
 import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatReply, LEAVE_TEMPORARILY } from "./types.ts";
 
 /**
- * Heartbeat interval for members that are waiting for partitions or for a new target assignment. It is shorter than the normal interval, so
- * that rebalances finish sooner. Apache Kafka does not do this.
+ * Shorter heartbeat interval for members that are waiting for partitions or a new target assignment, so that rebalances finish sooner.
+ * Apache Kafka uses the normal interval for these members too.
  */
 const WAITING_INTERVAL_MS = 500;
 
@@ -82,7 +82,7 @@ function leave(context: StepContext, group: ConsumerGroup, member: ConsumerMembe
   saveAndReply(context, group, requestId, { ...heartbeatRefused("NONE"), memberId, memberEpoch }, heartbeatRefused);
 }
 
-/** Adds or updates a member, and lets it take the next step towards its target assignment. */
+/** Adds or updates a member, and moves its assignment one step closer to the target assignment. */
 function stay(context: StepContext, group: ConsumerGroup, known: ConsumerMember | null, command: ConsumerHeartbeatCommand): void {
   const { memberId, clusterTopics, owned } = command;
   const { heartbeatIntervalMs, sessionTimeoutMs } = context.state.settings.consumerGroup(group.groupId);

@@ -3,7 +3,7 @@ import type { GroupsState, StepContext } from "../state.ts";
 import { ConsumerGroup } from "./group.ts";
 import type { ConsumerGroupRecord } from "./types.ts";
 
-/** Applies a record while the log is loaded. */
+/** Applies a consumer group record during log replay. */
 export function replayConsumerRecord({ consumerGroups, groups }: GroupsState, record: ConsumerGroupRecord): void {
   const { groupId } = record;
   if (record.kind === "consumerGroup" && record.value === null) return void consumerGroups.delete(groupId);

@@ -13,7 +13,9 @@ export interface ConsumerTimerTarget {
 
 export interface ConsumerMember {
   readonly memberId: string;
-  /** The member's subscription and client details. Change this field and `assignment` only through `ConsumerGroup`, which indexes both. */
+  /**
+   * The member's subscription and client details. Set this field and `assignment` only through `ConsumerGroup`, to keep its indexes valid.
+   */
   profile: Profile;
   assignment: MemberAssignment;
   readonly session: Expiry<ConsumerTimerTarget>;

@@ -81,8 +81,8 @@ export function replaceEmpty(context: StepContext, group: ConsumerGroup): void {
 }
 
 /**
- * Downgrades the group to a classic group if its last KIP-848 member, the static member `old`, rejoins with the classic protocol. Returns
- * true if the group was downgraded. The caller must then pass the JoinGroup request to the classic group.
+ * Handles a static member, `old`, that rejoins with the classic protocol. If it was the group's last KIP-848 member, converts the group to
+ * a classic group and returns true. The caller must then pass the JoinGroup request to the classic group.
  */
 export function becomesClassic(context: StepContext, group: ConsumerGroup, old: ConsumerMember, profile: Profile, topics: Topics): boolean {
   const members = [...group.members];

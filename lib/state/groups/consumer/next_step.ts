@@ -1,4 +1,4 @@
-/** Lets a member of a consumer group take the next step towards its target assignment, after it has joined or sent a heartbeat. */
+/** Moves a consumer group member one step closer to its target assignment. Runs whenever the member joins or sends a heartbeat. */
 import type { StepContext } from "../state.ts";
 import { reconcile } from "./assignment.ts";
 import type { ConsumerGroup } from "./group.ts";

@@ -11,7 +11,10 @@ export interface Refusal {
   readonly message: string;
 }
 
-/** Returns the consumer group for a heartbeat, or an error. For a joining member, creates a missing group or converts a classic one. */
+/**
+ * Returns the consumer group that a heartbeat addresses, or an error. If the member is joining, creates the group if it does not exist, or
+ * converts it if it is a classic group.
+ */
 export function openGroup(
   context: StepContext,
   { groupId, memberEpoch, clusterTopics }: ConsumerHeartbeatCommand,

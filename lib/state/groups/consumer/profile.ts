@@ -15,7 +15,10 @@ export interface Profile {
   readonly classic: ClassicMember | null;
 }
 
-/** Default profile of a new member. Also a placeholder while the log is loaded, if a member's assignment record precedes its profile. */
+/**
+ * Default subscription and client details of a new member. Log replay also uses this as a placeholder for a member whose assignment record
+ * comes before its member record.
+ */
 export const UNKNOWN_PROFILE: Profile = {
   instanceId: null,
   rackId: null,
@@ -27,7 +30,9 @@ export const UNKNOWN_PROFILE: Profile = {
   classic: null,
 };
 
-/** Returns the profile after a heartbeat. Returns the same object if nothing has changed. */
+/**
+ * Returns the member's profile (subscription and client details), updated from a heartbeat. Returns `known` itself if nothing has changed.
+ */
 export function updatedProfile(known: Profile, command: ConsumerHeartbeatCommand): Profile {
   const next: Profile = {
     instanceId: command.instanceId ?? known.instanceId,
@@ -42,7 +47,7 @@ export function updatedProfile(known: Profile, command: ConsumerHeartbeatCommand
   return isSame(known, next) ? known : next;
 }
 
-/** Returns whether two profiles are equal. The fields are spelled out, because a loop over them would slow down heartbeats. */
+/** Returns whether two member profiles are equal. Compares each field explicitly, because a loop would slow down every heartbeat. */
 function isSame(a: Profile, b: Profile): boolean {
   return a.subscription === b.subscription && a.clientId === b.clientId && a.clientHost === b.clientHost && a.instanceId === b.instanceId &&
     a.rackId === b.rackId && a.rebalanceTimeoutMs === b.rebalanceTimeoutMs && a.assignor === b.assignor && a.classic === b.classic;

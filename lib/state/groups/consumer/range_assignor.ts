@@ -39,7 +39,7 @@ interface TopicSize {
   readonly count: number;
 }
 
-/** Sorts subscribers by their previous ranges of these topics. New members come last, in the order of their names. */
+/** Sorts subscribers by where their previous partition ranges began. New members come last, sorted by name. */
 function inPreviousOrder(subscribers: readonly number[], members: readonly AssignorMember[], topics: readonly TopicSize[]): number[] {
   const positions = new Map(subscribers.map((member) => [member, previousPosition(members[member]!, topics)]));
   const compareNames = (a: string, b: string) => a < b ? -1 : a > b ? 1 : 0;
@@ -47,8 +47,8 @@ function inPreviousOrder(subscribers: readonly number[], members: readonly Assig
 }
 
 /**
- * Returns a sort key between 0 and 1: the relative position at which the member's previous range began. For example, a range that began at
- * partition 2 of 8 gives 0.25. With several topics, returns the smallest value. Returns 1 if the member had no partitions.
+ * Returns where the member's previous range began, as a fraction of the topic's partition count: partition 2 of 8 gives 0.25. With several
+ * topics, returns the smallest fraction. Returns 1 if the member had no partitions.
  */
 function previousPosition({ previous }: AssignorMember, topics: readonly TopicSize[]): number {
   let position = 1;

@@ -170,8 +170,8 @@ function storedAssignment(stored: Infer<typeof ConsumerGroupCurrentMemberAssignm
 }
 
 /**
- * Converts a record's partition list to `OwnedPartitions`. Older Kafka versions did not store assignment epochs. A missing epoch defaults
- * to 0, which lets the member commit offsets for that partition with any of its past member epochs.
+ * Converts a record's partition list to `OwnedPartitions`. Records from older Kafka versions have no assignment epochs, so these default to
+ * 0. The member can then commit offsets with any of its past member epochs.
  */
 function owned(list: Infer<typeof ConsumerGroupCurrentMemberAssignmentValue>["assignedPartitions"]): OwnedPartitions {
   return new Map(list.map(({ topicId, partitions, assignmentEpochs }): [Uuid, ReadonlyMap<number, number>] => [

@@ -15,7 +15,7 @@ export class Subscriptions {
     return [...this.#known.values()].map(({ subscription }) => subscription);
   }
 
-  /** Counts a new subscriber. Returns the shared object for this subscription. */
+  /** Registers one more member with this subscription. Returns the `Subscription` object that all equal subscriptions share. */
   add(topics: readonly string[], regex: string): Subscription {
     const sorted = [...new Set(topics)].sort();
     const key = keyOf(sorted, regex);

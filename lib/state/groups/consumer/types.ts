@@ -38,10 +38,7 @@ export interface ConsumerGroupSettings {
   readonly migration: { readonly upgrade: boolean; readonly downgrade: boolean };
 }
 
-/**
- * A ConsumerGroupHeartbeat request, with which a member joins, stays in or leaves a group. Null fields are unchanged since its last
- * request.
- */
+/** A ConsumerGroupHeartbeat request, which a member sends to join, stay in or leave a group. A null field means "same as before". */
 export interface ConsumerHeartbeatCommand {
   readonly kind: "consumerHeartbeat";
   readonly requestId: RequestId;

@@ -29,7 +29,7 @@ function haveSameTopics(members: readonly AssignorMember[]): boolean {
   );
 }
 
-/** Returns how many partitions each member may keep, and how many members may keep one more. */
+/** Returns the quota for an even distribution: `size` partitions per member, plus one extra partition for `larger` of the members. */
 function quotaOf(partitions: number, members: number): Quota {
   return { size: Math.floor(partitions / members), larger: partitions % members };
 }
@@ -45,7 +45,7 @@ class Distribution {
   readonly #assigned: Map<Uuid, Set<number>>[];
   /** Number of partitions of each member. */
   readonly #loads: number[];
-  /** Maximum number of partitions that a member may keep from its previous assignment. Null (no limit) if subscriptions differ. */
+  /** Limits how many previously assigned partitions each member may keep. Null (no limit) if the members subscribe to different topics. */
   quota: Quota | null = null;
 
   constructor(previous: readonly Partitions[]) {

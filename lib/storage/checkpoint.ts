@@ -43,7 +43,7 @@ const CHECKPOINT_MS = 60_000;
 /** Delay before a failed checkpoint is retried if appends are waiting for it. */
 const RETRY_MS = 1_000;
 
-/** Multiple of `recoveryWalBytesMax` above which a starting node must write a checkpoint before it serves clients. */
+/** Startup waits for a checkpoint if the WAL to replay exceeds `recoveryWalBytesMax` times this factor. */
 const START_FACTOR = 1.25;
 
 const NOTHING = { bytes: 0, appends: 0, logs: 0 };
@@ -57,7 +57,7 @@ export class Checkpoint {
   #bytes = 0;
   /** Appends written to the WAL since the latest checkpoint began. */
   #appends = 0;
-  /** Size of the checkpoint in progress: its numbers of WAL bytes, appends and logs. */
+  /** How many WAL bytes, appends and logs the checkpoint in progress covers. */
   #saving = NOTHING;
   #timer: Timer | null = null;
   #running: Promise<boolean> | null = null;
@@ -87,24 +87,24 @@ export class Checkpoint {
     return this.#replayWork > this.#dependencies.settings.recoveryWalBytesMax;
   }
   /**
-   * Number of WAL bytes awaiting a checkpoint, beyond the limit `recoveryWalBytesMax`. The WAL counts these bytes as if they were queued
-   * appends, which applies backpressure to producers when checkpoints fall behind.
+   * Number of bytes by which the WAL since the last checkpoint exceeds `recoveryWalBytesMax`.
+   * The excess counts toward the size limit of the commit queue, so producers slow down when checkpoints fall behind.
    */
   get excessBytes(): number {
     return Math.max(0, this.#unsavedBytes - this.#dependencies.settings.recoveryWalBytesMax);
   }
 
   /**
-   * Whether a starting node must write a checkpoint before it serves clients, because the WAL to replay is far over its size limit.
+   * Whether startup must wait for a checkpoint, because the WAL to replay is far over its size limit.
    *
-   * The WAL can outgrow the limit because Raft appends never wait for checkpoints. A small excess does not delay startup, because a process
-   * supervisor might kill a node that starts slowly.
+   * The WAL can outgrow the limit because Raft appends never wait for checkpoints. A small excess is tolerated to keep startup fast: a
+   * process supervisor might kill a node that starts slowly.
    */
   get delaysStart(): boolean {
     return this.#replayWork > START_FACTOR * this.#dependencies.settings.recoveryWalBytesMax;
   }
 
-  /** Includes the log in the next checkpoint. Ignores a deleted log, whose last appends may complete after the deletion. */
+  /** Includes the log in the next checkpoint, unless the log is closed. A late append can trigger this call even for a deleted log. */
   changed(log: StoredLog): void {
     if (!log.isClosed) this.#changed.add(log);
   }
@@ -183,7 +183,7 @@ export class Checkpoint {
     await this.#save(wal, false, dumps);
   }
 
-  /** Stores the result of recovery for `confirm`: the checkpoint that was loaded, and the position at which WAL replay ended. */
+  /** Remembers the checkpoint that recovery loaded and the position at which WAL replay ended. `confirm` later writes both to disk. */
   restore(manifest: Manifest, end: WalPosition): void {
     // Look up the logs now: a log that is deleted and created again before `confirm` must not get the old state.
     const logs = manifest.logs.map(({ topicId, partition }) => this.#dependencies.find(topicId, partition));

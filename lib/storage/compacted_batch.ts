@@ -22,8 +22,8 @@ const CONTROL = 0x20;
 const DELETE_HORIZON = 0x40;
 
 /**
- * Copies a batch with only the given records.
- * @param horizonMs delete horizon, which is stored in the base timestamp. Null if it does not change.
+ * Returns a copy of the batch that contains only the given records.
+ * @param horizonMs delete horizon (KIP-534) to store in the batch's base timestamp field. Null leaves the field unchanged.
  */
 export function withRecords(
   bytes: Uint8Array,

@@ -79,7 +79,7 @@ export class CompactionFilter {
   readonly #startOffset: number;
   readonly #endOffset: number;
   #aborted = new AbortedBatches([]);
-  /** Ids of the producers whose current transaction has batches that stay in the log. The transaction's marker must then stay, too. */
+  /** Ids of the producers whose current transaction still has batches after compaction. Such a transaction must keep its marker, too. */
   readonly #inTransaction = new Set<number>();
 
   /**

@@ -37,7 +37,7 @@ export class DiskSpaceMonitor {
     if (this.#uncheckedBytes >= CHECK_EVERY_BYTES) void this.check();
   }
 
-  /** Marks the disk as full after a write has failed with ENOSPC. The next check of the free space triggers a retry of the write. */
+  /** Marks the disk as full and schedules a check of the free space. Call this when a write fails with ENOSPC. */
   ranOut(): void {
     if (!this.#full) {
       this.#full = true;

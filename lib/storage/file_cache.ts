@@ -11,8 +11,8 @@ interface Open {
 
 const FILE_MS = 30_000;
 /**
- * Share of the process's file descriptors that this cache may use (HAZARDS X1), after subtracting `OTHER_FILES` for the runtime and the
- * WAL.
+ * Fraction of the available file descriptors that this cache may use (HAZARDS X1).
+ * `OTHER_FILES` descriptors are reserved for the runtime and the WAL, and do not count as available.
  */
 const FILES_SHARE = 0.2;
 const OTHER_FILES = 40;

@@ -3,7 +3,7 @@ import { type Io, IoFailed } from "../io/mod.ts";
 
 const SYNC_MS = 30_000;
 
-/** The directory of a log, which may be new. */
+/** A log's directory, and a way to check whether it was newly created. */
 export interface NewDirectory {
   readonly directory: string;
   /** Returns whether the directory was created since the last call. The caller must then sync the parent directory. */

@@ -1,7 +1,8 @@
 /**
- * Lets large group commits bypass the WAL. Normally each batch is written twice, to the WAL and later to its segment, which limits
- * throughput. A large commit writes its batches directly to the segments and syncs them. It then writes only each log's new metadata to the
- * WAL. During recovery, this metadata overrides the checkpoint.
+ * Lets large group commits bypass the WAL, so that their batches are written to disk once instead of twice.
+ *
+ * A large commit writes its batches directly to the segment files and syncs them. It then writes only each log's new metadata to the WAL.
+ * Recovery uses this metadata instead of the older metadata in the checkpoint.
  *
  * If the node crashes before the commit completes, recovery removes the commit's batches from the segments.
  */
@@ -26,8 +27,9 @@ export class LargeCommits {
   }
 
   /**
-   * Writes the batches of a large commit directly to their segments. If that is not possible, the batches go to the WAL as usual.
-   * Returns null if the commit does not qualify. The promise rejects with `StorageFenced` if a sync fails.
+   * Writes the batches of a large group commit directly to their segments. Falls back to the WAL if they cannot be written there.
+   * @returns null if the commit is not eligible to bypass the WAL, for example because it is too small.
+   * @throws {StorageFenced} if a sync fails.
    */
   writeAhead(group: GroupCommit): Promise<void> | null {
     const parts = group.largeParts(this.#bytesMin);

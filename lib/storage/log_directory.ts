@@ -1,4 +1,4 @@
-/** Names of log directories: `topics/<topic id in hex>/<partition>`. Hex, because some file systems ignore case. */
+/** Names of log directories: `topics/<topic id in hex>/<partition>`. The id is in hex because base64 needs a case-sensitive file system. */
 import type { Uuid } from "../protocol/ids.ts";
 import { uuidFromBytes, uuidToBytes } from "../protocol/wire/mod.ts";
 

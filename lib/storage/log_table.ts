@@ -1,6 +1,6 @@
 /**
- * The logs of a node by topic id and partition. Uses nested maps, because recovery looks up a log for each WAL entry. Building a text key
- * each time would take longer than the rest of the replay.
+ * The logs of a node, by topic id and partition.
+ * Uses nested maps instead of combined string keys, because building a key for each WAL entry would dominate recovery time.
  */
 import type { Uuid } from "../protocol/ids.ts";
 import type { StoredLog } from "./log/partition_log.ts";

@@ -11,8 +11,8 @@ import type { StorageSettings } from "./settings.ts";
 /** The wall clock has jumped if it drifts from the monotonic clock by more than this between two maintenance runs (HAZARDS C1). */
 const JUMP_MS = 60_000;
 /**
- * Number of retention runs that are throttled after the wall clock jumps. Each deletes at most one segment per log, so that a wrong clock
- * destroys little data before an operator corrects it.
+ * After the wall clock jumps, this many retention runs delete at most one segment per log.
+ * This limits the data lost to a wrong clock before an operator corrects it.
  */
 const CAREFUL_RUNS = 12;
 

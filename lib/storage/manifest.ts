@@ -14,12 +14,13 @@ export interface Manifest {
   /** Whether the node stopped cleanly: the WAL has no entries after this checkpoint. */
   readonly clean: boolean;
   /**
-   * Sequence number after the last WAL frame that was durable when the checkpoint was written. If the WAL ends earlier, frames were lost.
+   * Sequence number of the first WAL frame that was not yet durable when the checkpoint was written.
+   * Recovery must find all earlier frames. Otherwise, the WAL has lost data.
    */
   readonly sequence?: number;
   /**
-   * Index of the last committed Raft entry that is saved outside the WAL, in Raft's snapshot or state file. The node refuses to start if
-   * these files do not reach this index.
+   * Raft index up to which committed entries are saved in Raft's snapshot and state files.
+   * The node refuses to start if those files end before this index.
    */
   readonly raftIndex?: number;
   readonly logs: readonly LogDump[];

@@ -35,7 +35,7 @@ const FILE_MS = 30_000;
 
 export class NodeStorage implements Storage {
   readonly raft: StoredRaft;
-  /** WAL bytes that this start had to replay. */
+  /** Number of WAL bytes that were replayed at startup. */
   replayedBytes = 0;
   /** Resolves when the directories of all logs have been checked after the start. */
   inspected: Promise<void> = Promise.resolve();
@@ -54,7 +54,7 @@ export class NodeStorage implements Storage {
   readonly #logDependencies: LogDependencies & { readonly pool: BufferPool };
   readonly #healthListeners: ((health: StorageHealth) => void)[];
   #wal: Wal | null = null;
-  /** Numbers of the WAL files in use, oldest first. May not include files created since the last checkpoint. */
+  /** Numbers of the WAL files in use, oldest first. Files created since the last checkpoint may be missing from this list. */
   #generations: number[] = [];
   #worksInBackground = false;
   #closing = false;

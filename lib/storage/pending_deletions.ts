@@ -21,7 +21,9 @@ export class PendingDeletions {
   /** Timers of the pending deletions, each with the function that starts the deletion. */
   readonly #waiting = new Map<Timer, () => void>();
   readonly #running = new Set<Promise<void>>();
-  /** Renames and removals in progress, by directory. Failed ones stay in the map, because the disk may still carry them out. */
+  /**
+   * Renames and removals in progress, by directory. An entry stays if its operation fails, because a timed-out one may still take effect.
+   */
   readonly #vacating = new Map<string, Promise<unknown>>();
   #stopped = false;
   #isFull = false;
@@ -33,7 +35,7 @@ export class PendingDeletions {
     this.#logs = logs;
   }
 
-  /** Marks a directory as occupied while a deleted log's files are moved away: `whenFree` waits until `vacated` resolves. */
+  /** Blocks reuse of a deleted log's directory until `vacated` resolves, which signals that the old files have been moved away. */
   async vacate(directory: string, vacated: Promise<void>): Promise<void> {
     const all = Promise.all([this.#vacating.get(directory), vacated]);
     this.#vacating.set(directory, all);
@@ -99,8 +101,8 @@ export class PendingDeletions {
   }
 
   /**
-   * Removes the directories of deleted logs that earlier runs of the node did not remove. Some have their original name, because a power
-   * loss undid the renaming.
+   * Removes leftover directories of logs that were deleted before the last restart.
+   * This includes directories without the `.deleted` suffix, because a power loss can undo the rename.
    */
   async sweep(): Promise<void> {
     for (const { name: topic, kind } of await this.#list(this.#topicsDirectory)) {
@@ -147,9 +149,8 @@ export class PendingDeletions {
   }
 
   /**
-   * Handles a failed removal of a directory. If the removal has definitely failed, lets new logs use the directory again.
-   * @throws `error` if the outcome is unknown, as after a timeout. The directory stays blocked, because a late removal could delete the
-   * files of a new log.
+   * Handles an error from removing a directory. If the removal has definitely failed, new logs may use the directory again.
+   * @throws `error` if the removal may still happen, as after a timeout. The directory then stays blocked, to protect a new log's files.
    */
   #stillUsable(directory: string, error: unknown): void {
     if (!(error instanceof IoFailed)) throw error;

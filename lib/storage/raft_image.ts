@@ -1,6 +1,7 @@
 /**
- * Raft's log and hard state in memory. `StoredRaft` has two such images: one includes the writes in progress, the other only durable data.
- * Both share the entries with Raft, so they need little memory. Does no I/O.
+ * An in-memory image of Raft's log and hard state. Does no I/O.
+ * `StoredRaft` keeps two images: one with only durable data, and one that also includes writes in progress. They need little memory,
+ * because the entry objects are shared with the Raft core.
  */
 import type { Entry, HardState, SnapshotMeta } from "../raft/types.ts";
 
@@ -20,8 +21,8 @@ export class RaftImage {
   snapshotIndex = 0;
   snapshotTerm = 0;
   /**
-   * False if the stored log conflicts with the snapshot, for example with one received from the leader. `take` then ignores the entries
-   * after the snapshot, because they are stale.
+   * Whether the stored log is consistent with the snapshot. A snapshot from the leader can conflict with the local log.
+   * While this is false, the entries after the snapshot are stale and `take` ignores them.
    */
   agrees = true;
 

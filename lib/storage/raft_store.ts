@@ -37,14 +37,14 @@ export class StoredRaft implements RaftStore {
   #given = this.#durable;
   #snapshot: Snapshot | null = null;
   /**
-   * True if the WAL still has stale Raft entries that conflict with the snapshot. In that case, the next write starts with a no-op entry at
-   * the snapshot's index. On replay, the no-op makes recovery discard the stale entries.
+   * True if the WAL still has stale Raft entries that conflict with the snapshot. The next write then starts with a no-op entry at the
+   * snapshot's index. When recovery replays that no-op, it discards the stale entries.
    */
   #restarts = false;
   #recovered: RaftStore["recovered"] | null = null;
   /** Whether anything has changed since the last `save`. */
   #dirty = false;
-  /** Index of the last committed entry that the node can read from the snapshot file or the state file. */
+  /** Index of the last committed entry that is saved outside the WAL, in the snapshot file or the state file. */
   #savedIndex = 0;
   /** Whether Raft's directory exists and its name is durable. */
   #isMade = false;
@@ -163,7 +163,8 @@ export class StoredRaft implements RaftStore {
   }
 
   /**
-   * Ends recovery and enables writes. @param record writes entries to the WAL. It must call its callback synchronously after their commit.
+   * Ends recovery and enables writes.
+   * @param record function that writes entries to the WAL. It must report completion synchronously, as soon as the entries are durable.
    */
   start(record: WalRecorder, isDiskFull: () => boolean): void {
     this.#isDiskFull = isDiskFull;
@@ -179,7 +180,7 @@ export class StoredRaft implements RaftStore {
 
   /**
    * Writes Raft's durable entries and hard state to the state file, so that old WAL files can be removed.
-   * Writes in progress are excluded. Including them could leave a hard state on disk that refers to entries lost in a crash.
+   * Leaves out writes that are not durable yet. Otherwise, the saved hard state could refer to entries that a crash then loses.
    */
   async save(deadline: Deadline): Promise<void> {
     if (!this.#dirty) return;

@@ -45,7 +45,7 @@ export interface Recovered {
   readonly replayedAppends: number;
   /** WAL files that the checkpoint still needs, oldest first. */
   readonly generations: readonly number[];
-  /** Numbers of the WAL files that are obsolete. They can be reused once a checkpoint points to the new WAL file, `file`. */
+  /** Numbers of the obsolete WAL files. They can be reused once a checkpoint points to the new WAL file. */
   readonly oldGenerations: readonly number[];
 }
 
@@ -143,15 +143,12 @@ async function makeDurable(dependencies: RecoveryDependencies, header: FrameHead
 
 /**
  * Returns whether the node stopped cleanly, in which case the WAL need not be read.
- * The checkpoint's `clean` flag is ignored if a newer WAL file exists, because the checkpoint may have been restored from a backup.
+ * Returns false if a WAL file is newer than the checkpoint, because the checkpoint may then be an old copy from a backup.
  */
 const isCleanStop = (manifest: Manifest | null, generations: readonly number[]): boolean =>
   manifest?.clean === true && generations.every((generation) => generation <= manifest.wal.generation);
 
-/**
- * Returns the position of the first frame in the oldest WAL file. Reads the frame's sequence number and previous checksum from the file,
- * because there is no checkpoint that has them.
- */
+/** Returns the position at which to start the replay when there is no checkpoint: the first frame of the oldest WAL file. */
 async function startOf({ io, files }: RecoveryDependencies, generation: number): Promise<WalPosition> {
   const at: WalPosition = { generation, position: 0, sequence: 1, previousCrc: 0 };
   if (generation === 0) return at;
@@ -169,8 +166,8 @@ async function startOf({ io, files }: RecoveryDependencies, generation: number):
 }
 
 /**
- * Collects the latest state that a large commit has written to the WAL for each log (`large_commits.ts`). This state supersedes the
- * checkpoint and the log's earlier WAL entries.
+ * Collects the latest state of each log from the WAL. A commit writes such a state when its batches go directly to the segments
+ * (`large_commits.ts`). The state supersedes the checkpoint and the log's earlier WAL entries.
  */
 class LogStates {
   readonly #latest = new Map<string, { readonly state: Uint8Array; readonly sequence: number }>();
@@ -180,7 +177,7 @@ class LogStates {
     this.#latest.set(`${topicId}/${partition}`, { state: state.slice(), sequence });
   }
 
-  /** Creates the logs in memory and returns their states. A log's state comes from the WAL if it has one, otherwise from the checkpoint. */
+  /** Creates the logs in memory and returns their states. A state found in the WAL takes precedence over the one in the checkpoint. */
   restore({ open }: RecoveryDependencies, manifest: Manifest | null, isClean: boolean): readonly LogDump[] {
     const dumps = new Map((manifest?.logs ?? []).map((dump) => [`${dump.topicId}/${dump.partition}`, dump]));
     for (const [key, { state }] of this.#latest) dumps.set(key, JSON.parse(new TextDecoder().decode(state)) as LogDump);
@@ -216,7 +213,7 @@ class Replay {
   }
 
   /**
-   * First pass over a frame: replays its Raft entries, and collects in `states` the log states that large commits have written.
+   * Processes a frame in the first pass of recovery: replays its Raft entries, and adds its `logState` entries to `states`.
    * @throws {CorruptLog} if a Raft entry is missing.
    */
   raft({ entries, batches, header: { sequence } }: ScannedFrame, states: LogStates): void {
@@ -242,7 +239,7 @@ class Replay {
     }
   }
 
-  /** Replays an append in memory. Opens no file, because thousands of logs may have records in the WAL. */
+  /** Replays an append in memory only. Opening the files of thousands of logs would slow down recovery. */
   #append({ topicId, partition, baseOffset, bytes }: AppendEntry, isKept: boolean, sequence: number): void {
     const { find, open } = this.#dependencies;
     this.appends++;

@@ -7,7 +7,7 @@ import { subtractInt64 } from "../protocol/mod.ts";
 import type { StoredLog } from "./log/partition_log.ts";
 
 /**
- * Returns the log start offset after deleting the expired segments, at most `countMax` of them.
+ * Returns the offset to which retention should advance the log start. At most `countMax` expired segments lie below that offset.
  * If the active segment has expired too, rolls the log so that this segment can be deleted.
  */
 export function retentionStart(log: StoredLog, nowMs: number, countMax: number): number {

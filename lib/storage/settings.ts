@@ -24,13 +24,13 @@ export interface StorageSettings {
   /** Maximum size of the record batches in one group commit. */
   readonly commitBytesMax: number;
   /**
-   * Threshold for large commits, in average bytes of batches per log. A large commit writes its batches directly to the segments instead of
-   * the WAL (`large_commits.ts`).
+   * A group commit counts as large if it averages at least this many bytes per log.
+   * Large commits bypass the WAL and write their batches directly to the segments (`large_commits.ts`).
    */
   readonly largeCommitBytes: number;
   /**
    * Maximum size of the batches that wait for a group commit. At this limit, appends fail with `Overloaded`.
-   * If segment writes or checkpoints fall too far behind, their excess backlog also counts toward this limit.
+   * Less space is available while segment writes or checkpoints are too far behind.
    */
   readonly queueBytesMax: number;
   /** Additional queue space for records that the broker itself writes, such as committed offsets. */
@@ -45,8 +45,8 @@ export interface StorageSettings {
   /** When the durable records in memory exceed this size, they are written to their segments. */
   readonly tailBytesMax: number;
   /**
-   * When the durable records in network buffers exceed this size, they are written to their segments. Smaller than `tailBytesMax`, because
-   * network buffers are scarce.
+   * Maximum size of the durable records that may stay in network buffers before they are written to their segments.
+   * Lower than the general memory threshold `tailBytesMax`, because network buffers are scarce.
    */
   readonly tailHeldBytesMax: number;
   /** When durable records in memory exceed this size, group commits pause until segments are written. */
@@ -86,7 +86,9 @@ export interface StorageSettings {
 
   /** Interval of retention and compaction. 0 disables the timer: tests call `maintain` instead. */
   readonly retentionCheckMs: number;
-  /** Maximum memory for the keys of one compaction. Records that do not fit wait for the next compaction. */
+  /**
+   * Maximum memory for a compaction's map from keys to offsets. Once the map is full, the rest of the log waits for the next compaction.
+   */
   readonly compactionBufferBytes: number;
   /** Maximum decompressed size of a batch for compaction and timestamp search. */
   readonly decompressedBytesMax: number;

@@ -1,6 +1,6 @@
 /**
- * Removes the files that a failed start has created in a new or empty data directory. Locks the directory first, so that it cannot delete
- * the files of another node that has started there. A directory that had content before the start stays unchanged.
+ * Cleans up after a failed start: removes the files that it created, if the data directory was missing or empty before.
+ * The cleanup holds the directory lock, so it cannot delete the files of another node that has started there since.
  */
 import { type Deadline, type Io, IoFailed } from "../io/mod.ts";
 import { LOCK_FILE } from "./data_directory.ts";
@@ -33,7 +33,7 @@ export async function startupRollback(io: Io, directory: string, deadline: Deadl
   };
 }
 
-/** Renames the directory, then removes it. The rename protects the files of another node that starts on the same path meanwhile. */
+/** Renames the directory before removing it, so that another node can safely start on the same path during the removal. */
 async function removeWhole(io: Io, directory: string, deadline: Deadline): Promise<void> {
   const aside = `${directory.replace(/\/+$/, "")}.removed`;
   await io.disk.rename(directory, aside, deadline);

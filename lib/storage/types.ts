@@ -69,9 +69,7 @@ export type SequenceCheck =
   };
 
 export type MarkerCheck =
-  /**
-   * The marker must be appended. `transaction` has the offsets of the open transaction, for use in an abort marker. Null if none is open.
-   */
+  /** The marker must be appended. `transaction` holds the offsets that an abort marker needs, or null if no transaction is open. */
   | { readonly kind: "append"; readonly transaction: AbortedOffsets | null }
   /** The log already has this marker. */
   | { readonly kind: "duplicate" }
@@ -139,9 +137,9 @@ export interface PartitionLog extends TopicIdPartition {
     internal?: boolean,
   ): { readonly baseOffset: number; readonly lastOffset: number };
   /**
-   * Appends batches replicated from the leader, keeping their offsets and epochs. They must start at or after the log end, and may have
-   * gaps. Exception: in an empty log, the first batch may begin below the log start, because the leader's log may start in the middle of a
-   * batch.
+   * Appends batches replicated from the leader, keeping their offsets and epochs. Gaps between offsets are allowed.
+   * The batches must start at or after the log end. Only an empty log accepts a first batch that starts earlier, because the leader's log
+   * start offset may lie inside a batch.
    * @throws the same errors as `append`.
    */
   appendCopy(bytes: Uint8Array, lease: Lease, nowWallMs: number): void;

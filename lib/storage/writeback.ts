@@ -1,6 +1,6 @@
 /**
  * Writes durable batches from memory to their segments. Large batches are written soon, because they occupy scarce network buffers.
- * Small batches are copies and can wait, so that many of them are written together.
+ * Small batches were copied out of those buffers, so they can wait and be written together.
  */
 import { Closed, type Io, IoFailed, type Timer } from "../io/mod.ts";
 import type { StoredLog } from "./log/partition_log.ts";
@@ -29,15 +29,15 @@ const WRITES_MAX = 2;
 const SMALL_WRITE_BYTES = 128 * 1024;
 const RETRY_MS = 1000;
 /**
- * A non-urgent flush leaves time for group commits: it writes for `BUSY_MS`, then pauses `PAUSE_FACTOR` times as long.
- * It stops pausing after `PAUSES_MS`, so that it does not fall behind new records.
+ * A non-urgent flush alternates between writing for `BUSY_MS` and pausing `PAUSE_FACTOR` times as long, to leave room for group commits.
+ * Once the flush has run for `PAUSES_MS`, it continues without pauses to keep up with new records.
  */
 const BUSY_MS = 1;
 const PAUSE_FACTOR = 3;
 const PAUSES_MS = 1_000;
 /**
- * Minimum interval between background syncs, except during a non-urgent flush. A segment is synced once it has `SYNC_BYTES_MIN` unsynced
- * bytes. Without these syncs, a checkpoint would sync many megabytes at once and stall group commits.
+ * Segments are synced in the background, because one large sync at the next checkpoint would stall group commits.
+ * A segment is synced once it has `SYNC_BYTES_MIN` unsynced bytes. Syncs are at least `SYNC_MS` apart, except during a non-urgent flush.
  */
 const SYNC_MS = 50;
 const SYNC_BYTES_MIN = 512 * 1024;
@@ -48,13 +48,13 @@ export class Writeback {
   readonly #host: WritebackHost;
   /** Logs with records that are not in their segments yet. The log that has waited longest comes first. */
   readonly #logs = new Set<StoredLog>();
-  /** Logs in `#logs` that have records in network buffers. */
+  /** The subset of `#logs` whose unwritten records still occupy network buffers. */
   readonly #holding = new Set<StoredLog>();
   #bytes = 0;
   #heldBytes = 0;
   /**
-   * Extra memory allowance for records replayed from the WAL, on top of `tailBytesLimit`. Without it, the first appends after a restart
-   * would wait until thousands of segments are written.
+   * Extra memory allowed for records replayed from the WAL, on top of `tailBytesLimit`.
+   * Without it, replayed records could fill the limit and block appends after a restart until thousands of segments are written.
    */
   #replayedBytes: number;
   #isRecovering = true;
@@ -208,7 +208,7 @@ export class Writeback {
     return this.#pause === null ? this.#toFlush.keys() : [];
   }
 
-  /** Does one write from the log's memory to its segment. @param isHolding whether the log has records in network buffers. */
+  /** Writes a log's oldest buffered batches to their segment. @param isHolding whether some of the log's batches occupy network buffers. */
   async #write(log: StoredLog, isHolding: boolean): Promise<void> {
     const startedAt = this.#io.clock.mono();
     try {
@@ -245,7 +245,7 @@ export class Writeback {
     this.#syncedAt = this.#io.clock.mono();
   }
 
-  /** True if the current flush is urgent or has taken too long. It then runs without pauses, and before all other segment writes. */
+  /** True if the current flush is urgent or has taken too long. Such a flush runs without pauses and has priority over other writes. */
   get #isHurried(): boolean {
     return this.#isUrgent || this.#io.clock.mono() >= this.#hurryAt;
   }

@@ -34,8 +34,8 @@ export function created({ newProducerId, timeoutMs }: InitCommand, nowMs: number
 }
 
 /**
- * Returns whether an InitProducerId request comes from a producer that a newer instance has fenced. Always false for a request without a
- * producer id, which starts a new instance.
+ * Returns whether the producer that sent this InitProducerId request has been fenced by a newer instance.
+ * A request without a producer id comes from a new instance, which is never fenced.
  */
 export function isFenced(
   { producerId, producerEpoch }: InitCommand,

@@ -49,7 +49,7 @@ export interface TransactionRecord {
 interface TransactionCommand {
   readonly requestId: number;
   readonly transactionalId: string;
-  /** Deadline of the request, in monotonic time. A queued command is not run after its deadline, because the client may have retried. */
+  /** Deadline of the request, in monotonic time. A command that is still queued then is not run, because the client may have retried. */
   readonly untilMs: number;
   /** Producer id for a new transactional id, or for one whose epochs are exhausted. */
   readonly newProducerId: number;
@@ -105,7 +105,7 @@ export interface MarkersToWrite extends Omit<TransactionMarker, "coordinatorEpoc
 export interface TransactionsAppend {
   readonly token: number;
   readonly records: readonly TransactionRecord[];
-  /** Replies that the caller sends right after appending `records`, without waiting for durability. `markers` are also written then. */
+  /** Replies that need not wait until `records` are durable. Right after the append, the caller sends them and writes `markers`. */
   readonly replies: TransactionsEffects["replies"];
   readonly markers: readonly MarkersToWrite[];
 }

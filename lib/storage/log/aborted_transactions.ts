@@ -1,7 +1,8 @@
 /**
- * Aborted transactions of one segment, in the format of Kafka's `.txnindex` files. Consumers with `read_committed` need them to skip the
- * records. Derived from the abort markers in the segment, so that they are the same on all replicas, and a missing file can be rebuilt.
- * Pure. Source: KIP-98.
+ * The aborted transactions of one segment, in Kafka's `.txnindex` format. `read_committed` consumers use them to skip aborted records.
+ *
+ * The entries are derived from the segment's abort markers. All replicas therefore have the same entries, and a missing file can be
+ * rebuilt. Pure. Source: KIP-98.
  */
 import { readEndTransactionMarker, readInt16, readOffset, writeInt64 } from "../../protocol/records/mod.ts";
 import type { AbortedTransaction } from "../types.ts";
@@ -11,7 +12,7 @@ export const ABORTED_ENTRY_BYTES = 34;
 export interface AbortedEntry extends AbortedTransaction {
   /** Offset of the marker that ends the transaction. */
   readonly lastOffset: number;
-  /** Last stable offset right after the abort. Lets a search stop early: no transaction that is aborted later starts below this offset. */
+  /** Last stable offset right after this abort. Transactions that are aborted later start at or above it, so a search can stop early. */
   readonly stableOffset: number;
 }
 

@@ -13,7 +13,7 @@ export class DurableWaiters {
     else waiting.splice(at, 0, { offset, done });
   }
 
-  /** Calls all callbacks for offsets below `end`, the end of the durable records. A callback may add another one with `push`. */
+  /** Runs and removes the callbacks for offsets below `end`, which are now durable. It is safe for a callback to call `push`. */
   passed(end: number): void {
     for (let waiter; (waiter = this.#waiting[this.#head]) !== undefined && waiter.offset < end;) {
       this.#head++;

@@ -18,8 +18,8 @@ export interface LoadedIndex {
 }
 
 /**
- * Checkpoint form of a segment's aborted transactions: the entry count and checksum of the `.txnindex` file, followed by the entries that
- * are not in the file yet, each encoded as four numbers.
+ * A segment's aborted transactions, as stored in the checkpoint. The first two numbers are the entry count and the checksum of the
+ * `.txnindex` file. The rest are the entries that are not in that file yet, with four numbers per entry.
  */
 export type AbortedDump = readonly number[];
 
@@ -48,7 +48,7 @@ const NO_BYTES = new Uint8Array(0);
 const EMPTY: LoadedIndex = { offsets: NO_BYTES, times: NO_BYTES, aborted: NO_BYTES };
 
 export class SegmentIndex {
-  /** Number of entries in the offset index file. The next two fields count those of the other two index files. */
+  /** Number of entries in the offset index file. */
   offsetCount = 0;
   timeCount = 0;
   abortedCount = 0;
@@ -120,8 +120,8 @@ export class SegmentIndex {
   }
 
   /**
-   * Returns the last indexed batch that ends at or before `relativeOffset`. If there is none, returns the first batch. The index must be
-   * complete.
+   * Returns the index entry of the last batch that ends at or before `relativeOffset`, or the start of the segment if there is none.
+   * The whole index must be in memory.
    */
   entryAt(relativeOffset: number): IndexEntry {
     const fresh = this.#newOffsets;
@@ -146,7 +146,7 @@ export class SegmentIndex {
     return { relativeOffset: readInt32(bytes, at), position: readInt32(bytes, at + 4) };
   }
 
-  /** Returns the relative offset at which a scan for the first `timestamp >= target` can start. The index must be complete. */
+  /** Returns the relative offset from which to scan for the first record with `timestamp >= target`. The whole index must be in memory. */
   offsetBefore(target: Int64): number {
     let found = 0;
     const bytes = this.loaded?.times;
@@ -183,7 +183,7 @@ export class SegmentIndex {
     return { offsets, times, aborted: encodeAborted(this.#newAborted.slice(0, abortedEnd)), version: this.#version };
   }
 
-  /** Call this when the entries returned by `take` are in the index files. They then no longer count as unwritten. */
+  /** Marks the entries returned by `take` as written to the index files. */
   written(taken: NewEntries): void {
     if (taken.version !== this.#version) return;
     const { offsets, times, aborted } = taken;
@@ -208,9 +208,10 @@ export class SegmentIndex {
   }
 
   /**
-   * Truncates the index, keeping only the entries below `relativeOffset`. The index must be loaded.
-   * Also drops the aborted transactions from the returned position on. The caller must scan the segment from there to restore them.
-   * @returns the file position of the last batch in the offset index, and the last entry of the time index (-1 if it is empty).
+   * Removes the index entries at or after `relativeOffset`. The index must be loaded.
+   * Also removes the aborted transactions whose marker is at or after the returned file position. The caller must rescan the segment from
+   * that position to add back those that survive the truncation.
+   * @returns the file position in the last remaining offset entry, and the last remaining time entry (-1 if there is none).
    */
   truncate(relativeOffset: number): { readonly position: number; readonly timestamp: Int64; readonly timestampOffset: number } {
     const { offsets, times } = this.loaded ?? EMPTY;

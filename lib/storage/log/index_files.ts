@@ -21,8 +21,8 @@ export interface IndexDependencies {
 
 const FILE_MS = 30_000;
 /**
- * The index files of the active segment are written only once there are this many new entries. Losing fewer entries in a restart is
- * harmless: with one entry per 4 KiB, a reader scans at most 512 KiB more.
+ * Minimum number of new index entries before the active segment's index files are written.
+ * A restart may lose the unwritten entries. This only makes reads scan up to 512 KiB more of the segment (4 KiB per entry).
  */
 const INDEX_ENTRIES_MIN = 128;
 
@@ -35,7 +35,7 @@ export class IndexFiles {
     this.#store = store;
   }
 
-  /** Writes new index entries to the index files. Skips the active segment while it has fewer than `INDEX_ENTRIES_MIN`. */
+  /** Writes new index entries to the index files. For the active segment, does nothing until there are `INDEX_ENTRIES_MIN` new entries. */
   async write(segment: Segment, isActive: boolean): Promise<void> {
     const { index } = segment;
     if (!index.isDirty || !segment.made || isActive && index.newCount < INDEX_ENTRIES_MIN) return;
@@ -90,7 +90,7 @@ export class IndexFiles {
 
   /**
    * Rebuilds the in-memory index by scanning the segment file. The next checkpoint writes the index files.
-   * An abort marker that is not written yet cannot be found by the scan, so its existing index entry is kept.
+   * Keeps the existing entries for abort markers that are still only in memory, because the scan cannot see those markers.
    */
   async rebuild(segment: Segment, isDense: boolean, intervalBytes = 4096): Promise<void> {
     this.#dependencies.io.coveragePoint("storage.index.rebuild");

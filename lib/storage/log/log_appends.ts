@@ -10,8 +10,8 @@ import type { StoredLog } from "./partition_log.ts";
 
 export class LogAppends {
   /**
-   * True if this node is a follower, judging by the latest append. A follower bypasses the page cache for large writes, because consumers
-   * do not read from it.
+   * True if the latest append was replicated from a leader, which means that the local replica is a follower.
+   * Followers serve no consumers, so their large writes bypass the page cache.
    */
   isFollowing = false;
   readonly #dependencies: LogDependencies;
@@ -94,8 +94,8 @@ export class LogAppends {
   }
 
   /**
-   * Returns the offset at which an append of these batches starts. This is the log end, even if a gap precedes the first batch.
-   * Exception: if the log is empty and the first batch begins below the log start, returns the base offset of that batch.
+   * Returns the offset at which these batches are appended: normally the log end, even if the first batch has a higher base offset.
+   * If the log is empty and the first batch begins below the log start, returns that batch's base offset instead.
    */
   #firstOf(bytes: Uint8Array): number {
     const { start, end } = this.#state;
@@ -122,8 +122,8 @@ export class LogAppends {
   }
 
   /**
-   * Adds batches to the log's in-memory tail and updates the log's state. Copies small batches, and keeps large ones in the caller's
-   * buffer. Returns the stored bytes.
+   * Buffers batches in memory until they are written to their segment, and updates the log's state. Returns the buffered bytes.
+   * Small appends are copied. Large ones stay in the caller's buffer.
    * @param isKept true if `bytes` stays valid after this call and need not be copied.
    */
   #addToTail(bytes: Uint8Array, lease: Lease | null, baseOffset: number, end: number, nowMs: number, isKept = false): Uint8Array {

@@ -29,8 +29,8 @@ export class LogChanges {
   }
 
   /**
-   * Whether a change is queued or running. If so, a group commit that waits for this log could deadlock, because the change may be waiting
-   * for that commit.
+   * Whether a log change, such as a truncation, is queued or running.
+   * The change may be waiting for a group commit. To avoid a deadlock, group commits must not wait for this log meanwhile.
    */
   get isChanging(): boolean {
     return this.#running > 0;
@@ -76,9 +76,9 @@ export class LogChanges {
   }
 
   /**
-   * Replaces segments with their compacted version. Returns false if one of them is gone, or if the log was truncated during the
-   * compaction.
+   * Replaces segments with their compacted version.
    * @param truncations the log's truncation counter at the start of the compaction.
+   * @returns false if the log was truncated or one of the old segments was deleted during the compaction.
    */
   swap(replaced: readonly Segment[], segment: Segment, cleanedTo: number, truncations: number): Promise<boolean> {
     return this.#inTurn(async () => {

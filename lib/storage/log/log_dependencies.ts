@@ -20,10 +20,10 @@ export interface LogDependencies extends StoreDependencies {
   record(write: (group: GroupCommit) => void, becameDurable?: () => void): Promise<void>;
   /**
    * Reports bytes that are durable in the WAL but not yet in their segment file.
-   * @param held true if the bytes are still in a network buffer, which cannot be reused until they are written.
+   * @param held true if the bytes still occupy the network buffer in which they were received.
    */
   unwritten(log: StoredLog, byteLength: number, held: boolean): void;
-  /** Call this when bytes that were passed to `unwritten` are in their segment file, or were discarded. */
+  /** Reports that bytes counted by `unwritten` have now been written to their segment file, or discarded. */
   written(byteLength: number, held: boolean): void;
   /** Includes the log in the next checkpoint. */
   changed(log: StoredLog): void;

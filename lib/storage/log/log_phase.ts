@@ -10,9 +10,7 @@ import { Closed } from "../../io/mod.ts";
 import type { TopicIdPartition } from "../../protocol/ids.ts";
 import { CorruptLog, LogTruncating } from "../errors.ts";
 
-/**
- * Describes records that should be in the log, but are not. During recovery, a later WAL entry may show that they were deleted on purpose.
- */
+/** Describes records that are unexpectedly missing from the log. */
 interface MissingRecords {
   readonly reason: string;
   /** Offset after the last missing record. */
@@ -85,14 +83,14 @@ export class LogPhase {
     this.#missing = { reason: this.#missing?.reason ?? reason, end: Math.max(this.#missing?.end ?? 0, end) };
   }
 
-  /** Call this when recovery replays a truncation to `offset`. Records reported as missing are no longer an error if it cuts them off. */
+  /** Clears the report of missing records if a truncation to `offset` cuts into them. Called when recovery replays a truncation. */
   truncated(offset: number): void {
     if (this.#missing !== null && offset < this.#missing.end) this.#missing = null;
   }
 
   /**
    * Ends recovery, and takes the log offline if records at or after `logStart` are missing.
-   * @returns false only if records are missing but all lie below `logStart`, which is harmless.
+   * @returns false if missing records were ignored because they all lie below `logStart`. True in all other cases.
    */
   endRecovery(logStart: number): boolean {
     if (this.#current !== "recovering") return true;

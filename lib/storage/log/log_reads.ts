@@ -112,7 +112,7 @@ export class LogReads {
     return false;
   }
 
-  /** Returns the segments up to `endOffset`. Finds each one by offset, because segments may be deleted or replaced during the iteration. */
+  /** Yields the segments up to `endOffset`. Safe to use even if segments are deleted or replaced during the iteration. */
   *#segmentsTo(endOffset: number): Iterable<{ readonly segment: Segment; readonly from: number; readonly end: number }> {
     for (let from = this.#log.start; from < Math.min(endOffset, this.#log.end);) {
       const segment = this.#log.segmentOf(from);

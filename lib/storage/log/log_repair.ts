@@ -15,7 +15,7 @@ export class LogRepair {
   readonly #log: LogState;
   /** Includes the log in the next checkpoint. */
   readonly #changed: () => void;
-  /** The segment whose file `trimToCheckpoint` still has to truncate, and its state in the checkpoint. Null if there is nothing to do. */
+  /** The segment that `trimToCheckpoint` still has to truncate, with the state that the checkpoint recorded for it. Null if none. */
   #unchecked: { readonly segment: Segment; readonly dump: SegmentDump } | null = null;
 
   constructor(log: LogState, changed: () => void) {
@@ -32,8 +32,8 @@ export class LogRepair {
   }
 
   /**
-   * Truncates the last segment to the size recorded in the checkpoint. The removed batches are restored from the WAL.
-   * Call this before the first change to the log's files after a restart.
+   * Truncates the last segment file to the size recorded in the checkpoint. No data is lost, because the WAL still has the later batches.
+   * After a restart, call this before any other change to the log's files.
    */
   async trimToCheckpoint(): Promise<void> {
     // If the log was emptied and continued at a later offset, the file is no longer needed.
@@ -123,9 +123,10 @@ export class LogRepair {
   }
 
   /**
-   * Returns the log end offset that a truncation to `offset` would produce. This is below `offset` if `offset` is in a gap or inside a
-   * batch.
-   * The caller writes the result to the WAL, so that recovery can replay the truncation even if the segment file is gone.
+   * Returns the log end offset that a truncation to `offset` would produce. It is lower than `offset` if that lies in a
+   * gap or inside a batch.
+   *
+   * The caller stores the result in the WAL, so that recovery can replay the truncation without the segment file.
    * @throws {CorruptLog} if the segment is damaged. The log is then offline.
    */
   async endBefore(offset: number): Promise<number> {
@@ -216,8 +217,8 @@ export class LogRepair {
   }
 
   /**
-   * Scans a segment from file position `from` and visits each batch that ends before `offset`. Returns the position where the scan stopped.
-   * Takes the log offline if it finds a damaged batch, because truncating there could remove valid records.
+   * Visits the batches that end before `offset`, starting at file position `from`. Returns the position where the scan stopped.
+   * If a batch is damaged, takes the log offline: truncating at that batch could remove valid records after it.
    */
   async #scanTo(
     segment: Segment,
@@ -237,8 +238,8 @@ export class LogRepair {
   }
 
   /**
-   * Replays a truncation when the segment's file is missing: starts a new segment at `offset`, and reports the records before it as
-   * missing.
+   * Replays a truncation to `offset` for a segment whose file is missing.
+   * Starts a new segment at `offset`, and reports the old segment's records below `offset` as missing.
    */
   #continueWithout(segment: Segment, offset: number): void {
     const log = this.#log;
@@ -277,8 +278,8 @@ export class LogRepair {
   }
 
   /**
-   * Describes the problem if a segment file is missing, unusable or too short. Returns null if the file is fine.
-   * @param found size of the file.
+   * Returns an error message if the segment's file is missing, unusable or too short. Returns null if the file is fine.
+   * @param found resolves to the actual size of the file, or rejects if the file cannot be accessed.
    */
   async #problemOf({ base, written }: Segment, found: Promise<number>): Promise<string | null> {
     try {

@@ -51,8 +51,8 @@ export interface LogDump {
   readonly endedTransactions?: readonly EndedDump[];
   readonly segments: readonly SegmentDump[];
   /**
-   * Change that was in progress when the checkpoint was written. Recovery completes the change from this field, because the WAL file with
-   * its entry may have been reused since.
+   * The log change, such as a truncation, that was in progress when the checkpoint was written. Recovery completes it.
+   * Stored here because the WAL file that recorded the change may be reused after the checkpoint.
    */
   readonly pending?: LogChange;
 }
@@ -84,8 +84,8 @@ export class LogState {
   /** Below this offset, the log may have gaps left by compaction, either on this node or on the leader that it replicated from. */
   sparseTo = 0;
   /**
-   * Log end offset after recovery rebuilt this log without a checkpoint, or 0. If the topic turns out to be compacted, offset gaps are
-   * allowed up to here.
+   * End offset of the records that recovery rebuilt from the segment files because there was no checkpoint. 0 if that never happened.
+   * If the topic is compacted, offset gaps below this offset do not count as corruption.
    */
   rebuiltTo = 0;
   /** Change that is in the WAL but not complete. There is at most one, because changes run one at a time. */
@@ -125,8 +125,8 @@ export class LogState {
   }
 
   /**
-   * Whether the log has few segments and producers, so that the result of `dump` is small. A commit may bypass the WAL only for such logs,
-   * because it writes their dumps in place of the batches (`large_commits.ts`).
+   * Whether the log has few enough segments and producers for its serialized state (`dump`) to be small.
+   * Only such logs may write batches directly to their segments, because their whole state then goes to the WAL (`large_commits.ts`).
    */
   get isDumpSmall(): boolean {
     return this.segments.length + 4 * this.producers.size <= 400;
@@ -158,8 +158,8 @@ export class LogState {
   }
 
   /**
-   * Removes all records from this state and continues at `offset`. Returns the old segments, whose files are no longer needed. The caller
-   * must clear the tail first.
+   * Resets the state to an empty log that starts at `offset`. Returns the old segments, whose files are no longer needed.
+   * The caller must first discard the batches that are buffered in `tail`.
    */
   restartAt(offset: number): readonly Segment[] {
     const { segments } = this;
@@ -172,10 +172,11 @@ export class LogState {
   }
 
   /**
-   * Prepares the log for records replayed from the WAL. If they start after the log end, reports the gap as missing records and starts a
-   * new segment. If they start before the log end, returns false: they cannot be appended.
+   * Prepares the log to append records that are replayed from the WAL.
+   * If there is a gap between the log end and `first`, reports the gap as missing records and starts a new segment.
    * @param first offset of the first record to append.
    * @param baseOffset first offset of the WAL entry, for the error message.
+   * @returns false if the records cannot be appended because `first` is below the log end.
    */
   continueAt(first: number, baseOffset: number): boolean {
     // An empty log without a checkpoint may have lost its earlier records with its directory. It then starts with the first record in the
@@ -321,7 +322,7 @@ export class LogState {
   }
 
   /**
-   * Moves the unwritten records of `segment` to a new segment. Used when the file of `segment` is damaged and cannot be appended to.
+   * Splits a segment whose file is damaged: the records that are still only in memory move to a new segment.
    * @param dump state of `segment` without the moved records.
    * @returns the shortened old segment.
    */

@@ -42,7 +42,7 @@ export class StoredLog implements PartitionLog, Participant {
   readonly store: SegmentStore;
   /** Repairs the log during recovery. Once the log is in use, call `truncateTo` and `inspect` instead. */
   readonly repair: LogRepair;
-  /** Recovery skips this log's entries in WAL frames up to this sequence number, because the restored state includes them. -1 if none. */
+  /** Sequence number of the last WAL frame included in the restored state, or -1. Recovery replays only later frames for this log. */
   recoveredTo = -1;
   groupCommit: GroupCommit | null = null;
   groupCommitSlot = 0;
@@ -53,7 +53,7 @@ export class StoredLog implements PartitionLog, Participant {
   readonly #tailWriter: TailWriter;
   readonly #changes: LogChanges;
   readonly #waiters = new DurableWaiters();
-  /** The last operation in the queue of `inTurn`. The next one starts when this promise settles. */
+  /** Settles when the last operation queued by `inTurn` has finished. */
   #turn: Promise<unknown> = Promise.resolve();
 
   constructor(dependencies: LogDependencies, topicId: Uuid, partition: number, settings: LogSettings, directory: string, exists: boolean) {
@@ -285,7 +285,7 @@ export class StoredLog implements PartitionLog, Participant {
     return this.#state.dump();
   }
 
-  /** Restores the log's state. @param recoveredTo number of the WAL frame that contained `dump`. Omit it for a checkpoint's dump. */
+  /** Restores the log's state. @param recoveredTo number of the WAL frame that contained `dump`, or -1 if it came from a checkpoint. */
   restore(dump: LogDump, recoveredTo = -1): void {
     this.#state.restore(dump);
     this.recoveredTo = recoveredTo;
@@ -307,7 +307,7 @@ export class StoredLog implements PartitionLog, Participant {
     return this.inTurn(() => this.#tailWriter.writeAll());
   }
 
-  /** Writes up to `bytesMax` of durable batches from memory to the segment files. A single larger append is written whole. */
+  /** Writes up to `bytesMax` of durable batches from memory to a segment file. Exceeds the limit only if a single append is larger. */
   async flushSome(bytesMax: number): Promise<void> {
     await this.inTurn(() => this.#tailWriter.writeSome(bytesMax));
   }
@@ -348,8 +348,8 @@ export class StoredLog implements PartitionLog, Participant {
   }
 
   /**
-   * Replaces old segments with the compacted `segment`, whose file must be complete and synced. Recovery completes an interrupted swap.
-   * Returns false if an old segment is gone, or if the log was truncated after the caller read the `truncations` counter.
+   * Replaces old segments with the compacted `segment`, whose file must be complete and synced. Recovery finishes this after a crash.
+   * Returns false if an old segment is gone, or if the log was truncated meanwhile (its counter no longer equals `truncations`).
    */
   swap(replaced: readonly Segment[], segment: Segment, cleanedTo: number, truncations: number): Promise<boolean> {
     return this.#changes.swap(replaced, segment, cleanedTo, truncations);

@@ -1,10 +1,7 @@
 /** The state of one idempotent producer, and its form in the checkpoint. Pure. */
 import { type Int64, int64FromJson, int64ToJson, type JsonInt64 } from "../../protocol/mod.ts";
 
-/**
- * Kafka's clients send at most five requests to a node before they wait for a response, so a retry usually repeats one of the last five
- * batches.
- */
+/** Number of recent batches remembered per producer to detect retries. Kafka clients have at most five requests in flight per broker. */
 const BATCHES_KEPT = 5;
 
 interface KeptBatch {
@@ -16,12 +13,12 @@ interface KeptBatch {
 }
 
 export interface Producer {
-  /** Offset of the last snapshot (`EarlierStates`) to which this producer was added. Used to add it only once per snapshot. */
+  /** Offset of the latest snapshot (`EarlierStates`) that contains this producer. Prevents adding the producer to a snapshot twice. */
   rememberedAt?: number;
   epoch: number;
   /** Offset at which this producer epoch first appears in the log. Not stored in checkpoints: after a restart, this is -1. */
   epochStart: number;
-  /** The producer's state in its previous epoch. Checkpoints use it until the first batch of the new epoch is durable. */
+  /** The producer's state in its previous epoch. Checkpoints save this older state until the new epoch has a durable batch. */
   previous?: Producer | undefined;
   /** The latest batches of `epoch`, oldest first: the last `BATCHES_KEPT` durable ones, and all that are not durable yet. */
   batches: KeptBatch[];
@@ -30,8 +27,8 @@ export interface Producer {
   /** First offset of the open transaction, or -1. */
   transactionStart: number;
   /**
-   * Oldest known sequence number in this epoch. Detects duplicates of batches that are no longer in `batches`.
-   * Not saved in checkpoints. After a restart, it is taken from the oldest entry of `batches`.
+   * Oldest known sequence number in this epoch. Used to recognize duplicates that are too old to be in `batches`.
+   * Not saved in checkpoints: a restart resets it to the first sequence number in `batches`.
    */
   firstSequence?: number | undefined;
 }
@@ -43,8 +40,8 @@ export interface Producer {
 export interface EarlierStates {
   offset: number;
   /**
-   * Pairs of producer id and state at `offset`. The state is null if the producer did not exist yet. For a repeated id, the first pair
-   * wins.
+   * Each producer's id and its state at `offset`, or null if the producer did not exist yet.
+   * If an id appears more than once, its first entry applies.
    */
   readonly producers: (readonly [id: number, Producer | null])[];
 }
@@ -52,8 +49,8 @@ export interface EarlierStates {
 /** A producer in the checkpoint: id, epoch, last timestamp, coordinator epoch, transaction start, then its latest batches, flattened. */
 export type ProducerDump = readonly [number, number, JsonInt64, number, number, ...JsonInt64[]];
 /**
- * Checkpoint form of `EarlierStates`: the offset, followed by one array per producer. The array holds the producer's state at that offset,
- * or only its id if the producer did not exist yet.
+ * A snapshot of the producer states (`EarlierStates`) as stored in the checkpoint: the snapshot's offset, then one array per producer.
+ * A producer that did not exist at that offset is stored as just `[id]`.
  */
 export type CommittedProducers = readonly [offset: number, ...(ProducerDump | readonly [number])[]];
 type BatchDump = readonly [number, number, number, number, JsonInt64];
@@ -67,7 +64,7 @@ export function startEpoch(producer: Producer, epoch: number, epochStart: number
   producer.firstSequence = undefined;
 }
 
-/** Drops old history of a producer: durable batches other than the last `BATCHES_KEPT`, and epochs before the latest durable one. */
+/** Trims a producer's history. Keeps the last `BATCHES_KEPT` durable batches, the latest durable epoch, and everything newer. */
 export function forgetOld(producer: Producer, durableEnd: number): void {
   const { batches } = producer;
   while (batches.length > BATCHES_KEPT && batches[BATCHES_KEPT]!.lastOffset < durableEnd) batches.shift();

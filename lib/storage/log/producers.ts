@@ -51,8 +51,8 @@ export class ProducerStates {
   readonly #producers = new Map<number, Producer>();
   readonly #transactions = new UndecidedTransactions<Producer>();
   /**
-   * Snapshot of the producer states at a committed offset. A truncation restores a snapshot, so that it need not reread the whole log.
-   * `#next` is a newer snapshot, which takes over once its offset is committed too.
+   * Snapshot of the producer states at a committed offset. A truncation rolls back to a snapshot instead of rereading the whole log.
+   * The newer snapshot in `#next` replaces this one when the high watermark reaches its offset.
    */
   #committed: EarlierStates = { offset: 0, producers: [] };
   #next: EarlierStates = { offset: 0, producers: [] };
@@ -66,7 +66,8 @@ export class ProducerStates {
   }
 
   /**
-   * Checks the epoch and sequence number of a batch. Sequence -1 is not checked: the group coordinator uses it for offset commits.
+   * Checks the producer epoch and sequence number of a batch.
+   * Skips the sequence check if the sequence is -1, as in the group coordinator's offset commits.
    * @param isNewEpoch true if the producer bumps its epoch for each transaction (KIP-890). Each transaction must then start at sequence 0.
    */
   check(batch: BatchHeader, isNewEpoch = false): SequenceCheck {
@@ -223,16 +224,16 @@ export class ProducerStates {
   }
 
   /**
-   * Offset of the oldest snapshot of the producer states. Compaction must keep the batches after this offset, because a truncation replays
-   * them on top of the snapshot.
+   * Offset of the oldest snapshot of the producer states.
+   * A truncation rebuilds the states from this snapshot and the batches after it, so compaction must keep those batches.
    */
   get committedOffset(): number {
     return this.#committed.offset;
   }
 
   /**
-   * Call this when the high watermark or the log end has changed. Drops outdated snapshots of the producer states: committed records are
-   * never truncated, so no rollback needs them.
+   * Drops the producer state that is only needed to roll back below the high watermark, because committed records are never truncated.
+   * Call this whenever the high watermark or the log end changes.
    */
   committed(highWatermark: number, logEnd: number): void {
     this.#transactions.committed(highWatermark);
@@ -269,8 +270,8 @@ export class ProducerStates {
   }
 
   /**
-   * Fills in producer states that are incomplete after a truncation. The states are rebuilt by replaying the log, which misses batches in
-   * deleted segments. The argument is the result of `statesAt` from before the truncation.
+   * Repairs the producer states after a truncation. The truncation rebuilds them by replaying the log, so it misses any batches in segments
+   * that were already deleted. Pass the value that `statesAt` returned before the truncation.
    */
   correct({ open, ended, producers }: StatesAt): void {
     this.#transactions.correctStarts(ended);
@@ -305,7 +306,7 @@ export class ProducerStates {
     return [this.#committed.offset, ...Array.from(producers, ([id, producer]) => producer === null ? [id] as const : rowOf(id, producer))];
   }
 
-  /** Returns, for the checkpoint, the transactions whose marker is below `end` but not yet known to be committed. */
+  /** Returns the ended transactions to save in the checkpoint: those whose marker is below `end` and not yet below the high watermark. */
   dumpEnded(end: number): EndedDump[] {
     return this.#transactions.ended.flatMap(({ producerId, firstOffset, lastOffset }) =>
       lastOffset < end ? [[producerId, firstOffset, lastOffset]] : []

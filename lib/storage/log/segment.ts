@@ -13,8 +13,12 @@ const INDEX_BYTES_MAX = 10 * 1024 * 1024;
 const CURSORS_MAX = 8;
 
 /**
- * A segment in the checkpoint: base offset, size, largest timestamp and its offset, first timestamp, number of entries in the offset index
- * and in the time index, the checksums of these two files, and the aborted transactions. Older checkpoints have no checksums.
+ * A segment as stored in the checkpoint. The elements are, in order:
+ * - base offset and size
+ * - largest timestamp, its offset, and first timestamp
+ * - entry counts of the offset index and the time index
+ * - checksums of these two index files (absent in older checkpoints)
+ * - aborted transactions
  */
 export type SegmentDump = readonly [number, number, JsonInt64, number, JsonInt64, number, number, number?, number?, ...AbortedDump];
 
@@ -25,11 +29,13 @@ export class Segment {
   size = 0;
   /** Number of bytes that are in the segment's file. */
   written = 0;
-  /** End of the bytes that were written to the file directly, bypassing the WAL (`large_commits.ts`). May be ahead of `written`. */
+  /**
+   * File position up to which large commits have written batches directly, bypassing the WAL (`large_commits.ts`). May exceed `written`.
+   */
   aheadEnd = 0;
   /** Number of bytes of the file that are synced to disk. At most `max(written, aheadEnd)`. */
   synced = 0;
-  /** Changes with each truncation of the file, so that a sync that was running at that time can notice it. */
+  /** Number of times the file was truncated. Lets a sync detect a truncation that happened while it was running. */
   truncations = 0;
   maxTimestamp: Int64 = -1;
   /** Last offset of the batch that has the largest timestamp. In a tie, the earliest batch wins. */
@@ -66,7 +72,7 @@ export class Segment {
 
   /**
    * Returns whether the log must roll to a new segment before it appends the given batch.
-   * A segment's age is the time from its first batch to this batch. Using the clock would roll on every batch with an old timestamp.
+   * The segment's age is measured with batch timestamps, not the clock. Otherwise, old timestamps would cause a roll on every append.
    */
   isFullFor(byteLength: number, lastOffset: number, settings: LogSettings, timestamp: Int64): boolean {
     return this.size > 0 && (
@@ -117,8 +123,9 @@ export class Segment {
   }
 
   /**
-   * Prepares a truncation to `offset`: rolls the in-memory state back to the nearest index entry below `offset`, and returns the file
-   * position of that entry. The index must be loaded. The caller must then `add` the surviving batches from this position on.
+   * Rolls the in-memory state back to the last index entry below `offset`, and returns that entry's file position. The
+   * index must be loaded.
+   * This is the first step of a truncation. The caller must then `add` the batches from that position up to `offset`.
    */
   rewind(offset: number): number {
     const { position, timestamp, timestampOffset } = this.index.truncate(offset - this.base);

@@ -109,7 +109,10 @@ export class SegmentReader {
     if (count < into.length) throw this.#damaged(segment, position + count, "the file ends too early");
   }
 
-  /** Returns the size of the batch at `at`, or 0 if the buffer ends inside it. @throws {CorruptLog} if it cannot belong to this segment. */
+  /**
+   * Returns the size of the batch at `at`, or 0 if `bytes` contains only part of the batch.
+   * @throws {CorruptLog} if the batch's header is inconsistent with this segment.
+   */
   #batchAt(segment: Segment, bounds: SegmentBounds, bytes: Uint8Array, at: number, position: number, expected: number): number {
     if (bytes.length - at < BATCH_HEADER_BYTES) return 0;
     const problem = this.#problemAt(segment, bounds, bytes, at, position, expected);
@@ -125,8 +128,9 @@ export class SegmentReader {
   }
 
   /**
-   * Verifies the checksums of batches. Returns the end of the last batch before any damage.
-   * @throws {CorruptLog} if the first batch is damaged.
+   * Verifies the checksums of the batches from `start` to `stop`. Returns the position of the first damaged batch, or
+   * `stop` if all are valid.
+   * @throws {CorruptLog} if the batch at `start` is damaged.
    */
   #verify(segment: Segment, bytes: Uint8Array, start: number, stop: number, position: number): number {
     if (segment.verified.has(position + start, position + stop)) return stop;

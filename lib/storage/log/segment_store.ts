@@ -1,6 +1,6 @@
 /**
- * Writes, syncs, scans, replaces, truncates and removes the segment files of one log. `reader` reads the files for consumers, and `index`
- * handles the index files. Callers decide when to create or delete a segment.
+ * Performs the file operations on one log's segments: write, sync, scan, replace, truncate and remove.
+ * Reads for consumers are in `segment_reader.ts`, and index files in `index_files.ts`. Callers decide when to create or delete a segment.
  */
 import { type BufferPool, type Deadline, IoFailed, type WriteOptions } from "../../io/mod.ts";
 import {
@@ -40,7 +40,7 @@ export class SegmentStore {
   #mayExist = false;
   /** Whether files were created, renamed or removed since the last `syncNames`. */
   #namesDirty = false;
-  /** Whether the directory was created since the last `takeFresh`. */
+  /** True if the directory is newly created and `takeFresh` has not reported this yet. */
   #fresh = false;
 
   constructor(dependencies: StoreDependencies, directory: string, exists: boolean) {
@@ -115,8 +115,8 @@ export class SegmentStore {
   }
 
   /**
-   * Marks the log's directory as needing a sync. Used when the node starts without a checkpoint, because the previous process may have been
-   * killed before it synced the directory.
+   * Marks the log's directory as needing a sync. Call this for a log that recovery found without a checkpoint: the previous process may
+   * have crashed before it synced the directory.
    */
   foundWithoutCheckpoint(): void {
     this.#namesDirty = true;
@@ -212,8 +212,8 @@ export class SegmentStore {
   }
 
   /**
-   * Searches for valid batches after the invalid one at `from`, to tell corruption from a torn final write.
-   * Returns the end offset of the last valid batch (corruption), or -1 if there is none (torn write).
+   * Distinguishes corruption from a torn final write by searching for valid batches after the invalid batch at `from`.
+   * @returns the end offset of the last valid batch found, which indicates corruption. -1 if there is none, which indicates a torn write.
    */
   async endAfterDamage(segment: Segment, from: number, to: number): Promise<number> {
     let end = -1;
@@ -255,7 +255,7 @@ export class SegmentStore {
     return this.path(segment, ".log") + SWAP_SUFFIX;
   }
 
-  /** Writes compacted batches to the swap file at `position`. */
+  /** Writes batches at `position` in the swap file, the temporary output file of a compaction. */
   async writeSwap(segment: { readonly base: number }, chunks: readonly Uint8Array[], position: number): Promise<void> {
     await this.#dependencies.files.use(this.swapPath(segment), "create", async (file) => {
       if (position === 0) await file.truncate(0, this.#deadline("compaction.write"));

@@ -14,7 +14,7 @@ export interface TailEntry {
   /** Consecutive whole batches. */
   readonly bytes: Uint8Array;
   readonly lease: Lease;
-  /** Whether `bytes` is part of a network buffer, which can only be reused after these bytes are written. */
+  /** Whether `bytes` points into a network buffer. That buffer cannot be reused until the bytes are written to their segment. */
   readonly held: boolean;
   /** Segment file and position to which the bytes will be written. */
   readonly segment: Segment;
@@ -155,8 +155,8 @@ export class Tail {
 }
 
 /**
- * Returns the byte range of the batches in `bytes` that contain offsets from `from` to `end` (exclusive) and fit into `bytesMax`. If
- * `atLeastOne` is set, the first batch may be larger than `bytesMax`.
+ * Returns the start and end position in `bytes` of the batches to read. The range begins with the batch that contains offset `from`, and
+ * stops before offset `end` or at `bytesMax`. With `atLeastOne`, the first batch may exceed `bytesMax`.
  */
 export function batchesWithin(
   bytes: Uint8Array,

@@ -28,8 +28,8 @@ export class TailWriter {
   }
 
   /**
-   * Writes the oldest batches with a single write: up to `bytesMax`, but at least one append. Returns false if there was nothing to write,
-   * or if the log is closed.
+   * Writes up to `bytesMax` of the oldest durable batches to their segment. Exceeds the limit only if a single append is larger.
+   * Returns false if there was nothing to write, or if the log is closed.
    */
   async writeSome(bytesMax: number): Promise<boolean> {
     if (!this.#state.phase.isClosed) await this.#repair.trimToCheckpoint();
@@ -57,8 +57,9 @@ export class TailWriter {
   }
 
   /**
-   * Writes the pending batches below `end` directly to their segment, for a large commit that bypasses the WAL. Does not sync. `writeSome`
-   * later skips these batches. Returns false if `mayWriteAhead` is no longer true.
+   * Writes the batches of a large commit directly to their segment, bypassing the WAL. Does not sync.
+   * @param end end offset of the batches.
+   * @returns false if the batches can no longer bypass the WAL (see `mayWriteAhead`).
    */
   async writeAhead(end: number, options: WriteOptions): Promise<boolean> {
     // Batches of earlier large commits are already in the file. They stay in memory for readers.

@@ -27,7 +27,7 @@ export interface BatchSource {
 export interface SearchRange {
   /** First offset to scan. */
   readonly from: number;
-  /** Lowest offset that the search may return. Needed because batches are scanned whole, and the first one may begin before `from`. */
+  /** Lowest offset that the search may return. Earlier records in the first scanned batch are skipped. */
   readonly least: number;
   /** End of the range, exclusive. */
   readonly end: number;
@@ -68,8 +68,8 @@ export async function largestTimestamp(
 }
 
 /**
- * Returns the timestamps and offsets of a batch's records. If the batch cannot be decoded, returns one entry with its base offset and
- * largest timestamp, so that a search by time does not skip the batch.
+ * Returns the timestamp and offset of each record in a batch.
+ * An undecodable batch is treated as one record with the batch's base offset and largest timestamp, so that searches still find it.
  */
 function recordsOf(bytes: Uint8Array, at: number, { decompressedBytesMax }: SearchRange): readonly TimestampOffset[] {
   const leaderEpoch = leaderEpochOf(bytes, at);

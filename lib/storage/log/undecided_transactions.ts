@@ -8,14 +8,15 @@ export interface EndedTransaction<State> {
   /** Offset of the marker that ends the transaction. */
   readonly lastOffset: number;
   /**
-   * The producer's state before the marker, which checkpoints save while the marker is not durable. Null if it was durable from the start.
+   * The producer's state before the marker. Checkpoints save this state until the marker is durable.
+   * Null if the marker was already durable when it was applied.
    */
   readonly before: State | null;
 }
 
 /**
- * Limit on the number of tracked ended transactions, which bounds memory during a long replay. Above the limit, consecutive transactions
- * with durable markers are merged into one entry.
+ * Maximum number of ended transactions that are tracked individually. This bounds memory use during a long replay.
+ * Beyond it, consecutive transactions are merged into one entry if their markers are durable.
  */
 const ENDED_MAX = 10_000;
 
@@ -24,7 +25,7 @@ export class UndecidedTransactions<State> {
   #open = new Map<number, number>();
   /** Whether `#open` is sorted by offset. It normally is, but restoring earlier producer states can break the order. */
   #isSorted = true;
-  /** Largest first offset of all transactions so far. */
+  /** Highest offset at which any transaction has begun. Used to detect when `#open` is no longer sorted. */
   #newest = 0;
   /** Ended transactions in the order of their markers. */
   #ended: EndedTransaction<State>[] = [];
@@ -53,8 +54,8 @@ export class UndecidedTransactions<State> {
   }
 
   /**
-   * Returns the first offset of each transaction that was open at `offset`, by producer id. Omits transactions whose marker is now below
-   * the high watermark, because they are no longer tracked.
+   * Returns the first offset of each transaction that was open at `offset`, by producer id.
+   * Omits transactions that have since ended with a marker below the high watermark.
    */
   openAt(offset: number): ReadonlyMap<number, number> {
     const open = new Map<number, number>();
@@ -93,8 +94,8 @@ export class UndecidedTransactions<State> {
   }
 
   /**
-   * Corrects the first offsets of ended transactions after the log was replayed for a truncation. The replay cannot see where a transaction
-   * began if that segment has been deleted.
+   * Restores the first offsets of ended transactions after a truncation. The truncation rebuilds the transactions by replaying the log,
+   * which gives a wrong first offset if a transaction began in a deleted segment.
    * @param known the ended transactions from before the truncation, with their correct first offsets.
    */
   correctStarts(known: readonly EndedTransaction<State>[]): void {

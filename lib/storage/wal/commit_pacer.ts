@@ -7,16 +7,16 @@
  */
 import type { Io } from "../../io/mod.ts";
 
-/** A small commit that takes longer than this counts as a stall: it was probably throttled. */
+/** A small commit that takes longer than this counts as a stall, a sign that the disk is being throttled. */
 const STOPPED_MS = 5;
-/** Only commits up to this size can count as stalls. Larger ones can be slow without any throttling. */
+/** Only commits up to this size can count as stalls. Larger ones can be slow even on a disk that is not throttled. */
 const SMALL_BYTES = 256 * 1024;
 /** Commits are slowed down only if the disk stalls twice within this time. A single stall is not proof of throttling. */
 const REPEATED_MS = 1_000;
 const FIRST_INTERVAL_MS = 0.25;
 const GROWTH = 1.25;
 const INTERVAL_MS_MAX = 1;
-/** Half-life of the interval between commits, as long as there are no further stalls. */
+/** The enforced minimum interval between commits halves after this much time without a stall. */
 const HALVED_AFTER_MS = 20_000;
 
 export class CommitPacer {

@@ -42,10 +42,7 @@ export type WalEntry =
 /** Encoded topic id and partition of a log. */
 export type LogIdBytes = Uint8Array;
 
-/**
- * Returns one checksum over the leading header fields of all batches, such as base offset and leader epoch. The batches' own CRCs do not
- * cover these fields.
- */
+/** Returns a combined checksum of the batch header fields that Kafka's batch CRC does not cover, such as base offset and leader epoch. */
 export function headersCrcOf(bytes: Uint8Array): number {
   let crc = 0;
   for (let at = 0, size; (size = wholeBatchAt(bytes, at)) > 0; at += size) crc = crc32c(bytes, at, at + BATCH_PREFIX_BYTES, crc);
@@ -269,10 +266,7 @@ function walk(entries: Uint8Array, batches: Uint8Array, check: boolean, { raft, 
   return batchesAt === batches.length;
 }
 
-/**
- * Reads topic ids. Reuses the text of the previous one if the bytes are equal: consecutive entries often have the same id, and comparing is
- * faster than converting.
- */
+/** Decodes topic ids. Caches the last result, because consecutive entries often have the same id. */
 class TopicIdReader {
   readonly #entries: Uint8Array;
   #lastAt = -1;

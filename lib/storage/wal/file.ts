@@ -24,7 +24,9 @@ export interface WalFilesOptions {
 const FILE_MS = 30_000;
 /** Size of one write of zeros, which is synced before the next one. Larger writes would delay group commits: a sync of 4 MiB took 7 ms. */
 const ZEROS_BYTES = 256 * 1024;
-/** The spare WAL file is filled with zeros this many times as fast as the current file fills up, so that the spare is ready in time. */
+/**
+ * How many times faster the next WAL file is preallocated than the current one fills up. Above 1, so that the next file is ready in time.
+ */
 const FILL_AHEAD = 2;
 
 export class WalFiles {
@@ -35,13 +37,15 @@ export class WalFiles {
   readonly #spares: string[] = [];
   #spareCount = 0;
   #preparing: Promise<void> | null = null;
-  /** True after a write to a spare file timed out. No more spare files are then prepared, because the write may still reach the disk. */
+  /**
+   * True once preallocating a file has timed out. Preallocation then stops for good, because the timed-out write may still reach the disk.
+   */
   #gaveUp = false;
   #closed = false;
   #usedShare = 0;
-  /** The next WAL file, set by `makeReady`. `failure` resolves to null once the file is renamed, or to the error if that fails. */
+  /** The next WAL file, which `makeReady` renames into place. `failure` resolves to the error of that rename, or to null on success. */
   #next: { readonly path: string; readonly failure: Promise<unknown> } | null = null;
-  /** Continues to fill the spare file. Null unless the filling is paused. */
+  /** Resumes the paused preallocation of the next WAL file. Null if preallocation is not paused. */
   #continueFilling: (() => void) | null = null;
 
   constructor(io: Io, directory: string, options: WalFilesOptions) {
@@ -76,8 +80,8 @@ export class WalFiles {
   }
 
   /**
-   * Renames a spare file to become the next WAL file. This is done in advance because the directory sync can take 60 ms, which would delay
-   * a group commit.
+   * Renames a preallocated file to become the next WAL file.
+   * Call this in advance: the rename needs a directory sync, which could delay a group commit by 60 ms.
    */
   makeReady(generation: number): void {
     if (this.#next !== null || this.#spares.length === 0 || this.#closed) return;
@@ -152,9 +156,9 @@ export class WalFiles {
   }
 
   /**
-   * Prepares a spare file in the background unless there is one. Fills it little by little while the current file is being used, so that
+   * Preallocates a spare file for use as the next WAL file, unless one exists. Writes the zeros gradually in the background, so that
    * commits are not delayed. If the disk is full, the WAL continues without a spare file.
-   * @param usedShare how much of the current file is used, from 0 to 1. With 1 the spare file is filled without pauses.
+   * @param usedShare how full the current WAL file is, from 0 to 1. Sets the pace of preallocation: 1 means full speed.
    */
   prepare(usedShare: number): void {
     this.#usedShare = usedShare;
@@ -180,7 +184,7 @@ export class WalFiles {
     });
   }
 
-  /** Undoes `makeReady`: turns the unused next WAL file back into a spare file. */
+  /** Undoes `makeReady`: returns the unused next WAL file to the pool of preallocated files. */
   async #returnNext(): Promise<void> {
     const next = this.#next;
     this.#next = null;
@@ -208,8 +212,8 @@ export class WalFiles {
   }
 
   /**
-   * Waits while the zero-filling of the spare file is too far ahead of the writes to the current WAL file (see `FILL_AHEAD`).
-   * @param filledShare how much of the spare file is filled, from 0 to 1.
+   * Pauses preallocation while it is too far ahead of the writes to the current WAL file (see `FILL_AHEAD`).
+   * @param filledShare how much of the new file is preallocated, from 0 to 1.
    */
   async #pauseFilling(filledShare: number): Promise<void> {
     while (!this.#closed && filledShare > FILL_AHEAD * this.#usedShare) {

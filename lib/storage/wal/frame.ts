@@ -1,14 +1,15 @@
 /**
- * Encodes and decodes the header of a WAL frame. A frame contains one group commit: the header, the entries, and the record batches of the
- * append entries. Does no I/O.
+ * Encodes and decodes the header of a WAL frame. A frame contains one group commit: a header, the entries, and then the record batches.
+ * Does no I/O. Header fields by byte position:
  *
  *   0 magic · 4 crc · 8 generation int64 · 16 sequence int64 · 24 position int64 · 32 previous crc · 36 size of the entries
  *   40 size of the batches · 44 node id
  *
- * The checksum covers the header and the entries. The batches have their own CRC-32C, and each append entry has a checksum of their headers
- * (`headersCrc`), so bulk data is not checksummed twice. Generation and position identify frames in the wrong place: those of an older
- * generation in a reused file (HAZARDS W5), and those of misdirected writes (W6). Each frame also contains the checksum of the previous
- * one.
+ * `crc` covers the header and the entries. It skips the batches, which have their own CRC-32C. The batch header fields outside that CRC are
+ * covered by `headersCrc` in each append entry. `previous crc` links the frame to the one before it.
+ *
+ * `generation` is the number of the WAL file. It exposes stale frames in a reused file (HAZARDS W5). `position` exposes frames that the
+ * disk wrote to the wrong place (W6).
  */
 import { crc32c, readInt32, readOffset, writeInt32, writeInt64 } from "../../protocol/records/mod.ts";
 

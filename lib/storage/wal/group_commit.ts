@@ -23,7 +23,7 @@ export interface Participant {
   writeAhead(end: number): Promise<boolean>;
   /**
    * Syncs the log's segment files and their directory, for a commit that bypasses the WAL.
-   * This includes files with older records, because recovery will no longer replay those records from the WAL.
+   * Older segments are synced too: after such a commit, recovery skips all of the log's earlier WAL entries.
    */
   syncAhead(): Promise<void>;
   readonly store: NewDirectory;
@@ -38,7 +38,7 @@ export class GroupCommit {
   readonly #ends: number[] = [];
   readonly #callbacks: ((error: Error | null) => void)[] = [];
   readonly #chunks: Uint8Array[] = [];
-  /** Batches that are adjacent in memory are written as one chunk. The current chunk lies in this buffer, from `#runStart` to `#runEnd`. */
+  /** Buffer that holds the current run of adjacent batches, from `#runStart` to `#runEnd`. Each run is written as one chunk. */
   #runBuffer: ArrayBufferLike | null = null;
   #runStart = 0;
   #runEnd = 0;
@@ -46,7 +46,7 @@ export class GroupCommit {
   #appends = 0;
   /** Size of the entries that `append` has added. */
   #appendsBytes = 0;
-  /** Byte position in `#entries` where the entries merged in by `absorb` begin. Null if there are none. */
+  /** Byte position in `#entries` of the first entry that `absorb` took over from another commit. Null if there is none. */
   #absorbedFrom: number | null = null;
   /** True if the batches were written directly to their segments and are left out of the WAL. */
   #isWrittenAhead = false;
@@ -60,8 +60,8 @@ export class GroupCommit {
     return this.#entries.length === 0;
   }
   /**
-   * Whether a caller is waiting for this commit through `whenDone`. If so, the commit must run even when memory is full. Delaying it could
-   * deadlock, because the caller may be blocking the segment writes that free memory.
+   * Whether a caller is waiting for this commit through `whenDone`. Such a commit must run even when memory is full, to avoid a deadlock:
+   * the waiting caller may block the segment writes that would free memory.
    */
   get isAwaited(): boolean {
     return this.#callbacks.length > 0;
@@ -122,8 +122,8 @@ export class GroupCommit {
   }
 
   /**
-   * If this commit can bypass the WAL (`large_commits.ts`), returns its logs with their new end offsets. Returns an empty list if the
-   * batches average less than `bytesMin` per log, or if the commit has other log changes, such as a truncation.
+   * Returns the commit's logs with their new end offsets, or an empty list if the commit cannot bypass the WAL (`large_commits.ts`).
+   * To bypass it, a commit must average at least `bytesMin` per log and contain no log changes other than appends.
    */
   largeParts(bytesMin: number): readonly { readonly log: Participant; readonly end: number }[] {
     const isLarge = !this.#isWrittenAhead && this.#batchesBytes >= bytesMin * this.#participants.length;
@@ -132,7 +132,8 @@ export class GroupCommit {
   }
 
   /**
-   * Replaces the append entries with one state entry per log. Call this once the batches are durable in the segments.
+   * Replaces the commit's appends with one entry per log that holds the log's new state.
+   * Call this once the batches have bypassed the WAL and are durable in their segments.
    * @param states the state of each log, in the order of `largeParts`.
    */
   replaceBatches(states: readonly string[]): void {

@@ -1,7 +1,8 @@
 /**
  * Reads the WAL frame by frame, in bounded memory, without changing it. A frame holds one group commit.
- * An incomplete frame at the end is ignored: the node stopped during that write. A damaged frame that is followed by a valid one is an
- * error: a frame is written only after the previous one was synced, so the damaged frame held acknowledged data (HAZARDS W4, W5).
+ *
+ * An invalid frame at the end is a torn write and is ignored. An invalid frame before a valid one is an error. Each frame is synced before
+ * the next is written, so the invalid frame must have held acknowledged data (HAZARDS W4, W5).
  */
 import { type Deadline, type DiskFile, type Io, IoFailed } from "../../io/mod.ts";
 import { CorruptLog } from "../errors.ts";
@@ -84,7 +85,7 @@ export async function scanWal(
 
 /**
  * Visits frames that `scanWal` has already checked, starting at `from`.
- * @param ends where to stop in each WAL file: the sequence number of its last valid frame plus one, by file number.
+ * @param ends maps each WAL file's number to the sequence number at which to stop (exclusive).
  */
 export async function rescanWal(
   source: ScanSource,
@@ -108,8 +109,8 @@ export async function rescanWal(
 }
 
 /**
- * Visits the frames of one file.
- * @param checkedTo null on the first pass, which verifies every frame. On a rescan, the sequence number at which to stop.
+ * Visits the frames of one WAL file.
+ * @param checkedTo for frames that were verified before, the sequence number at which to stop. Null to verify and visit all frames.
  */
 async function scanFile(
   source: ScanSource,
@@ -153,8 +154,8 @@ async function readFrame(
 }
 
 /**
- * Returns a valid frame after the invalid frame at `at`, or null if there is none. Frames are synced one at a time, so a later valid frame
- * proves that the invalid one is corruption and not a torn write.
+ * Returns a valid frame after the invalid frame at `at`, or null if there is none.
+ * Only the last frame can be a torn write, so finding a later frame proves that the WAL is corrupt.
  */
 async function findLaterFrame(reader: WindowReader, at: WalPosition): Promise<FrameHeader | null> {
   reader.forgetKept();
@@ -185,7 +186,7 @@ async function firstFrame(source: ScanSource, generations: readonly number[]): P
   return null;
 }
 
-/** Returns the error for a WAL that ends before frames that were durable according to the checkpoint. */
+/** Returns the error for a WAL that is shorter than the checkpoint recorded. */
 export function endsTooEarly(path: string, at: WalPosition, sequence: number): CorruptLog {
   return new CorruptLog(
     `Cannot recover: "${path}" ends at byte ${at.position} (frame ${at.sequence}), but the checkpoint shows that there were more (frame ` +
@@ -235,12 +236,12 @@ class WindowReader {
     return this.#isKept;
   }
 
-  /** Stops caching the file's content for the replay. Blocks that are already cached stay valid. */
+  /** Stops caching further blocks of the file. Blocks that are already cached stay valid. */
   forgetKept(): void {
     this.keptBytesLeft = 0;
   }
 
-  /** Returns a view that is valid until the next call, or null if the file is too short. */
+  /** Returns `length` bytes of the file at `position`, or null if the file is too short. The result is valid until the next call. */
   async bytes(position: number, length: number): Promise<Uint8Array | null> {
     if (position + length > this.size) return null;
     const seen = this.seen(position, length);

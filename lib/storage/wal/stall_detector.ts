@@ -13,7 +13,7 @@ export interface StallEvents {
   probe(): void;
 }
 
-/** The stall timeout (`wal.sync.stall.ms`) is split into two consecutive timers. This is the second timer's share. See `#watch`. */
+/** Fraction of `wal.sync.stall.ms` that the second of two consecutive timers waits. `#watch` explains why there are two. */
 const SECOND_WAIT_SHARE = 0.2;
 
 export class StallDetector {
@@ -57,7 +57,7 @@ export class StallDetector {
     this.#set(false);
   }
 
-  /** Schedules an empty commit that tests whether the disk still responds. Call this when appends are queued but commits are paused. */
+  /** Schedules a probe: an empty commit that tests whether the disk still responds. Call this when backpressure holds up queued commits. */
   commitsBlocked(): void {
     this.#probeTimer ??= this.#io.deadlines.wake(this.#io.deadlines.in("wal.probe", this.#stalledMs / 2), () => {
       this.#probeTimer = null;

@@ -1,7 +1,9 @@
 /**
- * The write-ahead log with group commit: all waiting entries are written and synced together. Meanwhile, the next group commit collects
- * entries. One commit runs at a time. Raft's entries always join the next commit, so that a long queue of records cannot delay consensus
- * (principle 8 in docs/architecture.md). After a failed or hung sync, the node is fenced: it never syncs again (HAZARDS W1, W2).
+ * The write-ahead log. Each group commit writes and syncs all waiting entries together. One commit runs at a time,
+ * while the next one collects new entries.
+ *
+ * Raft entries skip the queue, so that producer traffic cannot delay consensus (principle 8 in docs/architecture.md).
+ * After a failed or hung sync, the node is fenced: it never syncs again (HAZARDS W1, W2).
  */
 import { Closed, type Deadline, DeadlineExceeded, type Io, IoFailed, Overloaded } from "../../io/mod.ts";
 import { Histogram } from "../../telemetry/mod.ts";
@@ -30,19 +32,22 @@ export interface WalHost {
    */
   mayCommit(): boolean;
   /**
-   * Returns the backlog of segment writes and checkpoints above their limits, in bytes.
-   * The WAL counts this backlog as part of its commit queue, which slows down producers.
+   * Returns the number of bytes by which segment writes and checkpoints lag beyond their limits.
+   * These bytes count toward the size limit of the commit queue, which slows down producers.
    */
   excessBytes(): number;
   /** Writes the batches of a large commit directly to their segments, bypassing the WAL. Returns null if the commit is not large. */
   writeAhead(group: GroupCommit): Promise<void> | null;
-  /** Returns true if appends are refused because the disk is nearly full. The WAL then does not pause producers, so that they fail fast. */
+  /**
+   * Returns true if appends are refused because the disk is nearly full.
+   * The WAL applies no backpressure in that state, so that producers get the error immediately.
+   */
   refusesAppends(): boolean;
   /**
    * Called after each commit, once its callbacks have run. @param writtenAhead bytes that bypassed the WAL and went directly to segments.
    */
   committed(bytes: number, appends: number, writtenAhead: number): void;
-  /** Called after `committed`, once the next commit has started. Background writes begin here, so that they do not delay that commit. */
+  /** Starts background segment writes after a commit. The next commit is started first, so that these writes do not delay it. */
   writeBack(): void;
   /** Called if the disk has no space for a commit. The commit is retried after `wal.wake()`. */
   outOfSpace(): void;
@@ -53,12 +58,12 @@ export interface WalHost {
 const EXIT_FENCED = 70;
 /** Preallocation starts only once the first WAL file reaches this size, so that an idle node never writes 64 MiB of zeros. */
 const PREPARE_FROM_BYTES = 1024 * 1024;
-/** The next WAL file is set up when the current one is this full. The value is high because an extra WAL file slows down crash recovery. */
+/** How full the current WAL file must be before the next one is put in place. Set high, because an extra file slows down crash recovery. */
 const READY_FROM_SHARE = 15 / 16;
 
 /**
  * Producers are paused when the commit queue is `PAUSE_SHARE` full, and resumed when it drains to `RESUME_SHARE`.
- * With default settings, the broker's limit on request memory uses the same thresholds.
+ * The values match the default thresholds of the broker's request memory limit.
  */
 const PAUSE_SHARE = 3 / 4;
 const RESUME_SHARE = 1 / 2;
@@ -169,7 +174,7 @@ export class Wal {
     this.#schedule();
   }
 
-  /** Adds Raft's entries to the next commit, ahead of the queue. Needs no size limit, because Raft has only one write in flight. */
+  /** Adds Raft entries to the next commit, skipping the queue. No size limit applies, because Raft has only one write in flight. */
   recordUrgent(write: (group: GroupCommit) => void, done: (error: Error | null) => void): void {
     const refused = this.#refusal();
     if (refused !== null) return done(refused);
@@ -333,8 +338,8 @@ export class Wal {
   }
 
   /**
-   * Preallocates the next WAL file in the background, gradually as the current file fills up.
-   * If the current file is not preallocated, its commits are slow, so the next file is prepared at full speed.
+   * Preallocates the next WAL file in the background, keeping pace with the writes to the current file.
+   * Runs at full speed if the current file was not preallocated, because commits to a growing file are slow.
    */
   #prepareFile(): void {
     const { preallocatedBytes, generation } = this.#file;

@@ -25,6 +25,9 @@ const clients: Readonly<Record<string, () => Promise<unknown>>> = {
   pages: javaTools,
 };
 
+/** Most scenarios spend their time waiting for the heartbeats and long polls of a client, so several of them can share two cores. */
+const CONCURRENT_TESTS = 3;
+
 const records = process.argv.includes("--record");
 const asked = process.argv.slice(2).filter((argument) => argument !== "--record");
 const unknown = asked.filter((name) => !(name in clients));
@@ -47,7 +50,8 @@ for (const [client, install] of Object.entries(clients)) {
   }
   const seen = join(tmpdir(), `barnabas-seen-${process.pid}-${client}`);
   const files = (await readdir(join(import.meta.dir, client))).filter((file) => file.endsWith("_compat.ts"));
-  const result = await run([process.execPath, "test", ...files.map((file) => `./tests/compat/${client}/${file}`)], {
+  const paths = files.map((file) => `./tests/compat/${client}/${file}`);
+  const result = await run([process.execPath, "test", `--max-concurrency=${CONCURRENT_TESTS}`, ...paths], {
     timeoutMs: 1_200_000,
     env: records ? { COMPAT_SEEN: seen } : {},
   });

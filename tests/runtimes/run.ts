@@ -6,8 +6,12 @@ import { mkdir, mkdtemp, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { isNodeVersion, node } from "../compat/support/install.ts";
+import { type Finished, run } from "../compat/support/process.ts";
 
 const root = join(import.meta.dir, "../..");
+/** Number of test files that run at the same time, each in its own process. */
+const CONCURRENT_FILES = 2;
+const FILE_MS_MAX = 180_000;
 
 /** Everything that depends on the runtime: `lib/io`, the embedded broker, the client, and requests as bytes. */
 const FILES = [
@@ -46,21 +50,26 @@ try {
   await symlink(join(root, "node_modules"), join(folder, "node_modules"));
   await Bun.write(join(folder, "package.json"), JSON.stringify({ type: "module" }));
   const bundles = await Promise.all(files.map(bundled));
+  const jobs: { readonly runtime: string; readonly file: string; readonly command: readonly string[] }[] = [];
   for (const runtime of runtimes) {
     const command = runtime === "deno"
       ? [join(root, "node_modules/.bin/deno"), "test", "-A", "--no-check"]
       : [await executableOf(runtime), "--test", "--test-reporter=spec"];
-    for (const [at, bundle] of bundles.entries()) {
-      report(runtime, files[at]!, Bun.spawnSync([...command, bundle], { cwd: root, env: { ...process.env, NO_COLOR: "1" } }));
-    }
+    jobs.push(...bundles.map((bundle, at) => ({ runtime, file: files[at]!, command: [...command, bundle] })));
   }
+  const remaining = jobs.values();
+  await Promise.all(Array.from({ length: CONCURRENT_FILES }, async () => {
+    for (const { runtime, file, command } of remaining) {
+      report(runtime, file, await run(command, { cwd: root, env: { NO_COLOR: "1" }, timeoutMs: FILE_MS_MAX }));
+    }
+  }));
 } finally {
   await rm(folder, { recursive: true, force: true });
 }
 console.log(`${passed} passed, ${failed} failed, 0 skipped`);
 process.exitCode = failed === 0 ? 0 : 1;
 
-function report(runtime: string, file: string, { exitCode, stdout, stderr }: Bun.SyncSubprocess): void {
+function report(runtime: string, file: string, { exitCode, stdout, stderr }: Finished): void {
   const text = `${stdout}${stderr}`;
   const count = (pattern: RegExp): number => Number(pattern.exec(text)?.[1] ?? 0);
   const [good, bad] = runtime === "deno"

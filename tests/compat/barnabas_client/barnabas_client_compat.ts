@@ -7,7 +7,7 @@ import { scenarios as producer } from "./scenarios/producer.ts";
 import { scenarios as transactions } from "./scenarios/transactions.ts";
 
 onEachCluster((bootstrap) => {
-  for (const [room, scenarios] of Object.entries({ admin, producer, consumer, transactions })) {
-    for (const [name, run] of Object.entries(scenarios)) test(`${room}: ${name}`, () => run(bootstrap()), 120_000);
+  for (const [area, scenarios] of Object.entries({ admin, producer, consumer, transactions })) {
+    for (const [name, run] of Object.entries(scenarios)) test(`${area}: ${name}`, () => run(bootstrap()), 120_000);
   }
 });

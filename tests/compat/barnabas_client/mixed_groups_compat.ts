@@ -98,7 +98,7 @@ onEachCluster((bootstrap) => {
         if (io.clock.mono() > deadline.at) {
           const held = consumer?.assignment.map(({ partition }) => partition).join();
           throw new Error(
-            `Waited in vain until ${what}: ours has ${held} and read ${ours}, theirs ${
+            `Timed out waiting until ${what}: ours has ${held} and read ${ours}, theirs ${
               [...theirs.partitions].join()
             } and ${theirs.records}`,
           );
@@ -141,7 +141,7 @@ onEachCluster((bootstrap) => {
     }
   }
 
-  test("a group with kafkajs", () =>
+  test.concurrent("a group with kafkajs", () =>
     share(["roundrobin"], (topic, groupId) =>
       stranger(
         ["node", join(kafkajs, "kafkajs_member.mjs")],
@@ -150,7 +150,7 @@ onEachCluster((bootstrap) => {
       )), 180_000);
 
   for (const [assignor, strategy] of Object.entries(STRATEGIES)) {
-    test(`a group with the Java client under ${assignor}`, () =>
+    test.concurrent(`a group with the Java client under ${assignor}`, () =>
       share([assignor as Assignor], (topic, groupId) =>
         stranger(
           [

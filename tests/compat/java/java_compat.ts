@@ -28,22 +28,23 @@ const classes = {
 let broker: BrokerUnderTest;
 let classPath: string;
 let scratch: string;
+/** Archive of the classes that the tools have in common. It halves the time that a tool needs to start. */
+let sharedClasses: string;
 beforeAll(async () => {
   classPath = await javaTools();
   broker = await startBroker();
   scratch = await mkdtemp(join(tmpdir(), "barnabas-java-"));
+  sharedClasses = join(scratch, "classes.jsa");
+  await mustRun([...java(`-XX:ArchiveClassesAtExit=${sharedClasses}`), classes.topics, "--bootstrap-server", broker.bootstrap, "--list"]);
 }, 600_000);
 afterAll(async () => {
   await broker?.stop();
   await rm(scratch, { recursive: true, force: true });
 });
 
+const java = (option: string) => ["java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", option, "-cp", classPath];
 const command = (name: keyof typeof classes, flags: readonly string[]) => [
-  "java",
-  "-Xmx256m",
-  "-XX:TieredStopAtLevel=1",
-  "-cp",
-  classPath,
+  ...java(`-XX:SharedArchiveFile=${sharedClasses}`),
   classes[name],
   "--bootstrap-server",
   broker.bootstrap,
@@ -52,7 +53,7 @@ const command = (name: keyof typeof classes, flags: readonly string[]) => [
 const tool = (name: keyof typeof classes, flags: readonly string[], options: RunOptions = {}) =>
   mustRun(command(name, flags), { timeoutMs: 90_000, ...options });
 const failing = (name: keyof typeof classes, flags: readonly string[]) => run(command(name, flags), { timeoutMs: 90_000 });
-const scenario = (name: string, body: () => Promise<void>) => test(name, body, 180_000);
+const scenario = (name: string, body: () => Promise<void>) => test.concurrent(name, body, 180_000);
 
 scenario("TopicCommand creates, lists, describes, grows and deletes a topic", async () => {
   const topic = fresh("java-topic");

@@ -1,6 +1,7 @@
 /**
  * Registers the scenarios of a client script as tests. Each test runs `<command> <scenario>`, which must end with exit code 0. The environment
- * variable BOOTSTRAP contains the broker's addresses, and NODES the number of brokers.
+ * variable BOOTSTRAP contains the broker's addresses, and NODES the number of brokers. Scenarios run at the same time on one broker,
+ * so each must use topics and groups of its own.
  */
 import { afterAll, beforeAll, test } from "bun:test";
 import { type BrokerUnderTest, startBroker } from "./broker.ts";
@@ -22,7 +23,7 @@ export function runScenarios(script: ScriptedClient): void {
   }, 600_000);
   afterAll(() => broker?.stop());
   for (const [name, promise] of Object.entries(script.scenarios)) {
-    test(`${script.client} ${promise}`, async () => {
+    test.concurrent(`${script.client} ${promise}`, async () => {
       await mustRun([...prepared.command, name], {
         env: { ...prepared.env, BOOTSTRAP: broker.bootstrap, NODES: `${broker.bootstrap.split(",").length}` },
         timeoutMs: 110_000,

@@ -31,14 +31,14 @@ export class LargeCommits {
    * @returns null if the commit is not eligible to bypass the WAL, for example because it is too small.
    * @throws {StorageFenced} if a sync fails.
    */
-  writeAhead(group: GroupCommit): Promise<void> | null {
+  writeBypassingWal(group: GroupCommit): Promise<void> | null {
     const parts = group.largeParts(this.#bytesMin);
-    return parts.length > 0 && parts.every(({ log, end }) => log.mayWriteAhead(end)) ? this.#write(group, parts) : null;
+    return parts.length > 0 && parts.every(({ log, end }) => log.mayBypassWal(end)) ? this.#write(group, parts) : null;
   }
 
   async #write(group: GroupCommit, parts: ReturnType<GroupCommit["largeParts"]>): Promise<void> {
     try {
-      const areWritten = await Promise.all(parts.map(({ log, end }) => log.writeAhead(end)));
+      const areWritten = await Promise.all(parts.map(({ log, end }) => log.writeBypassingWal(end)));
       if (areWritten.includes(false)) return;
     } catch (error) {
       // The WAL may have space for these batches, because its files are preallocated.
@@ -47,7 +47,7 @@ export class LargeCommits {
     }
     try {
       await this.#syncs.run(async () => {
-        await Promise.all(parts.map(({ log }) => log.syncAhead()));
+        await Promise.all(parts.map(({ log }) => log.syncSegments()));
         await syncFreshDirectories(this.#io, this.#topicsDirectory, parts.map(({ log }) => log));
       });
     } catch (error) {

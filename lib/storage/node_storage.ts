@@ -248,11 +248,11 @@ export class NodeStorage implements Storage {
     this.#wal = new Wal(this.#io, this.#settings, this.#walFiles, file, at, {
       mayCommit: () => !this.#writeback.isFull && !this.#checkpoint.isOverdue,
       excessBytes: () => this.#writeback.excessBytes + this.#checkpoint.excessBytes,
-      committed: (bytes, appends, writtenAhead) => {
-        this.#space.wrote(bytes + writtenAhead);
+      committed: (bytes, appends, bypassedBytes) => {
+        this.#space.wrote(bytes + bypassedBytes);
         this.#checkpoint.committed(bytes, appends);
       },
-      writeAhead: (group) => largeCommits.writeAhead(group),
+      writeBypassingWal: (group) => largeCommits.writeBypassingWal(group),
       refusesAppends: () => this.#space.isFull,
       writeBack: () => this.#worksInBackground && this.#writeback.look(),
       outOfSpace: () => this.#space.ranOut(),

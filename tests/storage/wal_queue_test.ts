@@ -15,7 +15,7 @@ function walWith(queueBytesMax: number) {
     mayCommit: () => memory.excess === 0,
     excessBytes: () => memory.excess,
     committed() {},
-    writeAhead: () => null,
+    writeBypassingWal: () => null,
     refusesAppends: () => memory.isFull,
     writeBack() {},
     outOfSpace() {},

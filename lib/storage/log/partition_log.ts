@@ -187,20 +187,20 @@ export class StoredLog implements PartitionLog, Participant {
     this.#waiters.failAll(error);
   }
 
-  mayWriteAhead(end: number): boolean {
-    return this.#state.isDumpSmall && !this.#changes.isChanging && this.#tailWriter.mayWriteAhead(end);
+  mayBypassWal(end: number): boolean {
+    return this.#state.isDumpSmall && !this.#changes.isChanging && this.#tailWriter.mayBypassWal(end);
   }
 
-  async writeAhead(end: number): Promise<boolean> {
+  async writeBypassingWal(end: number): Promise<boolean> {
     try {
-      return await this.inTurn(() => this.#tailWriter.writeAhead(end, { bypassCache: this.#appends.isFollowing }));
+      return await this.inTurn(() => this.#tailWriter.writeBypassingWal(end, { bypassCache: this.#appends.isFollowing }));
     } catch (error) {
       if (!this.isClosed) throw error;
       return false;
     }
   }
 
-  async syncAhead(): Promise<void> {
+  async syncSegments(): Promise<void> {
     await this.#state.eachSegment((segment) => this.store.sync(segment));
     await this.store.syncNames().catch((error: unknown) => this.#state.unlessClosed(error));
   }
@@ -367,7 +367,7 @@ export class StoredLog implements PartitionLog, Participant {
 
   /** Syncs the segment files and their directory. The WAL is then no longer needed for the records written so far. */
   syncFiles(): Promise<void> {
-    return this.#dependencies.syncs.run(() => this.syncAhead());
+    return this.#dependencies.syncs.run(() => this.syncSegments());
   }
 
   /** Syncs the segment files in which at least `bytesMin` bytes are not synced yet. */

@@ -32,8 +32,8 @@ export class Segment {
   /**
    * File position up to which large commits have written batches directly, bypassing the WAL (`large_commits.ts`). May exceed `written`.
    */
-  aheadEnd = 0;
-  /** Number of bytes of the file that are synced to disk. At most `max(written, aheadEnd)`. */
+  bypassEnd = 0;
+  /** Number of bytes of the file that are synced to disk. At most `max(written, bypassEnd)`. */
   synced = 0;
   /** Number of times the file was truncated. Lets a sync detect a truncation that happened while it was running. */
   truncations = 0;

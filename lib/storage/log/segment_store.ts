@@ -79,7 +79,7 @@ export class SegmentStore {
   }
 
   /** Writes the batches of a large commit directly to an existing segment file, bypassing the WAL. Does not sync. */
-  async writeAhead(
+  async writeBypassingWal(
     segment: Segment,
     chunks: readonly Uint8Array[],
     position: number,
@@ -91,7 +91,7 @@ export class SegmentStore {
       "write",
       (file) => file.write(chunks, position, this.#deadline("segment.write"), options),
     );
-    segment.aheadEnd = position + byteLength;
+    segment.bypassEnd = position + byteLength;
   }
 
   /**
@@ -100,7 +100,7 @@ export class SegmentStore {
    */
   async sync(segment: Segment): Promise<void> {
     const { truncations } = segment;
-    const end = Math.max(segment.written, segment.aheadEnd);
+    const end = Math.max(segment.written, segment.bypassEnd);
     if (segment.synced >= end) return;
     await this.#dependencies.files.use(this.path(segment, ".log"), "write", (file) => file.sync(this.#deadline("segment.sync")));
     // If the file was truncated meanwhile, the sync may not cover the bytes written since.
@@ -324,7 +324,7 @@ export class SegmentStore {
       );
     }
     segment.written = size;
-    segment.aheadEnd = Math.min(segment.aheadEnd, size);
+    segment.bypassEnd = Math.min(segment.bypassEnd, size);
     segment.truncations++;
     segment.synced = Math.min(segment.synced, size);
     segment.verified.truncate(size);

@@ -39,8 +39,8 @@ export class TailWriter {
     if (first === undefined) return false;
     const { segment } = first;
     invariant(first.position === segment.written, "a segment is written without gaps");
-    const isWritten = first.position < segment.aheadEnd;
-    const run = isWritten ? next.filter(({ position }) => position < segment.aheadEnd) : next;
+    const isWritten = first.position < segment.bypassEnd;
+    const run = isWritten ? next.filter(({ position }) => position < segment.bypassEnd) : next;
     const byteLength = lengthOf(run);
     if (isWritten) segment.written += byteLength;
     else await this.#store.write(segment, run.map(({ bytes }) => bytes), byteLength);
@@ -50,7 +50,7 @@ export class TailWriter {
   }
 
   /** Returns true if the pending batches below `end` can bypass the WAL: they must all belong to one segment whose file exists. */
-  mayWriteAhead(end: number): boolean {
+  mayBypassWal(end: number): boolean {
     const run = this.#state.tail.pendingBelow(end);
     const segment = run[0]?.segment;
     return segment?.made === true && run.at(-1)!.segment === segment && this.#state.phase.isUsable;
@@ -59,19 +59,19 @@ export class TailWriter {
   /**
    * Writes the batches of a large commit directly to their segment, bypassing the WAL. Does not sync.
    * @param end end offset of the batches.
-   * @returns false if the batches can no longer bypass the WAL (see `mayWriteAhead`).
+   * @returns false if the batches can no longer bypass the WAL (see `mayBypassWal`).
    */
-  async writeAhead(end: number, options: WriteOptions): Promise<boolean> {
+  async writeBypassingWal(end: number, options: WriteOptions): Promise<boolean> {
     // Batches of earlier large commits are already in the file. They stay in memory for readers.
     const first = this.#state.tail.pendingBelow(end)[0];
-    if (first?.position !== first?.segment.aheadEnd) await this.writeAll();
-    if (!this.mayWriteAhead(end)) return false;
+    if (first?.position !== first?.segment.bypassEnd) await this.writeAll();
+    if (!this.mayBypassWal(end)) return false;
     const { segment } = this.#state.tail.pendingBelow(end)[0]!;
     // The file already has some batches if an earlier attempt found no disk space.
-    const run = this.#state.tail.pendingBelow(end).filter(({ position }) => position >= segment.aheadEnd);
+    const run = this.#state.tail.pendingBelow(end).filter(({ position }) => position >= segment.bypassEnd);
     if (run.length === 0) return true;
-    invariant(run[0]!.position === Math.max(segment.written, segment.aheadEnd), "a segment is written without gaps");
-    await this.#store.writeAhead(segment, run.map(({ bytes }) => bytes), run[0]!.position, lengthOf(run), options);
+    invariant(run[0]!.position === Math.max(segment.written, segment.bypassEnd), "a segment is written without gaps");
+    await this.#store.writeBypassingWal(segment, run.map(({ bytes }) => bytes), run[0]!.position, lengthOf(run), options);
     return true;
   }
 }

@@ -18,14 +18,14 @@ export interface Participant {
   // For large commits, see `large_commits.ts`.
 
   /** Returns whether the batches below `end` can be written to the segment now. */
-  mayWriteAhead(end: number): boolean;
+  mayBypassWal(end: number): boolean;
   /** Writes the batches below `end` to the segment, without a sync. Returns false if that is not possible. */
-  writeAhead(end: number): Promise<boolean>;
+  writeBypassingWal(end: number): Promise<boolean>;
   /**
    * Syncs the log's segment files and their directory, for a commit that bypasses the WAL.
    * Older segments are synced too: after such a commit, recovery skips all of the log's earlier WAL entries.
    */
-  syncAhead(): Promise<void>;
+  syncSegments(): Promise<void>;
   readonly store: NewDirectory;
   /** Returns the state that the log will have after the commit, as a `LogDump` in JSON. */
   stateAt(end: number): string;
@@ -49,7 +49,7 @@ export class GroupCommit {
   /** Byte position in `#entries` of the first entry that `absorb` took over from another commit. Null if there is none. */
   #absorbedFrom: number | null = null;
   /** True if the batches were written directly to their segments and are left out of the WAL. */
-  #isWrittenAhead = false;
+  #hasBypassedWal = false;
 
   /** @param entries an empty buffer, for example that of a finished commit. */
   constructor(entries: EntryBuffer = new EntryBuffer(FRAME_HEADER_BYTES)) {
@@ -77,8 +77,8 @@ export class GroupCommit {
     return this.#entries.length;
   }
   /** Size of the batches that were written directly to their segments, bypassing the WAL. */
-  get writtenAheadBytes(): number {
-    return this.#isWrittenAhead ? this.#batchesBytes : 0;
+  get bypassedBytes(): number {
+    return this.#hasBypassedWal ? this.#batchesBytes : 0;
   }
 
   /** Buffer with this commit's encoded WAL entries. Add record batches with `append`, and write any other entry directly to this buffer. */
@@ -126,7 +126,7 @@ export class GroupCommit {
    * To bypass it, a commit must average at least `bytesMin` per log and contain no log changes other than appends.
    */
   largeParts(bytesMin: number): readonly { readonly log: Participant; readonly end: number }[] {
-    const isLarge = !this.#isWrittenAhead && this.#batchesBytes >= bytesMin * this.#participants.length;
+    const isLarge = !this.#hasBypassedWal && this.#batchesBytes >= bytesMin * this.#participants.length;
     if (!isLarge || (this.#absorbedFrom ?? this.#entries.length) !== this.#appendsBytes) return [];
     return this.#participants.map((log, at) => ({ log, end: this.#ends[at]! }));
   }
@@ -141,7 +141,7 @@ export class GroupCommit {
     for (const [at, state] of states.entries()) entries.logState(this.#participants[at]!.walId, new TextEncoder().encode(state));
     if (this.#absorbedFrom !== null) entries.copy(this.#entries.bytes.subarray(FRAME_HEADER_BYTES + this.#absorbedFrom));
     this.#entries = entries;
-    this.#isWrittenAhead = true;
+    this.#hasBypassedWal = true;
     this.#appends = 0;
   }
 
@@ -149,9 +149,9 @@ export class GroupCommit {
   seal(at: WalPosition, nodeId: number): { readonly chunks: readonly Uint8Array[]; readonly byteLength: number; readonly crc: number } {
     this.#endRun();
     const head = this.#entries.bytes;
-    const batchesBytes = this.#isWrittenAhead ? 0 : this.#batchesBytes;
+    const batchesBytes = this.#hasBypassedWal ? 0 : this.#batchesBytes;
     const crc = sealFrame(head, at, batchesBytes, nodeId);
-    return { chunks: this.#isWrittenAhead ? [head] : [head, ...this.#chunks], byteLength: head.length + batchesBytes, crc };
+    return { chunks: this.#hasBypassedWal ? [head] : [head, ...this.#chunks], byteLength: head.length + batchesBytes, crc };
   }
 
   committed(): void {

@@ -37,16 +37,16 @@ export interface WalHost {
    */
   excessBytes(): number;
   /** Writes the batches of a large commit directly to their segments, bypassing the WAL. Returns null if the commit is not large. */
-  writeAhead(group: GroupCommit): Promise<void> | null;
+  writeBypassingWal(group: GroupCommit): Promise<void> | null;
   /**
    * Returns true if appends are refused because the disk is nearly full.
    * The WAL applies no backpressure in that state, so that producers get the error immediately.
    */
   refusesAppends(): boolean;
   /**
-   * Called after each commit, once its callbacks have run. @param writtenAhead bytes that bypassed the WAL and went directly to segments.
+   * Called after each commit, once its callbacks have run. @param bypassedBytes bytes that bypassed the WAL and went directly to segments.
    */
-  committed(bytes: number, appends: number, writtenAhead: number): void;
+  committed(bytes: number, appends: number, bypassedBytes: number): void;
   /** Starts background segment writes after a commit. The next commit is started first, so that these writes do not delay it. */
   writeBack(): void;
   /** Called if the disk has no space for a commit. The commit is retried after `wal.wake()`. */
@@ -219,7 +219,7 @@ export class Wal {
   #gathering(byteLength: number): GroupCommit {
     const last = this.#queue.at(-1);
     // A large commit that waits for disk space is complete: its batches are already in the segments.
-    const isOpen = last !== undefined && last.writtenAheadBytes === 0;
+    const isOpen = last !== undefined && last.bypassedBytes === 0;
     if (isOpen && (last.isEmpty || last.batchesBytes + byteLength <= this.#settings.commitBytesMax)) return last;
     const group = this.#newGroup();
     this.#queue.push(group);
@@ -283,7 +283,7 @@ export class Wal {
     const now = this.#io.clock.mono();
     this.commitSeconds.observe((now - startedAt) / 1000);
     const { byteLength, next } = written;
-    this.#pacer.ended(startedAt, now, group.appends, byteLength + group.writtenAheadBytes);
+    this.#pacer.ended(startedAt, now, group.appends, byteLength + group.bypassedBytes);
     this.#writtenBytes += byteLength;
     if (this.#fenced !== null) return;
     this.#queuedBytes -= group.batchesBytes;
@@ -293,7 +293,7 @@ export class Wal {
     this.#at = next;
     try {
       group.committed();
-      this.#host.committed(byteLength, group.appends, group.writtenAheadBytes);
+      this.#host.committed(byteLength, group.appends, group.bypassedBytes);
     } catch (error) {
       return this.fence(describe(error));
     }
@@ -316,11 +316,11 @@ export class Wal {
 
   /** Writes and syncs a frame. @returns the position of the next one. @throws {IoFailed} @throws {DeadlineExceeded} */
   async #write(group: GroupCommit): Promise<{ readonly byteLength: number; readonly next: WalPosition }> {
-    const ahead = this.#host.writeAhead(group);
-    if (ahead !== null) await this.#io.deadlines.guard(this.#deadline("wal.writeAhead"), "the segments of a large commit", ahead);
+    const bypass = this.#host.writeBypassingWal(group);
+    if (bypass !== null) await this.#io.deadlines.guard(this.#deadline("wal.writeAhead"), "the segments of a large commit", bypass);
     // If another sync has failed meanwhile, the segments may lack records that their states contain.
     if (this.#fenced !== null) throw this.#fenced;
-    const estimate = group.entriesBytes + group.batchesBytes - group.writtenAheadBytes + 4096;
+    const estimate = group.entriesBytes + group.batchesBytes - group.bypassedBytes + 4096;
     const { file: { preallocatedBytes }, position } = { file: this.#file, position: this.#at.position };
     const full = position > 0 && position + estimate > Math.max(preallocatedBytes, this.#settings.walFileBytes);
     if (full || (preallocatedBytes === 0 && position >= PREPARE_FROM_BYTES && this.#files.hasSpare)) await this.#roll();

@@ -274,7 +274,7 @@ export const PLANTED: readonly PlantedBug[] = [
   bug(
     "a large commit does not sync the segments",
     "large_commits.ts",
-    "        await Promise.all(parts.map(({ log }) => log.syncAhead()));\n",
+    "        await Promise.all(parts.map(({ log }) => log.syncSegments()));\n",
     "",
   ),
   bug(

@@ -106,7 +106,7 @@ export class FollowerLog {
       return this.#change(
         "Copying a partition again from its start, because the leader has deleted the next records",
         firstOffset,
-        () => this.#log.restartAt(firstOffset, this.#io.deadlines.in("replica.restart", CHANGE_MS)),
+        () => this.#log.resetTo(firstOffset, this.#io.deadlines.in("replica.restart", CHANGE_MS)),
       );
     }
     // Records below the log start of either node were committed, so both logs had the same ones.

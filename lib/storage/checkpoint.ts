@@ -51,7 +51,7 @@ const NOTHING = { bytes: 0, appends: 0, logs: 0 };
 export class Checkpoint {
   readonly #dependencies: CheckpointDependencies;
   /** Cache of each log's JSON from the last checkpoint, so that unchanged logs need not be serialized again. */
-  readonly #dumps = new Map<StoredLog, string>();
+  readonly #serializedLogs = new Map<StoredLog, string>();
   readonly #changed = new Set<StoredLog>();
   /** WAL bytes written since the latest checkpoint began. */
   #bytes = 0;
@@ -111,7 +111,7 @@ export class Checkpoint {
 
   forget(log: StoredLog): void {
     this.#changed.delete(log);
-    this.#dumps.delete(log);
+    this.#serializedLogs.delete(log);
   }
 
   /** Counts new WAL bytes and appends, and schedules a checkpoint. */
@@ -175,12 +175,12 @@ export class Checkpoint {
 
   /** Writes a checkpoint that points to the new WAL file. Used at startup when there was nothing to replay. */
   async writeStart(wal: WalPosition): Promise<void> {
-    const dumps = Array.from(this.#dependencies.logs(), (log) => {
-      const dump = JSON.stringify(log.dump());
-      this.#dumps.set(log, dump);
-      return dump;
+    const serializedLogs = Array.from(this.#dependencies.logs(), (log) => {
+      const serialized = JSON.stringify(log.serialize());
+      this.#serializedLogs.set(log, serialized);
+      return serialized;
     });
-    await this.#save(wal, false, dumps);
+    await this.#save(wal, false, serializedLogs);
   }
 
   /** Remembers the checkpoint that recovery loaded and the position at which WAL replay ended. `confirm` later writes both to disk. */
@@ -206,13 +206,13 @@ export class Checkpoint {
     if (this.#recovered === null) return;
     const { manifest, end, logs } = this.#recovered;
     this.#recovered = null;
-    const dumps = manifest.logs.map((dump, index) => {
-      const text = JSON.stringify(dump);
+    const serializedLogs = manifest.logs.map((serialized, index) => {
+      const text = JSON.stringify(serialized);
       const log = logs[index]!;
-      if (log !== null && !log.isClosed) this.#dumps.set(log, text);
+      if (log !== null && !log.isClosed) this.#serializedLogs.set(log, text);
       return text;
     });
-    await this.#save(manifest.wal, false, dumps, end.sequence);
+    await this.#save(manifest.wal, false, serializedLogs, end.sequence);
   }
 
   /**
@@ -243,8 +243,8 @@ export class Checkpoint {
     this.#bytes = this.#appends = 0;
     this.#changed.clear();
     const ends = changed.map((log) => ({ log, end: log.durableEndOffset, truncations: log.truncations }));
-    for (const log of changed) this.#dumps.set(log, JSON.stringify(log.dump()));
-    const dumps = [...this.#dumps.values()];
+    for (const log of changed) this.#serializedLogs.set(log, JSON.stringify(log.serialize()));
+    const serializedLogs = [...this.#serializedLogs.values()];
     try {
       await flush(isUrgent());
       const behind = ends.find(({ log, end, truncations }) => !log.isClosed && log.truncations === truncations && log.writtenEnd < end);
@@ -255,7 +255,7 @@ export class Checkpoint {
       }
       await syncDirectories(changed);
       await raft.save(this.#deadline("raft.save"));
-      await this.#save(wal, clean, dumps);
+      await this.#save(wal, clean, serializedLogs);
     } catch (error) {
       for (const log of changed) this.changed(log);
       this.#bytes += this.#saving.bytes;

@@ -3,7 +3,7 @@
  * that a start with thousands of partitions does not need to open thousands of files.
  */
 import { type Deadline, type Io } from "../io/mod.ts";
-import type { LogDump } from "./log/log_state.ts";
+import type { SerializedLog } from "./log/log_state.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
 import type { WalPosition } from "./wal/frame.ts";
 
@@ -23,10 +23,10 @@ export interface Manifest {
    * The node refuses to start if those files end before this index.
    */
   readonly raftIndex?: number;
-  readonly logs: readonly LogDump[];
+  readonly logs: readonly SerializedLog[];
 }
 
-/** Replaces the checkpoint file. @param logs the `LogDump` of each log as JSON text, which the caller caches for unchanged logs. */
+/** Replaces the checkpoint file. @param logs the `SerializedLog` of each log as JSON text, which the caller caches for unchanged logs. */
 export async function writeManifest(
   io: Io,
   directory: string,

@@ -24,7 +24,7 @@ export class RaftImage {
    * Whether the stored log is consistent with the snapshot. A snapshot from the leader can conflict with the local log.
    * While this is false, the entries after the snapshot are stale and `take` ignores them.
    */
-  agrees = true;
+  matchesSnapshot = true;
 
   copy(): RaftImage {
     return Object.assign(new RaftImage(), this, { entries: [...this.entries] });
@@ -37,11 +37,11 @@ export class RaftImage {
     for (const entry of entries) {
       if (entry.index <= snapshotIndex) {
         // The snapshot covers this entry. A write replaces all entries from its first index on, so discard the entries collected so far.
-        this.agrees = entry.index === snapshotIndex && entry.term === this.snapshotTerm;
+        this.matchesSnapshot = entry.index === snapshotIndex && entry.term === this.snapshotTerm;
         this.entries.length = 0;
         continue;
       }
-      if (!this.agrees) continue;
+      if (!this.matchesSnapshot) continue;
       const first = this.entries[0]?.index ?? entry.index;
       const at = entry.index - first;
       if (at < 0 || at > this.entries.length || this.entries.length === 0 && entry.index > snapshotIndex + 1) {
@@ -56,11 +56,11 @@ export class RaftImage {
    * Drops the entries that the snapshot covers. If the log conflicts with the snapshot's last entry, drops all entries and returns false.
    */
   takeSnapshot({ index, term }: SnapshotMeta): boolean {
-    const agrees = this.termAt(index) === term;
-    this.entries = agrees ? this.entries.filter((entry) => entry.index > index) : [];
+    const matchesSnapshot = this.termAt(index) === term;
+    this.entries = matchesSnapshot ? this.entries.filter((entry) => entry.index > index) : [];
     this.snapshotIndex = index;
     this.snapshotTerm = term;
-    return agrees;
+    return matchesSnapshot;
   }
 
   get lastIndex(): number {

@@ -40,7 +40,7 @@ export class StoredRaft implements RaftStore {
    * True if the WAL still has stale Raft entries that conflict with the snapshot. The next write then starts with a no-op entry at the
    * snapshot's index. When recovery replays that no-op, it discards the stale entries.
    */
-  #restarts = false;
+  #mustDiscardStaleEntries = false;
   #recovered: RaftStore["recovered"] | null = null;
   /** Whether anything has changed since the last `save`. */
   #dirty = false;
@@ -64,9 +64,9 @@ export class StoredRaft implements RaftStore {
     const { snapshotIndex: index, snapshotTerm: term } = this.#given;
     // After a snapshot that conflicts with the log, first write a placeholder for the snapshot's last entry. During WAL replay, the
     // placeholder deletes all earlier written entries from its index on.
-    const list = this.#restarts ? [{ index, term, kind: "noop", data: NO_BATCHES } as const, ...entries] : entries;
+    const list = this.#mustDiscardStaleEntries ? [{ index, term, kind: "noop", data: NO_BATCHES } as const, ...entries] : entries;
     this.#take(this.#given, hardState, list);
-    this.#restarts = false;
+    this.#mustDiscardStaleEntries = false;
     const written = this.#record!(
       ({ entries: buffer }) => {
         if (hardState !== null) buffer.hardState(hardState);
@@ -89,7 +89,7 @@ export class StoredRaft implements RaftStore {
     await this.#writeSnapshot({ meta, data }, deadline);
     const { snapshotIndex } = this.#given;
     if (meta.index < snapshotIndex) throw new Error(`Snapshot ${meta.index} comes after snapshot ${snapshotIndex}`);
-    if (!this.#given.takeSnapshot(meta)) this.#restarts = true;
+    if (!this.#given.takeSnapshot(meta)) this.#mustDiscardStaleEntries = true;
     this.#durable.takeSnapshot(meta);
     this.#dirty = true;
   }
@@ -169,9 +169,9 @@ export class StoredRaft implements RaftStore {
   start(record: WalRecorder, isDiskFull: () => boolean): void {
     this.#isDiskFull = isDiskFull;
     this.#record = record;
-    const { hardState, entries, agrees } = this.#durable;
-    this.#restarts = !agrees;
-    this.#durable.agrees = true;
+    const { hardState, entries, matchesSnapshot } = this.#durable;
+    this.#mustDiscardStaleEntries = !matchesSnapshot;
+    this.#durable.matchesSnapshot = true;
     this.#given = this.#durable.copy();
     this.#recovered = { hardState, entries: [...entries], snapshot: this.#snapshot };
     // Release the snapshot's memory. Raft has already received the snapshot through `recovered`.

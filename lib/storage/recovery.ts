@@ -6,7 +6,7 @@
 import { type Deadline, type Io, IoFailed } from "../io/mod.ts";
 import type { Uuid } from "../protocol/ids.ts";
 import { readAll } from "./log/read_all.ts";
-import type { LogChange, LogDump } from "./log/log_state.ts";
+import type { LogChange, SerializedLog } from "./log/log_state.ts";
 import type { StoredLog } from "./log/partition_log.ts";
 import type { Manifest } from "./manifest.ts";
 import type { StoredRaft } from "./raft_store.ts";
@@ -76,7 +76,7 @@ export async function recover(dependencies: RecoveryDependencies, manifest: Mani
     // damaged, the truncated part may be the only copy of its records. Raft entries change no file, so they are replayed during the check.
     end = await scanWal(source, from, (frame) => {
       replay.raft(frame, states);
-      if (frame.isKept && rest === null) kept.push(frame);
+      if (frame.staysValid && rest === null) kept.push(frame);
       else rest ??= frame.header;
       last = frame.header;
       ends.set(last.generation, last.sequence + 1);
@@ -87,9 +87,9 @@ export async function recover(dependencies: RecoveryDependencies, manifest: Mani
   }
   raft.checkCommitted();
   if (last !== null) await makeDurable(dependencies, last);
-  const dumps = states.restore(dependencies, manifest, isClean);
+  const savedLogs = states.restore(dependencies, manifest, isClean);
   if (manifest === null) await rebuildLogs(dependencies);
-  for (const dump of dumps) if (dump.pending !== undefined) await replay.pending(dump, dump.pending);
+  for (const saved of savedLogs) if (saved.pending !== undefined) await replay.pending(saved, saved.pending);
   if (last === null) {
     const generation = (generations.at(-1) ?? from.generation) + 1;
     const at = { ...end, generation, position: 0 };
@@ -178,17 +178,17 @@ class LogStates {
   }
 
   /** Creates the logs in memory and returns their states. A state found in the WAL takes precedence over the one in the checkpoint. */
-  restore({ open }: RecoveryDependencies, manifest: Manifest | null, isClean: boolean): readonly LogDump[] {
-    const dumps = new Map((manifest?.logs ?? []).map((dump) => [`${dump.topicId}/${dump.partition}`, dump]));
-    for (const [key, { state }] of this.#latest) dumps.set(key, JSON.parse(new TextDecoder().decode(state)) as LogDump);
-    for (const [key, dump] of dumps) {
-      const hasFiles = dump.segments.some(([, size]) => size > 0);
-      const log = open(dump.topicId, dump.partition, hasFiles);
-      log.restore(dump, this.#latest.get(key)?.sequence);
+  restore({ open }: RecoveryDependencies, manifest: Manifest | null, isClean: boolean): readonly SerializedLog[] {
+    const savedLogs = new Map((manifest?.logs ?? []).map((saved) => [`${saved.topicId}/${saved.partition}`, saved]));
+    for (const [key, { state }] of this.#latest) savedLogs.set(key, JSON.parse(new TextDecoder().decode(state)) as SerializedLog);
+    for (const [key, saved] of savedLogs) {
+      const hasFiles = saved.segments.some(([, size]) => size > 0);
+      const log = open(saved.topicId, saved.partition, hasFiles);
+      log.restore(saved, this.#latest.get(key)?.sequence);
       // The segment may have batches of a commit that a crash has interrupted, even if the WAL has nothing of this log.
       if (!isClean && hasFiles) log.repair.beginRecovery();
     }
-    return [...dumps.values()];
+    return [...savedLogs.values()];
   }
 }
 
@@ -207,7 +207,7 @@ class Replay {
   }
 
   /** Completes a change that was in progress when the checkpoint was written. */
-  async pending({ topicId, partition }: LogDump, change: LogChange): Promise<void> {
+  async pending({ topicId, partition }: SerializedLog, change: LogChange): Promise<void> {
     this.#dependencies.io.coveragePoint("storage.recovery.pending");
     await this.#change({ topicId, partition, ...change });
   }
@@ -224,23 +224,23 @@ class Replay {
   }
 
   /** Replays the entries of a frame that belong to logs. */
-  async frame({ entries, batches, isKept, header: { sequence } }: ScannedFrame): Promise<void> {
+  async frame({ entries, batches, staysValid, header: { sequence } }: ScannedFrame): Promise<void> {
     // Entries that cannot be applied synchronously: the first one that changes files, and all later ones.
     let waiting: LogWalEntry[] | null = null;
     const log = (entry: LogWalEntry): void => {
       if (waiting !== null) waiting.push(entry);
-      else if (entry.kind === "append") this.#append(entry, isKept, sequence);
+      else if (entry.kind === "append") this.#append(entry, staysValid, sequence);
       else waiting = [entry];
     };
     forEachEntry(entries, batches, { log });
     for (const entry of waiting ?? [] as LogWalEntry[]) {
-      if (entry.kind === "append") this.#append(entry, isKept, sequence);
+      if (entry.kind === "append") this.#append(entry, staysValid, sequence);
       else await this.#change(entry, sequence);
     }
   }
 
   /** Replays an append in memory only. Opening the files of thousands of logs would slow down recovery. */
-  #append({ topicId, partition, baseOffset, bytes }: AppendEntry, isKept: boolean, sequence: number): void {
+  #append({ topicId, partition, baseOffset, bytes }: AppendEntry, staysValid: boolean, sequence: number): void {
     const { find, open } = this.#dependencies;
     this.appends++;
     let log = find(topicId, partition);
@@ -253,7 +253,7 @@ class Replay {
       this.#changed.add(log);
       log.repair.beginRecovery();
     }
-    log.replayAppend(bytes, baseOffset, isKept);
+    log.replayAppend(bytes, baseOffset, staysValid);
   }
 
   /** @param sequence sequence number of the frame with this entry. */

@@ -185,7 +185,7 @@ export interface PartitionLog extends TopicIdPartition {
   advanceLogStart(offset: number, deadline: Deadline): Promise<void>;
   /**
    * Deletes all records from `offset` on, and resolves when the change is durable. Followers use it to drop records that the leader lacks.
-   * After an unclean election, `offset` may be below the high watermark. If it is also below the log start, the log restarts empty at
+   * After an unclean election, `offset` may be below the high watermark. If it is also below the log start, the log is reset to start at
    * `offset`.
    */
   truncateTo(offset: number, deadline: Deadline): Promise<void>;
@@ -194,7 +194,7 @@ export interface PartitionLog extends TopicIdPartition {
    * records after this log's end. The change is durable when this resolves.
    * @throws {OffsetOutOfRange}
    */
-  restartAt(offset: number, deadline: Deadline): Promise<void>;
+  resetTo(offset: number, deadline: Deadline): Promise<void>;
   configure(settings: LogSettings): void;
   /** Makes all further use of this log fail, and logs the reason. Its files stay as they are. */
   takeOffline(reason: string): void;

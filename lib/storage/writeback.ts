@@ -49,9 +49,9 @@ export class Writeback {
   /** Logs with records that are not in their segments yet. The log that has waited longest comes first. */
   readonly #logs = new Set<StoredLog>();
   /** The subset of `#logs` whose unwritten records still occupy network buffers. */
-  readonly #holding = new Set<StoredLog>();
+  readonly #networkBufferUsers = new Set<StoredLog>();
   #bytes = 0;
-  #heldBytes = 0;
+  #networkBufferBytes = 0;
   /**
    * Extra memory allowed for records replayed from the WAL, on top of `tailBytesLimit`.
    * Without it, replayed records could fill the limit and block appends after a restart until thousands of segments are written.
@@ -102,19 +102,19 @@ export class Writeback {
     this.#replayedBytes = Math.min(this.#replayedBytes, this.#bytes);
   }
 
-  unwritten(log: StoredLog, byteLength: number, held: boolean): void {
+  unwritten(log: StoredLog, byteLength: number, isInNetworkBuffer: boolean): void {
     this.#bytes += byteLength;
     this.#logs.add(log);
-    if (!held) return;
-    this.#heldBytes += byteLength;
-    this.#holding.add(log);
+    if (!isInNetworkBuffer) return;
+    this.#networkBufferBytes += byteLength;
+    this.#networkBufferUsers.add(log);
   }
 
-  written(byteLength: number, held: boolean): void {
+  written(byteLength: number, isInNetworkBuffer: boolean): void {
     const wasFull = this.isFull;
     this.#bytes -= byteLength;
     if (!this.#isRecovering) this.#replayedBytes = Math.max(0, this.#replayedBytes - byteLength);
-    if (held) this.#heldBytes -= byteLength;
+    if (isInNetworkBuffer) this.#networkBufferBytes -= byteLength;
     if (wasFull && !this.isFull) this.#host.drained();
   }
 
@@ -131,10 +131,10 @@ export class Writeback {
     while (this.#writing.size < this.#writesMax) {
       const log = this.#next();
       if (log === null) break;
-      const isHolding = this.#holding.has(log);
+      const usesNetworkBuffers = this.#networkBufferUsers.has(log);
       this.#drop(log);
       this.#writing.add(log);
-      void this.#write(log, isHolding);
+      void this.#write(log, usesNetworkBuffers);
     }
   }
 
@@ -204,20 +204,23 @@ export class Writeback {
   #candidates(): Iterable<StoredLog> {
     if (this.#toFlush.size > 0 && this.#isHurried) return this.#toFlush.keys();
     if (this.#bytes >= this.#settings.tailBytesMax) return this.#logs;
-    if (this.#heldBytes >= this.#settings.tailHeldBytesMax) return this.#holding;
+    if (this.#networkBufferBytes >= this.#settings.tailHeldBytesMax) return this.#networkBufferUsers;
     return this.#pause === null ? this.#toFlush.keys() : [];
   }
 
-  /** Writes a log's oldest buffered batches to their segment. @param isHolding whether some of the log's batches occupy network buffers. */
-  async #write(log: StoredLog, isHolding: boolean): Promise<void> {
+  /**
+   * Writes a log's oldest buffered batches to their segment.
+   * @param usesNetworkBuffers whether some of the log's batches occupy network buffers.
+   */
+  async #write(log: StoredLog, usesNetworkBuffers: boolean): Promise<void> {
     const startedAt = this.#io.clock.mono();
     try {
       await log.flushSome(this.#writesMax > 1 ? WRITE_BYTES_MAX : SMALL_WRITE_BYTES);
       await this.#sync(log);
-      if (log.hasUnwritten && !log.isClosed) this.#add(log, isHolding);
+      if (log.hasUnwritten && !log.isClosed) this.#add(log, usesNetworkBuffers);
     } catch (error) {
       this.#io.coveragePoint("storage.writeback.failed");
-      if (log.hasUnwritten) this.#add(log, isHolding);
+      if (log.hasUnwritten) this.#add(log, usesNetworkBuffers);
       if (error instanceof IoFailed && error.code === "ENOSPC") this.#retry ??= this.#io.timers.after(RETRY_MS, this.#again, false);
       else this.#broken ??= { error };
       this.#host.failed(error);
@@ -271,14 +274,14 @@ export class Writeback {
   }
 
   /** Adds a log to the queue again, because it still has records in memory after a write. */
-  #add(log: StoredLog, isHolding: boolean): void {
+  #add(log: StoredLog, usesNetworkBuffers: boolean): void {
     this.#logs.add(log);
-    if (isHolding) this.#holding.add(log);
+    if (usesNetworkBuffers) this.#networkBufferUsers.add(log);
   }
 
   #drop(log: StoredLog): void {
     this.#logs.delete(log);
-    this.#holding.delete(log);
+    this.#networkBufferUsers.delete(log);
   }
 
   #until(isOver: () => boolean): Promise<void> {

@@ -143,7 +143,7 @@ export class MemoryLog implements PartitionLog {
     return { chunks, byteLength, lease: unpooled };
   }
 
-  async restartAt(offset: number): Promise<void> {
+  async resetTo(offset: number): Promise<void> {
     await this.truncateTo(this.logStartOffset);
     this.logStartOffset = this.logEndOffset = this.durableEndOffset = offset;
     this.#epochs.trim(offset);

@@ -162,10 +162,10 @@ describe("appendCopy() keeps the offsets and epochs of the leader's batches", ()
     read.lease.release();
   });
 
-  withEveryLog("after restartAt(), which deletes all records", async ({ log, sync }) => {
+  withEveryLog("after resetTo(), which deletes all records", async ({ log, sync }) => {
     log.appendCopy(batchesAt(0, 1), unpooled, 0);
     await sync();
-    await log.restartAt(50, LATER);
+    await log.resetTo(50, LATER);
     expect([log.logStartOffset, log.logEndOffset]).toEqual([50, 50]);
     log.appendCopy(batchesAt(50, 52), unpooled, 0);
     await sync();

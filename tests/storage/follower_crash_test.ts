@@ -30,7 +30,7 @@ const STEPS: readonly Step[] = [
   // Offset 6 is in the middle of a batch, with a gap before it.
   [0, 3, (log) => log.truncateTo(6, LATER)],
   [0, 4, (log) => copy(log, 3, 3, 1)],
-  [21, 21, (log) => log.restartAt(21, LATER)],
+  [21, 21, (log) => log.resetTo(21, LATER)],
   // The log of the leader starts in the middle of this batch.
   [21, 23, (log) => copy(log, 20, 22, 3)],
   [21, 25, (log) => copy(log, 23, 24, 4)],
@@ -39,8 +39,8 @@ const STEPS: readonly Step[] = [
   [25, 30, (log) => (log.advanceHighWatermark(25), log.advanceLogStart(25, LATER))],
   [25, 25, (log) => log.truncateTo(26, LATER)],
   [25, 27, (log) => copy(log, 25, 26, 5)],
-  [40, 40, (log) => log.restartAt(40, LATER)],
-  [50, 50, (log) => log.restartAt(50, LATER)],
+  [40, 40, (log) => log.resetTo(40, LATER)],
+  [50, 50, (log) => log.resetTo(50, LATER)],
   [50, 53, (log) => copy(log, 51, 52, 5)],
   // The records of the leader end below the log start, after an unclean election.
   [45, 45, (log) => log.truncateTo(45, LATER)],

@@ -58,7 +58,7 @@ test("openStorage() reads checkpoints of older versions, which contain no high w
   const manifest = await readManifest(io, DIRECTORY, LATER);
   if (manifest === null || manifest === "damaged") throw new Error("There is no checkpoint");
   const { wal, clean, sequence, raftIndex } = manifest;
-  const logs = manifest.logs.map(({ highWatermark: _, ...dump }) => JSON.stringify(dump));
+  const logs = manifest.logs.map(({ highWatermark: _, ...saved }) => JSON.stringify(saved));
   await writeManifest(io, DIRECTORY, { wal, clean, sequence: sequence!, raftIndex: raftIndex!, logs }, LATER);
   const again = await openStorage(io, SETTINGS, DIRECTORY);
   const found = again.log(id(1).topicId, 0)!;

@@ -100,25 +100,25 @@ test("ProducerStates.firstUndecidedOffset is the start of the oldest transaction
   expect(states.firstUndecidedOffset).toBe(Infinity);
 });
 
-test("ProducerStates.dump() contains only batches below the given end", () => {
+test("ProducerStates.serialize() contains only batches below the given end", () => {
   const states = new ProducerStates(10);
   for (let i = 0; i < 4; i++) states.apply(header(i, { offset: i, id: 1 }));
   states.apply(header(0, { offset: 4, id: 2 }));
   const restored = new ProducerStates(10);
-  restored.restore(states.dump(3));
+  restored.restore(states.serialize(3));
   expect(restored.check(header(3, { id: 1 })).kind).toBe("append");
   expect(restored.check(header(2, { id: 1 })).kind).toBe("duplicate");
   expect(restored.size).toBe(1);
 });
 
-test("ProducerStates.dump() contains the last batches below the given end, also if many later ones are not durable", () => {
+test("ProducerStates.serialize() contains the last batches below the given end, also if many later ones are not durable", () => {
   const states = new ProducerStates(10);
   for (let offset = 0; offset < 8; offset++) states.apply(header(offset, { offset, id: 1 }), null, 8);
   for (let offset = 8; offset < 30; offset++) states.apply(header(offset, { offset, id: 1 }), null, 8);
   for (const epoch of [1, 2]) states.apply(header(0, { offset: 29 + epoch, id: 1, epoch }), null, 8);
   const checkAll = (end: number, epoch: number, sequences: number[]) => {
     const restored = new ProducerStates(10);
-    restored.restore(JSON.parse(JSON.stringify(states.dump(end))), end);
+    restored.restore(JSON.parse(JSON.stringify(states.serialize(end))), end);
     return sequences.map((sequence) => restored.check(header(sequence, { id: 1, epoch })).kind);
   };
   expect(checkAll(8, 0, [3, 7, 8, 9])).toEqual(["duplicate", "duplicate", "append", "outOfOrder"]);
@@ -127,7 +127,7 @@ test("ProducerStates.dump() contains the last batches below the given end, also 
   expect(checkAll(31, 0, [30])).toEqual(["invalidEpoch"]);
   // Only the last five batches are kept, now that all are durable.
   for (let offset = 32; offset < 60; offset++) states.apply(header(offset - 31, { offset, id: 1, epoch: 2 }), null, Infinity);
-  expect(states.dump(60)[0]).toHaveLength(5 + 5 * 5);
+  expect(states.serialize(60)[0]).toHaveLength(5 + 5 * 5);
   expect(states.check(header(0, { id: 1, epoch: 2 }))).toMatchObject({ kind: "duplicate", baseOffset: -1 });
 });
 
@@ -144,7 +144,7 @@ test("ProducerStates.truncate() returns to the states at an earlier offset, also
   // Removes producer 1.
   apply(3, 13);
   const restored = new ProducerStates(2);
-  restored.restore(states.dump(14), 14, JSON.parse(JSON.stringify(states.dumpCommitted())));
+  restored.restore(states.serialize(14), 14, JSON.parse(JSON.stringify(states.serializeCommitted())));
   for (const changed of [states, restored]) {
     const from = changed.truncate(11);
     expect(from).toBe(changed === states ? 11 : 10);

@@ -73,13 +73,13 @@ test("ProducerStates.check() requires the sequence number 0 from a producer with
   expect([check(0, 1), check(1, 1), check(1, 0)]).toEqual(["invalidEpoch", "outOfOrder", "append"]);
 });
 
-test("ProducerStates.dump() keeps a transaction open if its marker may still be lost", () => {
+test("ProducerStates.serialize() keeps a transaction open if its marker may still be lost", () => {
   const log = new Log();
   log.write(1, 0, 0);
   log.mark(1, 1, "abort");
   for (const [end, isOpen] of [[1, true], [2, false]] as const) {
     const restored = new ProducerStates(100);
-    restored.restore(log.states.dump(end), end, log.states.dumpCommitted(), log.states.dumpEnded(end));
+    restored.restore(log.states.serialize(end), end, log.states.serializeCommitted(), log.states.serializeEnded(end));
     expect([restored.isInTransaction(1, 0), restored.firstUndecidedOffset]).toEqual([isOpen, 0]);
     restored.committed(2, 2);
     expect(restored.firstUndecidedOffset).toBe(isOpen ? 0 : Infinity);
@@ -118,7 +118,7 @@ test("ProducerStates remembers a limited number of ended transactions when a lon
     log.write(1, count % 30_000, 0);
     log.mark(1, count % 30_000 + 1, "commit", 0, true);
   }
-  expect(log.states.dumpEnded(Infinity).length).toBe(10_000);
+  expect(log.states.serializeEnded(Infinity).length).toBe(10_000);
   log.states.committed(log.end - 1, log.end);
   expect(log.states.firstUndecidedOffset).toBeLessThan(log.end - 1);
   log.states.committed(log.end, log.end);

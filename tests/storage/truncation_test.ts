@@ -95,7 +95,7 @@ test("truncateTo() keeps the state of a producer whose batch begins before the l
   const log = storage.createLog(id(1), logSettings());
   append(log, batch("old"));
   await synced(log);
-  await log.restartAt(11, LATER);
+  await log.resetTo(11, LATER);
   log.advanceHighWatermark(11);
   const producer = { producerId: 5, producerEpoch: 0 };
   const copy = (changes: object) => log.appendCopy(batch("value", { ...producer, leaderEpoch: 0, ...changes }), unpooled, 1000);

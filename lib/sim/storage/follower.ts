@@ -219,7 +219,7 @@ export class Follower extends Actor {
   #restart(node: RunningNode, model: PartitionModel, log: PartitionLog): boolean {
     const offset = log.logEndOffset + 1 + this.draws.below(100);
     model.restartStarted(offset);
-    this.#run(node, model, log, (deadline) => log.restartAt(offset, deadline), () => {
+    this.#run(node, model, log, (deadline) => log.resetTo(offset, deadline), () => {
       this.run.counts.cuts++;
       model.restartDone(log.logStartOffset, log.logEndOffset);
       this.#epoch = 1 + this.draws.below(this.#epoch + 1);

@@ -35,7 +35,7 @@ export class PartitionModel {
   requestedStart = 0;
   /** Target offset of the truncation in progress, or null. */
   #truncatingTo: number | null = null;
-  /** Start offset of the empty log that is about to replace the current one (`restartAt`). Null if no replacement is in progress. */
+  /** Start offset of the empty log that is about to replace the current one (`resetTo`). Null if no replacement is in progress. */
   #restartingAt: number | null = null;
   /** The largest high watermark that the simulated leader has sent. Used only for a follower's log. */
   committedEnd = 0;
@@ -187,7 +187,7 @@ export class PartitionModel {
         offset;
   }
 
-  /** Call this if a truncation or `restartAt` was refused. The log is then unchanged. */
+  /** Call this if a truncation or `resetTo` was refused. The log is then unchanged. */
   changeRefused(): void {
     this.#truncatingTo = this.#restartingAt = null;
   }

@@ -55,7 +55,7 @@ export class EpochHistory {
    * Returns `[epoch, start offset]` pairs for the records from `logStart` to `end`. Keeps the latest epoch even if the log is empty,
    * because followers may still ask for its end offset.
    */
-  dump(logStart: number, end: number): [number, number][] {
+  serialize(logStart: number, end: number): [number, number][] {
     return this.#entries.filter(({ start }) => start < end || start <= logStart).map(({ epoch, start }) => [epoch, start]);
   }
 

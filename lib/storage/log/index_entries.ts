@@ -21,7 +21,7 @@ export interface LoadedIndex {
  * A segment's aborted transactions, as stored in the checkpoint. The first two numbers are the entry count and the checksum of the
  * `.txnindex` file. The rest are the entries that are not in that file yet, with four numbers per entry.
  */
-export type AbortedDump = readonly number[];
+export type SerializedAborted = readonly number[];
 
 /** New entries that are being written to the files. */
 export interface NewEntries extends LoadedIndex {
@@ -256,7 +256,7 @@ export class SegmentIndex {
   }
 
   /** Returns the aborted transactions whose marker is below `end`, in the format of the checkpoint. */
-  dumpAborted(end: number): AbortedDump {
+  serializeAborted(end: number): SerializedAborted {
     const added = this.#newAborted.filter(({ lastOffset }) => lastOffset < end);
     if (this.abortedCount === 0 && added.length === 0) return [];
     const numbers = added.flatMap((
@@ -265,7 +265,7 @@ export class SegmentIndex {
     return [this.abortedCount, this.abortedCrc, ...numbers];
   }
 
-  restoreAborted([count = 0, crc = 0, ...numbers]: AbortedDump): void {
+  restoreAborted([count = 0, crc = 0, ...numbers]: SerializedAborted): void {
     this.abortedCount = count;
     this.abortedCrc = crc;
     for (let at = 0; at < numbers.length; at += 4) {

@@ -69,9 +69,9 @@ export class LogAppends {
   /**
    * Replays the batches of a WAL entry during recovery. Skips batches that are already in the segments.
    * @param baseOffset the log end offset at the time of the original append.
-   * @param isKept true if `bytes` stays valid after this call and need not be copied.
+   * @param staysValid true if `bytes` stays valid after this call and need not be copied.
    */
-  replay(bytes: Uint8Array, baseOffset: number, isKept: boolean): void {
+  replay(bytes: Uint8Array, baseOffset: number, staysValid: boolean): void {
     let start = 0;
     /** Offset at which the replay continues: after the skipped batches, or `baseOffset` if none is skipped. */
     let first = baseOffset;
@@ -82,7 +82,7 @@ export class LogAppends {
     const rest = start === 0 ? bytes : bytes.subarray(start);
     if (!this.#state.continueAt(first, baseOffset)) return;
     const end = this.#endOf(rest);
-    this.#addToTail(rest, null, this.#firstOf(rest), end, this.#dependencies.io.clock.wall(), isKept);
+    this.#addToTail(rest, null, this.#firstOf(rest), end, this.#dependencies.io.clock.wall(), staysValid);
     this.becomeDurable(end);
     this.#dependencies.changed(this.#log);
   }
@@ -90,7 +90,10 @@ export class LogAppends {
   /** Marks the records below `end` as durable. */
   becomeDurable(end: number): void {
     this.#state.durableEnd = end;
-    this.#state.tail.advance(end, ({ bytes, held }) => this.#dependencies.unwritten(this.#log, bytes.length, held));
+    this.#state.tail.advance(
+      end,
+      ({ bytes, isInNetworkBuffer }) => this.#dependencies.unwritten(this.#log, bytes.length, isInNetworkBuffer),
+    );
   }
 
   /**
@@ -124,23 +127,23 @@ export class LogAppends {
   /**
    * Buffers batches in memory until they are written to their segment, and updates the log's state. Returns the buffered bytes.
    * Small appends are copied. Large ones stay in the caller's buffer.
-   * @param isKept true if `bytes` stays valid after this call and need not be copied.
+   * @param staysValid true if `bytes` stays valid after this call and need not be copied.
    */
-  #addToTail(bytes: Uint8Array, lease: Lease | null, baseOffset: number, end: number, nowMs: number, isKept = false): Uint8Array {
+  #addToTail(bytes: Uint8Array, lease: Lease | null, baseOffset: number, end: number, nowMs: number, staysValid = false): Uint8Array {
     const { segment, position } = this.#state.add(bytes, baseOffset, end, nowMs);
     const place = { baseOffset, lastOffset: end - 1, segment, position };
     if (lease !== null && bytes.length > this.#dependencies.settings.copyBytesMax) {
       lease.retain();
-      this.#state.tail.push({ ...place, bytes, lease, held: true });
+      this.#state.tail.push({ ...place, bytes, lease, isInNetworkBuffer: true });
       return bytes;
     }
-    if (isKept) {
-      this.#state.tail.push({ ...place, bytes, lease: unpooled, held: false });
+    if (staysValid) {
+      this.#state.tail.push({ ...place, bytes, lease: unpooled, isInNetworkBuffer: false });
       return bytes;
     }
     const copy = this.#dependencies.pool.take(bytes.length);
     copy.bytes.set(bytes);
-    this.#state.tail.push({ ...place, bytes: copy.bytes, lease: copy, held: false });
+    this.#state.tail.push({ ...place, bytes: copy.bytes, lease: copy, isInNetworkBuffer: false });
     return copy.bytes;
   }
 }

@@ -67,11 +67,11 @@ export class LogChanges {
   }
 
   /** Deletes all records and continues at `offset`. */
-  restart(offset: number): Promise<void> {
+  reset(offset: number): Promise<void> {
     return this.#inTurn(async () => {
       const { start, end } = this.#state;
       if (offset <= end) throw new OffsetOutOfRange(offset, start, end);
-      await this.#state.phase.truncate(() => this.#changeStart(offset, () => this.#restart(offset)));
+      await this.#state.phase.truncate(() => this.#changeStart(offset, () => this.#reset(offset)));
     });
   }
 
@@ -90,7 +90,7 @@ export class LogChanges {
       ) {
         return false;
       }
-      const change = { kind: "swap", replaced: replaced.map(({ base }) => base), segment: JSON.stringify(segment.dump(0)) } as const;
+      const change = { kind: "swap", replaced: replaced.map(({ base }) => base), segment: JSON.stringify(segment.serialize(0)) } as const;
       await this.#change(change, () =>
         this.#state.replaceFiles(async () => {
           await this.#log.store.finishSwap(replaced, segment);
@@ -118,7 +118,7 @@ export class LogChanges {
   /** Moves the log start to `offset` during recovery. If `offset` is above the log end, empties the log and continues at `offset`. */
   replayStart(offset: number): Promise<void> {
     return this.#log.inTurn(async () => {
-      if (offset > this.#state.end) return await this.#restart(offset);
+      if (offset > this.#state.end) return await this.#reset(offset);
       this.#state.moveStart(offset);
       this.#dependencies.changed(this.#log);
       await this.#dropBelowStart();
@@ -166,10 +166,10 @@ export class LogChanges {
   }
 
   /** Deletes all records and continues at `offset`. First changes the state in memory, which cannot fail, and then removes the files. */
-  async #restart(offset: number): Promise<void> {
+  async #reset(offset: number): Promise<void> {
     this.#failWaiters(offset);
     this.#log.discard();
-    const segments = this.#state.restartAt(offset);
+    const segments = this.#state.resetTo(offset);
     this.#dependencies.changed(this.#log);
     for (const segment of segments) if (segment.made) await this.#retire(segment);
   }

@@ -20,11 +20,11 @@ export interface LogDependencies extends StoreDependencies {
   record(write: (group: GroupCommit) => void, becameDurable?: () => void): Promise<void>;
   /**
    * Reports bytes that are durable in the WAL but not yet in their segment file.
-   * @param held true if the bytes still occupy the network buffer in which they were received.
+   * @param isInNetworkBuffer true if the bytes still occupy the network buffer in which they were received.
    */
-  unwritten(log: StoredLog, byteLength: number, held: boolean): void;
+  unwritten(log: StoredLog, byteLength: number, isInNetworkBuffer: boolean): void;
   /** Reports that bytes counted by `unwritten` have now been written to their segment file, or discarded. */
-  written(byteLength: number, held: boolean): void;
+  written(byteLength: number, isInNetworkBuffer: boolean): void;
   /** Includes the log in the next checkpoint. */
   changed(log: StoredLog): void;
   /** Runs `remove` after the delay. If the storage closes earlier, the next start removes the files. */

@@ -90,17 +90,17 @@ export class LogPhase {
 
   /**
    * Ends recovery, and takes the log offline if records at or after `logStart` are missing.
-   * @returns false if missing records were ignored because they all lie below `logStart`. True in all other cases.
+   * @returns `hasIgnoredMissing`: true if records are missing, but all of them lie below `logStart`.
    */
-  endRecovery(logStart: number): boolean {
-    if (this.#current !== "recovering") return true;
+  endRecovery(logStart: number): { readonly hasIgnoredMissing: boolean } {
+    if (this.#current !== "recovering") return { hasIgnoredMissing: false };
     const missing = this.#missing;
     this.#missing = null;
     this.#current = "serving";
-    if (missing === null) return true;
-    if (missing.end <= logStart) return false;
+    if (missing === null) return { hasIgnoredMissing: false };
+    if (missing.end <= logStart) return { hasIgnoredMissing: true };
     this.takeOffline(missing.reason);
-    return true;
+    return { hasIgnoredMissing: false };
   }
 
   /** Makes all further use of the log fail. */

@@ -6,7 +6,7 @@ import { IoFailed } from "../../io/mod.ts";
 import { hasValidCrc, lastOffsetOf, maxTimestampOf } from "../../protocol/records/mod.ts";
 import { CorruptLog } from "../errors.ts";
 import type { LogState } from "./log_state.ts";
-import { Segment, type SegmentDump } from "./segment.ts";
+import { Segment, type SerializedSegment } from "./segment.ts";
 
 /** Error codes that concern a single file. The log with this file goes offline, and the node continues. */
 const UNUSABLE = new Set(["EISDIR", "ENOTDIR", "EACCES", "EPERM", "EIO", "ELOOP"]);
@@ -16,7 +16,7 @@ export class LogRepair {
   /** Includes the log in the next checkpoint. */
   readonly #changed: () => void;
   /** The segment that `trimToCheckpoint` still has to truncate, with the state that the checkpoint recorded for it. Null if none. */
-  #unchecked: { readonly segment: Segment; readonly dump: SegmentDump } | null = null;
+  #unchecked: { readonly segment: Segment; readonly saved: SerializedSegment } | null = null;
 
   constructor(log: LogState, changed: () => void) {
     this.#log = log;
@@ -27,7 +27,7 @@ export class LogRepair {
   beginRecovery(): void {
     this.#log.phase.beginRecovery();
     const last = this.#log.segments.at(-1);
-    if (last?.made === true) this.#unchecked = { segment: last, dump: last.dump() };
+    if (last?.made === true) this.#unchecked = { segment: last, saved: last.serialize() };
     else this.#log.store.expectNoDirectory();
   }
 
@@ -38,20 +38,20 @@ export class LogRepair {
   async trimToCheckpoint(): Promise<void> {
     // If the log was emptied and continued at a later offset, the file is no longer needed.
     if (this.#unchecked === null || !this.#log.segments.includes(this.#unchecked.segment)) return;
-    const { segment, dump } = this.#unchecked;
+    const { segment, saved } = this.#unchecked;
     const problem = await this.#problemOf(segment, this.#log.store.restoreSize(segment));
     this.#unchecked = null;
     if (problem === null) return;
     // Leave the damaged file unchanged and put the records from the WAL into a new segment. If an operator restores the file later, the log
     // is complete again.
-    const rest = this.#log.splitSegment(segment, dump);
+    const rest = this.#log.splitSegment(segment, saved);
     this.#log.store.expectNoDirectory();
     this.#log.phase.reportMissing(problem, this.#log.endOf(rest));
   }
 
   /** Ends recovery. Takes the log offline if it has lost records that it should still contain. */
   endRecovery(): void {
-    if (!this.#log.phase.endRecovery(this.#log.start)) this.#log.io.coveragePoint("storage.recovery.retired");
+    if (this.#log.phase.endRecovery(this.#log.start).hasIgnoredMissing) this.#log.io.coveragePoint("storage.recovery.retired");
   }
 
   /**
@@ -109,8 +109,8 @@ export class LogRepair {
   }
 
   /** Replays the last step of a compaction, in case a crash interrupted it: replaces the old segments with the compacted one. */
-  async replaySwap(replaced: readonly number[], dump: SegmentDump): Promise<void> {
-    const segment = Segment.restore(dump);
+  async replaySwap(replaced: readonly number[], saved: SerializedSegment): Promise<void> {
+    const segment = Segment.restore(saved);
     const at = this.#log.segments.findIndex(({ base }) => base === replaced[0]);
     if (at < 0) return;
     const old = this.#log.segments.filter(({ base }) => replaced.includes(base));

@@ -21,20 +21,20 @@ import type { LogSettings } from "../types.ts";
 import type { SegmentBounds } from "./batch_place.ts";
 import { EpochHistory } from "./epochs.ts";
 import { LogPhase } from "./log_phase.ts";
-import type { CommittedProducers, ProducerDump } from "./producer_rows.ts";
-import { type EndedDump, ProducerStates } from "./producers.ts";
-import { Segment, type SegmentDump } from "./segment.ts";
+import type { CommittedProducers, ProducerRow } from "./producer_rows.ts";
+import { type EndedRow, ProducerStates } from "./producers.ts";
+import { Segment, type SerializedSegment } from "./segment.ts";
 import type { SegmentStore } from "./segment_store.ts";
 import { Tail } from "./tail.ts";
 
 /** A change to the files of a log. The change is written to the WAL before the files are changed. */
 export type LogChange =
   | { readonly kind: "logStart" | "truncate"; readonly offset: number }
-  /** Base offsets of the replaced segments, and the `SegmentDump` of the new one as JSON. */
+  /** Base offsets of the replaced segments, and the `SerializedSegment` of the new one as JSON. */
   | { readonly kind: "swap"; readonly replaced: readonly number[]; readonly segment: string };
 
 /** State of a log in the checkpoint. The fields have the same meaning as in `LogState`. */
-export interface LogDump {
+export interface SerializedLog {
   readonly topicId: Uuid;
   readonly partition: number;
   readonly start: number;
@@ -45,11 +45,11 @@ export interface LogDump {
   readonly sparseTo?: number;
   readonly rebuiltTo?: number;
   readonly epochs: readonly (readonly [number, number])[];
-  readonly producers: readonly ProducerDump[];
+  readonly producers: readonly ProducerRow[];
   /** Producer states to which a truncation can roll back. Absent in checkpoints written by older Barnabas versions. */
   readonly committedProducers?: CommittedProducers;
-  readonly endedTransactions?: readonly EndedDump[];
-  readonly segments: readonly SegmentDump[];
+  readonly endedTransactions?: readonly EndedRow[];
+  readonly segments: readonly SerializedSegment[];
   /**
    * The log change, such as a truncation, that was in progress when the checkpoint was written. Recovery completes it.
    * Stored here because the WAL file that recorded the change may be reused after the checkpoint.
@@ -94,7 +94,7 @@ export class LogState {
    * While a truncation runs, the state of the log before it began. Checkpoints save this state, because the current one may not match the
    * files yet.
    */
-  #beforeTruncation: LogDump | null = null;
+  #beforeTruncation: SerializedLog | null = null;
   #filesReplaced: Promise<void> | null = null;
   /** Changes with each truncation. An operation that waits for I/O compares the value to notice a truncation in the meantime. */
   truncations = 0;
@@ -125,10 +125,10 @@ export class LogState {
   }
 
   /**
-   * Whether the log has few enough segments and producers for its serialized state (`dump`) to be small.
+   * Whether the log has few enough segments and producers for its serialized state to be small.
    * Only such logs may write batches directly to their segments, because their whole state then goes to the WAL (`large_commits.ts`).
    */
-  get isDumpSmall(): boolean {
+  get isCheapToSerialize(): boolean {
     return this.segments.length + 4 * this.producers.size <= 400;
   }
 
@@ -161,7 +161,7 @@ export class LogState {
    * Resets the state to an empty log that starts at `offset`. Returns the old segments, whose files are no longer needed.
    * The caller must first discard the batches that are buffered in `tail`.
    */
-  restartAt(offset: number): readonly Segment[] {
+  resetTo(offset: number): readonly Segment[] {
     const { segments } = this;
     this.segments = [];
     this.start = this.end = this.durableEnd = offset;
@@ -271,7 +271,7 @@ export class LogState {
   /** Stores a change that has begun, so that checkpoints include it. Call this when the WAL entry of the change is durable. */
   begin(change: LogChange): void {
     this.#pending = change;
-    if (change.kind === "truncate") this.#beforeTruncation = this.dump();
+    if (change.kind === "truncate") this.#beforeTruncation = this.serialize();
   }
   /** Clears the change that was passed to `begin`. Call this only on success: a failed change must stay pending until the node restarts. */
   finish(): void {
@@ -279,14 +279,14 @@ export class LogState {
   }
 
   /** Returns the state for the checkpoint. Includes only records below `end`, which must be durable. */
-  dump(end = this.durableEnd): LogDump {
+  serialize(end = this.durableEnd): SerializedLog {
     if (this.#beforeTruncation !== null) return this.#beforeTruncation;
     const later = new Map<Segment, number>();
     for (const { segment, bytes, lastOffset } of this.tail.pending()) {
       if (lastOffset >= end) later.set(segment, (later.get(segment) ?? 0) + bytes.length);
     }
-    const segments = this.segments.map((segment): SegmentDump => {
-      const [base, size, ...rest] = segment.dump(end);
+    const segments = this.segments.map((segment): SerializedSegment => {
+      const [base, size, ...rest] = segment.serialize(end);
       return [base, size - (later.get(segment) ?? 0), ...rest];
     }).filter(([base, size], index) => size > 0 || index === 0 || base <= end);
     return {
@@ -298,17 +298,17 @@ export class LogState {
       cleanedTo: this.cleanedTo,
       sparseTo: this.sparseTo,
       rebuiltTo: this.rebuiltTo,
-      epochs: this.epochs.dump(this.start, end),
-      producers: this.producers.dump(end),
-      committedProducers: this.producers.dumpCommitted(),
-      endedTransactions: this.producers.dumpEnded(end),
+      epochs: this.epochs.serialize(this.start, end),
+      producers: this.producers.serialize(end),
+      committedProducers: this.producers.serializeCommitted(),
+      endedTransactions: this.producers.serializeEnded(end),
       segments,
       ...this.#pending === null ? {} : { pending: this.#pending },
     };
   }
 
-  restore(dump: LogDump): void {
-    const { start, end, highWatermark, cleanedTo, sparseTo, rebuiltTo, epochs, producers, segments } = dump;
+  restore(saved: SerializedLog): void {
+    const { start, end, highWatermark, cleanedTo, sparseTo, rebuiltTo, epochs, producers, segments } = saved;
     this.committedEnd = highWatermark ?? 0;
     this.cleanedTo = cleanedTo ?? 0;
     this.sparseTo = sparseTo ?? 0;
@@ -316,18 +316,18 @@ export class LogState {
     this.start = start;
     this.end = this.durableEnd = end;
     this.epochs.restore(epochs);
-    this.producers.restore(producers, end, dump.committedProducers, dump.endedTransactions);
-    this.segments = segments.map((dump) => Segment.restore(dump));
+    this.producers.restore(producers, end, saved.committedProducers, saved.endedTransactions);
+    this.segments = segments.map((saved) => Segment.restore(saved));
     for (const segment of this.segments) segment.made = segment.size > 0;
   }
 
   /**
    * Splits a segment whose file is damaged: the records that are still only in memory move to a new segment.
-   * @param dump state of `segment` without the moved records.
+   * @param saved state of `segment` without the moved records.
    * @returns the shortened old segment.
    */
-  splitSegment(segment: Segment, dump: SegmentDump): Segment {
-    const rest = Segment.restore(dump);
+  splitSegment(segment: Segment, saved: SerializedSegment): Segment {
+    const rest = Segment.restore(saved);
     const at = this.segments.indexOf(segment);
     const isLast = at === this.segments.length - 1;
     const moved = this.tail.ofSegment(segment);

@@ -29,7 +29,7 @@ import { LogChanges } from "./log_changes.ts";
 import type { LogDependencies } from "./log_dependencies.ts";
 import { LogReads } from "./log_reads.ts";
 import { LogRepair } from "./log_repair.ts";
-import { type LogDump, LogState } from "./log_state.ts";
+import { LogState, type SerializedLog } from "./log_state.ts";
 import type { ProducerStates } from "./producers.ts";
 import { Segment } from "./segment.ts";
 import { SegmentStore } from "./segment_store.ts";
@@ -188,7 +188,7 @@ export class StoredLog implements PartitionLog, Participant {
   }
 
   mayBypassWal(end: number): boolean {
-    return this.#state.isDumpSmall && !this.#changes.isChanging && this.#tailWriter.mayBypassWal(end);
+    return this.#state.isCheapToSerialize && !this.#changes.isChanging && this.#tailWriter.mayBypassWal(end);
   }
 
   async writeBypassingWal(end: number): Promise<boolean> {
@@ -206,7 +206,7 @@ export class StoredLog implements PartitionLog, Participant {
   }
 
   stateAt(end: number): string {
-    return JSON.stringify(this.#state.dump(end));
+    return JSON.stringify(this.#state.serialize(end));
   }
 
   read(fromOffset: number, endOffset: number, maxBytes: number, atLeastOne: boolean, deadline: Deadline): Promise<LogRead> {
@@ -259,9 +259,9 @@ export class StoredLog implements PartitionLog, Participant {
     await this.#changes.truncate(offset);
   }
 
-  async restartAt(offset: number, _deadline: Deadline): Promise<void> {
+  async resetTo(offset: number, _deadline: Deadline): Promise<void> {
     this.#state.phase.check();
-    await this.#changes.restart(offset);
+    await this.#changes.reset(offset);
   }
 
   configure(settings: LogSettings): void {
@@ -281,13 +281,13 @@ export class StoredLog implements PartitionLog, Participant {
   }
 
   /** Returns the state for the checkpoint. Includes only durable records. */
-  dump(): LogDump {
-    return this.#state.dump();
+  serialize(): SerializedLog {
+    return this.#state.serialize();
   }
 
-  /** Restores the log's state. @param recoveredTo number of the WAL frame that contained `dump`, or -1 if it came from a checkpoint. */
-  restore(dump: LogDump, recoveredTo = -1): void {
-    this.#state.restore(dump);
+  /** Restores the log's state. @param recoveredTo number of the WAL frame that contained `saved`, or -1 if it came from a checkpoint. */
+  restore(saved: SerializedLog, recoveredTo = -1): void {
+    this.#state.restore(saved);
     this.recoveredTo = recoveredTo;
     // The checkpoint still has an older state.
     if (recoveredTo >= 0) this.#dependencies.changed(this);
@@ -314,18 +314,18 @@ export class StoredLog implements PartitionLog, Participant {
 
   /** Frees the memory of a closed log. */
   discard(): void {
-    for (const { bytes, held, lastOffset } of this.#state.tail.clear()) {
-      if (lastOffset < this.#state.durableEnd) this.#dependencies.written(bytes.length, held);
+    for (const { bytes, isInNetworkBuffer, lastOffset } of this.#state.tail.clear()) {
+      if (lastOffset < this.#state.durableEnd) this.#dependencies.written(bytes.length, isInNetworkBuffer);
     }
   }
 
   /**
    * Replays the batches of a WAL entry during recovery. Skips batches that are already in the segments.
    * @param baseOffset the log end offset at the time of the original append.
-   * @param isKept true if `bytes` stays valid after this call and need not be copied.
+   * @param staysValid true if `bytes` stays valid after this call and need not be copied.
    */
-  replayAppend(bytes: Uint8Array, baseOffset: number, isKept: boolean): void {
-    this.#appends.replay(bytes, baseOffset, isKept);
+  replayAppend(bytes: Uint8Array, baseOffset: number, staysValid: boolean): void {
+    this.#appends.replay(bytes, baseOffset, staysValid);
   }
 
   /** Moves the log start during recovery, and deletes the segments below it. */
@@ -379,7 +379,7 @@ export class StoredLog implements PartitionLog, Participant {
     );
   }
 
-  /** Writes new index entries to the index files, without a sync. Later calls of `dump` include them. */
+  /** Writes new index entries to the index files, without a sync. Later calls of `serialize` include them. */
   writeIndexes(): Promise<void> {
     return this.#state.eachSegment(async (segment) => {
       await this.store.index.write(segment, segment === this.#state.segments.at(-1));

@@ -13,7 +13,7 @@ interface KeptBatch {
 }
 
 export interface Producer {
-  /** Offset of the latest snapshot (`EarlierStates`) that contains this producer. Prevents adding the producer to a snapshot twice. */
+  /** Offset of the latest snapshot (`ProducerSnapshot`) that contains this producer. Prevents adding the producer to a snapshot twice. */
   rememberedAt?: number;
   epoch: number;
   /** Offset at which this producer epoch first appears in the log. Not stored in checkpoints: after a restart, this is -1. */
@@ -37,7 +37,7 @@ export interface Producer {
  * A snapshot of the producer states at `offset`, to which a log truncation can roll back. Contains only the producers that have changed
  * since that offset.
  */
-export interface EarlierStates {
+export interface ProducerSnapshot {
   offset: number;
   /**
    * Each producer's id and its state at `offset`, or null if the producer did not exist yet.
@@ -47,13 +47,13 @@ export interface EarlierStates {
 }
 
 /** A producer in the checkpoint: id, epoch, last timestamp, coordinator epoch, transaction start, then its latest batches, flattened. */
-export type ProducerDump = readonly [number, number, JsonInt64, number, number, ...JsonInt64[]];
+export type ProducerRow = readonly [number, number, JsonInt64, number, number, ...JsonInt64[]];
 /**
- * A snapshot of the producer states (`EarlierStates`) as stored in the checkpoint: the snapshot's offset, then one array per producer.
+ * A snapshot of the producer states (`ProducerSnapshot`) as stored in the checkpoint: the snapshot's offset, then one array per producer.
  * A producer that did not exist at that offset is stored as just `[id]`.
  */
-export type CommittedProducers = readonly [offset: number, ...(ProducerDump | readonly [number])[]];
-type BatchDump = readonly [number, number, number, number, JsonInt64];
+export type CommittedProducers = readonly [offset: number, ...(ProducerRow | readonly [number])[]];
+type BatchRow = readonly [number, number, number, number, JsonInt64];
 
 /** Begins a new epoch with the batch or marker at `epochStart`. */
 export function startEpoch(producer: Producer, epoch: number, epochStart: number): void {
@@ -80,10 +80,10 @@ export function producerAt(end: number, producer: Producer): Producer | null {
   return { ...producer, batches, transactionStart: producer.transactionStart < end ? producer.transactionStart : -1 };
 }
 
-export const isProducer = (row: ProducerDump | readonly [number]): row is ProducerDump => row.length > 1;
+export const isProducer = (row: ProducerRow | readonly [number]): row is ProducerRow => row.length > 1;
 
-export function rowOf(id: number, { epoch, batches, lastTimestamp, coordinatorEpoch, transactionStart }: Producer): ProducerDump {
-  const rows = batches.slice(-BATCHES_KEPT).flatMap((batch): BatchDump => [
+export function rowOf(id: number, { epoch, batches, lastTimestamp, coordinatorEpoch, transactionStart }: Producer): ProducerRow {
+  const rows = batches.slice(-BATCHES_KEPT).flatMap((batch): BatchRow => [
     batch.baseSequence,
     batch.lastSequence,
     batch.baseOffset,
@@ -93,10 +93,10 @@ export function rowOf(id: number, { epoch, batches, lastTimestamp, coordinatorEp
   return [id, epoch, int64ToJson(lastTimestamp), coordinatorEpoch, transactionStart, ...rows];
 }
 
-export function producerOf([, epoch, lastTimestamp, coordinatorEpoch, transactionStart, ...fields]: ProducerDump): Producer {
+export function producerOf([, epoch, lastTimestamp, coordinatorEpoch, transactionStart, ...fields]: ProducerRow): Producer {
   const batches: KeptBatch[] = [];
   for (let at = 0; at < fields.length; at += 5) {
-    const [baseSequence, lastSequence, baseOffset, lastOffset, timestamp] = fields.slice(at, at + 5) as unknown as BatchDump;
+    const [baseSequence, lastSequence, baseOffset, lastOffset, timestamp] = fields.slice(at, at + 5) as unknown as BatchRow;
     batches.push({ baseSequence, lastSequence, baseOffset, lastOffset, timestamp: int64FromJson(timestamp) });
   }
   return { epoch, epochStart: -1, batches, lastTimestamp: int64FromJson(lastTimestamp), coordinatorEpoch, transactionStart };

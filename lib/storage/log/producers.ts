@@ -7,13 +7,13 @@ import { type BatchHeader, type EndTransactionMarker, isControl, isTransactional
 import type { ActiveProducer, MarkerCheck, SequenceCheck, TransactionMarker } from "../types.ts";
 import {
   type CommittedProducers,
-  type EarlierStates,
   forgetOld,
   isProducer,
   type Producer,
   producerAt,
-  type ProducerDump,
   producerOf,
+  type ProducerRow,
+  type ProducerSnapshot,
   rowOf,
   startEpoch,
 } from "./producer_rows.ts";
@@ -22,7 +22,7 @@ import { type EndedTransaction, UndecidedTransactions } from "./undecided_transa
 const SEQUENCE_MAX = 2 ** 31 - 1;
 
 /** An ended transaction in the checkpoint: producer id, first offset of the transaction, offset of its marker. */
-export type EndedDump = readonly [number, number, number];
+export type EndedRow = readonly [number, number, number];
 export interface LatestBatch {
   /** Last offset of the producer's latest batch. -1 if the producer's current epoch has only a transaction marker and no records. */
   readonly lastOffset: number;
@@ -54,8 +54,8 @@ export class ProducerStates {
    * Snapshot of the producer states at a committed offset. A truncation rolls back to a snapshot instead of rereading the whole log.
    * The newer snapshot in `#next` replaces this one when the high watermark reaches its offset.
    */
-  #committed: EarlierStates = { offset: 0, producers: [] };
-  #next: EarlierStates = { offset: 0, producers: [] };
+  #committed: ProducerSnapshot = { offset: 0, producers: [] };
+  #next: ProducerSnapshot = { offset: 0, producers: [] };
 
   constructor(countMax: number) {
     this.#countMax = countMax;
@@ -286,7 +286,7 @@ export class ProducerStates {
   }
 
   /** Returns the producer states for the checkpoint, derived only from batches below `end`. */
-  dump(end: number): ProducerDump[] {
+  serialize(end: number): ProducerRow[] {
     return this.#producersAt(end).map(([id, producer]) => rowOf(id, producer));
   }
 
@@ -301,13 +301,13 @@ export class ProducerStates {
     });
   }
 
-  dumpCommitted(): CommittedProducers {
+  serializeCommitted(): CommittedProducers {
     const producers = new Map([...this.#next.producers.toReversed(), ...this.#committed.producers.toReversed()]);
     return [this.#committed.offset, ...Array.from(producers, ([id, producer]) => producer === null ? [id] as const : rowOf(id, producer))];
   }
 
   /** Returns the ended transactions to save in the checkpoint: those whose marker is below `end` and not yet below the high watermark. */
-  dumpEnded(end: number): EndedDump[] {
+  serializeEnded(end: number): EndedRow[] {
     return this.#transactions.ended.flatMap(({ producerId, firstOffset, lastOffset }) =>
       lastOffset < end ? [[producerId, firstOffset, lastOffset]] : []
     );
@@ -317,7 +317,7 @@ export class ProducerStates {
    * Restores the producer states from a checkpoint. `end` is the log end offset in the checkpoint.
    * `committed` and `ended` are optional, because older Barnabas versions did not save them.
    */
-  restore(rows: readonly ProducerDump[], end = 0, committed: CommittedProducers = [end], ended: readonly EndedDump[] = []): void {
+  restore(rows: readonly ProducerRow[], end = 0, committed: CommittedProducers = [end], ended: readonly EndedRow[] = []): void {
     this.clear();
     for (const [producerId, firstOffset, lastOffset] of ended) {
       this.#transactions.end({ producerId, firstOffset, lastOffset, before: null });
@@ -348,7 +348,7 @@ export class ProducerStates {
     producer.rememberedAt = offset;
   }
 
-  #return({ producers }: EarlierStates): void {
+  #return({ producers }: ProducerSnapshot): void {
     for (let state; (state = producers.pop()) !== undefined;) this.#set(...state);
   }
 

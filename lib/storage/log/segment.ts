@@ -2,7 +2,7 @@
 import { type Int64, int64FromJson, int64ToJson, type JsonInt64, subtractInt64 } from "../../protocol/mod.ts";
 import type { LogSettings } from "../types.ts";
 import { abortedBy } from "./aborted_transactions.ts";
-import { type AbortedDump, OFFSET_ENTRY_BYTES, SegmentIndex } from "./index_entries.ts";
+import { OFFSET_ENTRY_BYTES, SegmentIndex, type SerializedAborted } from "./index_entries.ts";
 import { VerifiedRanges } from "./verified_ranges.ts";
 
 /** Maximum distance of an offset from the segment's base offset. The index files store this distance as an int32. */
@@ -20,7 +20,18 @@ const CURSORS_MAX = 8;
  * - checksums of these two index files (absent in older checkpoints)
  * - aborted transactions
  */
-export type SegmentDump = readonly [number, number, JsonInt64, number, JsonInt64, number, number, number?, number?, ...AbortedDump];
+export type SerializedSegment = readonly [
+  number,
+  number,
+  JsonInt64,
+  number,
+  JsonInt64,
+  number,
+  number,
+  number?,
+  number?,
+  ...SerializedAborted,
+];
 
 export class Segment {
   readonly base: number;
@@ -57,7 +68,8 @@ export class Segment {
   }
 
   static restore(
-    [base, size, maxTimestamp, maxTimestampOffset, firstTimestamp, offsetCount, timeCount, offsetsCrc, timesCrc, ...aborted]: SegmentDump,
+    [base, size, maxTimestamp, maxTimestampOffset, firstTimestamp, offsetCount, timeCount, offsetsCrc, timesCrc, ...aborted]:
+      SerializedSegment,
   ): Segment {
     const segment = new Segment(base);
     segment.size = segment.written = segment.synced = size;
@@ -156,7 +168,7 @@ export class Segment {
   }
 
   /** Returns the segment's state for the checkpoint. Includes only aborted transactions whose marker is below `end`. */
-  dump(end = Infinity): SegmentDump {
+  serialize(end = Infinity): SerializedSegment {
     const { index } = this;
     const { offsetCount, timeCount, offsetsCrc, timesCrc } = index;
     return [
@@ -169,7 +181,7 @@ export class Segment {
       timeCount,
       offsetsCrc,
       timesCrc,
-      ...index.dumpAborted(end),
+      ...index.serializeAborted(end),
     ];
   }
 }

@@ -15,7 +15,7 @@ export interface TailEntry {
   readonly bytes: Uint8Array;
   readonly lease: Lease;
   /** Whether `bytes` points into a network buffer. That buffer cannot be reused until the bytes are written to their segment. */
-  readonly held: boolean;
+  readonly isInNetworkBuffer: boolean;
   /** Segment file and position to which the bytes will be written. */
   readonly segment: Segment;
   readonly position: number;

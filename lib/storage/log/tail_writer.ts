@@ -45,7 +45,7 @@ export class TailWriter {
     if (isWritten) segment.written += byteLength;
     else await this.#store.write(segment, run.map(({ bytes }) => bytes), byteLength);
     this.#state.tail.shift(run.length);
-    for (const { bytes, held } of run) this.#dependencies.written(bytes.length, held);
+    for (const { bytes, isInNetworkBuffer } of run) this.#dependencies.written(bytes.length, isInNetworkBuffer);
     return true;
   }
 

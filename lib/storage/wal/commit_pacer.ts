@@ -8,7 +8,7 @@
 import type { Io } from "../../io/mod.ts";
 
 /** A small commit that takes longer than this counts as a stall, a sign that the disk is being throttled. */
-const STOPPED_MS = 5;
+const STALL_MS = 5;
 /** Only commits up to this size can count as stalls. Larger ones can be slow even on a disk that is not throttled. */
 const SMALL_BYTES = 256 * 1024;
 /** Commits are slowed down only if the disk stalls twice within this time. A single stall is not proof of throttling. */
@@ -25,7 +25,7 @@ export class CommitPacer {
   /** Minimum time between the starts of two commits. */
   #intervalMs = 0;
   #isWaiting = false;
-  #stoppedAt = -Infinity;
+  #stalledAt = -Infinity;
   #startedAt = 0;
   #endedAt = 0;
   #appends = 0;
@@ -58,10 +58,10 @@ export class CommitPacer {
   ended(startedAt: number, now: number, appends: number, byteLength: number): void {
     this.#intervalMs *= 0.5 ** ((now - this.#endedAt) / HALVED_AFTER_MS);
     if (this.#intervalMs < FIRST_INTERVAL_MS / 2) this.#intervalMs = 0;
-    if (now - startedAt > STOPPED_MS && byteLength <= SMALL_BYTES) {
-      const isRepeated = startedAt - this.#stoppedAt < REPEATED_MS;
+    if (now - startedAt > STALL_MS && byteLength <= SMALL_BYTES) {
+      const isRepeated = startedAt - this.#stalledAt < REPEATED_MS;
       if (isRepeated) this.#intervalMs = Math.min(INTERVAL_MS_MAX, Math.max(FIRST_INTERVAL_MS, this.#intervalMs * GROWTH));
-      this.#stoppedAt = now;
+      this.#stalledAt = now;
     }
     this.#startedAt = startedAt;
     this.#endedAt = now;

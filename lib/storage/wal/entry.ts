@@ -34,7 +34,7 @@ export type WalEntry =
     readonly replaced: readonly number[];
     readonly segment: string;
   }
-  /** Full state of a log (a `LogDump` as JSON), written by `large_commits.ts`. Supersedes all earlier WAL entries of this log. */
+  /** Full state of a log (a `SerializedLog` as JSON), written by `large_commits.ts`. Supersedes all earlier WAL entries of this log. */
   | { readonly kind: "logState"; readonly topicId: Uuid; readonly partition: number; readonly state: Uint8Array }
   | { readonly kind: "hardState"; readonly hardState: HardState }
   | { readonly kind: "raftEntry"; readonly entry: Entry };
@@ -98,7 +98,7 @@ export class EntryBuffer {
     this.#begin(DELETE, log, 0);
   }
 
-  /** @param state a `LogDump` as JSON. */
+  /** @param state a `SerializedLog` as JSON. */
   logState(log: LogIdBytes, state: Uint8Array): void {
     const at = this.#begin(LOG_STATE, log, 4 + state.length);
     writeInt32(this.#bytes, at, state.length);

@@ -27,7 +27,7 @@ export interface Participant {
    */
   syncSegments(): Promise<void>;
   readonly store: NewDirectory;
-  /** Returns the state that the log will have after the commit, as a `LogDump` in JSON. */
+  /** Returns the state that the log will have after the commit, as a `SerializedLog` in JSON. */
   stateAt(end: number): string;
 }
 

@@ -20,10 +20,10 @@ import {
 
 export interface ScannedFrame {
   readonly header: FrameHeader;
-  /** The frame's encoded entries. Unless `isKept` is true, the bytes are valid only until the visitor's promise resolves. */
+  /** The frame's encoded entries. Unless `staysValid` is true, the bytes are valid only until the visitor's promise resolves. */
   readonly entries: Uint8Array;
   readonly batches: Uint8Array;
-  readonly isKept: boolean;
+  readonly staysValid: boolean;
 }
 
 export interface ScanSource {
@@ -147,10 +147,10 @@ async function readFrame(
   if (frame === null) return null;
   const entries = frame.subarray(FRAME_HEADER_BYTES, headBytes);
   const batches = frame.subarray(headBytes);
-  const { isKept } = reader;
-  if (isChecked) return { header, entries, batches, isKept };
+  const { staysValid } = reader;
+  if (isChecked) return { header, entries, batches, staysValid };
   if (!hasValidFrameCrc(frame.subarray(0, headBytes))) return null;
-  return areValidEntries(entries, batches) ? { header, entries, batches, isKept } : null;
+  return areValidEntries(entries, batches) ? { header, entries, batches, staysValid } : null;
 }
 
 /**
@@ -215,7 +215,7 @@ class WindowReader {
   #buffer = new Uint8Array(0);
   #window = this.#buffer;
   #from = 0;
-  #isKept = false;
+  #staysValid = false;
 
   private constructor(io: Io, file: DiskFile, size: number, keptBytesMax: number) {
     this.#io = io;
@@ -232,8 +232,8 @@ class WindowReader {
   }
 
   /** True if the bytes from the latest read stay valid. False if the next read may overwrite them. */
-  get isKept(): boolean {
-    return this.#isKept;
+  get staysValid(): boolean {
+    return this.#staysValid;
   }
 
   /** Stops caching further blocks of the file. Blocks that are already cached stay valid. */
@@ -272,10 +272,10 @@ class WindowReader {
 
   async #move(position: number, length: number): Promise<void> {
     const want = Math.min(Math.max(length, WINDOW_BYTES), this.size - position);
-    if (this.#isKept || want > this.#buffer.length) this.#buffer = new Uint8Array(want);
+    if (this.#staysValid || want > this.#buffer.length) this.#buffer = new Uint8Array(want);
     const window = this.#buffer.subarray(0, want);
-    this.#isKept = want <= this.keptBytesLeft;
-    if (this.#isKept) this.keptBytesLeft -= want;
+    this.#staysValid = want <= this.keptBytesLeft;
+    if (this.#staysValid) this.keptBytesLeft -= want;
     for (let at = 0; at < want;) {
       const count = await this.#file.read(window.subarray(at), position + at, this.#deadline());
       if (count === 0) throw new IoFailed("read", this.path, "EIO");

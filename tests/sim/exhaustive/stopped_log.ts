@@ -8,7 +8,7 @@ import { FileCache } from "../../../lib/storage/file_cache.ts";
 import { IndexCache } from "../../../lib/storage/log/index_cache.ts";
 import { SegmentSyncs } from "../../../lib/storage/log/segment_syncs.ts";
 import type { LogDependencies } from "../../../lib/storage/log/log_dependencies.ts";
-import type { LogDump } from "../../../lib/storage/log/log_state.ts";
+import type { SerializedLog } from "../../../lib/storage/log/log_state.ts";
 import { StoredLog } from "../../../lib/storage/log/partition_log.ts";
 import { readManifest } from "../../../lib/storage/manifest.ts";
 import { DEFAULT_STORAGE_SETTINGS } from "../../../lib/storage/settings.ts";
@@ -33,16 +33,16 @@ export class StoppedLog {
   /** All acknowledged batches, in order. */
   readonly truth: Uint8Array;
   readonly batches: readonly Placed[];
-  readonly #dump: LogDump;
+  readonly #saved: SerializedLog;
   readonly #settings: LogSettings;
   readonly #needs: LogDependencies;
 
-  private constructor(io: Io, disk: MemoryDisk, truth: Uint8Array, dump: LogDump, settings: LogSettings) {
+  private constructor(io: Io, disk: MemoryDisk, truth: Uint8Array, saved: SerializedLog, settings: LogSettings) {
     this.io = io;
     this.disk = disk;
     this.truth = truth;
     this.batches = placesOf(truth);
-    this.#dump = dump;
+    this.#saved = saved;
     this.#settings = settings;
     const nothing = () => {};
     const never = () => Promise.reject(new Error("It is only read"));
@@ -93,17 +93,17 @@ export class StoppedLog {
   }
 
   get end(): number {
-    return this.#dump.end;
+    return this.#saved.end;
   }
   /** Size of the first segment's file. */
   get segmentBytes(): number {
-    return this.#dump.segments[0]![1];
+    return this.#saved.segments[0]![1];
   }
 
   /** Opens the log as a start does: without any data in memory, and without verified checksums. */
   open(): StoredLog {
     const log = new StoredLog(this.#needs, id(1).topicId, 0, this.#settings, PARTITION, true);
-    log.restore(this.#dump);
+    log.restore(this.#saved);
     return log;
   }
 

@@ -22,8 +22,8 @@ export const PLANTED: readonly PlantedBug[] = [
   bug(
     "the batches of a frame are not checked when the WAL is read",
     "wal/scan.ts",
-    "return areValidEntries(entries, batches) ? { header, entries, batches, isKept } : null;",
-    "return { header, entries, batches, isKept };",
+    "return areValidEntries(entries, batches) ? { header, entries, batches, staysValid } : null;",
+    "return { header, entries, batches, staysValid };",
   ),
   bug("segments are not synced before the checkpoint", "checkpoint.ts", "        await log.syncFiles();\n", ""),
   bug(
@@ -73,7 +73,7 @@ export const PLANTED: readonly PlantedBug[] = [
   bug(
     "producers are forgotten by a restart",
     "log/log_state.ts",
-    "    this.producers.restore(producers, end, dump.committedProducers, dump.endedTransactions);\n",
+    "    this.producers.restore(producers, end, saved.committedProducers, saved.endedTransactions);\n",
     "",
   ),
   bug("a borrowed buffer is used without retaining it", "log/log_appends.ts", "      lease.retain();\n", ""),
@@ -96,7 +96,7 @@ export const PLANTED: readonly PlantedBug[] = [
   bug(
     "recovery ignores that a follower's log has restarted at a later offset",
     "log/log_changes.ts",
-    "      if (offset > this.#state.end) return await this.#restart(offset);\n",
+    "      if (offset > this.#state.end) return await this.#reset(offset);\n",
     "",
   ),
   bug("a log that restarts keeps its leader epochs", "log/log_state.ts", "    this.epochs.truncate(0);\n", ""),
@@ -208,7 +208,7 @@ export const PLANTED: readonly PlantedBug[] = [
   bug(
     "a restart forgets which transactions have an uncommitted marker",
     "log/log_state.ts",
-    "      endedTransactions: this.producers.dumpEnded(end),\n",
+    "      endedTransactions: this.producers.serializeEnded(end),\n",
     "",
   ),
   bug(

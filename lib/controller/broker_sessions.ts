@@ -40,7 +40,7 @@ const RECHECK_MS = 100;
  */
 const PREVIOUS_LEADER_MS = 300;
 
-const NEVER = { contactAt: -Infinity, heardAt: -Infinity };
+const NEVER = { answeredSentAt: -Infinity, replyReceivedAt: -Infinity };
 
 const log = logOf("controller");
 
@@ -73,13 +73,14 @@ export class BrokerSessions {
     let nextEnd = Infinity;
     for (const { id, brokerEpoch, fenced } of brokers.values()) {
       if (fenced || id === raft.id) continue;
-      const { contactAt, heardAt } = followers.find((follower) => follower.id === id) ?? NEVER;
+      const { answeredSentAt, replyReceivedAt } = followers.find((follower) => follower.id === id) ?? NEVER;
       const isDown = this.#isDown(id);
-      // `heardAt` is -Infinity only for the previous Raft leader, until its first reply. Its `contactAt` is then the time of the election.
-      const silenceMs = heardAt === -Infinity ? Math.min(sessionMs, PREVIOUS_LEADER_MS) : sessionMs;
-      const sessionEndsAt = isDown ? now : Math.max(contactAt + silenceMs, this.#sessions.get(id)!.startedAt + sessionMs);
+      // `replyReceivedAt` is -Infinity only for the previous Raft leader, until its first reply.
+      // Its `answeredSentAt` is then the time of the election.
+      const silenceMs = replyReceivedAt === -Infinity ? Math.min(sessionMs, PREVIOUS_LEADER_MS) : sessionMs;
+      const sessionEndsAt = isDown ? now : Math.max(answeredSentAt + silenceMs, this.#sessions.get(id)!.startedAt + sessionMs);
       // A process may still run although its connections were closed. It must not answer consumers after others have taken over.
-      const endsAt = isDown && this.#options.hasEnded(id) ? now : Math.max(sessionEndsAt, heardAt + leaseMs);
+      const endsAt = isDown && this.#options.hasEnded(id) ? now : Math.max(sessionEndsAt, replyReceivedAt + leaseMs);
       if (endsAt <= now) ended.push({ id, brokerEpoch });
       else nextEnd = Math.min(nextEnd, endsAt);
     }

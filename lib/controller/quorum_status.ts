@@ -20,7 +20,7 @@ export function quorumStatus({ raft, snapshotFailure }: RaftDriver, clock: Clock
       return {
         id: voter,
         logEndOffset: follower?.match ?? -1,
-        lastFetchMs: wallOf(follower?.contactAt ?? -Infinity),
+        lastFetchMs: wallOf(follower?.answeredSentAt ?? -Infinity),
         lastCaughtUpMs: wallOf(follower?.caughtUpAt ?? -Infinity),
       };
     }),

@@ -60,7 +60,7 @@ function accept(
   index: number,
   isHeartbeat = false,
 ): void {
-  const { id: from, term, durable, learner, commit, lease } = state;
+  const { id: from, term, durable, learnerId, commit, lease } = state;
   const reply: Message = {
     kind: "appendReply",
     from,
@@ -73,10 +73,10 @@ function accept(
     sentAt,
     commit,
     repliedAt: lease.stamp(now),
-    ...(learner === 0 ? {} : { learner }),
+    ...(learnerId === 0 ? {} : { learnerId }),
   };
-  if (index <= durable) state.sendDurable(reply);
-  else if (isHeartbeat) state.sendDurable({ ...reply, index: durable });
+  if (index <= durable) state.sendOnceTermDurable(reply);
+  else if (isHeartbeat) state.sendOnceTermDurable({ ...reply, index: durable });
   else state.ready.sendOncePersisted(reply);
 }
 
@@ -93,7 +93,7 @@ function reject(
   index: number,
   hintTerm: number,
 ): void {
-  const { id: from, term, learner, commit } = state;
-  const rest = { commit, repliedAt: state.lease.stamp(now), ...(learner === 0 ? {} : { learner }) };
-  state.sendDurable({ kind: "appendReply", from, to, term, success: false, prevIndex, index, hintTerm, sentAt, ...rest });
+  const { id: from, term, learnerId, commit } = state;
+  const rest = { commit, repliedAt: state.lease.stamp(now), ...(learnerId === 0 ? {} : { learnerId }) };
+  state.sendOnceTermDurable({ kind: "appendReply", from, to, term, success: false, prevIndex, index, hintTerm, sentAt, ...rest });
 }

@@ -26,11 +26,11 @@ export class Founding {
    * learner to voter. Returns true if this reply caused that change.
    */
   answered({ from, isEmpty = false }: Answer, state: RaftState): boolean {
-    if (state.learner === 0) return false;
+    if (state.learnerId === 0) return false;
     if (isEmpty) this.#empty.add(from);
     else this.#empty.delete(from);
     if (!state.voters.except(state.id).every((id) => this.#empty.has(id))) return false;
-    state.learner = 0;
+    state.learnerId = 0;
     state.votedFor = state.id; // Do not vote for another node in the current term.
     return true;
   }

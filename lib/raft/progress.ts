@@ -19,19 +19,19 @@ export class Progress {
    * Send time of the latest message that the follower has accepted or rejected. Initialized to the time of the election, so that a new
    * leader does not resign before its followers can reply.
    */
-  contactAt: number;
+  answeredSentAt: number;
   /**
    * Arrival time of the follower's latest reply. The leader assumes that the follower's read lease started at this time.
    * Initialized to the time of the election, because the follower may still hold a lease from the previous leader.
    */
-  heardAt: number;
+  replyReceivedAt: number;
   /** Timestamp in the follower's latest reply, or 0 if there is none. The leader sends it back to renew the follower's read lease. */
   repliedAt = 0;
   /** Time at which the follower last had all of the leader's entries, for DescribeQuorum. */
   caughtUpAt = -Infinity;
   snapshotSentAt = -Infinity;
   /** Random id that the follower uses while it is a learner, or 0 if it is a voter. Learners do not count toward a majority. */
-  learner = 0;
+  learnerId = 0;
   /**
    * Index of the no-op entry that the leader has appended for this learner, or null if there is none. The learner becomes a voter once it
    * has stored that entry and the entry is committed.
@@ -48,7 +48,7 @@ export class Progress {
   constructor(id: NodeId, next: number, now: number) {
     this.id = id;
     this.next = next;
-    this.contactAt = this.heardAt = now;
+    this.answeredSentAt = this.replyReceivedAt = now;
   }
 
   maySend(inflightMax: number): boolean {
@@ -78,18 +78,18 @@ export class Progress {
   contact(sentAt: number, success: boolean, commit: number): void {
     if (commit > this.#commit) this.#commit = commit;
     if (success) this.ackedSentAt = Math.max(this.ackedSentAt, sentAt);
-    this.contactAt = Math.max(this.contactAt, sentAt);
+    this.answeredSentAt = Math.max(this.answeredSentAt, sentAt);
   }
 
   /**
    * Records that the follower has become a learner or a voter. A new learner has an empty disk, so its progress is reset.
-   * @param learner the learner's random id, or 0 for a voter.
+   * @param learnerId the learner's random id, or 0 for a voter.
    * @param next index of the first entry to send to a new learner.
    */
-  learns(learner: number, next: number): void {
-    this.learner = learner;
+  setLearnerId(learnerId: number, next: number): void {
+    this.learnerId = learnerId;
     this.votesFrom = null;
-    if (learner === 0) return;
+    if (learnerId === 0) return;
     this.mode = "probe";
     this.match = this.sentCommit = this.#commit = 0;
     this.next = next;

@@ -92,7 +92,7 @@ export class Raft {
       lastIndex: this.#log.lastIndex,
       durableIndex: this.#state.durable,
       voters: this.#voters.current,
-      isLearner: this.#state.learner !== 0,
+      isLearner: this.#state.learnerId !== 0,
       followers: this.#replication?.followers ?? [],
     };
   }
@@ -204,12 +204,14 @@ export class Raft {
     if (this.#hasLeaderContact(now)) this.#electSoon(now); // The other nodes will not vote yet.
     this.#votes = new Map([[this.#id, true]]);
     const base = { kind: "preVote" as const, lastIndex: this.#log.lastIndex, lastTerm: this.#log.lastTerm };
-    for (const to of this.#voters.except(this.#id)) this.#state.sendDurable({ ...base, from: this.#id, to, term: this.#state.term + 1 });
+    for (const to of this.#voters.except(this.#id)) {
+      this.#state.sendOnceTermDurable({ ...base, from: this.#id, to, term: this.#state.term + 1 });
+    }
   }
 
   /** @param isTransfer whether the previous leader has asked this node to replace it. */
   #campaign(now: number, isTransfer = false): void {
-    if (this.#state.learner !== 0) return;
+    if (this.#state.learnerId !== 0) return;
     this.#state.term += 1;
     this.#state.votedFor = this.#id;
     this.#become("candidate", null);
@@ -256,7 +258,7 @@ export class Raft {
   }
 
   #onPreVote(message: VoteRequest, now: number): void {
-    const isPossible = !this.#hasLeaderContact(now) && this.#state.learner === 0;
+    const isPossible = !this.#hasLeaderContact(now) && this.#state.learnerId === 0;
     const granted = isPossible && message.term > this.#state.term && this.#log.isUpToDate(message.lastIndex, message.lastTerm);
     if (isPossible && !granted) this.#electSoon(now); // The other node cannot win, but this one may.
     // Forget the sender's lease only after deciding. Otherwise nodes that start together would all win a pre-vote and split the votes.
@@ -265,14 +267,15 @@ export class Raft {
     // update its own.
     const term = granted ? message.term : this.#state.term;
     const isEmpty = this.#log.lastIndex === 0;
-    this.#state.sendDurable({ kind: "preVoteReply", from: this.#id, to: message.from, term, granted, ...(isEmpty ? { isEmpty } : {}) });
+    const reply: Message = { kind: "preVoteReply", from: this.#id, to: message.from, term, granted, ...(isEmpty ? { isEmpty } : {}) };
+    this.#state.sendOnceTermDurable(reply);
   }
 
   #onVote(message: VoteRequest, now: number): void {
     // Do not vote while the previous leader may have a lease. The new term alone does not prove that this leader has resigned.
     if (this.#state.votedFor === null && !message.isTransfer && this.#hasLeaderContact(now)) return;
     const free = this.#state.votedFor === null ? this.#role === "follower" && this.#leader === null : this.#state.votedFor === message.from;
-    const granted = free && this.#state.learner === 0 && this.#log.isUpToDate(message.lastIndex, message.lastTerm);
+    const granted = free && this.#state.learnerId === 0 && this.#log.isUpToDate(message.lastIndex, message.lastTerm);
     if (granted) {
       this.#state.votedFor = message.from;
       this.#election.reset(now);
@@ -326,7 +329,7 @@ export class Raft {
         this.#leaderCommit ??= message.kind === "append" ? message.commit : message.meta.index;
         this.#leaderContact.heard(message.from, message.term, now);
         this.#election.reset(now);
-        if (message.kind === "append" && message.promotes === this.#state.learner) this.#state.learner = 0;
+        if (message.kind === "append" && message.promotes === this.#state.learnerId) this.#state.learnerId = 0;
         return message.kind === "append" ? acceptAppend(this.#state, message, now) : acceptSnapshot(this.#state, message, now);
       case "timeoutNow":
         if (this.#role === "follower" && this.#leader === message.from && this.#voters.includes(this.#id)) this.#campaign(now, true);
@@ -341,7 +344,7 @@ export class Raft {
   #rejectStale(message: Message, now: number): void {
     if (message.kind === "append" || message.kind === "snapshot") rejectStale(this.#state, message, now);
     else if (message.kind === "vote") {
-      this.#state.sendDurable({ kind: "voteReply", from: this.#id, to: message.from, term: this.#state.term, granted: false });
+      this.#state.sendOnceTermDurable({ kind: "voteReply", from: this.#id, to: message.from, term: this.#state.term, granted: false });
     }
   }
 

@@ -34,7 +34,7 @@ export class Replication {
     this.#heartbeatAt = now + state.settings.heartbeatMs;
     const next = state.log.lastIndex + 1;
     this.#followers = state.voters.except(state.id).map((id) => new Progress(id, next, now));
-    for (const follower of this.#followers) if (follower.id === deposed) follower.heardAt = -Infinity;
+    for (const follower of this.#followers) if (follower.id === deposed) follower.replyReceivedAt = -Infinity;
   }
 
   get followers(): readonly Progress[] {
@@ -54,7 +54,7 @@ export class Replication {
     const respondedAfter = now - SILENT_HEARTBEATS * this.#state.settings.heartbeatMs;
     let best: Progress | undefined;
     for (const follower of this.#followers) {
-      if (follower.learner === 0 && follower.contactAt > respondedAfter && (best === undefined || follower.match > best.match)) {
+      if (follower.learnerId === 0 && follower.answeredSentAt > respondedAfter && (best === undefined || follower.match > best.match)) {
         best = follower;
       }
     }
@@ -66,14 +66,14 @@ export class Replication {
     if (this.#followers.length === 0) return null;
     const { electionMinMs } = this.#state.settings;
     let late = 0;
-    for (const follower of this.#followers) if (follower.contactAt + electionMinMs < this.#heartbeatAt) late++;
+    for (const follower of this.#followers) if (follower.answeredSentAt + electionMinMs < this.#heartbeatAt) late++;
     if (late === 0) return this.#heartbeatAt;
-    return Math.min(this.#heartbeatAt, this.#reached(Infinity, contactAt) + electionMinMs);
+    return Math.min(this.#heartbeatAt, this.#reached(Infinity, answeredSentAt) + electionMinMs);
   }
 
   /** Returns whether a majority has replied recently. A leader without a majority must resign (check-quorum, thesis 6.2). */
   hasQuorumContact(now: number): boolean {
-    return now - this.#reached(now, contactAt) < this.#state.settings.electionMinMs;
+    return now - this.#reached(now, answeredSentAt) < this.#state.settings.electionMinMs;
   }
 
   tick(now: number): void {
@@ -105,10 +105,10 @@ export class Replication {
     const progress = this.#follower(message.from);
     if (progress === undefined) return;
     const { log } = this.#state;
-    const { learner = 0 } = message;
-    if (learner !== progress.learner) progress.learns(learner, message.prevIndex + 1);
+    const { learnerId = 0 } = message;
+    if (learnerId !== progress.learnerId) progress.setLearnerId(learnerId, message.prevIndex + 1);
     progress.contact(message.sentAt, message.success, message.commit ?? 0);
-    progress.heardAt = now;
+    progress.replyReceivedAt = now;
     progress.repliedAt = message.repliedAt ?? 0;
     if (message.success) {
       const changed = progress.succeeded(message.index);
@@ -118,7 +118,7 @@ export class Replication {
       const agree = log.findConflictByTerm(message.index, message.hintTerm);
       if (progress.rejected(message.prevIndex, agree.index)) this.#sendAppend(progress, now, true);
     }
-    if (learner === 0 || progress.votesFrom !== null) return;
+    if (learnerId === 0 || progress.votesFrom !== null) return;
     progress.votesFrom = log.lastIndex + 1;
     this.append([{ kind: "noop", data: NO_DATA }], now);
   }
@@ -156,8 +156,8 @@ export class Replication {
       const entries = carries ? log.slice(progress.next, appendEntriesMax, appendBytesMax) : NO_ENTRIES;
       const prevIndex = progress.mode === "snapshot" ? log.snapshotIndex : progress.next - 1;
       const prevTerm = log.termAt(prevIndex)!;
-      const { learner, votesFrom, match } = progress;
-      const promotes = votesFrom !== null && votesFrom <= Math.min(match, commit) ? { promotes: learner } : {};
+      const { learnerId, votesFrom, match } = progress;
+      const promotes = votesFrom !== null && votesFrom <= Math.min(match, commit) ? { promotes: learnerId } : {};
       const hasLease = progress.repliedAt > 0 && prevIndex + entries.length === log.lastIndex && this.ackedSentAt + leaseMs > now;
       const lease = hasLease ? { leaseFrom: progress.repliedAt } : {};
       ready.send({ kind: "append", from, to, term, prevIndex, prevTerm, entries, commit, sentAt: now, ...promotes, ...lease });
@@ -191,12 +191,12 @@ export class Replication {
     const values = this.#values;
     let count = 0;
     if (voters.includes(id)) values[count++] = own;
-    for (const follower of this.#followers) values[count++] = follower.learner === 0 ? of(follower) : -Infinity;
+    for (const follower of this.#followers) values[count++] = follower.learnerId === 0 ? of(follower) : -Infinity;
     return reachedByMajority(values, count);
   }
 }
 
 const NO_DATA = new Uint8Array(0);
 const match = (follower: Progress): number => follower.match;
-const contactAt = (follower: Progress): number => follower.contactAt;
+const answeredSentAt = (follower: Progress): number => follower.answeredSentAt;
 const ackedSentAt = (follower: Progress): number => follower.ackedSentAt;

@@ -47,23 +47,23 @@ export class RaftState {
   term: number;
   votedFor: NodeId | null;
   /** Random id that this node uses while it is a non-voting learner (`founding.ts`), or 0 if it may vote. */
-  learner: number;
+  learnerId: number;
   /** Index of the last committed entry. Always between `applied` and `lastIndex`. */
   commit: number;
   #applied: number;
   /** Index of the last entry that is synced to this node's disk. */
   #durable: number;
   /** Index of the last entry that was passed to the caller in `Ready.persist`. The entry may not be on disk yet. */
-  #emitted: number;
+  #submittedIndex: number;
   /** Term in which the log was last truncated. A disk write that began in an earlier term may contain entries that are now removed. */
   #truncatedInTerm = 0;
   /** Latest term that is on disk. Messages with a newer term wait until that term is on disk. */
   #durableTerm: number;
   /** Last term that was passed to the caller in `Ready.persist`. Used to avoid writing an unchanged hard state again. */
-  #emittedTerm: number;
-  #emittedVote: NodeId | null;
-  #emittedCommit: number;
-  #emittedLearner: number;
+  #submittedTerm: number;
+  #submittedVote: NodeId | null;
+  #submittedCommit: number;
+  #submittedLearnerId: number;
 
   constructor({ id, voters, recovered, settings, learnerId = 0 }: RaftOptions) {
     const { hardState, entries, snapshot } = recovered;
@@ -76,13 +76,13 @@ export class RaftState {
     this.votedFor = this.term === hardState?.term ? hardState.votedFor : null;
     // Do not test whether the log is empty: it may contain a snapshot from the leader, which is stored before the first hard state.
     const isNew = hardState === null && !this.isOnlyVoter;
-    this.learner = this.#emittedLearner = isNew ? learnerId : hardState?.learner ?? 0;
+    this.learnerId = this.#submittedLearnerId = isNew ? learnerId : hardState?.learnerId ?? 0;
     this.commit = Math.max(this.log.snapshotIndex, Math.min(hardState?.commit ?? 0, this.log.lastIndex));
     this.#applied = this.log.snapshotIndex;
-    this.#durable = this.#emitted = this.log.lastIndex;
-    this.#emittedTerm = this.#durableTerm = this.term;
-    this.#emittedVote = this.votedFor;
-    this.#emittedCommit = this.commit;
+    this.#durable = this.#submittedIndex = this.log.lastIndex;
+    this.#submittedTerm = this.#durableTerm = this.term;
+    this.#submittedVote = this.votedFor;
+    this.#submittedCommit = this.commit;
   }
 
   get applied(): number {
@@ -108,7 +108,7 @@ export class RaftState {
     this.log.truncateFrom(index);
     this.voters.truncateFrom(index);
     this.#durable = Math.min(this.#durable, index - 1);
-    this.#emitted = Math.min(this.#emitted, index - 1);
+    this.#submittedIndex = Math.min(this.#submittedIndex, index - 1);
     this.#truncatedInTerm = this.term;
   }
 
@@ -116,7 +116,7 @@ export class RaftState {
   install(meta: SnapshotMeta, data: Uint8Array): void {
     this.log.reset(meta, data);
     this.voters.reset(meta);
-    this.commit = this.#applied = this.#emitted = meta.index;
+    this.commit = this.#applied = this.#submittedIndex = meta.index;
     this.#durable = 0; // Nothing is durable until the driver has stored the snapshot.
     this.#truncatedInTerm = this.term;
     this.ready.install(meta, data);
@@ -146,29 +146,29 @@ export class RaftState {
    * Sends a message as soon as the current term is on disk.
    * If the message also depends on a vote or on new entries being on disk, use `ready.sendOncePersisted` instead.
    */
-  sendDurable(message: Message): void {
+  sendOnceTermDurable(message: Message): void {
     if (this.term === this.#durableTerm) this.ready.send(message);
     else this.ready.sendOncePersisted(message);
   }
 
   takePersist(): Ready["persist"] {
-    const { log, term, votedFor, learner } = this;
-    const entries = this.#emitted < log.lastIndex ? log.slice(this.#emitted + 1, Infinity, Infinity) : NO_ENTRIES;
-    const changed = term !== this.#emittedTerm || votedFor !== this.#emittedVote || learner !== this.#emittedLearner;
+    const { log, term, votedFor, learnerId } = this;
+    const entries = this.#submittedIndex < log.lastIndex ? log.slice(this.#submittedIndex + 1, Infinity, Infinity) : NO_ENTRIES;
+    const changed = term !== this.#submittedTerm || votedFor !== this.#submittedVote || learnerId !== this.#submittedLearnerId;
     // Do not store a commit index above the durable entries. After a power loss during this write, an outdated entry at that index could
     // look committed.
     const commit = Math.min(this.commit, this.#durable);
-    const news = changed || (entries.length > 0 && commit > this.#emittedCommit);
+    const news = changed || (entries.length > 0 && commit > this.#submittedCommit);
     const writes = entries.length > 0 || this.ready.installs;
     if (!news && !writes) return NOTHING_TO_PERSIST;
-    this.#emitted = log.lastIndex;
+    this.#submittedIndex = log.lastIndex;
     if (news) {
-      this.#emittedTerm = term;
-      this.#emittedVote = votedFor;
-      this.#emittedCommit = commit;
-      this.#emittedLearner = learner;
+      this.#submittedTerm = term;
+      this.#submittedVote = votedFor;
+      this.#submittedCommit = commit;
+      this.#submittedLearnerId = learnerId;
     }
-    const learns = learner === 0 ? {} : { learner };
+    const learns = learnerId === 0 ? {} : { learnerId };
     return { hardState: news ? { term, votedFor, commit, ...learns } : null, entries, mark: { term, index: writes ? log.lastIndex : 0 } };
   }
 

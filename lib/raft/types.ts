@@ -20,7 +20,7 @@ export interface HardState {
   readonly votedFor: NodeId | null;
   readonly commit: number;
   /** Random id that this node uses while it is a non-voting learner (`founding.ts`). Absent if the node may vote. */
-  readonly learner?: number;
+  readonly learnerId?: number;
 }
 
 export interface SnapshotMeta {
@@ -80,9 +80,9 @@ export interface RaftStatus {
     readonly match: number;
     /** Index of the last entry that the follower has certainly applied. */
     readonly applied: number;
-    readonly contactAt: number;
+    readonly answeredSentAt: number;
     /** Arrival time of the follower's latest reply. The follower's read lease cannot have started later than this. */
-    readonly heardAt: number;
+    readonly replyReceivedAt: number;
     readonly caughtUpAt: number;
   }[];
 }
@@ -163,7 +163,7 @@ export type Message =
     readonly hintTerm: number;
     readonly sentAt: number;
     /** Random id that the sender uses while it is a learner. Learners do not count toward a majority. Absent for a voter. */
-    readonly learner?: number;
+    readonly learnerId?: number;
     /** The follower's commit index. The leader uses it to work out which entries the follower has applied. */
     readonly commit?: number;
     /** The follower's timestamp, which the leader echoes in `leaseFrom` to grant a read lease. See `follower_lease.ts`. */

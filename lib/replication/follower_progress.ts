@@ -20,10 +20,10 @@ export class FollowerProgress {
    */
   isMatched = false;
   /**
-   * Number of times that `restart` has rewound the send position. The leader remembers this number for each request, and ignores the
+   * Number of times that `rewind` has moved the send position back. The leader remembers this number for each request, and ignores the
    * response if the number has changed in the meantime.
    */
-  #round = 0;
+  #rewinds = 0;
   #inFlight = 0;
   /** Offset that the follower must reach to reset its lag time. It was the leader's log end offset at `#behindSince`. */
   #target = 0;
@@ -33,8 +33,8 @@ export class FollowerProgress {
     this.next = next;
   }
 
-  get round(): number {
-    return this.#round;
+  get rewinds(): number {
+    return this.#rewinds;
   }
   get maySend(): boolean {
     return this.isMatched || this.#inFlight === 0;
@@ -49,19 +49,19 @@ export class FollowerProgress {
   }
 
   /**
-   * Handles the follower's response for this partition. Ignores the response and returns false if `restart` was called after the request
+   * Handles the follower's response for this partition. Ignores the response and returns false if `rewind` was called after the request
    * was sent.
    * @param epochEnd returns the offset at which a given epoch ends in the leader's log.
    * @param sentLogStart the log start offset that the leader sent in the request.
    */
   received(
-    round: number,
+    rewinds: number,
     { result, endOffset, epoch }: CopyResult,
     logStart: number,
     epochEnd: (epoch: number) => number,
     sentLogStart = 0,
   ): boolean {
-    if (round !== this.#round) return false;
+    if (rewinds !== this.#rewinds) return false;
     this.#inFlight--;
     if (result === "copied") {
       this.durableEnd = Math.max(this.durableEnd, endOffset);
@@ -69,8 +69,8 @@ export class FollowerProgress {
       if (endOffset >= sentLogStart) this.logStart = Math.max(this.logStart, sentLogStart);
       if (!this.isMatched) this.next = endOffset;
       this.isMatched = true;
-    } else if (result === "differs") this.restart(Math.max(logStart, Math.min(endOffset, epochEnd(epoch))));
-    else this.restart(Math.max(logStart, this.isMatched ? this.durableEnd : this.next));
+    } else if (result === "differs") this.rewind(Math.max(logStart, Math.min(endOffset, epochEnd(epoch))));
+    else this.rewind(Math.max(logStart, this.isMatched ? this.durableEnd : this.next));
     return true;
   }
 
@@ -86,8 +86,8 @@ export class FollowerProgress {
   }
 
   /** Rewinds the send position to `offset`. Responses to earlier requests are ignored from now on. */
-  restart(offset: number): void {
-    this.#round++;
+  rewind(offset: number): void {
+    this.#rewinds++;
     this.#inFlight = 0;
     this.isMatched = false;
     this.next = offset;
@@ -97,7 +97,7 @@ export class FollowerProgress {
    * Call this when the connection to the follower was lost. Some requests may not have arrived, and the follower may have lost its records.
    */
   lost(logStart: number): void {
-    this.restart(Math.max(logStart, this.durableEnd > 0 ? this.durableEnd : this.next));
+    this.rewind(Math.max(logStart, this.durableEnd > 0 ? this.durableEnd : this.next));
     this.durableEnd = this.logStart = 0;
     this.sentHighWatermark = this.sentLogStart = -1;
   }

@@ -31,7 +31,7 @@ interface Followed {
   readonly leaderEpoch: number;
   readonly progress: FollowerProgress;
   /** Records that were read from the segments, but are not sent yet. Null if there are none. */
-  older: LogRead | null;
+  diskRead: LogRead | null;
   isReading: boolean;
   /** Nothing is sent or read for the partition before this time, because the follower was busy or an error occurred. */
   retryAt: number;
@@ -44,9 +44,9 @@ interface Followed {
 /** The part of an in-flight replication request that belongs to one partition. */
 interface Sent {
   readonly followed: Followed;
-  readonly round: number;
+  readonly rewinds: number;
   readonly logStart: number;
-  readonly isOlder: boolean;
+  readonly isFromDisk: boolean;
 }
 
 const READ_MS = 30_000;
@@ -67,9 +67,9 @@ export class FollowerSender {
   #inFlightBytes = 0;
   #inFlightRequests = 0;
   /** Number of segment file reads that are in progress, or whose records have not been sent yet. */
-  #olderReads = 0;
+  #diskReads = 0;
   /** Number of segment file reads whose records have been sent to the follower but not acknowledged yet. */
-  #olderInFlight = 0;
+  #diskReadsSent = 0;
   #isScheduled = false;
   #isSharingHighWatermarks = false;
   /** Timer for the next check of the follower's lag. Null while the follower has all records. */
@@ -104,7 +104,7 @@ export class FollowerSender {
     const progress = new FollowerProgress(partition.logEndOffset);
     const { leaderEpoch } = partition;
     const since = this.#io.clock.mono();
-    const followed = { partition, leaderEpoch, progress, since, older: null, isReading: false, retryAt: 0, isTooSlow: false };
+    const followed = { partition, leaderEpoch, progress, since, diskRead: null, isReading: false, retryAt: 0, isTooSlow: false };
     this.#followed.set(partition, followed);
     if (!this.#connection.isOpen) this.#awaitConnection();
     this.#watchLag();
@@ -127,7 +127,7 @@ export class FollowerSender {
     this.#followed.delete(partition);
     this.#ready.delete(followed);
     this.#waitingToRead.delete(followed);
-    this.#dropOlder(followed);
+    this.#dropDiskRead(followed);
     if (this.#followed.size > 0) return;
     this.#lagTimer?.cancel();
     this.#lagTimer = null;
@@ -180,12 +180,12 @@ export class FollowerSender {
       for (const followed of this.#ready) {
         if (byteLength >= requestBytes || checked++ >= requestPartitions) break;
         this.#ready.delete(followed);
-        const isOlder = followed.older !== null;
+        const isFromDisk = followed.diskRead !== null;
         const next = this.#next(followed, requestBytes - byteLength);
         this.#allowRead(); // The partition may have been allowed to read, but no longer needs to.
         if (next === null) continue;
-        if (isOlder) this.#olderInFlight++;
-        sent.push({ followed, round: followed.progress.round, logStart: next.item.logStartOffset as number, isOlder });
+        if (isFromDisk) this.#diskReadsSent++;
+        sent.push({ followed, rewinds: followed.progress.rewinds, logStart: next.item.logStartOffset as number, isFromDisk });
         items.push(next.item);
         leases.push(next.read.lease);
         byteLength += next.read.byteLength;
@@ -207,13 +207,13 @@ export class FollowerSender {
       ({ partitions }) => {
         this.#inFlightRequests--;
         this.#inFlightBytes -= byteLength;
-        for (const [at, { followed, round, logStart, isOlder }] of sent.entries()) {
-          if (isOlder) {
-            this.#olderInFlight--;
+        for (const [at, { followed, rewinds, logStart, isFromDisk }] of sent.entries()) {
+          if (isFromDisk) {
+            this.#diskReadsSent--;
             this.#allowRead();
           }
           const { result = 4, endOffset = -1, epoch = -1 } = partitions[at] ?? {};
-          this.#received(followed, round, logStart, { result: COPY_RESULTS[result] ?? "failed", endOffset, epoch });
+          this.#received(followed, rewinds, logStart, { result: COPY_RESULTS[result] ?? "failed", endOffset, epoch });
         }
         this.#schedule();
       },
@@ -228,14 +228,14 @@ export class FollowerSender {
     if (partition.leaderEpoch !== leaderEpoch || !partition.isLeader || !progress.maySend) return null;
     if (followed.retryAt > this.#io.clock.mono()) return null;
     const { next } = progress;
-    const read = followed.older ?? partition.readRecent(next, maxBytes);
+    const read = followed.diskRead ?? partition.readRecent(next, maxBytes);
     if (read === null) {
-      this.#readOlder(followed, maxBytes);
+      this.#readFromDisk(followed, maxBytes);
       return null;
     }
-    if (followed.older !== null) {
-      followed.older = null;
-      this.#olderReads--;
+    if (followed.diskRead !== null) {
+      followed.diskRead = null;
+      this.#diskReads--;
     }
     const { highWatermark, logStartOffset } = partition;
     if (read.byteLength === 0 && !this.#hasNews(followed)) return null;
@@ -263,54 +263,54 @@ export class FollowerSender {
     return logEndOffset > 0 || !image.isr.includes(this.id);
   }
 
-  #readOlder(followed: Followed, maxBytes: number): void {
+  #readFromDisk(followed: Followed, maxBytes: number): void {
     if (followed.isReading) return;
-    if (this.#olderReads + this.#olderInFlight >= this.#settings.olderReads) return void this.#waitingToRead.add(followed);
+    if (this.#diskReads + this.#diskReadsSent >= this.#settings.olderReads) return void this.#waitingToRead.add(followed);
     followed.isReading = true;
-    this.#olderReads++;
+    this.#diskReads++;
     const { partition, progress } = followed;
-    const { next, round } = progress;
-    partition.readOlder(next, maxBytes, this.#io.deadlines.in("replica.read", READ_MS)).then((read) => {
+    const { next, rewinds } = progress;
+    partition.readFromDisk(next, maxBytes, this.#io.deadlines.in("replica.read", READ_MS)).then((read) => {
       followed.isReading = false;
-      const isCurrent = this.#followed.get(partition) === followed && progress.next === next && progress.round === round;
-      if (isCurrent) followed.older = read;
+      const isCurrent = this.#followed.get(partition) === followed && progress.next === next && progress.rewinds === rewinds;
+      if (isCurrent) followed.diskRead = read;
       else {
         read.lease.release();
-        this.#olderReads--;
+        this.#diskReads--;
         this.#allowRead();
       }
       if (this.#followed.get(partition) === followed) this.#add(followed);
     }, (error: unknown) => {
       followed.isReading = false;
-      this.#olderReads--;
+      this.#diskReads--;
       this.#allowRead();
-      if (error instanceof OffsetOutOfRange) progress.restart(partition.logStartOffset);
+      if (error instanceof OffsetOutOfRange) progress.rewind(partition.logStartOffset);
       else log("warn", "Cannot read records for a follower", { topic: partition.topic, follower: this.id, cause: String(error) });
       this.#retry(followed, error instanceof OffsetOutOfRange ? this.#settings.retryMs : this.#settings.failedRetryMs);
     });
   }
 
-  #dropOlder(followed: Followed): void {
-    if (followed.older !== null) this.#olderReads--;
-    followed.older?.lease.release();
-    followed.older = null;
+  #dropDiskRead(followed: Followed): void {
+    if (followed.diskRead !== null) this.#diskReads--;
+    followed.diskRead?.lease.release();
+    followed.diskRead = null;
     this.#allowRead();
   }
 
   /** Lets the next queued partition read from its segment files, unless the limit on concurrent catch-up reads is reached. */
   #allowRead(): void {
-    if (this.#olderReads + this.#olderInFlight >= this.#settings.olderReads) return;
+    if (this.#diskReads + this.#diskReadsSent >= this.#settings.olderReads) return;
     for (const followed of this.#waitingToRead) {
       this.#waitingToRead.delete(followed);
       return this.#add(followed);
     }
   }
 
-  #received(followed: Followed, round: number, logStart: number, result: CopyResult): void {
+  #received(followed: Followed, rewinds: number, logStart: number, result: CopyResult): void {
     const { partition, progress } = followed;
     if (this.#followed.get(partition) !== followed) return;
-    const isCurrent = progress.received(round, result, partition.logStartOffset, (epoch) => partition.epochEnd(epoch).endOffset, logStart);
-    if (!isCurrent) return;
+    const epochEnd = (epoch: number): number => partition.epochEnd(epoch).endOffset;
+    if (!progress.received(rewinds, result, partition.logStartOffset, epochEnd, logStart)) return;
     if (result.result === "copied") {
       followed.isTooSlow &&= progress.durableEnd < partition.highWatermark;
       this.#events.progressed(partition, this.id, progress);
@@ -318,7 +318,7 @@ export class FollowerSender {
       // The next records will contain the new high watermark. If none follow soon, it is sent alone.
       return this.committed();
     }
-    this.#dropOlder(followed);
+    this.#dropDiskRead(followed);
     if (result.result === "differs") return this.#add(followed);
     if (result.result === "outdated") partition.foundLaterEpoch(result.epoch);
     if (result.result === "failed" && !followed.isTooSlow) {
@@ -340,10 +340,10 @@ export class FollowerSender {
 
   /** Handles a lost connection: discards the requests in flight and rewinds each partition, so that unconfirmed records are resent. */
   #lost(): void {
-    this.#inFlightBytes = this.#inFlightRequests = this.#olderInFlight = 0;
+    this.#inFlightBytes = this.#inFlightRequests = this.#diskReadsSent = 0;
     for (const followed of this.#followed.values()) {
       const { progress, partition } = followed;
-      this.#dropOlder(followed);
+      this.#dropDiskRead(followed);
       progress.lost(partition.logStartOffset);
       this.#events.lost(partition, this.id);
       this.#ready.add(followed);

@@ -60,7 +60,7 @@ export class InSyncChanges {
     for (const id of replicas) {
       const isInSync = isr.includes(id);
       const isWanted = id === leader || !this.#isTooSlow(partition, id) &&
-          (isInSync || partition.hasCommitted(id) && this.#controller.isActive(id));
+          (isInSync || partition.mayJoinIsr(id) && this.#controller.isActive(id));
       if (isWanted) next.push(id);
       if (isWanted !== isInSync) isChanged = true;
     }

@@ -78,7 +78,7 @@ export class LocalPartition implements Partition {
     this.#settings = settings;
     this.#onDisk = new Acknowledgements(io.clock, io.deadlines);
     this.#replicated = new Acknowledgements(io.clock, io.deadlines);
-    this.#deletions = new Deletions(io.deadlines, () => this.isLeader ? [...this.#state.countedFollowers, ...this.#image.elr] : null);
+    this.#deletions = new Deletions(io.deadlines, () => this.isLeader ? [...this.#state.awaitedFollowers, ...this.#image.elr] : null);
     this.#state = new PartitionState(nodeId, log.highWatermark, settings.minInsyncReplicas, firstLedEpoch);
     this.#followerLog = new FollowerLog(io, log, () => this.#truncated());
     this.#listener = listener;
@@ -286,7 +286,7 @@ export class LocalPartition implements Partition {
   }
 
   /** Reads the next records for a follower from the segments. @throws {OffsetOutOfRange} @throws {CorruptLog} */
-  readOlder(fromOffset: number, maxBytes: number, deadline: Deadline): Promise<LogRead> {
+  readFromDisk(fromOffset: number, maxBytes: number, deadline: Deadline): Promise<LogRead> {
     return this.#orLetOthersLead(this.#log.read(fromOffset, this.#log.durableEndOffset, maxBytes, true, deadline));
   }
 
@@ -302,7 +302,7 @@ export class LocalPartition implements Partition {
   }
 
   /** Returns whether a follower may join the ISR: it must have all committed records and have applied every completed DeleteRecords. */
-  hasCommitted(follower: NodeId): boolean {
+  mayJoinIsr(follower: NodeId): boolean {
     const end = this.#state.followerEnd(follower);
     return end !== null && end >= Math.max(this.highWatermark, this.#epochStart) && this.#deletions.hasAll(follower);
   }
@@ -382,9 +382,9 @@ export class LocalPartition implements Partition {
   }
 
   #step(input: PartitionInput): void {
-    const { hasLostLeadership, hasCommitted } = this.#state.step(input);
+    const { hasLostLeadership, hasNewHighWatermark } = this.#state.step(input);
     if (hasLostLeadership) this.#failWaiters("NOT_LEADER_OR_FOLLOWER");
-    if (!hasCommitted) return;
+    if (!hasNewHighWatermark) return;
     const { highWatermark } = this.#state;
     this.#log.advanceHighWatermark(highWatermark);
     this.#readableBytes.advanceTo(highWatermark, this.lastStableOffset);

@@ -47,12 +47,12 @@ export interface PartitionChange {
   /** True if this node was the leader until this step. Pending requests must fail. */
   readonly hasLostLeadership: boolean;
   /** True if the high watermark advanced. */
-  readonly hasCommitted: boolean;
+  readonly hasNewHighWatermark: boolean;
 }
 
-const NOTHING: PartitionChange = { hasLostLeadership: false, hasCommitted: false };
-const COMMITTED: PartitionChange = { hasLostLeadership: false, hasCommitted: true };
-const DEPOSED: PartitionChange = { hasLostLeadership: true, hasCommitted: false };
+const NOTHING: PartitionChange = { hasLostLeadership: false, hasNewHighWatermark: false };
+const ADVANCED: PartitionChange = { hasLostLeadership: false, hasNewHighWatermark: true };
+const DEPOSED: PartitionChange = { hasLostLeadership: true, hasNewHighWatermark: false };
 
 export class PartitionState {
   readonly #nodeId: NodeId;
@@ -80,9 +80,9 @@ export class PartitionState {
    */
   readonly #followerEnds = new Map<NodeId, number>();
   /** Followers that the high watermark waits for: the in-sync ones, and those that this leader has asked the controller to add. */
-  #counted: readonly NodeId[] = [];
-  /** Durable end offset of each follower in `#counted`, in the same order. 0 for a follower that has not reported yet. */
-  readonly #countedEnds: number[] = [];
+  #awaited: readonly NodeId[] = [];
+  /** Durable end offset of each follower in `#awaited`, in the same order. 0 for a follower that has not reported yet. */
+  readonly #awaitedEnds: number[] = [];
   #highWatermark: number;
 
   /**
@@ -122,10 +122,10 @@ export class PartitionState {
         this.#followerEnds.delete(input.follower);
         return NOTHING;
       case "inSyncRequested":
-        this.#count([...new Set([...this.#counted, ...input.isr.filter((id) => id !== this.#nodeId)])]);
+        this.#setAwaited([...new Set([...this.#awaited, ...input.isr.filter((id) => id !== this.#nodeId)])]);
         return NOTHING;
       case "inSyncRefused":
-        this.#count(this.#inSyncFollowers);
+        this.#setAwaited(this.#inSyncFollowers);
         return this.#commit();
       case "leaderCommitted":
         return this.#followLeader(Math.min(input.highWatermark, input.end));
@@ -150,8 +150,8 @@ export class PartitionState {
   }
 
   /** Followers that the high watermark waits for: those in the ISR, and those that the leader has proposed to add to it. */
-  get countedFollowers(): readonly NodeId[] {
-    return this.#counted;
+  get awaitedFollowers(): readonly NodeId[] {
+    return this.#awaited;
   }
 
   /** Returns the end of the records that a follower has on its disk, or null if it has not reported in this leader epoch. */
@@ -187,7 +187,7 @@ export class PartitionState {
     this.#inSyncFollowers = isr.filter((id) => id !== this.#nodeId);
     // Forget the replicas of earlier `inSyncRequested` inputs only if the leader epoch or the partition epoch has changed. Until then, the
     // controller can still accept those requests.
-    if (leaderEpoch > this.#leaderEpoch || partitionEpoch > this.#partitionEpoch) this.#count(this.#inSyncFollowers);
+    if (leaderEpoch > this.#leaderEpoch || partitionEpoch > this.#partitionEpoch) this.#setAwaited(this.#inSyncFollowers);
     this.#leaderEpoch = leaderEpoch;
     this.#partitionEpoch = partitionEpoch;
     this.#replicaCount = replicas.length;
@@ -196,22 +196,22 @@ export class PartitionState {
     return this.#commit();
   }
 
-  #count(followers: readonly NodeId[]): void {
-    this.#counted = followers;
-    this.#countedEnds.length = 0;
-    for (const id of followers) this.#countedEnds.push(this.#followerEnds.get(id) ?? 0);
+  #setAwaited(followers: readonly NodeId[]): void {
+    this.#awaited = followers;
+    this.#awaitedEnds.length = 0;
+    for (const id of followers) this.#awaitedEnds.push(this.#followerEnds.get(id) ?? 0);
   }
 
   #setFollowerEnd(follower: NodeId, end: number): void {
     this.#followerEnds.set(follower, end);
-    const at = this.#counted.indexOf(follower);
-    if (at >= 0) this.#countedEnds[at] = end;
+    const at = this.#awaited.indexOf(follower);
+    if (at >= 0) this.#awaitedEnds[at] = end;
   }
 
   #followLeader(highWatermark: number): PartitionChange {
     if (this.#isLeader || highWatermark <= this.#highWatermark) return NOTHING;
     this.#highWatermark = highWatermark;
-    return COMMITTED;
+    return ADVANCED;
   }
 
   #resign(): PartitionChange {
@@ -228,12 +228,12 @@ export class PartitionState {
     const next = nextHighWatermark({
       highWatermark: this.#highWatermark,
       leaderEnd: this.#durableEnd,
-      followerEnds: this.#countedEnds,
+      followerEnds: this.#awaitedEnds,
       minInsyncReplicas: this.#minInsyncReplicas,
       replicaCount: this.#replicaCount,
     });
     if (next === this.#highWatermark) return NOTHING;
     this.#highWatermark = next;
-    return COMMITTED;
+    return ADVANCED;
   }
 }

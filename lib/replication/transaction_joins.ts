@@ -22,13 +22,13 @@ interface Join extends TransactionJoin {
 
 type Batch = Pick<BatchHeader, "producerId" | "producerEpoch" | "baseSequence">;
 
-/** Maximum number of producers for which a rejected batch is remembered (`#postponed`). The oldest entry is evicted first. */
-const POSTPONED_MAX = 1_000;
+/** Maximum number of producers for which a rejected batch is remembered (`#awaitingRetry`). The oldest entry is evicted first. */
+const AWAITING_RETRY_MAX = 1_000;
 
 export class TransactionJoins {
   readonly #joins = new Map<number, Set<Join>>();
-  /** The rejected batch that each producer must retry before its later batches are accepted, by producer id. See `postpone`. */
-  readonly #postponed = new Map<number, Batch>();
+  /** The rejected batch that each producer must retry before its later batches are accepted, by producer id. See `requireRetry`. */
+  readonly #awaitingRetry = new Map<number, Batch>();
 
   /** Starts a join. Call this before asking the coordinator to add the partition to the transaction. Call `end` after the append. */
   begin(producerId: number, producerEpoch: number): TransactionJoin {
@@ -48,11 +48,11 @@ export class TransactionJoins {
    * Remembers a batch that was rejected because its partition could not be added to the transaction yet.
    * Until the producer retries this batch, its later batches are rejected too, which keeps them in order.
    */
-  postpone({ producerId, producerEpoch, baseSequence }: Batch): void {
-    const first = this.#postponed.get(producerId);
+  requireRetry({ producerId, producerEpoch, baseSequence }: Batch): void {
+    const first = this.#awaitingRetry.get(producerId);
     if (first?.producerEpoch === producerEpoch && first.baseSequence <= baseSequence) return;
-    this.#postponed.set(producerId, { producerId, producerEpoch, baseSequence });
-    if (this.#postponed.size > POSTPONED_MAX) this.#postponed.delete(this.#postponed.keys().next().value!);
+    this.#awaitingRetry.set(producerId, { producerId, producerEpoch, baseSequence });
+    if (this.#awaitingRetry.size > AWAITING_RETRY_MAX) this.#awaitingRetry.delete(this.#awaitingRetry.keys().next().value!);
   }
 
   /**
@@ -66,11 +66,11 @@ export class TransactionJoins {
     if (join?.isValid !== true) {
       return { error: "INVALID_TXN_STATE", why: `producer ${producerId} has no open transaction in this partition` };
     }
-    const first = this.#postponed.get(producerId);
+    const first = this.#awaitingRetry.get(producerId);
     if (first?.producerEpoch === producerEpoch && first.baseSequence < baseSequence) {
       return { error: "OUT_OF_ORDER_SEQUENCE_NUMBER", why: `producer ${producerId} must first send sequence ${first.baseSequence} again` };
     }
-    this.#postponed.delete(producerId);
+    this.#awaitingRetry.delete(producerId);
     return null;
   }
 
@@ -80,7 +80,7 @@ export class TransactionJoins {
    * If the marker bumps the producer epoch, joins with the new epoch stay valid, because they belong to the next transaction.
    */
   ended({ producerId, producerEpoch, isNewEpoch }: Pick<TransactionMarker, "producerId" | "producerEpoch" | "isNewEpoch">): void {
-    this.#postponed.delete(producerId);
+    this.#awaitingRetry.delete(producerId);
     const lastEpoch = isNewEpoch ? producerEpoch - 1 : producerEpoch;
     for (const join of this.#joins.get(producerId) ?? []) if (join.producerEpoch <= lastEpoch) join.isValid = false;
   }

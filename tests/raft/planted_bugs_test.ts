@@ -46,7 +46,7 @@ const planted: readonly Planted[] = [
   },
   {
     bug: "a learner that counts for a majority",
-    line: "follower.learner === 0 ? of(follower) : -Infinity;",
+    line: "follower.learnerId === 0 ? of(follower) : -Infinity;",
     wrong: "of(follower);",
     script: "new_disk.txt",
   },

@@ -20,7 +20,7 @@ test("FollowerSender lets the next partition read its segments if a waiting one 
   const partitions = [0, 1, 2].map((partition) => ({
     ...{ topicId: ZERO_UUID, partition, isLeader: true, leaderEpoch: 0, logStartOffset: 0, logEndOffset: 0, highWatermark: 0 },
     readRecent: () => null,
-    readOlder() {
+    readFromDisk() {
       reads.push(partition);
       return Promise.resolve({ chunks: [batch()], byteLength: batch().length, lease: unpooled });
     },

@@ -28,17 +28,17 @@ describe("PartitionState.step()", () => {
   test("commits records when all in-sync replicas have them", () => {
     const state = after([metadata(), durable(9), follower(TWO, 7)]);
     expect(state.highWatermark).toBe(0);
-    expect(state.step(follower(THREE, 5))).toEqual({ hasLostLeadership: false, hasCommitted: true });
+    expect(state.step(follower(THREE, 5))).toEqual({ hasLostLeadership: false, hasNewHighWatermark: true });
     expect(state.highWatermark).toBe(5);
-    expect(state.step(follower(TWO, 8)).hasCommitted).toBe(false);
-    expect(state.step(metadata({ isr: [ONE, TWO] })).hasCommitted).toBe(true);
+    expect(state.step(follower(TWO, 8)).hasNewHighWatermark).toBe(false);
+    expect(state.step(metadata({ isr: [ONE, TWO] })).hasNewHighWatermark).toBe(true);
     expect(state.highWatermark).toBe(8);
   });
 
   test("commits nothing while too few replicas are in sync, until the setting allows it", () => {
     const state = after([metadata({ isr: [ONE] }), durable(9)]);
     expect(state.highWatermark).toBe(0);
-    expect(state.step({ kind: "minInsyncReplicas", count: 1 }).hasCommitted).toBe(true);
+    expect(state.step({ kind: "minInsyncReplicas", count: 1 }).hasNewHighWatermark).toBe(true);
     expect(state.highWatermark).toBe(9);
   });
 
@@ -46,7 +46,7 @@ describe("PartitionState.step()", () => {
     const state = after([metadata({ isr: [ONE], elr: [TWO] }), durable(9)], 1);
     expect(state.highWatermark).toBe(0);
     expect(state.refusalOf(-1)).toMatchObject({ error: "NOT_ENOUGH_REPLICAS" });
-    expect(state.step(metadata({ isr: [ONE] })).hasCommitted).toBe(true);
+    expect(state.step(metadata({ isr: [ONE] })).hasNewHighWatermark).toBe(true);
     expect(state.highWatermark).toBe(9);
   });
 
@@ -70,12 +70,12 @@ describe("PartitionState.step()", () => {
   test("reports lost leadership once, and leaves the high watermark to the new leader", () => {
     const state = after([metadata({ isr: [ONE] }), durable(3)], 1);
     const moved = metadata({ leader: 2, leaderEpoch: 5, isr: [ONE] });
-    expect(state.step(moved)).toEqual({ hasLostLeadership: true, hasCommitted: false });
+    expect(state.step(moved)).toEqual({ hasLostLeadership: true, hasNewHighWatermark: false });
     expect(state.step(moved).hasLostLeadership).toBe(false);
     state.step(durable(8));
     expect([state.isLeader, state.highWatermark]).toEqual([false, 3]);
-    expect(state.step(metadata({ leaderEpoch: 4 })).hasCommitted).toBe(false);
-    expect(state.step(metadata({ leaderEpoch: 6, isr: [ONE] })).hasCommitted).toBe(true);
+    expect(state.step(metadata({ leaderEpoch: 4 })).hasNewHighWatermark).toBe(false);
+    expect(state.step(metadata({ leaderEpoch: 6, isr: [ONE] })).hasNewHighWatermark).toBe(true);
     expect(state.highWatermark).toBe(8);
   });
 
@@ -118,10 +118,10 @@ test("PartitionState never commits a record that an in-sync replica may not have
           isLeader = input.state.leader === ONE;
         }
         const [before, led] = [state.highWatermark, state.isLeader];
-        const { hasCommitted, hasLostLeadership } = state.step(input);
+        const { hasNewHighWatermark, hasLostLeadership } = state.step(input);
         expect([state.leaderEpoch, state.isLeader]).toEqual([epoch, isLeader]);
         expect(hasLostLeadership).toBe(led && !isLeader);
-        expect(hasCommitted).toBe(state.highWatermark > before);
+        expect(hasNewHighWatermark).toBe(state.highWatermark > before);
         const common = Math.min(own, ...isr.filter((id) => id !== ONE).map((id) => ends.get(id) ?? 0));
         const mayCommit = isLeader && isr.length >= effectiveMinInsync(minInsync, 3);
         expect(state.highWatermark).toBe(mayCommit ? Math.max(before, common) : before);

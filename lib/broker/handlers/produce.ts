@@ -167,7 +167,7 @@ function appendJoined(
 ): AppendResult {
   const error = errors.get(partition);
   if (error !== undefined) {
-    if (error === "NOT_ENOUGH_REPLICAS") partition.joins.postpone(readBatchHeader(records!));
+    if (error === "NOT_ENOUGH_REPLICAS") partition.joins.requireRetry(readBatchHeader(records!));
     return refused(error, "Cannot append: the partition cannot join the transaction");
   }
   return appendRecords(partition, records, lease, { ...options, join: joined.get(partition) ?? null });

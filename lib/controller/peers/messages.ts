@@ -227,7 +227,7 @@ export const AppendReply = message({
     hintTerm: int64,
     sentAt: float64,
     /** 0 if the sender is a voter. If it is a learner (non-voting node), a random id that identifies it until its promotion. */
-    learner: int64,
+    learnerId: int64,
     commit: int64,
     /** Time at which the follower sent this reply, on its own clock, or 0 if not set. The leader echoes the value in `leaseFrom`. */
     repliedAt: int64,

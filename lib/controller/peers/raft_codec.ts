@@ -27,7 +27,7 @@ export function encodeRaft(message: RaftMessage, version: number, writer: Writer
       return frameOf(Append, { promotes: 0, leaseFrom: 0, ...message, entries }, version, writer);
     }
     case "appendReply":
-      return frameOf(AppendReply, { learner: 0, commit: 0, repliedAt: 0, ...message }, version, writer);
+      return frameOf(AppendReply, { learnerId: 0, commit: 0, repliedAt: 0, ...message }, version, writer);
   }
 }
 
@@ -79,8 +79,8 @@ function bodyOf(apiKey: number, version: number, reader: Reader, from: NodeId, t
       };
     }
     case AppendReply.apiKey: {
-      const { learner, ...fields } = decode(AppendReply, version, reader);
-      return { kind: "appendReply", from, to, ...fields, ...(learner === 0 ? {} : { learner }) };
+      const { learnerId, ...fields } = decode(AppendReply, version, reader);
+      return { kind: "appendReply", from, to, ...fields, ...(learnerId === 0 ? {} : { learnerId }) };
     }
     default:
       return null;

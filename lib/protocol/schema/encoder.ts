@@ -38,7 +38,7 @@ function writeTags(layout: Layout, functions: string[]): string[] {
   }
   lines.push("w.uvarint(tags);");
   for (const slot of slots) {
-    refuseForeign(slot);
+    refuseRecords(slot);
     const write = writeValue(slot.shape, `$${slot.name}`, layout.flexible, slot.path, functions, TAGGED_NULL);
     lines.push(`if (${slot.name}Differs) { w.uvarint(${slot.tag}); const size = w.beginSized();`, ...write, "w.endSized(size); }");
   }
@@ -105,9 +105,9 @@ function structIsFallback(layout: Layout, functions: string[]): string {
 }
 
 /** Throws if a tagged field contains record batches. `Writer` cannot encode such a field: see `Writer.beginSized`. */
-function refuseForeign(slot: Slot): void {
-  const foreign = (shape: Shape): boolean =>
-    shape.kind === "records" || (shape.kind === "array" && foreign(shape.of)) ||
-    (shape.kind === "struct" && shape.layout.slots.some((inner) => foreign(inner.shape)));
-  if (foreign(slot.shape)) throw new TypeError(`Cannot compile "${slot.path}": records cannot be in a tagged field`);
+function refuseRecords(slot: Slot): void {
+  const hasRecords = (shape: Shape): boolean =>
+    shape.kind === "records" || (shape.kind === "array" && hasRecords(shape.of)) ||
+    (shape.kind === "struct" && shape.layout.slots.some((inner) => hasRecords(inner.shape)));
+  if (hasRecords(slot.shape)) throw new TypeError(`Cannot compile "${slot.path}": records cannot be in a tagged field`);
 }

@@ -183,24 +183,24 @@ export class Reader {
    */
   count(elementBytesMin: number, elementMemory = 0): number {
     const count = this.int32();
-    return count === NULL ? this.fail("is null") : this.#counted(count, elementBytesMin, elementMemory);
+    return count === NULL ? this.fail("is null") : this.#checkCount(count, elementBytesMin, elementMemory);
   }
 
   /** Reads an array length like `count`. Returns -1 if the array is null. */
   nullableCount(elementBytesMin: number, elementMemory = 0): number {
     const count = this.int32();
-    return count === NULL ? NULL : this.#counted(count, elementBytesMin, elementMemory);
+    return count === NULL ? NULL : this.#checkCount(count, elementBytesMin, elementMemory);
   }
 
   compactCount(elementBytesMin: number, elementMemory = 0): number {
     const count = this.uvarint() - 1;
-    return count === NULL ? this.fail("is null") : this.#counted(count, elementBytesMin, elementMemory);
+    return count === NULL ? this.fail("is null") : this.#checkCount(count, elementBytesMin, elementMemory);
   }
 
   /** Reads the length of a compact array. Returns -1 if the array is null. */
   compactNullableCount(elementBytesMin: number, elementMemory = 0): number {
     const count = this.uvarint() - 1;
-    return count === NULL ? NULL : this.#counted(count, elementBytesMin, elementMemory);
+    return count === NULL ? NULL : this.#checkCount(count, elementBytesMin, elementMemory);
   }
 
   /** Reads the byte before a nullable struct. Returns false if the struct is null. */
@@ -264,7 +264,7 @@ export class Reader {
     return length;
   }
 
-  #counted(count: number, elementBytesMin: number, elementMemory: number): number {
+  #checkCount(count: number, elementBytesMin: number, elementMemory: number): number {
     if (count < 0 || count > ARRAY_ELEMENTS_MAX || count * elementBytesMin > this.#end - this.#at) {
       this.fail(`has a count of ${count}, which is not possible with ${this.#end - this.#at} remaining bytes`);
     }

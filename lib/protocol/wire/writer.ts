@@ -35,10 +35,10 @@ export class Writer {
   #start = 0;
   #at = 0;
   /** Record data that is sent without being copied into the buffer. It belongs to the caller. */
-  #foreign: Uint8Array[] = [];
-  /** For each uncopied chunk of record data in `#foreign`: the byte position in the message where the chunk belongs. */
-  #foreignMarks: number[] = [];
-  #foreignBytes = 0;
+  #uncopied: Uint8Array[] = [];
+  /** For each uncopied chunk of record data in `#uncopied`: the byte position in the message where the chunk belongs. */
+  #uncopiedPositions: number[] = [];
+  #uncopiedBytes = 0;
   #utf8: TextEncoder | null = null;
 
   /** @param slabBytes size of a new buffer. Longer messages get a larger one. */
@@ -48,7 +48,7 @@ export class Writer {
 
   /** Size of the current message in bytes, including chunks that are not copied. */
   get byteLength(): number {
-    return this.#at - this.#start + this.#foreignBytes;
+    return this.#at - this.#start + this.#uncopiedBytes;
   }
 
   /**
@@ -58,15 +58,15 @@ export class Writer {
   finish(): Uint8Array[] {
     const chunks: Uint8Array[] = [];
     let from = this.#start;
-    for (let i = 0; i < this.#foreign.length; i++) {
-      const until = this.#start + this.#foreignMarks[i]!;
+    for (let i = 0; i < this.#uncopied.length; i++) {
+      const until = this.#start + this.#uncopiedPositions[i]!;
       if (until > from) chunks.push(this.#slab.subarray(from, until));
-      chunks.push(this.#foreign[i]!);
+      chunks.push(this.#uncopied[i]!);
       from = until;
     }
     if (this.#at > from) chunks.push(this.#slab.subarray(from, this.#at));
     this.#start = this.#at;
-    this.#dropForeign();
+    this.#dropUncopied();
     if (this.#slab.length > SLAB_KEPT_BYTES_MAX) this.#newSlab();
     return chunks;
   }
@@ -88,7 +88,7 @@ export class Writer {
   /** Discards the current message, for example after an `EncodeError`. */
   reset(): void {
     this.#at = this.#start;
-    this.#dropForeign();
+    this.#dropUncopied();
   }
 
   /** Always throws an `EncodeError`. `problem` is the text after the field name, for example "is not bytes". */
@@ -358,9 +358,9 @@ export class Writer {
 
   #chunk(chunk: Uint8Array): void {
     if (chunk.length <= COPIED_RECORDS_BYTES_MAX) return this.raw(chunk);
-    this.#foreign.push(chunk);
-    this.#foreignMarks.push(this.#at - this.#start);
-    this.#foreignBytes += chunk.length;
+    this.#uncopied.push(chunk);
+    this.#uncopiedPositions.push(this.#at - this.#start);
+    this.#uncopiedBytes += chunk.length;
   }
 
   #ensureCapacity(bytes: number): void {
@@ -383,10 +383,10 @@ export class Writer {
     this.#at = 0;
   }
 
-  #dropForeign(): void {
-    if (this.#foreign.length === 0) return;
-    this.#foreign = [];
-    this.#foreignMarks = [];
-    this.#foreignBytes = 0;
+  #dropUncopied(): void {
+    if (this.#uncopied.length === 0) return;
+    this.#uncopied = [];
+    this.#uncopiedPositions = [];
+    this.#uncopiedBytes = 0;
   }
 }

@@ -203,7 +203,7 @@ function differenceInTopic({ name, topicId, partitions }: TopicImage, nodes: rea
 async function bytesOf({ node, log }: Replica, from: number): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
   for (let next = from; next < log.highWatermark;) {
-    const read = await log.readOlder(next, READ_BYTES, node.services.io.deadlines.in("compare replicas", READ_MS));
+    const read = await log.readFromDisk(next, READ_BYTES, node.services.io.deadlines.in("compare replicas", READ_MS));
     for (const chunk of read.chunks) {
       forEachBatch(chunk, (at) => {
         if (next >= log.highWatermark) return;

@@ -108,7 +108,7 @@ export class ModelDisk implements SimDisk {
   }
   /** Whether a node with this disk starts as a learner. */
   get isLearner(): boolean {
-    return this.hardState === null || this.hardState.learner !== undefined;
+    return this.hardState === null || this.hardState.learnerId !== undefined;
   }
   get isWriting(): boolean {
     return this.#pending !== null;
@@ -183,7 +183,7 @@ export class ModelDisk implements SimDisk {
   }
 
   isDurable(): boolean {
-    throw new Error("The modelled log store has no markers: use holds()");
+    throw new Error("The modelled log store has no record ids: use holds()");
   }
 
   /** Starts a write. Has no effect if the process has ended, and the promise then never settles. */

@@ -118,10 +118,10 @@ export class EntryBuffer {
     this.#bytes.set(text, at);
   }
 
-  hardState({ term, votedFor, commit, learner }: HardState): void {
-    const at = this.#grow(learner === undefined ? 21 : 29);
-    this.#bytes[at] = learner === undefined ? HARD_STATE : LEARNER_STATE;
-    if (learner !== undefined) writeInt64(this.#bytes, at + 21, learner);
+  hardState({ term, votedFor, commit, learnerId }: HardState): void {
+    const at = this.#grow(learnerId === undefined ? 21 : 29);
+    this.#bytes[at] = learnerId === undefined ? HARD_STATE : LEARNER_STATE;
+    if (learnerId !== undefined) writeInt64(this.#bytes, at + 21, learnerId);
     writeInt64(this.#bytes, at + 1, term);
     writeInt32(this.#bytes, at + 9, votedFor ?? -1);
     writeInt64(this.#bytes, at + 13, commit);
@@ -201,7 +201,7 @@ function walk(entries: Uint8Array, batches: Uint8Array, check: boolean, { raft, 
         term: readOffset(entries, at),
         votedFor: votedFor < 0 ? null : votedFor as NodeId,
         commit: readOffset(entries, at + 12),
-        ...(kind === HARD_STATE ? {} : { learner: readOffset(entries, at + 20) }),
+        ...(kind === HARD_STATE ? {} : { learnerId: readOffset(entries, at + 20) }),
       };
       raft?.({ kind: "hardState", hardState });
       at += length;

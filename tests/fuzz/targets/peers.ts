@@ -45,7 +45,7 @@ export function someMessage(draws: Draws): RaftMessage {
         sentAt,
         commit: number(),
         repliedAt: number(),
-        ...(draws.chance(0.5) ? { learner: 1 + number() } : {}),
+        ...(draws.chance(0.5) ? { learnerId: 1 + number() } : {}),
       };
     case "append": {
       const [prevIndex, prevTerm] = [number(), Math.min(base.term, number())];

@@ -96,14 +96,14 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a node with a new disk votes at once",
     tier,
     file: STATE,
-    line: "isNew ? learnerId : hardState?.learner ?? 0;",
-    wrong: "isNew ? 0 : hardState?.learner ?? 0;",
+    line: "isNew ? learnerId : hardState?.learnerId ?? 0;",
+    wrong: "isNew ? 0 : hardState?.learnerId ?? 0;",
   },
   {
     name: "a learner votes after a restart",
     tier,
     file: STATE,
-    line: "const learns = learner === 0 ? {} : { learner };",
+    line: "const learns = learnerId === 0 ? {} : { learnerId };",
     wrong: "const learns = {};",
   },
   // ── the log ──
@@ -111,7 +111,7 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "entries are acknowledged before they are durable",
     tier,
     file: FOLLOWER,
-    line: "if (index <= durable) state.sendDurable(reply);",
+    line: "if (index <= durable) state.sendOnceTermDurable(reply);",
     wrong: "if (index >= 0) state.ready.send(reply);",
   },
   {

@@ -215,7 +215,7 @@ export class Broker implements AsyncDisposable {
       await this.#node.stop();
     } finally {
       // Cancel the timer that `Io` keeps for later use, because the timer would keep the closed broker in memory.
-      this.#node.services.io.deadlines.rest();
+      this.#node.services.io.deadlines.releaseTimerWhenIdle();
     }
   }
 

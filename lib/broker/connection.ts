@@ -39,7 +39,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   /** Timer that closes the connection if the client does not read its replies. Null unless replies are waiting for the client. */
   #drainTimer: TimerHandle | null = null;
   /** Timer that disconnects a client that is slow to finish sending a request while other connections are waiting for memory. */
-  #turnTimer: TimerHandle | null = null;
+  #contendedTimer: TimerHandle | null = null;
   /** Callbacks that run when the connection closes. At most one per request in progress. */
   readonly #closeListeners = new Set<() => void>();
 
@@ -99,7 +99,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     this.#idleTimer.cancel();
     this.#frameTimer?.cancel();
     this.#drainTimer?.cancel();
-    this.#turnTimer?.cancel();
+    this.#contendedTimer?.cancel();
     this.#frames.close();
     this.replies.close();
     this.#shared.budget.forget(this);
@@ -328,16 +328,16 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   #watchTurn(): void {
     const { io, limits, budget } = this.#shared;
     const hasTurn = budget.isExempt(this) && this.#frames.isMidFrame && !this.#isPaused;
-    if (!hasTurn || this.#turnTimer !== null) return;
+    if (!hasTurn || this.#contendedTimer !== null) return;
     const before = this.#frames.bytesRead;
-    this.#turnTimer = io.deadlines.wake(io.deadlines.in("connection.turn", limits.turnMs), () => {
-      this.#turnTimer = null;
+    this.#contendedTimer = io.deadlines.wake(io.deadlines.in("connection.turn", limits.contendedWindowMs), () => {
+      this.#contendedTimer = null;
       const read = this.#frames.bytesRead - before;
       if (!budget.isExempt(this) || !this.#frames.isMidFrame) return;
-      if (read >= limits.turnBytesMin || !budget.hasLine) return this.#watchTurn();
+      if (read >= limits.contendedBytesMin || !budget.hasLine) return this.#watchTurn();
       this.abort(
         "tooSlow",
-        `only ${read} bytes of a request arrived within ${limits.turnMs} ms, while other clients waited for its memory`,
+        `only ${read} bytes of a request arrived within ${limits.contendedWindowMs} ms, while other clients waited for its memory`,
       );
     });
   }

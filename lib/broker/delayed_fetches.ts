@@ -14,7 +14,7 @@ export interface WatchedPartition {
 }
 
 interface FetchClient {
-  whenGone(fire: () => void): { cancel(): void };
+  whenInterrupted(fire: () => void): { cancel(): void };
 }
 
 /** Tracks the fetches that are waiting for records. Their number is bounded by the per-connection limit on requests in progress. */
@@ -52,7 +52,7 @@ export class DelayedFetches {
       });
       this.#waiting.add(fetch);
       // Ends the delay when the client disconnects. Calls back at once if it has already done so.
-      disconnect = client.whenGone(() => fetch.finish());
+      disconnect = client.whenInterrupted(() => fetch.finish());
       fetch.begin(this.#deadlines, partitions, reader, deadline);
     });
   }

@@ -42,7 +42,7 @@ export class FrameReader {
    * Number of bytes received of the frame's 4-byte length prefix and 2-byte API key. Reset from 6 to 4 once the API key has been copied to
    * the frame's buffer, so that the key is not counted twice.
    */
-  #headFilled = 0;
+  #headBytesRead = 0;
   /** Length of the frame that is arriving, or -1 between frames. */
   #length = -1;
   #apiKey: number | null = null;
@@ -67,12 +67,12 @@ export class FrameReader {
 
   /** True if a part of a frame has arrived, but not all of it. */
   get isMidFrame(): boolean {
-    return this.#length >= 0 || this.#headFilled > 0;
+    return this.#length >= 0 || this.#headBytesRead > 0;
   }
 
   /** Received bytes of the incomplete frame, including its length prefix. */
   get frameBytesRead(): number {
-    return this.#headFilled + this.#filled;
+    return this.#headBytesRead + this.#filled;
   }
 
   /** API key of the frame that is arriving; null between frames and until the key has arrived. */
@@ -118,7 +118,7 @@ export class FrameReader {
     this.#dropPartial();
     this.#length = -1;
     this.#apiKey = null;
-    this.#headFilled = 0;
+    this.#headBytesRead = 0;
   }
 
   /** Reads `chunk` from position `at` until it ends or `shouldStop` returns true. Returns the position of the first unread byte. */
@@ -128,8 +128,8 @@ export class FrameReader {
         at = this.#readHead(chunk, at);
         if (this.#apiKey === null || this.#sink.shouldStop()) break;
       }
-      if (this.#headFilled === HEAD_BYTES) {
-        this.#headFilled = FRAME_PREFIX_BYTES;
+      if (this.#headBytesRead === HEAD_BYTES) {
+        this.#headBytesRead = FRAME_PREFIX_BYTES;
         this.#fill(this.#head, FRAME_PREFIX_BYTES);
       }
       at = this.#fill(chunk, at);
@@ -142,16 +142,16 @@ export class FrameReader {
 
   /** Reads the frame's length prefix and peeks at its API key. Returns the position of the first unread byte. */
   #readHead(chunk: Uint8Array, at: number): number {
-    if (this.#headFilled === 0 && chunk.length - at >= HEAD_BYTES) {
+    if (this.#headBytesRead === 0 && chunk.length - at >= HEAD_BYTES) {
       this.#length = frameLength(chunk, at, this.#bytesMax)!;
       this.#apiKey = apiKeyAt(chunk, at + FRAME_PREFIX_BYTES);
-      this.#headFilled = FRAME_PREFIX_BYTES;
+      this.#headBytesRead = FRAME_PREFIX_BYTES;
       return at + FRAME_PREFIX_BYTES;
     }
     const head = this.#head;
-    while (at < chunk.length && this.#headFilled < HEAD_BYTES) head[this.#headFilled++] = chunk[at++]!;
-    if (this.#headFilled >= FRAME_PREFIX_BYTES) this.#length = frameLength(head, 0, this.#bytesMax)!;
-    if (this.#headFilled < HEAD_BYTES) return at;
+    while (at < chunk.length && this.#headBytesRead < HEAD_BYTES) head[this.#headBytesRead++] = chunk[at++]!;
+    if (this.#headBytesRead >= FRAME_PREFIX_BYTES) this.#length = frameLength(head, 0, this.#bytesMax)!;
+    if (this.#headBytesRead < HEAD_BYTES) return at;
     this.#apiKey = apiKeyAt(head, FRAME_PREFIX_BYTES);
     return at;
   }
@@ -186,7 +186,7 @@ export class FrameReader {
     frame.whenFreed(this.#release);
     this.#partial = null;
     this.#filled = 0;
-    this.#headFilled = 0;
+    this.#headBytesRead = 0;
     this.#length = -1;
     this.#apiKey = null;
     this.#sink.onFrame(frame);

@@ -53,7 +53,7 @@ export interface RequestContext {
    * Registers a callback that runs once when the handler should stop waiting: the connection has closed, or the node that forwarded the
    * request needs the response now. Runs the callback immediately if that has already happened.
    */
-  whenGone(fire: () => void): { cancel(): void };
+  whenInterrupted(fire: () => void): { cancel(): void };
   /** Closes the connection. This is how a request without a response (acks=0) reports an error. */
   closeConnection(why: string): void;
 }

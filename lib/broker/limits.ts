@@ -32,11 +32,11 @@ export interface BrokerLimits {
   readonly frameWindowMs: number;
   readonly frameBytesPerWindowMin: number;
   /**
-   * Interval in which a client that is partway through a request must send at least `turnBytesMin` bytes, or be disconnected. Applies only
-   * while other connections are waiting for memory.
+   * Interval in which a client that is partway through a request must send at least `contendedBytesMin` bytes, or be disconnected.
+   * Applies only while other connections are waiting for memory.
    */
-  readonly turnMs: number;
-  readonly turnBytesMin: number;
+  readonly contendedWindowMs: number;
+  readonly contendedBytesMin: number;
   /** An idle connection is closed after this time (`connections.max.idle.ms`). */
   readonly idleMs: number;
   /** Maximum number of open connections. Further connections are closed at once. */
@@ -62,8 +62,8 @@ export const DEFAULT_LIMITS: BrokerLimits = {
   headerMs: 5_000,
   frameWindowMs: 30_000,
   frameBytesPerWindowMin: 30 * 1024,
-  turnMs: 1_000,
-  turnBytesMin: 64 * 1024,
+  contendedWindowMs: 1_000,
+  contendedBytesMin: 64 * 1024,
   idleMs: 600_000,
   connectionsMax: 10_000,
   connectionsPerIpMax: 1_000,

@@ -312,7 +312,7 @@ class ActiveRequest implements RequestContext {
     return this.origin.isClosed;
   }
 
-  whenGone(fire: () => void): { cancel(): void } {
+  whenInterrupted(fire: () => void): { cancel(): void } {
     return this.origin.whenClosed(fire);
   }
 

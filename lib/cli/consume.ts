@@ -10,7 +10,7 @@ import { chosenPartitions, offsetsAt } from "./partitions.ts";
 import { Progress } from "./progress.ts";
 import { compileFormat, FORMAT_HELP } from "./records/format.ts";
 import { Printer } from "./records/printer.ts";
-import { durationText, parsePlace, type Place, PLACE_FORM } from "./values.ts";
+import { durationText, OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "./values.ts";
 
 export const consumeCommand = command({
   name: "consume",
@@ -24,7 +24,7 @@ ${FORMAT_HELP}`,
   json: "one object per line: topic, partition, offset, timestamp, key, value, headers; keyBase64 and valueBase64 for binary data",
   flags: {
     "partition": { type: "string", short: "p", value: "PARTITIONS", help: "partitions to read, for example 0,3-5" },
-    "from": { type: "string", short: "o", value: "PLACE", help: `start position: ${PLACE_FORM}; default earliest` },
+    "from": { type: "string", short: "o", value: "PLACE", help: `start position: ${OFFSET_SPEC_FORM}; default earliest` },
     "until": { type: "string", value: "PLACE", help: "stop position: end, an offset, or a time; default end" },
     "follow": { type: "boolean", short: "f", help: "wait for new records" },
     "count": { type: "integer", short: "n", value: "N", min: 1, help: "stop after this number of records" },
@@ -53,11 +53,11 @@ ${FORMAT_HELP}`,
     if (context.out.isJson && flags.format !== null) throw new UsageError("Choose one of --json and --format");
     if (flags.group !== null && flags.partition !== null) throw new UsageError("Choose one of --group and --partition");
     const nowMs = context.io.clock.wall();
-    const from = flags.from === null ? null : parsePlace("--from", flags.from, nowMs);
+    const from = flags.from === null ? null : parseOffsetSpec("--from", flags.from, nowMs);
     if (flags.group !== null && typeof from === "number" || typeof from === "object" && from !== null && flags.group !== null) {
       throw new UsageError('With --group, --from is "earliest" or "latest": where a partition begins in which nothing is committed');
     }
-    const until = flags.follow ? null : parsePlace("--until", flags.until ?? "end", nowMs);
+    const until = flags.follow ? null : parseOffsetSpec("--until", flags.until ?? "end", nowMs);
     const format = context.out.isJson ? "json" : flags.format ?? "%v\\n";
     const write = compileFormat(format, { safe: context.host.isOutTerminal });
     const names = flags.partition === null ? args.topics : args.topics.map((topic) => `${topic}:${flags.partition}`);
@@ -92,7 +92,7 @@ function byKey(partitions: readonly TopicPartition[], offsets: readonly number[]
   return new Map(partitions.map((partition, row) => [keyOf(partition), offsets[row]!]));
 }
 
-async function alone(context: Context, admin: AdminApi, reading: Reading & { readonly from: Place }): Promise<void> {
+async function alone(context: Context, admin: AdminApi, reading: Reading & { readonly from: OffsetSpec }): Promise<void> {
   const { partitions, stops, from, isolation } = reading;
   const starts = await offsetsAt(context, admin, partitions, from, isolation);
   const open = partitions.map((partition, row) => ({ partition, start: starts[row]! }))

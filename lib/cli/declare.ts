@@ -74,7 +74,7 @@ interface Declaration<F extends Flags, A extends Arguments> {
   /** Whether the command connects to a cluster. Adds the flags --bootstrap and --timeout. */
   readonly connects?: boolean;
   /** Whether the command deletes data. If so, it gets a --yes flag for skipping the confirmation prompt. */
-  readonly destroys?: boolean;
+  readonly isDestructive?: boolean;
   /** Description of the JSON output. If set, the command has the flag --json. */
   readonly json?: string;
   /** Whether the command handles Ctrl-C itself, by watching `context.interrupted`. Otherwise Ctrl-C ends the process at once. */
@@ -129,11 +129,11 @@ const YES_FLAG = { "yes": { type: "boolean", short: "y", help: "skip the confirm
 const HELP_FLAG = { "help": COMMON_FLAGS.help } as const;
 
 /** Returns all flags of a command: first those that it declares, then the common ones such as --json. */
-export function flagsOf(command: Pick<Command, "flags" | "connects" | "destroys" | "json" | "ownsProcess">): Flags {
+export function flagsOf(command: Pick<Command, "flags" | "connects" | "isDestructive" | "json" | "ownsProcess">): Flags {
   if (command.ownsProcess) return { ...command.flags, ...HELP_FLAG };
   return {
     ...command.flags,
-    ...(command.destroys ? YES_FLAG : {}),
+    ...(command.isDestructive ? YES_FLAG : {}),
     ...(command.connects ? CONNECT_FLAGS : {}),
     ...(command.json === undefined ? {} : { "json": { type: "boolean", help: `print JSON: ${command.json}` } as const }),
     ...COMMON_FLAGS,

@@ -4,7 +4,7 @@ import type { Context } from "./context.ts";
 import { CommandFailed } from "./exit.ts";
 import { valueOf } from "./outcomes.ts";
 import { type Isolation, startsOfLast } from "./records/last.ts";
-import { parseTopicPartitions, type Place } from "./values.ts";
+import { type OffsetSpec, parseTopicPartitions } from "./values.ts";
 
 /**
  * Expands flag values such as `orders` or `orders:0,3-5` into a list of partitions.
@@ -45,28 +45,28 @@ export async function endsOf(admin: AdminApi, partitions: readonly TopicPartitio
 const offsetOf = (row: PartitionOutcome<number | null> | undefined): number | null => row?.ok ? row.value : null;
 
 /**
- * Resolves `place`, such as "earliest" or a timestamp, to an offset in each partition. Offsets are clamped to the log's range, and a
+ * Resolves `spec`, such as "earliest" or a timestamp, to an offset in each partition. Offsets are clamped to the log's range, and a
  * timestamp after the last record resolves to the end offset.
- * @param isolation isolation level for counting records if `place` means "the last N records".
+ * @param isolation isolation level for counting records if `spec` means "the last N records".
  * @throws {KafkaError} if a partition has no leader.
  */
 export async function offsetsAt(
   context: Context,
   admin: AdminApi,
   partitions: readonly TopicPartition[],
-  place: Place,
+  spec: OffsetSpec,
   isolation: Isolation = "read_uncommitted",
 ): Promise<readonly number[]> {
   const at = async (position: Position) =>
     (await admin.listOffsets(partitions.map((partition) => ({ ...partition, position })))).map((row) => valueOf(row));
-  const position = typeof place === "object" && "last" in place ? "latest" : place;
+  const position = typeof spec === "object" && "last" in spec ? "latest" : spec;
   const [starts, ends, found] = await Promise.all([at("earliest"), at("latest"), typeof position === "object" ? at(position) : []]);
   const ranges = partitions.map((partition, row) => ({ ...partition, start: starts[row] ?? 0, end: ends[row] ?? 0 }));
-  if (typeof place === "object" && "last" in place) return await startsOfLast(context, ranges, place.last, isolation);
+  if (typeof spec === "object" && "last" in spec) return await startsOfLast(context, ranges, spec.last, isolation);
   return ranges.map(({ start, end }, row) => {
-    if (place === "earliest") return start;
-    if (place === "latest") return end;
-    if (typeof place === "number") return Math.min(Math.max(place, start), end);
+    if (spec === "earliest") return start;
+    if (spec === "latest") return end;
+    if (typeof spec === "number") return Math.min(Math.max(spec, start), end);
     return found[row] ?? end;
   });
 }

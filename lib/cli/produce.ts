@@ -244,8 +244,8 @@ async function report(
     throw new CommandFailed("");
   }
   const [only] = rows;
-  const place = rows.length === 1 && only!.first >= 0 ? ` at ${topic}-${only!.partition} offset ${only!.first}` : "";
-  out.note(progress.records === 1 ? `Wrote 1 record${place}` : `Wrote ${progress.summary()}`);
+  const location = rows.length === 1 && only!.first >= 0 ? ` at ${topic}-${only!.partition} offset ${only!.first}` : "";
+  out.note(progress.records === 1 ? `Wrote 1 record${location}` : `Wrote ${progress.summary()}`);
 }
 
 function noteWritten({ out }: Pick<Context, "out">, { progress: { records } }: Sent): void {

@@ -51,18 +51,18 @@ export function parseTime(text: string, nowMs: number): Int64 | null {
 }
 
 /** A position in a partition: an offset, a time, the start or end of the log, or a number of records before the end. */
-export type Place = Position | { readonly last: number };
+export type OffsetSpec = Position | { readonly last: number };
 
-export const PLACE_FORM = `earliest, latest, an offset, -N (the last N records), or a time: ${TIME_FORM}`;
+export const OFFSET_SPEC_FORM = `earliest, latest, an offset, -N (the last N records), or a time: ${TIME_FORM}`;
 
 /** Parses a position such as `earliest`, an offset or a time. @throws {UsageError} if the text is invalid. */
-export function parsePlace(flag: string, text: string, nowMs: number): Place {
+export function parseOffsetSpec(flag: string, text: string, nowMs: number): OffsetSpec {
   if (text === "earliest" || text === "beginning" || text === "start") return "earliest";
   if (text === "latest" || text === "end") return "latest";
   if (/^\d{1,15}$/.test(text)) return Number(text);
   if (/^-\d{1,15}$/.test(text)) return { last: Number(text.slice(1)) };
   const timestamp = parseTime(text, nowMs);
-  if (timestamp === null) throw new UsageError(`Invalid "${flag} ${text}": accepted are ${PLACE_FORM}`);
+  if (timestamp === null) throw new UsageError(`Invalid "${flag} ${text}": accepted are ${OFFSET_SPEC_FORM}`);
   return { timestamp };
 }
 

@@ -32,9 +32,9 @@ export class Membership {
    * True once this broker has been fenced at its own request because its disk is stalled. The local metadata cannot show this, since a node
    * with a stalled disk applies no updates.
    */
-  #isReplaced = false;
+  #isFencedForStall = false;
   /** True if this broker has asked to be fenced because its disk is full, and the metadata does not show it as fenced yet. */
-  #mayBeReplaced = false;
+  #awaitsFencing = false;
   #isChanging = false;
   #timer: Timer | null = null;
   #isClosed = false;
@@ -47,7 +47,7 @@ export class Membership {
     this.#id = id;
     this.#watching = controller.onApplied((delta) => {
       if (!delta.brokersChanged) return;
-      this.#reportIfReplaced();
+      this.#reportIfFenced();
       this.#check();
     });
   }
@@ -61,7 +61,7 @@ export class Membership {
   setAvailable(isAvailable: boolean, isFull = false): void {
     this.#isAvailable = isAvailable;
     this.#isFull = isFull;
-    if (isAvailable) this.#isReplaced = this.#mayBeReplaced = false;
+    if (isAvailable) this.#isFencedForStall = this.#awaitsFencing = false;
     this.#check();
   }
 
@@ -83,31 +83,31 @@ export class Membership {
    * True if this broker must ask to be unfenced (it is available again) or to be fenced (it is unavailable). Always false once a newer
    * process has registered with the same broker id.
    */
-  get #isWrong(): boolean {
+  get #needsFencingChange(): boolean {
     const image = this.#controller.image.brokers.get(this.#id);
-    if (this.#isReplaced || image === undefined || image.brokerEpoch !== this.#brokerEpoch) return false;
+    if (this.#isFencedForStall || image === undefined || image.brokerEpoch !== this.#brokerEpoch) return false;
     // While the disk hangs, this node applies no metadata. The controller may have unfenced this broker since the last applied change.
     const hasStalledDisk = !this.#isAvailable && !this.#isFull;
     return hasStalledDisk || image.fenced === this.#isAvailable;
   }
 
   #check(): void {
-    if (!this.#isWrong || this.#isClosed || this.#isChanging || this.#timer !== null) return;
+    if (!this.#needsFencingChange || this.#isClosed || this.#isChanging || this.#timer !== null) return;
     if (this.#isAvailable) this.#checkLater();
     else void this.#change(false);
   }
 
   /** Logs a message once the fencing that this broker requested because of a full disk appears in the metadata. */
-  #reportIfReplaced(): void {
-    if (!this.#mayBeReplaced || this.#controller.image.brokers.get(this.#id)?.fenced !== true) return;
-    this.#mayBeReplaced = false;
+  #reportIfFenced(): void {
+    if (!this.#awaitsFencing || this.#controller.image.brokers.get(this.#id)?.fenced !== true) return;
+    this.#awaitsFencing = false;
     log("info", REPLACED);
   }
 
   #checkLater(): void {
     this.#timer = this.#io.timers.after(RETURN_AFTER_MS, () => {
       this.#timer = null;
-      if (!this.#isClosed && this.#isWrong) void this.#change(this.#isAvailable);
+      if (!this.#isClosed && this.#needsFencingChange) void this.#change(this.#isAvailable);
     });
   }
 
@@ -122,13 +122,13 @@ export class Membership {
       else {
         await this.#controller.fenceBrokers([{ ...broker, unlessNeeded: this.#isFull }], deadline, false);
         // With a full disk, the controller may have refused. The metadata will show whether this broker is fenced.
-        this.#isReplaced = !this.#isAvailable && !this.#isFull;
-        if (this.#isReplaced) this.#onReplaced();
+        this.#isFencedForStall = !this.#isAvailable && !this.#isFull;
+        if (this.#isFencedForStall) this.#onReplaced();
       }
       if (isReturning) log("info", "This broker takes part in the cluster again");
       else if (this.#isFull) {
-        this.#mayBeReplaced = true;
-        this.#reportIfReplaced();
+        this.#awaitsFencing = true;
+        this.#reportIfFenced();
       } else log("info", REPLACED);
     } catch (error) {
       log("warn", isReturning ? "Cannot unfence this broker" : "Cannot fence this broker", { cause: String(error) });

@@ -46,7 +46,7 @@ export interface Deadlines {
    * Allows a closed broker to be garbage collected. All deadlines share one timer, which keeps the broker in memory. After this call, that
    * timer is cancelled whenever no deadline is pending. Deadlines continue to work.
    */
-  rest(): void;
+  releaseTimerWhenIdle(): void;
 }
 
 /** Receives the outcome of a callback-based operation. */
@@ -118,8 +118,8 @@ class WheelDeadlines implements Deadlines {
     return Array.from(this.#usage, ([op, usage]) => ({ op, exceeded: usage.exceeded, usedShare: usage.cumulative(), shareSum: usage.sum }));
   }
 
-  rest(): void {
-    this.#wheel.rest();
+  releaseTimerWhenIdle(): void {
+    this.#wheel.releaseTimerWhenIdle();
   }
 
   #usageOf(op: string): Usage {

@@ -47,7 +47,7 @@ export class Wheel {
   #armedTick = Infinity;
   /** Monotonic time at which the system timer is expected to fire. Used to detect that it fired late. */
   #armedUntil = 0;
-  #isResting = false;
+  #releasesTimerWhenIdle = false;
   readonly #onTimer = (): void => {
     if (this.#clock.mono() - this.#armedUntil < PAUSE_MS) this.#advance();
     else this.#armed = this.#timers.after(AFTER_PAUSE_MS, () => this.#advance(), false);
@@ -79,14 +79,14 @@ export class Wheel {
    */
   cancel(waiter: Waiter): void {
     if (waiter.next !== null) this.#unlink(waiter);
-    if (this.#isResting) this.#disarm();
+    if (this.#releasesTimerWhenIdle) this.#disarm();
   }
 
   /**
    * Lets this object be garbage collected when it is idle. After this call, the system timer is cancelled whenever no timers are pending.
    */
-  rest(): void {
-    this.#isResting = true;
+  releaseTimerWhenIdle(): void {
+    this.#releasesTimerWhenIdle = true;
     this.#disarm();
   }
 

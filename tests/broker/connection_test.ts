@@ -106,18 +106,18 @@ describe("Connection", () => {
     );
   });
 
-  test("calls whenGone() listeners once after a disconnect, and later ones at once", async () => {
+  test("calls whenInterrupted() listeners once after a disconnect, and later ones at once", async () => {
     const { desk, ...broker } = port();
     const socket = broker.connect();
     socket.deliver(echoRequest(1, "later"));
     socket.deliver(echoRequest(2, "later"));
     const told: string[] = [];
     const [first, second] = desk.contexts;
-    first!.whenGone(() => told.push("first"));
-    second!.whenGone(() => told.push("second")).cancel();
+    first!.whenInterrupted(() => told.push("first"));
+    second!.whenInterrupted(() => told.push("second")).cancel();
     expect([first!.isGone, told]).toEqual([false, []]);
     socket.destroy();
-    second!.whenGone(() => told.push("late"));
+    second!.whenInterrupted(() => told.push("late"));
     expect([first!.isGone, second!.isGone, told]).toEqual([true, true, ["first", "late"]]);
   });
 

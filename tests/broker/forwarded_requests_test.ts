@@ -73,10 +73,10 @@ test("a waiting request ends early when its sender needs the response", () => {
   forward(1, echoRequest(0, "later"));
   const ended: string[] = [];
   const context = desk.contexts[0]!;
-  context.whenGone(() => ended.push("waiting"));
-  context.whenGone(() => ended.push("cancelled")).cancel();
+  context.whenInterrupted(() => ended.push("waiting"));
+  context.whenInterrupted(() => ended.push("cancelled")).cancel();
   proceed(1);
-  context.whenGone(() => ended.push("late"));
+  context.whenInterrupted(() => ended.push("late"));
   expect([ended, context.isGone]).toEqual([["waiting", "late"], false]);
 });
 

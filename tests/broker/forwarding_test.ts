@@ -34,7 +34,7 @@ async function forward(handler: AnyHandler, request: unknown, answer: unknown) {
     apiVersion: 4,
     lease: unpooled,
     services,
-    whenGone: () => ({ cancel() {} }),
+    whenInterrupted: () => ({ cancel() {} }),
   };
   const [forwarding] = new Forwarding(services, outgoing).wrap([handler]);
   return { response: await forwarding!.handle(request, context as unknown as RequestContext), sentTo };

@@ -5,8 +5,8 @@ import * as values from "../../lib/cli/values.ts";
 
 const NOW = Date.UTC(2026, 0, 31, 12);
 
-describe("parsePlace()", () => {
-  const places: readonly (readonly [text: string, place: values.Place])[] = [
+describe("parseOffsetSpec()", () => {
+  const specs: readonly (readonly [text: string, spec: values.OffsetSpec])[] = [
     ["earliest", "earliest"],
     ["beginning", "earliest"],
     ["end", "latest"],
@@ -21,12 +21,12 @@ describe("parsePlace()", () => {
     ["2026-01-31 11:00Z", { timestamp: NOW - 3_600_000 }],
     ["2026-01-31T12:00:00.5+01:00", { timestamp: NOW - 3_599_500 }],
   ];
-  for (const [text, place] of places) test(`reads "${text}"`, () => expect(values.parsePlace("--from", text, NOW)).toEqual(place));
+  for (const [text, spec] of specs) test(`reads "${text}"`, () => expect(values.parseOffsetSpec("--from", text, NOW)).toEqual(spec));
 
   for (const text of ["", "soon", "1.5", "--5", "2026-13-01", "@", "5x", "Jan 5", "1e9"]) {
     test(`refuses "${text}" with what is accepted`, () => {
-      expect(() => values.parsePlace("--from", text, NOW)).toThrow(UsageError);
-      expect(() => values.parsePlace("--from", text, NOW)).toThrow("accepted are earliest, latest, an offset, -N");
+      expect(() => values.parseOffsetSpec("--from", text, NOW)).toThrow(UsageError);
+      expect(() => values.parseOffsetSpec("--from", text, NOW)).toThrow("accepted are earliest, latest, an offset, -N");
     });
   }
 });

@@ -108,12 +108,12 @@ describe("Wheel", () => {
       expect({ ticks, fired }).toEqual({ ticks, fired: [0, 1, 2].map((round) => 1_000_100 + round * ticks * TICK_MS) });
     }
   });
-  test("rest() leaves no system timer behind, and pending timers still fire", () => {
+  test("releaseTimerWhenIdle() leaves no system timer behind, and pending timers still fire", () => {
     const time = new ManualTime();
     const wheel = new Wheel(time.clock, time.timers);
     wheel.cancel(wheel.add(time.clock.mono() + 60_000, () => {}));
     expect(time.pending).toBe(1);
-    wheel.rest();
+    wheel.releaseTimerWhenIdle();
     expect(time.pending).toBe(0);
     const late = wheel.add(time.clock.mono() + 60_000, () => {});
     let fired = 0;

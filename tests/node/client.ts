@@ -36,6 +36,6 @@ export class TestClient implements Disposable {
 
   [Symbol.dispose](): void {
     this.raw.close();
-    this.#io.deadlines.rest();
+    this.#io.deadlines.releaseTimerWhenIdle();
   }
 }

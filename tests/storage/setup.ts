@@ -41,7 +41,7 @@ export function testIo(disk: Disk = createMemoryDisk(256 * 1024 * 1024)): TestIo
   const fatals: string[] = [];
   const real = createRealIo({ onFatal: (_code, why) => fatals.push(why) });
   // Some tests start a node half a million times. Stop this timer, or each of them would stay in memory.
-  real.deadlines.rest();
+  real.deadlines.releaseTimerWhenIdle();
   return { ...real, disk, clock: new TestClock(real.clock), fatals };
 }
 

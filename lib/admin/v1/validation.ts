@@ -17,10 +17,12 @@ export function fieldErrors(issues: readonly Issue[], given: unknown, where: Fie
 export function sentence(errors: readonly FieldError[]): string {
   const [first] = errors;
   if (first === undefined) return "The request is invalid";
-  const place = first.in === "body" ? first.path === "" ? "The body" : `Body field "${first.path}"` : `${titles[first.in]} "${first.path}"`;
+  const subject = first.in === "body"
+    ? first.path === "" ? "The body" : `Body field "${first.path}"`
+    : `${titles[first.in]} "${first.path}"`;
   const more = errors.length > 1 ? ` (and ${errors.length - 1} more)` : "";
-  if (first.accepted === ABSENT) return `${place} does not exist: leave it out${more}`;
-  return `${place} must be ${first.accepted}${first.got === undefined ? ", and is missing" : `, not ${first.got}`}${more}`;
+  if (first.accepted === ABSENT) return `${subject} does not exist: leave it out${more}`;
+  return `${subject} must be ${first.accepted}${first.got === undefined ? ", and is missing" : `, not ${first.got}`}${more}`;
 }
 
 /** Reported as the accepted value of an unknown field or parameter, to tell the client to remove it. */
@@ -43,10 +45,10 @@ function fromIssue(issue: Issue, given: unknown, where: FieldError["in"]): Field
     return deep.flatMap((inner) => fromIssue({ ...inner, path: [...issue.path, ...inner.path] } as Issue, given, where));
   }
   const got = shown(valueAt(given, issue.path));
-  return [{ in: where, path: pathOf(issue.path, where), accepted: accepted(issue), ...(got !== undefined && { got }) }];
+  return [{ in: where, path: pathOf(issue.path, where), accepted: describeAccepted(issue), ...(got !== undefined && { got }) }];
 }
 
-function accepted(issue: Issue): string {
+function describeAccepted(issue: Issue): string {
   switch (issue.code) {
     case "invalid_type":
       return issue.expected === "int" ? "a whole number" : ARTICLES[issue.expected] ?? issue.expected;
@@ -62,7 +64,7 @@ function accepted(issue: Issue): string {
       if (issue.errors.length === 0 && "options" in issue) {
         return `one of ${issue.options.map((value) => JSON.stringify(value)).join(", ")}`;
       }
-      return [...new Set(issue.errors.flatMap((branch) => branch.slice(0, 1).map(accepted)))].join(" or ") ||
+      return [...new Set(issue.errors.flatMap((branch) => branch.slice(0, 1).map(describeAccepted)))].join(" or ") ||
         "one of the forms at /v1/docs";
     default:
       return issue.message;

@@ -28,10 +28,10 @@ export async function forwardFetch(
   const limited = new Map(Array.from(parts, ([node, part]) => [node, { ...part, maxBytes }]));
   const running = runner.start(limited, context, refuse);
   const proceed = (): void => running.forEach((part) => part.proceed());
-  const gone = context.whenGone(proceed);
+  const interruption = context.whenInterrupted(proceed);
   void Promise.race(running.map(({ response }) => response)).then(proceed, proceed);
   const response = running.length === 0 ? EMPTY : await runner.join(running) as FetchResponse | typeof NO_REPLY;
-  gone.cancel();
+  interruption.cancel();
   // The client is being disconnected, because another node could not execute its request.
   if (response === NO_REPLY) return NO_REPLY;
 

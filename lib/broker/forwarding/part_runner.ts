@@ -113,7 +113,7 @@ class PartContext implements RequestContext {
    * Registers a callback that makes a delayed fetch respond early. The callback runs when another node has answered its part of the fetch,
    * or when the client disconnects.
    */
-  whenGone(fire: () => void): { cancel(): void } {
+  whenInterrupted(fire: () => void): { cancel(): void } {
     if (this.#isUrgent) fire();
     else this.#waiting.add(fire);
     return { cancel: () => void this.#waiting.delete(fire) };

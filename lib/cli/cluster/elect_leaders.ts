@@ -13,7 +13,7 @@ seconds after it is in sync again.
 With --lose-records, any available replica becomes the leader of a partition without a leader. Use this only if
 the other replicas cannot return: records that this replica does not have are lost, even acknowledged ones.`,
   connects: true,
-  destroys: true,
+  isDestructive: true,
   json: "an array of topic, partition, ok, or error and message",
   flags: {
     "lose-records": { type: "boolean", help: "elect available replicas of partitions without a leader, which loses acknowledged records" },

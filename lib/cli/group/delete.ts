@@ -10,7 +10,7 @@ export const deleteGroups = command({
   summary: "delete groups with their offsets",
   details: "Groups with active members cannot be deleted.",
   connects: true,
-  destroys: true,
+  isDestructive: true,
   json: "an array of groupId, ok, or error and message",
   flags: {},
   arguments: { ids: { label: "GROUP", help: "group id", many: true, completes: "group" } },
@@ -28,7 +28,7 @@ export const deleteOffsets = command({
   summary: "delete committed offsets of a group",
   details: "Offsets of topics that members are subscribed to cannot be deleted.",
   connects: true,
-  destroys: true,
+  isDestructive: true,
   json: "an array of topic, partition, ok, or error and message",
   flags: {
     "topic": { type: "list", short: "t", value: "TOPIC[:PARTITIONS]", help: "for example orders or orders:0,3-5", completes: "topic" },

@@ -10,7 +10,7 @@ export const removeMember = command({
   summary: "remove members from a group",
   details: "Useful for static members that stopped and will not return before their session expires. A running member rejoins.",
   connects: true,
-  destroys: true,
+  isDestructive: true,
   json: "an array of memberId or groupInstanceId, ok, or error and message",
   flags: {
     "member": { type: "list", short: "m", value: "ID", help: "member id, as shown by describe" },

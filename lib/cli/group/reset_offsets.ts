@@ -5,7 +5,7 @@ import { command } from "../declare.ts";
 import { explained } from "../errors.ts";
 import { CommandFailed, UsageError } from "../exit.ts";
 import { chosenPartitions, endsOf, offsetsAt } from "../partitions.ts";
-import { parsePlace, type Place, PLACE_FORM } from "../values.ts";
+import { OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "../values.ts";
 
 export const resetOffsets = command({
   name: "reset-offsets",
@@ -16,7 +16,7 @@ export const resetOffsets = command({
   flags: {
     "topic": { type: "list", short: "t", value: "TOPIC[:PARTITIONS]", help: "for example orders or orders:0,3-5", completes: "topic" },
     "all-topics": { type: "boolean", help: "all partitions with committed offsets" },
-    "to": { type: "string", value: "PLACE", help: PLACE_FORM },
+    "to": { type: "string", value: "PLACE", help: OFFSET_SPEC_FORM },
     "shift": { type: "integer", value: "N", help: "move offsets by N records; negative moves back" },
     "dry-run": { type: "boolean", help: "only show the plan (default)" },
     "execute": { type: "boolean", help: "apply the plan" },
@@ -31,7 +31,7 @@ export const resetOffsets = command({
     if ((flags.to === null) === (flags.shift === null)) throw new UsageError("Choose the new offsets: --to PLACE or --shift N");
     if ((flags.topic.length === 0) === !flags["all-topics"]) throw new UsageError("Choose the topics: --topic NAME or --all-topics");
     if (flags.execute && flags["dry-run"]) throw new UsageError("Choose one of --execute and --dry-run");
-    const target = flags.to === null ? { shift: flags.shift! } : parsePlace("--to", flags.to, context.io.clock.wall());
+    const target = flags.to === null ? { shift: flags.shift! } : parseOffsetSpec("--to", flags.to, context.io.clock.wall());
     const admin = await context.clients.admin();
     const plan = await planned(context, admin, args.group, flags.topic, target);
     if (plan.length === 0) throw new CommandFailed(`Group "${args.group}" has no committed offsets: choose partitions with --topic`);
@@ -51,7 +51,7 @@ async function planned(
   admin: AdminApi,
   group: string,
   topics: readonly string[],
-  target: Place | { readonly shift: number },
+  target: OffsetSpec | { readonly shift: number },
 ): Promise<readonly Step[]> {
   const committed = await admin.listGroupOffsets(group);
   const current = new Map(committed.map(({ topic, partition, offset }) => [`${topic}/${partition}`, offset]));

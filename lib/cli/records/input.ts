@@ -56,17 +56,17 @@ function* readAll(
   lines: readonly Uint8Array[],
   read: ReadLine,
   before: number,
-  place: (at: number) => string,
+  describeLine: (at: number) => string,
 ): Iterable<readonly InputRecord[]> {
   const records: InputRecord[] = [];
   let failure: Error | null = null;
   for (const [index, line] of lines.entries()) {
     const at = before + index + 1;
     try {
-      records.push({ where: () => place(at), record: read(line) });
+      records.push({ where: () => describeLine(at), record: read(line) });
     } catch (error) {
       if (!(error instanceof CommandFailed)) throw error;
-      failure = new CommandFailed(`Cannot use ${place(at)}: ${error.message}`);
+      failure = new CommandFailed(`Cannot use ${describeLine(at)}: ${error.message}`);
       break;
     }
   }

@@ -4,13 +4,13 @@ import { command } from "../declare.ts";
 import { CommandFailed, UsageError } from "../exit.ts";
 import { inOrder, settle } from "../outcomes.ts";
 import { chosenPartitions, endsOf, offsetsAt, partitionText } from "../partitions.ts";
-import { counted, parsePlace, PLACE_FORM } from "../values.ts";
+import { counted, OFFSET_SPEC_FORM, parseOffsetSpec } from "../values.ts";
 
 export const deleteTopics = command({
   name: "delete",
   summary: "delete topics with all their records",
   connects: true,
-  destroys: true,
+  isDestructive: true,
   json: "an array of topic, ok, or error and message",
   flags: { "if-exists": { type: "boolean", help: "ignore topics that do not exist" } },
   arguments: { names: { label: "TOPIC", help: "its name", many: true, completes: "topic" } },
@@ -31,9 +31,9 @@ export const deleteRecords = command({
   summary: "delete the oldest records of partitions",
   details: "--before -N keeps the last N records of each partition that a consumer with read_committed receives, and all later records.",
   connects: true,
-  destroys: true,
+  isDestructive: true,
   json: "an array of topic, partition, ok, and start (the new first offset) or error and message",
-  flags: { "before": { type: "string", value: "PLACE", help: `delete records before this position: ${PLACE_FORM}` } },
+  flags: { "before": { type: "string", value: "PLACE", help: `delete records before this position: ${OFFSET_SPEC_FORM}` } },
   arguments: { topics: { label: "TOPIC[:PARTITIONS]", help: "for example orders or orders:0,3-5", many: true, completes: "topic" } },
   examples: [
     { command: "barnabas topic delete-records orders --before latest", does: "all existing records" },
@@ -41,10 +41,10 @@ export const deleteRecords = command({
   ],
   async run(context, { flags, args }) {
     if (flags.before === null) throw new UsageError('Flag "--before" is missing: add a position, or "latest" to delete all records');
-    const place = parsePlace("--before", flags.before, context.io.clock.wall());
+    const spec = parseOffsetSpec("--before", flags.before, context.io.clock.wall());
     const admin = await context.clients.admin();
     const partitions = await chosenPartitions(admin, "TOPIC", args.topics);
-    const [ends, offsets] = await Promise.all([endsOf(admin, partitions), offsetsAt(context, admin, partitions, place, "read_committed")]);
+    const [ends, offsets] = await Promise.all([endsOf(admin, partitions), offsetsAt(context, admin, partitions, spec, "read_committed")]);
     const count = offsets.reduce((sum, offset, row) => sum + Math.max(0, offset - (ends[row]?.start ?? offset)), 0);
     if (partitions.length === 0) throw new CommandFailed("No partitions to change");
     await confirm(context, `Delete ${counted(count, "record")} of ${listed("partition", partitions.map(partitionText))}`);

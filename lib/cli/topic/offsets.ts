@@ -1,14 +1,14 @@
 /** `barnabas topic offsets`: shows the first and the next offset of partitions, and the offset for a given time. */
 import { command } from "../declare.ts";
 import { chosenPartitions, endsOf, offsetsAt } from "../partitions.ts";
-import { parsePlace, PLACE_FORM } from "../values.ts";
+import { OFFSET_SPEC_FORM, parseOffsetSpec } from "../values.ts";
 
 export const offsets = command({
   name: "offsets",
   summary: "show the first and next offset of partitions, and offsets by time",
   connects: true,
   json: "an array of topic, partition, start, end, and at with --at",
-  flags: { "at": { type: "string", value: "PLACE", help: `also show the offset of this position: ${PLACE_FORM}` } },
+  flags: { "at": { type: "string", value: "PLACE", help: `also show the offset of this position: ${OFFSET_SPEC_FORM}` } },
   arguments: { topics: { label: "TOPIC[:PARTITIONS]", help: "for example orders or orders:0,3-5", many: true, completes: "topic" } },
   examples: [
     { command: "barnabas topic offsets orders", does: "first and next offset of each partition" },
@@ -16,12 +16,12 @@ export const offsets = command({
   ],
   async run(context, { flags, args }) {
     const { clients, out, io } = context;
-    const place = flags.at === null ? null : parsePlace("--at", flags.at, io.clock.wall());
+    const spec = flags.at === null ? null : parseOffsetSpec("--at", flags.at, io.clock.wall());
     const admin = await clients.admin();
     const partitions = await chosenPartitions(admin, "TOPIC", args.topics);
     const ends = await endsOf(admin, partitions);
     const withLeader = partitions.filter((_, row) => ends[row]!.end !== null);
-    const found = place === null ? null : await offsetsAt(context, admin, withLeader, place);
+    const found = spec === null ? null : await offsetsAt(context, admin, withLeader, spec);
     const at = found && new Map(withLeader.map((one, row) => [one, found[row]!]));
     const rows = partitions.map((one, row) => ({ ...one, ...ends[row]!, ...(at === null ? {} : { at: at.get(one) ?? null }) }));
     await out.result(rows, () =>

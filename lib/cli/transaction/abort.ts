@@ -11,7 +11,7 @@ export const abort = command({
   details: "The producers cannot be used any more: their applications must be restarted.\n" +
     'Transactions that "barnabas transaction find-hanging" lists need "barnabas transaction abort-hanging".',
   connects: true,
-  destroys: true,
+  isDestructive: true,
   json: "an array of transactionalId, ok, or error and message",
   flags: {},
   arguments: { ids: { label: "ID", help: "transactional id", many: true, completes: "transaction" } },

@@ -61,7 +61,7 @@ export const abortHanging = command({
   name: "abort-hanging",
   summary: "abort the hanging transactions of partitions",
   connects: true,
-  destroys: true,
+  isDestructive: true,
   json: "an array of topic, partition, producerId, ok, or error and message",
   flags: { "older-than": OLDER_THAN },
   arguments: { topics: { label: "TOPIC[:PARTITIONS]", help: "for example orders or orders:0,3-5", many: true, completes: "topic" } },

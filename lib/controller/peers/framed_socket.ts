@@ -50,7 +50,7 @@ export class FramedSocket implements SocketHandler {
   /** Pool for the buffers of received frames. If null, each frame has its own buffer. */
   buffers: BufferPool | null = null;
   /** Pooled buffer that holds the partly received frame, or null. */
-  #piece: Piece | null = null;
+  #frameBuffer: Piece | null = null;
   #unsentFrames = 0;
   /** Decrements `#unsentFrames` when a frame has been sent. It implements `Lease` because the write queue calls `release` after sending. */
   readonly #sentFrame: Lease = { retain() {}, release: () => void this.#unsentFrames-- };
@@ -170,20 +170,20 @@ export class FramedSocket implements SocketHandler {
 
   #allocate(length: number): Uint8Array {
     if (this.buffers === null) return new Uint8Array(length);
-    const smaller = this.#piece;
-    this.#piece = this.buffers.take(length);
+    const smaller = this.#frameBuffer;
+    this.#frameBuffer = this.buffers.take(length);
     // The splitter copies the content right after this call, before anything else can use the smaller buffer.
     smaller?.release();
-    return this.#piece.bytes;
+    return this.#frameBuffer.bytes;
   }
 
   #onFrame(frame: Uint8Array): void {
-    const piece = this.#piece;
-    this.#piece = null;
+    const buffer = this.#frameBuffer;
+    this.#frameBuffer = null;
     try {
-      this.#handler.onFrame(frame, piece ?? unpooled);
+      this.#handler.onFrame(frame, buffer ?? unpooled);
     } finally {
-      piece?.release();
+      buffer?.release();
     }
   }
 
@@ -192,8 +192,8 @@ export class FramedSocket implements SocketHandler {
     this.#isClosed = true;
     this.#timer?.cancel();
     this.#splitter.stop();
-    this.#piece?.release();
-    this.#piece = null;
+    this.#frameBuffer?.release();
+    this.#frameBuffer = null;
     this.#queue.close();
     this.#handler.onClose(why, byPeer);
   }

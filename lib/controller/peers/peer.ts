@@ -44,7 +44,7 @@ export class Peer {
   readonly #writer = new Writer();
   #incoming: IncomingConnection | null = null;
   #messagesSent = 0;
-  #refused = 0;
+  #oversizedDropped = 0;
   #receivedBefore = 0;
   #invalid = 0;
 
@@ -72,7 +72,7 @@ export class Peer {
 
   send(message: Message): void {
     if (message.kind === "snapshot") {
-      if (message.data.length > this.#context.settings.snapshotBytesMax) return this.#refuse("snapshot", message.data.length);
+      if (message.data.length > this.#context.settings.snapshotBytesMax) return this.#dropOversized("snapshot", message.data.length);
       this.#messagesSent++;
       return this.#sender.send(message);
     }
@@ -87,7 +87,7 @@ export class Peer {
 
   #write(message: RaftMessage): void {
     const frame = encodeRaft(message, this.connection.version, this.#writer);
-    if (frame.length > this.#context.settings.messageBytesMax) return this.#refuse(message.kind, frame.length);
+    if (frame.length > this.#context.settings.messageBytesMax) return this.#dropOversized(message.kind, frame.length);
     this.connection.send(frame);
     this.#messagesSent++;
   }
@@ -96,8 +96,8 @@ export class Peer {
    * Logs and counts a message that is dropped for exceeding `messageBytesMax`. Replication to the other node cannot continue until that
    * limit is raised.
    */
-  #refuse(kind: Message["kind"], bytes: number): void {
-    this.#refused++;
+  #dropOversized(kind: Message["kind"], bytes: number): void {
+    this.#oversizedDropped++;
     this.#context.log.write("error", "Cannot send a message to another node: it is too large", this.#id, { node: this.#id, kind, bytes });
   }
 
@@ -144,7 +144,7 @@ export class Peer {
       connectionsCreated: this.connection.created,
       connectionsOpen: Number(this.connection.isOpen) + Number(this.#incoming !== null),
       messagesSent: this.#messagesSent,
-      messagesDropped: this.#queue.dropped + this.#refused,
+      messagesDropped: this.#queue.dropped + this.#oversizedDropped,
       messagesReceived: this.messagesReceived,
       bytesSent: this.connection.sentBytes,
       bytesReceived: this.#receivedBefore + (this.#incoming?.socket.receivedBytes ?? 0),

@@ -8,7 +8,7 @@ import type { ProcessMeter } from "./process.ts";
  * Memory use is checked each time this many bytes have been read from sockets and files. The interval is in bytes instead of time, because
  * read buffers make up most of the garbage.
  */
-const LOOK_EVERY_BYTES = 4 * 1024 * 1024;
+const CHECK_EVERY_BYTES = 4 * 1024 * 1024;
 /**
  * Amount by which memory use must grow after a forced garbage collection before another is forced. Prevents constant collections when the
  * live data alone exceeds the memory limit.
@@ -19,7 +19,7 @@ export class GarbageRelief {
   readonly #resident: Pick<ProcessMeter, "residentBytes">;
   readonly #collect: () => void;
   readonly #limitBytes: number;
-  #sinceLook = 0;
+  #bytesSinceCheck = 0;
   #nextAtBytes: number;
 
   constructor(resident: Pick<ProcessMeter, "residentBytes">, collect: () => void, limitBytes: number) {
@@ -30,9 +30,9 @@ export class GarbageRelief {
 
   /** Counts bytes read from sockets and files. Checks memory use every few megabytes, and collects garbage if it is too high. */
   received(byteLength: number): void {
-    this.#sinceLook += byteLength;
-    if (this.#sinceLook < LOOK_EVERY_BYTES) return;
-    this.#sinceLook = 0;
+    this.#bytesSinceCheck += byteLength;
+    if (this.#bytesSinceCheck < CHECK_EVERY_BYTES) return;
+    this.#bytesSinceCheck = 0;
     if (this.#resident.residentBytes() < this.#nextAtBytes) return;
     this.#collect();
     this.#nextAtBytes = Math.max(this.#limitBytes, this.#resident.residentBytes() + HEADROOM_BYTES);

@@ -14,7 +14,7 @@ export interface StallWatch {
 }
 
 /** The main thread counts as hung after the watchdog has seen no progress this many times in a row. */
-const LOOKS = 20;
+const CHECKS_UNTIL_HUNG = 20;
 const TEXT_BYTES = 400;
 /**
  * Indexes into the integer array that the main thread shares with the watchdog thread:
@@ -36,7 +36,7 @@ for (let last = -1, still = 0;;) {
   const begun = Atomics.load(numbers, ${BEGUN});
   still = begun === last && Atomics.load(numbers, ${RUNS}) === 1 ? still + 1 : 0;
   last = begun;
-  if (still < ${LOOKS}) continue;
+  if (still < ${CHECKS_UNTIL_HUNG}) continue;
   const text = new Uint8Array(shared, ${NUMBERS * 4}, Atomics.load(numbers, ${LENGTH}));
   writeSync(2, Buffer.concat([text, Buffer.from("\\n")]));
   process.kill(process.pid, "SIGKILL");
@@ -47,7 +47,7 @@ export function watchStall(afterMs: number): StallWatch {
   const shared = new SharedArrayBuffer(NUMBERS * 4 + TEXT_BYTES);
   const numbers = new Int32Array(shared, 0, NUMBERS);
   const text = new Uint8Array(shared, NUMBERS * 4, TEXT_BYTES);
-  const thread = new Worker(THREAD, { eval: true, workerData: { shared, everyMs: afterMs / LOOKS } });
+  const thread = new Worker(THREAD, { eval: true, workerData: { shared, everyMs: afterMs / CHECKS_UNTIL_HUNG } });
   thread.unref();
   return {
     begins(what) {

@@ -42,7 +42,7 @@ export class TestBroker {
   /** Leases of unsent responses. `sent()` releases them. */
   readonly held: Lease[] = [];
   /** Callbacks for the disconnect of the client. */
-  readonly whenGone = new Set<() => void>();
+  readonly whenInterrupted = new Set<() => void>();
   /** Reasons for which handlers closed the connection. */
   readonly closeReasons: string[] = [];
   /** Open reply slots of requests without a response. */
@@ -104,9 +104,9 @@ export class TestBroker {
       unansweredAppends: this.unansweredAppends,
       holdUntilSent: (lease) => this.held.push(lease),
       isGone: false,
-      whenGone: (fire) => {
-        this.whenGone.add(fire);
-        return { cancel: () => void this.whenGone.delete(fire) };
+      whenInterrupted: (fire) => {
+        this.whenInterrupted.add(fire);
+        return { cancel: () => void this.whenInterrupted.delete(fire) };
       },
       closeConnection: (why) => this.closeReasons.push(why),
       ...more,

@@ -201,21 +201,21 @@ describe("Fetch waits", () => {
     const reply = fetch.handle(asked, {
       ...context,
       get isGone() {
-        return setup.whenGone.size === 0;
+        return setup.whenInterrupted.size === 0;
       },
     }) as Promise<FetchResponse>;
     await settle();
-    expect([setup.services.delayedFetches.size, setup.whenGone.size]).toEqual([1, 1]);
+    expect([setup.services.delayedFetches.size, setup.whenInterrupted.size]).toEqual([1, 1]);
     setup.partition(ORDERS, 1).append(batch(), unpooled, { internal: false });
-    for (const fire of [...setup.whenGone]) fire();
+    for (const fire of [...setup.whenInterrupted]) fire();
     setup.storage.sync();
     expect(bytesOf(rows(await reply)[0]?.row.records ?? null)).toBe(0);
-    expect([setup.services.delayedFetches.size, setup.whenGone.size, setup.log(ORDERS, 1).reads]).toEqual([0, 0, 0]);
+    expect([setup.services.delayedFetches.size, setup.whenInterrupted.size, setup.log(ORDERS, 1).reads]).toEqual([0, 0, 0]);
   });
 
   test("not at all if its client has already disconnected", async () => {
     const setup = broker();
-    const gone = { isGone: true, whenGone: (fire: () => void) => (fire(), { cancel: () => {} }) };
+    const gone = { isGone: true, whenInterrupted: (fire: () => void) => (fire(), { cancel: () => {} }) };
     await fetch.handle(request([{}], { maxWaitMs: 500_000 }), { ...setup.context(12), ...gone });
     expect(setup.services.delayedFetches.size).toBe(0);
   });

@@ -78,7 +78,7 @@ export class GroupClient {
       unansweredAppends: new UnansweredAppends(() => ({ answer() {}, skip() {} })),
       holdUntilSent: () => {},
       isGone: false,
-      whenGone: () => ({ cancel: () => {} }),
+      whenInterrupted: () => ({ cancel: () => {} }),
       closeConnection: () => {},
     };
   }

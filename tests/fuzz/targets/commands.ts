@@ -10,7 +10,7 @@ import { ByteSink } from "../../../lib/cli/records/byte_sink.ts";
 import { compileFormat, unescaped } from "../../../lib/cli/records/format.ts";
 import { INPUT_FORMATS, recordsOfArguments } from "../../../lib/cli/records/input.ts";
 import { CommandFailed } from "../../../lib/cli/exit.ts";
-import { parseDuration, parsePairs, parsePartitions, parsePlace, parseSize, parseTopicPartitions } from "../../../lib/cli/values.ts";
+import { parseDuration, parseOffsetSpec, parsePairs, parsePartitions, parseSize, parseTopicPartitions } from "../../../lib/cli/values.ts";
 import type { IncomingRecord } from "../../../lib/client/mod.ts";
 import type { Draws } from "../../../lib/sim/random.ts";
 import { bytesOf, someText, textOf } from "../text.ts";
@@ -146,10 +146,10 @@ function check({ about, bytes }: Input): void {
       for (const number of [parseDuration(text), parseSize(text)]) {
         must(number === null || Number.isSafeInteger(number) && number >= 0, () => `"${text}" becomes ${number}`);
       }
-      const place = orUsageError(() => parsePlace("--from", text, NOW_MS));
-      if (typeof place === "number") must(Number.isSafeInteger(place) && place >= 0, () => `"${text}" becomes the offset ${place}`);
-      else if (typeof place === "object" && place !== null) {
-        must(Object.values(place).every(Number.isFinite), () => `"${text}" becomes ${JSON.stringify(place)}`);
+      const spec = orUsageError(() => parseOffsetSpec("--from", text, NOW_MS));
+      if (typeof spec === "number") must(Number.isSafeInteger(spec) && spec >= 0, () => `"${text}" becomes the offset ${spec}`);
+      else if (typeof spec === "object" && spec !== null) {
+        must(Object.values(spec).every(Number.isFinite), () => `"${text}" becomes ${JSON.stringify(spec)}`);
       }
       orUsageError(() => parsePairs("--set", [text]));
       orUsageError(() => parseTopicPartitions("--topic", text));

@@ -35,7 +35,7 @@ export interface ResetStep {
   readonly isClamped: boolean;
 }
 
-interface Place extends PartitionName {
+interface PartitionOffsets extends PartitionName {
   readonly start: number;
   readonly end: number;
   /** Offset of the first record at or after the requested time. -1 if there is no such record, or the request has no time. */
@@ -84,14 +84,14 @@ export async function planReset(
   return steps.sort((a, b) => a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1);
 }
 
-function step(place: Place, to: Target): ResetStep {
-  const { topic, partition, start, end, committed } = place;
-  const wanted = offsetOf(place, to);
+function step(offsets: PartitionOffsets, to: Target): ResetStep {
+  const { topic, partition, start, end, committed } = offsets;
+  const wanted = offsetOf(offsets, to);
   const after = Math.min(Math.max(wanted, start), end);
   return { topic, partition, before: committed?.offset ?? null, after, isClamped: after !== wanted };
 }
 
-function offsetOf({ topic, partition, start, end, atTime, committed }: Place, to: Target): number {
+function offsetOf({ topic, partition, start, end, atTime, committed }: PartitionOffsets, to: Target): number {
   switch (to.kind) {
     case "earliest":
       return start;
@@ -155,12 +155,12 @@ function expanded(
       { in: "body", path: `/topics/${at}/topic`, accepted: "a topic that exists", got: JSON.stringify(topic) },
     ]);
   }
-  const place = (index: number, own: number): FieldError => ({
+  const fieldError = (index: number, own: number): FieldError => ({
     in: "body",
     path: `/topics/${at}/partitions/${own}`,
     accepted: `a partition from 0 to ${count - 1}`,
     got: String(index),
   });
-  return partitions?.map((index, own) => ({ topic, index, at: place(index, own) })) ??
+  return partitions?.map((index, own) => ({ topic, index, at: fieldError(index, own) })) ??
     Array.from({ length: count }, (_, index) => ({ topic, index, at: null }));
 }

@@ -79,11 +79,11 @@ export async function produceRecords(
 function checkExists(services: Services, topic: TopicImage, partition: number, index: number): void {
   const leader = leaderOf(services, { topic: topic.name, partition });
   if (leader.ok || leader.error !== "UNKNOWN_TOPIC_OR_PARTITION") return;
-  const place: FieldError = {
+  const fieldError: FieldError = {
     in: "body",
     path: `/records/${index}/partition`,
     accepted: `a partition from 0 to ${topic.partitions.length - 1}`,
     got: String(partition),
   };
-  throw new Refused(leader.error, leader.message, [place]);
+  throw new Refused(leader.error, leader.message, [fieldError]);
 }

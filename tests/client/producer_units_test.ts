@@ -88,8 +88,8 @@ test("a batch exceeds its maximum size only if a single record does", () => {
 test("batch.split() keeps all records in order and passes on the results of both halves", () => {
   const results: string[] = [];
   const delivery = {
-    onDelivered: (token: number, { offset }: { readonly offset: number }) => void results.push(`${token}@${offset}`),
-    onFailed: (token: number, error: KafkaError) => void results.push(`${token} ${error.error}`),
+    onDelivered: (appendId: number, { offset }: { readonly offset: number }) => void results.push(`${appendId}@${offset}`),
+    onFailed: (appendId: number, error: KafkaError) => void results.push(`${appendId} ${error.error}`),
   };
   const batch = new Batch("t", 0, Infinity, 0, buffers);
   for (let i = 0; i < 5; i++) batch.append(partsOf({ topic: "t", value: `${i}` }), 1_000 + i, delivery, i);

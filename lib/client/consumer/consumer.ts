@@ -54,8 +54,8 @@ export class Consumer implements ConsumerApi {
   /** Wakes blocked calls, such as `poll` and `seek`, when there may be new records, callbacks or errors. */
   readonly #signal = new Signal();
   #mode: "none" | "subscribed" | "assigned" = "none";
-  #reads = 0;
-  #isReading = false;
+  #polls = 0;
+  #isPolling = false;
   #failure: { readonly error: unknown } | null = null;
   #yieldedAt = 0;
   #callbacks: Promise<void> | null = null;
@@ -77,7 +77,7 @@ export class Consumer implements ConsumerApi {
     const Member = settings.groupProtocol === "consumer" ? ConsumerGroupMember : GroupMember;
     this.#member = groupId === null ? null : new Member({
       ...{ io, cluster, settings, groupId, onError },
-      progress: () => ({ reads: this.#reads, isReading: this.#isReading }),
+      progress: () => ({ polls: this.#polls, isPolling: this.#isPolling }),
       onChange: () => this.#signal.notifyAll(),
     });
     this.#watch = new TopicWatch({
@@ -93,14 +93,14 @@ export class Consumer implements ConsumerApi {
       onNewTopic: () => this.#watch.check(),
       onFound: () => {
         this.#signal.notifyAll();
-        this.#fetcher.kick();
+        this.#fetcher.wake();
       },
     });
     this.#fetcher = new Fetcher({
       ...{ io, cluster, settings, onError },
       assigned: () => this.#assignment.partitions,
       onRecords: () => this.#signal.notifyAll(),
-      resolvePositions: () => this.#positions.kick(),
+      resolvePositions: () => this.#positions.wake(),
       forgetRoute: (partition) => this.#positions.forgetRoute(partition),
       reset: (partition, why) => this.#positions.reset(partition, why),
       awaitsSeek: (partition) => this.#positions.awaitsSeek(partition),
@@ -140,7 +140,7 @@ export class Consumer implements ConsumerApi {
     const wanted = new Set(partitions.map(keyOf));
     this.#assignment.remove([...this.#assignment.partitions.values()].filter(({ key }) => !wanted.has(key)));
     this.#assignment.add(partitions);
-    this.#positions.kick();
+    this.#positions.wake();
   }
 
   get assignment(): readonly TopicPartition[] {
@@ -161,10 +161,10 @@ export class Consumer implements ConsumerApi {
         );
       }
       assigned.moveTo(position, -1);
-      return this.#fetcher.kick();
+      return this.#fetcher.wake();
     }
     assigned.seek(position);
-    this.#positions.kick();
+    this.#positions.wake();
     const deadline = this.#deadline("seek");
     while (assigned.seekTarget !== null && this.#closing === null && this.#assignment.get(partition) === assigned) {
       this.#throwFailure();
@@ -181,7 +181,7 @@ export class Consumer implements ConsumerApi {
   resume(partitions: readonly TopicPartition[]): void {
     for (const partition of partitions) this.#expectAssigned(partition, "resume").isPaused = false;
     this.#signal.notifyAll();
-    this.#fetcher.kick();
+    this.#fetcher.wake();
   }
 
   position(partition: TopicPartition): number | null {
@@ -209,7 +209,7 @@ export class Consumer implements ConsumerApi {
       }
       return [];
     } finally {
-      this.#isReading = false;
+      this.#isPolling = false;
     }
   }
 
@@ -217,8 +217,8 @@ export class Consumer implements ConsumerApi {
     const iterator: AsyncIterableIterator<IncomingRecord> = {
       next: () => {
         // Fast path: the current batch has more records, and there are no errors or callbacks to handle.
-        if (!this.#isReading && this.#closing === null && this.#failure === null && !this.#member?.session.needsRead) {
-          this.#reads++;
+        if (!this.#isPolling && this.#closing === null && this.#failure === null && !this.#member?.session.needsPoll) {
+          this.#polls++;
           this.#queue.markProcessed();
           const record = this.#queue.pop();
           if (record !== null) return Promise.resolve({ done: false, value: record });
@@ -246,16 +246,16 @@ export class Consumer implements ConsumerApi {
       }
       return { done: true, value: undefined };
     } finally {
-      this.#isReading = false;
+      this.#isPolling = false;
     }
   }
 
   #beginRead(): void {
     this.#expectOpen();
-    if (this.#isReading) throw new KafkaError("INVALID_REQUEST", "Cannot read: another read is already in progress");
+    if (this.#isPolling) throw new KafkaError("INVALID_REQUEST", "Cannot read: another read is already in progress");
     if (this.#mode === "none") throw new KafkaError("INVALID_REQUEST", "Cannot read: subscribe to topics or assign partitions first");
-    this.#isReading = true;
-    this.#reads++;
+    this.#isPolling = true;
+    this.#polls++;
     this.#queue.markProcessed();
     this.#positions.retryBlocked();
     this.#member?.resume();
@@ -267,8 +267,8 @@ export class Consumer implements ConsumerApi {
     for (;;) {
       this.#throwFailure();
       const session = this.#member?.session;
-      if (session === undefined || !session.needsRead || this.#mode !== "subscribed" || this.#closing !== null) return;
-      const { version } = session;
+      if (session === undefined || !session.needsPoll || this.#mode !== "subscribed" || this.#closing !== null) return;
+      const { stateVersion } = session;
       const action = session.next();
       try {
         if (action.do === "revoke" || action.do === "apply" || action.do === "fail") {
@@ -276,10 +276,10 @@ export class Consumer implements ConsumerApi {
         }
       } finally {
         this.#callbacks = null;
-        if (action.do === "revoke") session.revoked(version);
-        if (action.do === "apply") session.applied(version);
-        this.#member?.kick();
-        this.#positions.kick();
+        if (action.do === "revoke") session.revoked(stateVersion);
+        if (action.do === "apply") session.applied(stateVersion);
+        this.#member?.wake();
+        this.#positions.wake();
         this.#watch.schedule();
       }
       if (action.do === "fail") throw failureOf(action.error, `stay in group "${this.#settings.groupId}"`, action.why);
@@ -288,7 +288,7 @@ export class Consumer implements ConsumerApi {
 
   /** Waits for records, callbacks or errors. Returns false if the deadline passes first. */
   #waitForEvent(deadline: Deadline | null): Promise<boolean> | boolean {
-    const hasEvent = this.#failure !== null || this.#queue.hasRecords || this.#member?.session.needsRead || this.#closing !== null;
+    const hasEvent = this.#failure !== null || this.#queue.hasRecords || this.#member?.session.needsPoll || this.#closing !== null;
     if (hasEvent && (deadline === null || this.#io.clock.mono() < deadline.at)) return true;
     if (deadline !== null && this.#io.clock.mono() >= deadline.at) return false;
     return this.#signal.wait(this.#io, deadline).then((wasSignalled) => {

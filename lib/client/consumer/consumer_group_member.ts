@@ -20,7 +20,7 @@ import { GroupCoordinator } from "./group_coordinator.ts";
 import { isTransient } from "./group_session.ts";
 import type { GroupMemberContext, Membership } from "./membership.ts";
 import type { Committer } from "./offset_commits.ts";
-import { ReadingCheck } from "./reading_check.ts";
+import { PollIntervalCheck } from "./poll_interval_check.ts";
 import { Loop } from "./signal.ts";
 
 /** First version of ConsumerGroupHeartbeat in which the member creates its own id (KIP-1082). */
@@ -41,7 +41,7 @@ export class ConsumerGroupMember implements Membership {
   readonly #coordinator: GroupCoordinator;
   readonly #memberId: string;
   readonly #loop: Loop;
-  readonly #reading: ReadingCheck;
+  readonly #pollCheck: PollIntervalCheck;
   readonly #log = logOf("client");
   #timer: Timer | null = null;
   /** Time of the next regular heartbeat. */
@@ -52,12 +52,12 @@ export class ConsumerGroupMember implements Membership {
   #unreleasedSince: number | null = null;
   #topicIds: ReadonlyMap<string, Uuid> = new Map();
   /** An assignment from the coordinator whose topic ids are not yet resolved to names. */
-  #unresolved: { readonly membership: number; readonly partitions: TopicPartitions } | null = null;
+  #unresolved: { readonly membershipId: number; readonly partitions: TopicPartitions } | null = null;
 
   constructor(context: GroupMemberContext) {
     this.#context = context;
     this.#coordinator = new GroupCoordinator(context);
-    this.#reading = new ReadingCheck(context);
+    this.#pollCheck = new PollIntervalCheck(context);
     this.#memberId = uuidFromBytes(context.io.random("client").bytes(16));
     this.#loop = new Loop(context.io, context.settings.client, () => this.#runStep(), (error) => context.onError(error));
   }
@@ -69,13 +69,13 @@ export class ConsumerGroupMember implements Membership {
 
   start(topics: readonly string[]): void {
     this.session.start(topics);
-    this.#reading.start();
+    this.#pollCheck.start();
     this.#context.onChange();
-    this.kick();
+    this.wake();
   }
 
-  kick(): void {
-    this.#loop.kick();
+  wake(): void {
+    this.#loop.wake();
   }
 
   resume(): void {
@@ -90,11 +90,11 @@ export class ConsumerGroupMember implements Membership {
     if (error === "STALE_MEMBER_EPOCH") {
       // Send the next heartbeat now: its response contains the current epoch.
       this.#nextAt = -Infinity;
-      this.kick();
+      this.wake();
       return true;
     }
     if (error === "UNKNOWN_MEMBER_ID" && committer.generation === this.session.epoch) {
-      this.session.refused(this.session.membership, error);
+      this.session.refused(this.session.membershipId, error);
       this.#context.onChange();
     }
     return null;
@@ -126,7 +126,7 @@ export class ConsumerGroupMember implements Membership {
   /** Sends a heartbeat and passes the result to the member's state machine. Returns false if the heartbeat must be repeated. */
   async #sendHeartbeat(content: HeartbeatContent): Promise<boolean> {
     const { io, settings } = this.#context;
-    const { topics, owned, epoch, membership } = content;
+    const { topics, owned, epoch, membershipId } = content;
     const isFull = topics !== null && owned !== null;
     const deadline = io.deadlines.in("heartbeat", Math.min(settings.sessionTimeoutMs, settings.client.requestTimeoutMs));
     this.#mayBeMember = true;
@@ -140,7 +140,7 @@ export class ConsumerGroupMember implements Membership {
       this.#unreleasedSince = null;
       if (!this.session.accepted(content, reply.memberEpoch)) return true;
       this.#schedule(reply.heartbeatIntervalMs);
-      if (reply.assignment !== null) this.#unresolved = { membership, partitions: reply.assignment.topicPartitions };
+      if (reply.assignment !== null) this.#unresolved = { membershipId, partitions: reply.assignment.topicPartitions };
       return true;
     }
     this.#coordinator.forgetAfter(error);
@@ -149,7 +149,7 @@ export class ConsumerGroupMember implements Membership {
       return false;
     }
     this.#log("debug", "The membership in the group has ended", { group: this.#context.groupId, error });
-    this.session.refused(membership, error, typeof reply === "string" ? null : reply.errorMessage);
+    this.session.refused(membershipId, error, typeof reply === "string" ? null : reply.errorMessage);
     return true;
   }
 
@@ -169,7 +169,7 @@ export class ConsumerGroupMember implements Membership {
   }
 
   /** Resolves an assignment's topic ids to names, and passes the assignment to `session`. Returns false if any id is still unknown. */
-  async #resolve({ membership, partitions }: { readonly membership: number; readonly partitions: TopicPartitions }): Promise<boolean> {
+  async #resolve({ membershipId, partitions }: { readonly membershipId: number; readonly partitions: TopicPartitions }): Promise<boolean> {
     const { io, cluster, settings } = this.#context;
     const { topics } = this.session;
     // Use a short deadline, because no heartbeat is sent during this lookup.
@@ -187,7 +187,7 @@ export class ConsumerGroupMember implements Membership {
       const name = names.get(topicId);
       if (name !== undefined) assigned.set(name, ids);
     }
-    this.session.assigned(membership, assigned);
+    this.session.assigned(membershipId, assigned);
     if (assigned.size < partitions.length) {
       // A topic may have been created or replaced since the metadata was loaded.
       for (const topic of topics) cluster.forgetTopic(topic);
@@ -211,11 +211,11 @@ export class ConsumerGroupMember implements Membership {
     this.#timer = io.timers.after(intervalMs, () => {
       // The timer may fire slightly before the clock reaches `#nextAt`.
       this.#nextAt = -Infinity;
-      if (this.#reading.mustLeave(this.session.epoch > 0)) {
+      if (this.#pollCheck.mustLeave(this.session.epoch > 0)) {
         void this.#sendLeave(io.deadlines.in("leave group", settings.client.requestTimeoutMs));
-        this.session.leaveUntilNextRead();
+        this.session.leaveUntilNextPoll();
       }
-      this.kick();
+      this.wake();
     }, false);
   }
 

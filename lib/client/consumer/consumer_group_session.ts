@@ -15,7 +15,7 @@ export interface HeartbeatContent {
   /**
    * Number of times that the member had left or been removed from the group when it sent this heartbeat. Used to ignore stale responses.
    */
-  readonly membership: number;
+  readonly membershipId: number;
   /** Epoch of the member, or 0 to join the group. */
   readonly epoch: number;
   readonly topics: readonly string[] | null;
@@ -34,8 +34,8 @@ export class ConsumerGroupSession implements MemberSession {
   #phase: Phase = "left";
   #topics: readonly string[] = [];
   #epoch = 0;
-  #membership = 0;
-  #version = 0;
+  #membershipId = 0;
+  #stateVersion = 0;
   /** Partitions that the application owns. Replace the map instead of mutating it, or heartbeats will not report the change. */
   #owned: PartitionsByTopic = NOTHING;
   /** New assignment that still has to be applied, or null if there is none. */
@@ -48,20 +48,20 @@ export class ConsumerGroupSession implements MemberSession {
   #failure: { readonly error: KafkaErrorName; readonly why: string | null } = { error: "NONE", why: null };
 
   /** Number of `leave` calls so far. Used to detect that the member left the group while a rebalance callback was running. */
-  get version(): number {
-    return this.#version;
+  get stateVersion(): number {
+    return this.#stateVersion;
   }
   /** Epoch of the member, or 0 if it is not in the group. */
   get epoch(): number {
     return this.#epoch;
   }
-  get membership(): number {
-    return this.#membership;
+  get membershipId(): number {
+    return this.#membershipId;
   }
   get topics(): readonly string[] {
     return this.#topics;
   }
-  get needsRead(): boolean {
+  get needsPoll(): boolean {
     return this.#target !== null || this.#phase === "lost" || this.#phase === "failed";
   }
   /** Whether the next heartbeat should be sent at once, because the subscription or the owned partitions have changed. */
@@ -90,7 +90,7 @@ export class ConsumerGroupSession implements MemberSession {
     if (this.#phase !== "member") return null;
     const { topics, owned } = this.#confirmed ?? {};
     return {
-      membership: this.#membership,
+      membershipId: this.#membershipId,
       epoch: this.#epoch,
       topics: topics === this.#topics ? null : this.#topics,
       owned: owned === this.#owned ? null : this.#owned,
@@ -98,24 +98,24 @@ export class ConsumerGroupSession implements MemberSession {
   }
 
   /** Handles a successful heartbeat response. Returns false if the member has left or been removed since the heartbeat was sent. */
-  accepted({ membership, topics, owned }: HeartbeatContent, epoch: number): boolean {
-    if (membership !== this.#membership) return false;
+  accepted({ membershipId, topics, owned }: HeartbeatContent, epoch: number): boolean {
+    if (membershipId !== this.#membershipId) return false;
     this.#epoch = epoch;
     this.#confirmed = { topics: topics ?? this.#confirmed!.topics, owned: owned ?? this.#confirmed!.owned };
     return true;
   }
 
   /** Handles a heartbeat that got no response, or a response that asks for a retry. The next heartbeat then contains all fields. */
-  unanswered({ membership }: HeartbeatContent): void {
-    if (membership === this.#membership) this.#confirmed = null;
+  unanswered({ membershipId }: HeartbeatContent): void {
+    if (membershipId === this.#membershipId) this.#confirmed = null;
   }
 
   /**
    * Handles an error from the coordinator. Ignores the error if the member has left the group since sending the request.
    * @param why the coordinator's error message, or null.
    */
-  refused(membership: number, error: KafkaErrorName, why: string | null = null): void {
-    if (membership !== this.#membership || this.#phase !== "member") return;
+  refused(membershipId: number, error: KafkaErrorName, why: string | null = null): void {
+    if (membershipId !== this.#membershipId || this.#phase !== "member") return;
     const canJoinAgain = this.#epoch > 0 &&
       (error === "UNKNOWN_MEMBER_ID" || error === "FENCED_MEMBER_EPOCH" || error === "GROUP_ID_NOT_FOUND");
     if (!canJoinAgain) this.#failure = { error, why };
@@ -123,8 +123,8 @@ export class ConsumerGroupSession implements MemberSession {
   }
 
   /** Sets the partitions that the coordinator has assigned. */
-  assigned(membership: number, partitions: PartitionsByTopic): void {
-    if (membership !== this.#membership) return;
+  assigned(membershipId: number, partitions: PartitionsByTopic): void {
+    if (membershipId !== this.#membershipId) return;
     const current = this.#applying ?? this.#owned;
     const isSame = without(current, partitions).size === 0 && without(partitions, current).size === 0;
     // Report the first assignment to the application even if it is empty.
@@ -136,23 +136,23 @@ export class ConsumerGroupSession implements MemberSession {
     if (!needsCallback && this.#applying === null) this.#owned = partitions;
   }
 
-  applied(version: number): void {
+  applied(stateVersion: number): void {
     const applied = this.#applying;
     this.#applying = null;
-    if (version !== this.#version || applied === null) return;
+    if (stateVersion !== this.#stateVersion || applied === null) return;
     this.#owned = applied;
     if (this.#target === applied) this.#target = null;
   }
 
-  revoked(version: number): void {
-    if (version !== this.#version || this.#phase !== "lost") return;
+  revoked(stateVersion: number): void {
+    if (stateVersion !== this.#stateVersion || this.#phase !== "lost") return;
     this.#owned = NOTHING;
     this.#hasAssignment = false;
     this.#phase = "member";
   }
 
   /** Leaves the group because the application has stopped polling. The member joins again when the application next asks for records. */
-  leaveUntilNextRead(): void {
+  leaveUntilNextPoll(): void {
     if (this.#phase === "member") this.#end("lost");
   }
 
@@ -161,12 +161,12 @@ export class ConsumerGroupSession implements MemberSession {
     this.#end("left");
     this.#owned = NOTHING;
     this.#applying = null;
-    this.#version++;
+    this.#stateVersion++;
   }
 
   #end(phase: Phase): void {
     this.#phase = phase;
-    this.#membership++;
+    this.#membershipId++;
     this.#epoch = 0;
     this.#target = null;
     this.#confirmed = null;

@@ -69,11 +69,11 @@ export class Fetcher {
   batchTaken(partition: AssignedPartition, bytes: number): void {
     const { partitionBytes } = this.#context.settings;
     const hasRoomNow = partition.bufferedBytes < partitionBytes && partition.bufferedBytes + bytes >= partitionBytes;
-    if (hasRoomNow || this.#isFull || !partition.hasBuffered) this.kick();
+    if (hasRoomNow || this.#isFull || !partition.hasBuffered) this.wake();
   }
 
   /** Sends a fetch request to each broker that has none in flight, unless a backoff or a full buffer prevents it. */
-  kick(): void {
+  wake(): void {
     if (this.#isStopped) return;
     const now = this.#context.io.clock.mono();
     this.#isFull = false;
@@ -82,7 +82,7 @@ export class Fetcher {
       const broker = this.#broker(node);
       if (broker.isBusy) continue;
       if (broker.pausedUntil > now) {
-        this.#kickIn(broker.pausedUntil - now);
+        this.#wakeIn(broker.pausedUntil - now);
         continue;
       }
       // Skip the whole broker if one partition is full. A request for only the other partitions could wait at the broker for a long time,
@@ -115,7 +115,7 @@ export class Fetcher {
       if (list) list.push(partition);
       else brokers.set(node, [partition]);
     }
-    if (nextTry < Infinity) this.#kickIn(nextTry - now);
+    if (nextTry < Infinity) this.#wakeIn(nextTry - now);
     return brokers;
   }
 
@@ -152,7 +152,7 @@ export class Fetcher {
     } finally {
       broker.isBusy = false;
       this.#inFlightBytes -= maxBytes;
-      this.kick();
+      this.wake();
     }
   }
 
@@ -263,14 +263,14 @@ export class Fetcher {
     if (!failure.retriable) this.#context.onError(failure);
   }
 
-  #kickIn(ms: number): void {
+  #wakeIn(ms: number): void {
     const { io } = this.#context;
     const at = io.clock.mono() + Math.max(1, ms);
     if (this.#timer !== null && this.#timer.at <= at) return;
     this.#timer?.timer.cancel();
     const timer = io.timers.after(at - io.clock.mono(), () => {
       this.#timer = null;
-      this.kick();
+      this.wake();
     });
     this.#timer = { at, timer };
   }

@@ -24,7 +24,7 @@ import { decodeAssignment, decodeSubscription, encodeAssignment, encodeSubscript
 import { GroupCoordinator } from "./group_coordinator.ts";
 import type { GroupMemberContext, Membership } from "./membership.ts";
 import type { Committer } from "./offset_commits.ts";
-import { ReadingCheck } from "./reading_check.ts";
+import { PollIntervalCheck } from "./poll_interval_check.ts";
 
 /** Additional time to wait for a join response. The coordinator may delay the response until the rebalance timeout has passed. */
 const JOIN_GRACE_MS = 5_000;
@@ -33,7 +33,7 @@ export class GroupMember implements Membership {
   readonly session: GroupSession;
   readonly #context: GroupMemberContext;
   readonly #coordinator: GroupCoordinator;
-  readonly #reading: ReadingCheck;
+  readonly #pollCheck: PollIntervalCheck;
   readonly #loop: Loop;
   readonly #log = logOf("client");
   #timer: Timer | null = null;
@@ -44,21 +44,21 @@ export class GroupMember implements Membership {
   constructor(context: GroupMemberContext) {
     this.#context = context;
     this.#coordinator = new GroupCoordinator(context);
-    this.#reading = new ReadingCheck(context);
+    this.#pollCheck = new PollIntervalCheck(context);
     this.session = new GroupSession(isCooperative(context.settings.assignors));
     this.#loop = new Loop(context.io, context.settings.client, () => this.#runStep(), (error) => context.onError(error));
   }
 
   start(topics: readonly string[], reason: string): void {
     this.session.start(topics, reason);
-    this.#reading.start();
+    this.#pollCheck.start();
     this.#timer ??= this.#startHeartbeatTimer();
-    this.kick();
+    this.wake();
   }
 
   /** Wakes the background loop that runs the next step of the group protocol. Call it after each change of the member's state. */
-  kick(): void {
-    this.#loop.kick();
+  wake(): void {
+    this.#loop.wake();
   }
 
   /** Restarts the member's background loop if an error has stopped it. */
@@ -79,7 +79,7 @@ export class GroupMember implements Membership {
     const isNewer = committer.generation !== this.session.generation && this.session.generation >= 0;
     const wasRejoining = this.session.isRejoining;
     this.session.onResponse(error, committer.memberId, committer.generation);
-    this.kick();
+    this.wake();
     // Do not retry if the rebalance is waiting to run a callback. The callback cannot run while the application waits for this commit, so
     // the retries would never succeed.
     if (error === "REBALANCE_IN_PROGRESS") return this.session.isRejoining || isNewer;
@@ -101,7 +101,7 @@ export class GroupMember implements Membership {
     if (changed.length === 0 || this.#assignedCounts !== assigned) return;
     this.#assignedCounts = counts;
     this.session.rejoin(`topics changed: ${changed.slice(0, 3).join(", ")}`);
-    this.kick();
+    this.wake();
   }
 
   /**
@@ -126,18 +126,18 @@ export class GroupMember implements Membership {
   }
 
   async #runStep(): Promise<"done" | "again" | "failed"> {
-    const { version } = this.session;
+    const { stateVersion } = this.session;
     const action = this.session.next();
     let error: KafkaErrorName = "NONE";
     switch (action.do) {
       case "join":
-        error = await this.#join(version, action);
+        error = await this.#join(stateVersion, action);
         break;
       case "assign":
-        error = await this.#assign(version, action);
+        error = await this.#assign(stateVersion, action);
         break;
       case "sync":
-        error = await this.#sync(version, action);
+        error = await this.#sync(stateVersion, action);
         break;
       default:
         this.#context.onChange();
@@ -150,7 +150,7 @@ export class GroupMember implements Membership {
     return "failed";
   }
 
-  async #join(version: number, action: GroupAction & { readonly do: "join" }): Promise<KafkaErrorName> {
+  async #join(stateVersion: number, action: GroupAction & { readonly do: "join" }): Promise<KafkaErrorName> {
     const { io, settings, groupId } = this.#context;
     const { memberId } = this.session;
     const deadline = io.deadlines.in("join group", settings.maxPollIntervalMs + JOIN_GRACE_MS);
@@ -166,15 +166,15 @@ export class GroupMember implements Membership {
         reason: action.reason,
       }, { deadline, channel: "group" }));
     if (typeof reply === "string") {
-      this.session.joined(version, reply, null);
+      this.session.joined(stateVersion, reply, null);
       return reply;
     }
     const error = errorName(reply.errorCode);
     if (error === "NONE" && !settings.assignors.includes(reply.protocolName as Assignor)) {
-      this.session.joined(version, "INCONSISTENT_GROUP_PROTOCOL", null);
+      this.session.joined(stateVersion, "INCONSISTENT_GROUP_PROTOCOL", null);
       return "NONE";
     }
-    this.session.joined(version, error, joinedOf(reply));
+    this.session.joined(stateVersion, error, joinedOf(reply));
     if (error === "NONE") this.#watchTopicsAfterJoin(reply);
     return error;
   }
@@ -205,7 +205,7 @@ export class GroupMember implements Membership {
     });
   }
 
-  async #assign(version: number, { protocol, members }: GroupAction & { readonly do: "assign" }): Promise<KafkaErrorName> {
+  async #assign(stateVersion: number, { protocol, members }: GroupAction & { readonly do: "assign" }): Promise<KafkaErrorName> {
     const { io, settings } = this.#context;
     const deadline = io.deadlines.in("assign partitions", settings.client.requestTimeoutMs);
     const topics = [...new Set(members.flatMap(({ subscription }) => subscription.topics))];
@@ -213,7 +213,7 @@ export class GroupMember implements Membership {
       const counts = await this.#partitionCounts(topics, deadline);
       this.#assignedCounts = counts;
       const existing = new Map([...counts].filter(([, count]) => count > 0));
-      this.session.assigned(version, ASSIGNORS[protocol as Assignor].assign(members, existing));
+      this.session.assigned(stateVersion, ASSIGNORS[protocol as Assignor].assign(members, existing));
       return "NONE";
     } catch (error) {
       if (error instanceof KafkaError && error.retriable) return "COORDINATOR_LOAD_IN_PROGRESS";
@@ -221,7 +221,7 @@ export class GroupMember implements Membership {
     }
   }
 
-  async #sync(version: number, { assignment }: GroupAction & { readonly do: "sync" }): Promise<KafkaErrorName> {
+  async #sync(stateVersion: number, { assignment }: GroupAction & { readonly do: "sync" }): Promise<KafkaErrorName> {
     const { io, settings, groupId, cluster } = this.#context;
     const { memberId, generation, protocol } = this.session;
     const deadline = io.deadlines.in("sync group", settings.maxPollIntervalMs + JOIN_GRACE_MS);
@@ -235,7 +235,7 @@ export class GroupMember implements Membership {
     const error = typeof reply === "string" ? reply : errorName(reply.errorCode);
     let partitions: PartitionsByTopic = new Map();
     if (typeof reply !== "string" && error === "NONE") partitions = decodeAssignment(reply.assignment);
-    this.session.synced(version, error, partitions);
+    this.session.synced(stateVersion, error, partitions);
     return error;
   }
 
@@ -258,10 +258,10 @@ export class GroupMember implements Membership {
 
   #checkReading(): void {
     const { io, settings } = this.#context;
-    if (!this.#reading.mustLeave(this.session.memberId !== "")) return;
+    if (!this.#pollCheck.mustLeave(this.session.memberId !== "")) return;
     void this.#sendLeave("the application has stopped reading", io.deadlines.in("leave group", settings.client.requestTimeoutMs));
-    this.session.leaveUntilNextRead("the application reads again");
-    this.kick();
+    this.session.leaveUntilNextPoll("the application reads again");
+    this.wake();
   }
 
   async #sendHeartbeat(): Promise<void> {
@@ -281,7 +281,7 @@ export class GroupMember implements Membership {
       const error = typeof reply === "string" ? reply : errorName(reply.errorCode);
       this.#coordinator.forgetAfter(error);
       this.session.onResponse(error, memberId, generation);
-      this.kick();
+      this.wake();
     } catch (error) {
       if (!this.#coordinator.isClosed) this.#context.onError(error);
     } finally {

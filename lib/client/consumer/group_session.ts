@@ -60,7 +60,7 @@ export class GroupSession implements MemberSession {
   #phase: Phase = "left";
   #topics: readonly string[] = [];
   /** Incremented on every state change. Used to ignore the result of an action that was started in an earlier state. */
-  #version = 0;
+  #stateVersion = 0;
   #memberId = "";
   #generation = -1;
   #joined: Joined | null = null;
@@ -85,8 +85,8 @@ export class GroupSession implements MemberSession {
     this.#cooperative = cooperative;
   }
 
-  get version(): number {
-    return this.#version;
+  get stateVersion(): number {
+    return this.#stateVersion;
   }
   get memberId(): string {
     return this.#memberId;
@@ -113,7 +113,7 @@ export class GroupSession implements MemberSession {
     return this.#phase === "join" || this.#phase === "assign" || this.#phase === "sync";
   }
   /** Whether the member is waiting for the application to poll, in order to run a rebalance callback or throw an error. */
-  get needsRead(): boolean {
+  get needsPoll(): boolean {
     return this.#phase === "revoke" || this.#phase === "apply" || this.#phase === "failed";
   }
 
@@ -153,8 +153,8 @@ export class GroupSession implements MemberSession {
   }
 
   /** Reports that the application's `onRevoked` or `onLost` callback has finished, so that the member can rejoin. */
-  revoked(version: number): void {
-    if (version !== this.#version || this.#phase !== "revoke") return;
+  revoked(stateVersion: number): void {
+    if (stateVersion !== this.#stateVersion || this.#phase !== "revoke") return;
     this.#owned = this.#isLost ? NOTHING : without(this.#owned, this.#toRevokeBeforeJoin());
     this.#isLost = false;
     this.#pendingRebalance = null;
@@ -165,8 +165,8 @@ export class GroupSession implements MemberSession {
    * Handles the response to JoinGroup.
    * @param joined the response data, or null after an error other than MEMBER_ID_REQUIRED.
    */
-  joined(version: number, error: KafkaErrorName, joined: Joined | null): void {
-    if (version !== this.#version || this.#phase !== "join") return;
+  joined(stateVersion: number, error: KafkaErrorName, joined: Joined | null): void {
+    if (stateVersion !== this.#stateVersion || this.#phase !== "join") return;
     if (error === "NONE" && joined !== null) {
       this.#joined = joined;
       this.#memberId = joined.memberId;
@@ -184,8 +184,8 @@ export class GroupSession implements MemberSession {
     if (error !== "REBALANCE_IN_PROGRESS" && !isTransient(error)) this.#fail(error);
   }
 
-  assigned(version: number, assignment: GroupAssignment): void {
-    if (version !== this.#version || this.#phase !== "assign") return;
+  assigned(stateVersion: number, assignment: GroupAssignment): void {
+    if (stateVersion !== this.#stateVersion || this.#phase !== "assign") return;
     this.#assignment = assignment;
     this.#heartbeatsUntilRebalance = this.#cooperative && withholdsPartitions(this.#joined!.members, assignment)
       ? HEARTBEATS_BEFORE_REBALANCE
@@ -193,8 +193,8 @@ export class GroupSession implements MemberSession {
     this.#setPhase("sync");
   }
 
-  synced(version: number, error: KafkaErrorName, assignment: PartitionsByTopic): void {
-    if (version !== this.#version || this.#phase !== "sync") return;
+  synced(stateVersion: number, error: KafkaErrorName, assignment: PartitionsByTopic): void {
+    if (stateVersion !== this.#stateVersion || this.#phase !== "sync") return;
     if (error === "NONE") {
       this.#target = assignment;
       return this.#setPhase("apply");
@@ -207,8 +207,8 @@ export class GroupSession implements MemberSession {
   }
 
   /** Reports that the application's rebalance callbacks for a new assignment have finished. */
-  applied(version: number): void {
-    if (version !== this.#version || this.#phase !== "apply") return;
+  applied(stateVersion: number): void {
+    if (stateVersion !== this.#stateVersion || this.#phase !== "apply") return;
     const hasRevoked = without(this.#owned, this.#target).size > 0;
     this.#owned = this.#target;
     this.#previous = { owned: this.#target, generation: this.#generation };
@@ -249,7 +249,7 @@ export class GroupSession implements MemberSession {
    * Leaves the group because the application has stopped polling. When the application next asks for records, the `onLost` callback runs
    * and the member joins again.
    */
-  leaveUntilNextRead(reason: string): void {
+  leaveUntilNextPoll(reason: string): void {
     if (this.#phase === "left" || this.#phase === "failed") return;
     this.#forgetMember();
     this.#isLost = this.#owned.size > 0;
@@ -310,7 +310,7 @@ export class GroupSession implements MemberSession {
 
   #setPhase(phase: Phase): void {
     this.#phase = phase;
-    this.#version++;
+    this.#stateVersion++;
   }
 }
 
@@ -320,9 +320,9 @@ export class GroupSession implements MemberSession {
  */
 function withholdsPartitions(members: readonly AssignorMember[], assignment: GroupAssignment): boolean {
   const wanted = new Set(members.flatMap(({ subscription }) => subscription.topics));
-  const given = new Set([...assignment.values()].flatMap((topics) => listOf(topics).map(keyOf)));
+  const assignedKeys = new Set([...assignment.values()].flatMap((topics) => listOf(topics).map(keyOf)));
   return members.some(({ subscription: { owned } }) =>
-    listOf(owned).some((partition) => wanted.has(partition.topic) && !given.has(keyOf(partition)))
+    listOf(owned).some((partition) => wanted.has(partition.topic) && !assignedKeys.has(keyOf(partition)))
   );
 }
 

@@ -15,7 +15,7 @@ export interface GroupMemberContext {
   readonly settings: ConsumerSettings;
   readonly groupId: string;
   /** Returns how many times the application has polled, and whether a poll is in progress. Used to enforce `maxPollIntervalMs`. */
-  progress(): { readonly reads: number; readonly isReading: boolean };
+  progress(): { readonly polls: number; readonly isPolling: boolean };
   /** Notifies the consumer that its next poll must run a rebalance callback or throw an error. */
   onChange(): void;
   onError(error: unknown): void;
@@ -32,7 +32,7 @@ export interface Membership {
   /** Starts a rebalance if partition counts have changed. Only the leader of a classic group does this; other members do nothing. */
   checkTopics(deadline: Deadline): Promise<void>;
   /** Wakes the background loop that runs the next step of the group protocol. Call it after each change of the member's state. */
-  kick(): void;
+  wake(): void;
   /** Restarts the member's background loop if an error has stopped it. */
   resume(): void;
   /** Handles the error code of an offset commit. Returns true to retry, false to fail the commit, or null to let the caller decide. */
@@ -46,11 +46,11 @@ export interface Membership {
 /** The consumer's view of a group member's state machine. Tells the consumer which rebalance callback to run or which error to throw. */
 export interface MemberSession {
   /** Whether the member is waiting for the application to poll, in order to run a rebalance callback or throw an error. */
-  readonly needsRead: boolean;
-  readonly version: number;
+  readonly needsPoll: boolean;
+  readonly stateVersion: number;
   next(): GroupAction;
   /** Reports that the application's `onRevoked` or `onLost` callback has finished, so that the member can rejoin. */
-  revoked(version: number): void;
+  revoked(stateVersion: number): void;
   /** Reports that the application's rebalance callbacks for a new assignment have finished. */
-  applied(version: number): void;
+  applied(stateVersion: number): void;
 }

@@ -46,8 +46,8 @@ export class PositionResolver {
     this.#loop = new Loop(context.io, context.settings.client, () => this.#runStep(), (error) => context.onError(error));
   }
 
-  kick(): void {
-    this.#loop.kick();
+  wake(): void {
+    this.#loop.wake();
   }
 
   stop(): void {
@@ -84,7 +84,7 @@ export class PositionResolver {
     this.#loop.resume();
     if (this.#awaitingSeek.size === 0) return;
     this.#awaitingSeek.clear();
-    this.kick();
+    this.wake();
   }
 
   async #runStep(): Promise<"done" | "failed"> {

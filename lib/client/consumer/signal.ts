@@ -30,8 +30,8 @@ export class Signal {
 }
 
 /**
- * A background loop that runs on demand. `kick` starts the loop, which then calls `step` until it returns `"done"`. A failed step is
- * retried with exponential backoff. If the loop is already running, `kick` makes it run at least one more step.
+ * A background loop that runs on demand. `wake` starts the loop, which then calls `step` until it returns `"done"`. A failed step is
+ * retried with exponential backoff. If the loop is already running, `wake` makes it run at least one more step.
  */
 export class Loop {
   readonly #io: Io;
@@ -40,7 +40,7 @@ export class Loop {
   readonly #onCrash: (error: unknown) => void;
   readonly #paused = new Signal();
   #isRunning = false;
-  #isKicked = false;
+  #isWoken = false;
   #isStopped = false;
   #hasCrashed = false;
 
@@ -55,8 +55,8 @@ export class Loop {
     this.#onCrash = onCrash;
   }
 
-  kick(): void {
-    this.#isKicked = true;
+  wake(): void {
+    this.#isWoken = true;
     if (this.#isRunning || this.#isStopped) return;
     this.#isRunning = true;
     void this.#run();
@@ -64,7 +64,7 @@ export class Loop {
 
   /** Restarts the loop if it stopped because of an error. */
   resume(): void {
-    if (this.#hasCrashed) this.kick();
+    if (this.#hasCrashed) this.wake();
   }
 
   /** Stops after the current step. */
@@ -75,12 +75,12 @@ export class Loop {
 
   async #run(): Promise<void> {
     let failures = 0;
-    while (this.#isKicked && !this.#isStopped) {
-      this.#isKicked = false;
+    while (this.#isWoken && !this.#isStopped) {
+      this.#isWoken = false;
       this.#hasCrashed = false;
       try {
         const outcome = await this.#step();
-        if (outcome !== "done") this.#isKicked = true;
+        if (outcome !== "done") this.#isWoken = true;
         failures = outcome === "failed" ? failures + 1 : 0;
         if (failures > 0 && !this.#isStopped) await this.#pause(failures);
       } catch (error) {

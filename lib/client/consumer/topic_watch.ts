@@ -40,13 +40,13 @@ export class TopicWatch {
     // Remove the flags `g` and `y`: with them, the result of `test` depends on the previous call.
     this.#pattern = pattern === null ? null : new RegExp(pattern.source, pattern.flags.replace(/[gy]/g, ""));
     this.#matched = null;
-    if (pattern !== null) this.#loop.kick();
+    if (pattern !== null) this.#loop.wake();
     else this.schedule();
   }
 
   /** Checks the topics at once. Called after a topic has changed. */
   check(): void {
-    this.#loop.kick();
+    this.#loop.wake();
   }
 
   /** Schedules the next check. Called after each rebalance, because the group's topics may have changed. */
@@ -55,7 +55,7 @@ export class TopicWatch {
     if (this.#isStopped) return;
     const { metadataMaxAgeMs, retryBackoffMaxMs } = this.#context.settings.client;
     const delayMs = this.#context.hasMissingTopics() ? Math.min(retryBackoffMaxMs, metadataMaxAgeMs) : metadataMaxAgeMs;
-    this.#timer = this.#context.io.timers.after(delayMs, () => this.#loop.kick(), false);
+    this.#timer = this.#context.io.timers.after(delayMs, () => this.#loop.wake(), false);
   }
 
   /** Restarts the regular checks if an error has stopped them. */

@@ -26,10 +26,10 @@ import type { BufferPool, Piece } from "../../io/mod.ts";
 import { KafkaError } from "../errors.ts";
 import type { Bytes, OutgoingRecord, RecordMetadata } from "../types.ts";
 
-/** Callbacks that receive the result of each record. `token` is a number that the caller of `append` chose to identify the record. */
+/** Callbacks that receive the result of each record. `appendId` is a number that the caller of `append` chose to identify the record. */
 export interface Delivery {
-  onDelivered(token: number, metadata: RecordMetadata): void;
-  onFailed(token: number, error: KafkaError): void;
+  onDelivered(appendId: number, metadata: RecordMetadata): void;
+  onFailed(appendId: number, error: KafkaError): void;
 }
 
 /** Key, value and headers of a record with their sizes. Strings are not encoded yet. */
@@ -94,7 +94,7 @@ export class Batch {
   /** Sort key that orders the batches of a partition. */
   ordinal = 0;
   /** Gap between this batch's sort key (`ordinal`) and the next batch's. A split halves the gap, so that both halves fit into it. */
-  ordinalWidth = 1;
+  ordinalGap = 1;
   /** Whether every record has been reported as delivered or failed. A timed-out batch is settled even if it is still in flight. */
   isSettled = false;
   readonly #buffers: BufferPool;
@@ -105,7 +105,7 @@ export class Batch {
   readonly #bytesMax: number;
   readonly #timestamps: Int64[] = [];
   readonly #deliveries: Delivery[] = [];
-  readonly #tokens: number[] = [];
+  readonly #appendIds: number[] = [];
   #onSettled: (() => void)[] = [];
   /** The two batches that replaced this one after a split. */
   halves: readonly Batch[] = [];
@@ -144,7 +144,7 @@ export class Batch {
   }
 
   /** Adds a record. Returns false if the batch is full. An empty batch accepts a record of any size. */
-  append(parts: RecordParts, timestamp: Int64, delivery: Delivery, token: number): boolean {
+  append(parts: RecordParts, timestamp: Int64, delivery: Delivery, appendId: number): boolean {
     const { count } = this;
     const delta = count === 0 ? 0 : subtractInt64(timestamp, this.#timestamps[0]!);
     const size = recordBytes(parts, delta, count);
@@ -154,7 +154,7 @@ export class Batch {
     this.#end = writeRecord(this.#bytes, this.#end, size, parts, delta, count);
     this.#timestamps.push(timestamp);
     this.#deliveries.push(delivery);
-    this.#tokens.push(token);
+    this.#appendIds.push(appendId);
     if (timestamp > this.#maxTimestamp) this.#maxTimestamp = timestamp;
     this.payloadBytes += parts.bytes;
     return true;
@@ -229,8 +229,8 @@ export class Batch {
   succeed(baseOffset: number, logAppendTimeMs: Int64): void {
     if (this.isSettled) return;
     this.isSettled = true;
-    for (let i = 0; i < this.#tokens.length; i++) {
-      this.#deliveries[i]!.onDelivered(this.#tokens[i]!, {
+    for (let i = 0; i < this.#appendIds.length; i++) {
+      this.#deliveries[i]!.onDelivered(this.#appendIds[i]!, {
         topic: this.topic,
         partition: this.partition,
         offset: baseOffset < 0 ? -1 : baseOffset + i,
@@ -244,7 +244,7 @@ export class Batch {
   fail(errorOf: (index: number) => KafkaError): void {
     if (this.isSettled) return;
     this.isSettled = true;
-    for (let i = 0; i < this.#tokens.length; i++) this.#deliveries[i]!.onFailed(this.#tokens[i]!, errorOf(i));
+    for (let i = 0; i < this.#appendIds.length; i++) this.#deliveries[i]!.onFailed(this.#appendIds[i]!, errorOf(i));
     this.#runCallbacks();
   }
 
@@ -260,14 +260,14 @@ export class Batch {
     records.forEach((record, i) => {
       const { key, value, headers } = record;
       const parts = { key, keyLength: byteLength(key), value, valueLength: byteLength(value), headers, bytes: 0 };
-      halves[i < middle ? 0 : 1].append(parts, this.#timestamps[i]!, this.#deliveries[i]!, this.#tokens[i]!);
+      halves[i < middle ? 0 : 1].append(parts, this.#timestamps[i]!, this.#deliveries[i]!, this.#appendIds[i]!);
     });
     let unsettledHalves = halves.length;
     halves.forEach((half, i) => {
       half.seal(compression, isTransactional);
       half.tries = this.tries;
-      half.ordinalWidth = this.ordinalWidth / 2;
-      half.ordinal = this.ordinal + i * half.ordinalWidth;
+      half.ordinalGap = this.ordinalGap / 2;
+      half.ordinal = this.ordinal + i * half.ordinalGap;
       half.whenSettled(() => --unsettledHalves === 0 && this.#runCallbacks());
     });
     return this.halves = halves;

@@ -25,11 +25,11 @@ export class SingleDelivery implements Delivery {
     });
   }
 
-  onDelivered(_token: number, metadata: RecordMetadata): void {
+  onDelivered(_appendId: number, metadata: RecordMetadata): void {
     this.#resolve(metadata);
   }
 
-  onFailed(_token: number, error: KafkaError): void {
+  onFailed(_appendId: number, error: KafkaError): void {
     this.#reject(this.#owner?.fail(error) ?? error);
   }
 }
@@ -63,13 +63,13 @@ export class ListDelivery implements Delivery {
     this.#settle();
   }
 
-  onDelivered(token: number, metadata: RecordMetadata): void {
-    this.#results[token] = metadata;
+  onDelivered(appendId: number, metadata: RecordMetadata): void {
+    this.#results[appendId] = metadata;
     this.#finished++;
     this.#settle();
   }
 
-  onFailed(_token: number, error: KafkaError): void {
+  onFailed(_appendId: number, error: KafkaError): void {
     const failure = this.#owner?.fail(error) ?? error;
     this.error ??= failure;
     this.#finished++;

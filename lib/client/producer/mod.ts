@@ -180,20 +180,20 @@ export class Producer implements ProducerApi {
     return { timestamp: clock.wall(), deadlineAt: clock.mono() + this.#settings.deliveryTimeoutMs };
   }
 
-  #add(record: OutgoingRecord, time: SendTime, delivery: Delivery, token: number, owner: RecordOwner | null): void {
+  #add(record: OutgoingRecord, time: SendTime, delivery: Delivery, appendId: number, owner: RecordOwner | null): void {
     const refusal = this.#closing !== null ? CLOSED : owner !== null ? owner.refusal : this.#transactions !== null ? OUTSIDE : null;
-    if (refusal !== null) return delivery.onFailed(token, refusal);
+    if (refusal !== null) return delivery.onFailed(appendId, refusal);
     if (record.timestamp !== undefined && !isInt64(record.timestamp)) {
       const why = `its timestamp ${record.timestamp} is not an exact 64-bit integer. Use a bigint beyond 2^53`;
-      return delivery.onFailed(token, new KafkaError("INVALID_TIMESTAMP", `Cannot send a record to "${record.topic}": ${why}`));
+      return delivery.onFailed(appendId, new KafkaError("INVALID_TIMESTAMP", `Cannot send a record to "${record.topic}": ${why}`));
     }
     let parts;
     try {
       parts = partsOf(record);
     } catch (error) {
-      return delivery.onFailed(token, error as KafkaError);
+      return delivery.onFailed(appendId, error as KafkaError);
     }
-    const pending = { record, parts, timestamp: record.timestamp ?? time.timestamp, delivery, token, deadlineAt: time.deadlineAt };
+    const pending = { record, parts, timestamp: record.timestamp ?? time.timestamp, delivery, appendId, deadlineAt: time.deadlineAt };
     if (this.#blocked.length === 0 && !this.#isFull) return this.#addToBuffer(pending);
     this.#blocked.push(pending);
     // Sends all open batches without waiting for `lingerMs`, to free buffer space.
@@ -208,12 +208,12 @@ export class Producer implements ProducerApi {
   }
 
   #addToBatch(pending: PendingRecord, topic: Topic): void {
-    const { record, parts, timestamp, delivery, token, deadlineAt } = pending;
+    const { record, parts, timestamp, delivery, appendId, deadlineAt } = pending;
     try {
       for (;;) {
         const queue = topic.queueFor(record);
         const batch = queue.open ?? this.#open(topic, queue, deadlineAt);
-        if (batch.append(parts, timestamp, delivery, token)) return;
+        if (batch.append(parts, timestamp, delivery, appendId)) return;
         // The batch is full. Close it and choose a partition again, because a record without a key may now go to another one.
         this.#closeBatch(topic, queue);
         this.#sender.offer(topic, queue);
@@ -223,7 +223,7 @@ export class Producer implements ProducerApi {
       const failure = error instanceof KafkaError
         ? error
         : new KafkaError("INVALID_RECORD", `Cannot send a record: ${String(error)}`, { cause: error });
-      delivery.onFailed(token, failure);
+      delivery.onFailed(appendId, failure);
     }
   }
 

@@ -16,7 +16,7 @@ export interface PendingRecord {
   readonly timestamp: Int64;
   readonly parts: RecordParts;
   readonly delivery: Delivery;
-  readonly token: number;
+  readonly appendId: number;
   /** Monotonic time at which the record fails. */
   readonly deadlineAt: number;
 }
@@ -49,7 +49,7 @@ export class PendingRecords {
   push(record: PendingRecord): void {
     if (this.length >= PENDING_RECORDS_MAX) {
       const why = `Cannot accept a record: ${PENDING_RECORDS_MAX} are already waiting, await the results of earlier ones`;
-      record.delivery.onFailed(record.token, new KafkaError("THROTTLING_QUOTA_EXCEEDED", why, { retriable: false }));
+      record.delivery.onFailed(record.appendId, new KafkaError("THROTTLING_QUOTA_EXCEEDED", why, { retriable: false }));
       return this.#onFailed(record);
     }
     this.#list.push(record);
@@ -71,7 +71,7 @@ export class PendingRecords {
 
   failAll(error: KafkaError): void {
     for (let record = this.shift(); record !== null; record = this.shift()) {
-      record.delivery.onFailed(record.token, error);
+      record.delivery.onFailed(record.appendId, error);
       this.#onFailed(record);
     }
   }
@@ -90,7 +90,7 @@ export class PendingRecords {
       this.#timer = null;
       while (this.length > 0 && this.#list[this.#head]!.deadlineAt <= first.deadlineAt) {
         const timedOut = this.shift()!;
-        timedOut.delivery.onFailed(timedOut.token, new KafkaError("REQUEST_TIMED_OUT", `Cannot send a record in time: ${this.#why}`));
+        timedOut.delivery.onFailed(timedOut.appendId, new KafkaError("REQUEST_TIMED_OUT", `Cannot send a record in time: ${this.#why}`));
         this.#onFailed(timedOut);
       }
       this.#startTimer();

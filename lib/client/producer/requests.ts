@@ -72,7 +72,7 @@ export function rowsOf(batches: readonly OutgoingBatch[], { responses }: Produce
  * Returns whether the response has an older leader epoch than the client's metadata. This means that the broker was just elected leader and
  * has not learned of it yet.
  */
-export const isNewLeader = ({ leaderEpoch }: OutgoingBatch, { currentLeader }: ProduceRow): boolean =>
+export const hasStaleLeaderEpoch = ({ leaderEpoch }: OutgoingBatch, { currentLeader }: ProduceRow): boolean =>
   currentLeader.leaderEpoch >= 0 && currentLeader.leaderEpoch < leaderEpoch;
 
 /** Updates the metadata cache with the current leader from a Produce response. Returns false if the response names no leader. */

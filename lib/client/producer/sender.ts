@@ -9,7 +9,7 @@ import { backoffMs, CONCURRENT_TRANSACTIONS } from "../retry.ts";
 import type { Cluster } from "../types.ts";
 import { ProducerIdentity } from "./identity.ts";
 import {
-  isNewLeader,
+  hasStaleLeaderEpoch,
   learnLeader,
   type OutgoingBatch,
   type ProduceReply,
@@ -98,7 +98,7 @@ export class Sender {
       if (leader < 0) this.#pause(topic, queue, 1, topic.leaderEpochOf(queue.partition), true);
       else if (byLeader.get(leader)?.push([queue, topic]) === undefined) byLeader.set(leader, [[queue, topic]]);
     }
-    if (byLeader.size === 0 || !this.#hasIdentity([...byLeader.values()].flat())) return;
+    if (byLeader.size === 0 || !this.#ensureProducerId([...byLeader.values()].flat())) return;
     for (const [leader, queues] of byLeader) {
       while (this.#inFlightOf(leader) < this.#settings.inFlightMax && this.#sendSome(leader, queues, now));
     }
@@ -171,7 +171,7 @@ export class Sender {
    * Returns whether batches from these queues can be sent now. If a producer id is needed first, requests one and resumes sending when it
    * arrives. Transactional producers delegate this check to `Transactions.isReady`.
    */
-  #hasIdentity(queues: readonly (readonly [PartitionQueue, Topic])[]): boolean {
+  #ensureProducerId(queues: readonly (readonly [PartitionQueue, Topic])[]): boolean {
     if (this.#transactions !== null) return this.#transactions.isReady(queues.map(([queue]) => queue), () => this.#offerAgain());
     if (!this.#settings.idempotent) return true;
     const { current } = this.#identity;
@@ -237,7 +237,7 @@ export class Sender {
         return queue.requeue(batch, "identity");
       default:
         queue.requeue(batch);
-        if (isNewLeader(outgoing, row)) this.#pauseFor(NEW_LEADER_MS * batch.tries, topic, queue, outgoing.leaderEpoch, false);
+        if (hasStaleLeaderEpoch(outgoing, row)) this.#pauseFor(NEW_LEADER_MS * batch.tries, topic, queue, outgoing.leaderEpoch, false);
         else if (error === "CONCURRENT_TRANSACTIONS") {
           const ms = backoffMs(batch.tries, CONCURRENT_TRANSACTIONS, this.#io.random("client").float());
           this.#pauseFor(ms, topic, queue, outgoing.leaderEpoch, false);

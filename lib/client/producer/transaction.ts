@@ -86,10 +86,13 @@ export class OpenTransaction implements Transaction, RecordOwner {
     return reportedByTransaction(commit);
   }
 
-  async #commitOffsets(source: ConsumerApi | GroupMetadata, given?: readonly (TopicPartition & OffsetAndMetadata)[]): Promise<void> {
+  async #commitOffsets(
+    source: ConsumerApi | GroupMetadata,
+    explicitOffsets?: readonly (TopicPartition & OffsetAndMetadata)[],
+  ): Promise<void> {
     const consumer = "offsetsForTransaction" in source ? source : null;
     const consumed = consumer?.offsetsForTransaction() ?? { group: source as GroupMetadata, offsets: [] };
-    const offsets = given ?? consumed.offsets;
+    const offsets = explicitOffsets ?? consumed.offsets;
     if (offsets.length === 0) return;
     this.hasStarted = true;
     const { io, requests, timeoutMs } = this.#context;

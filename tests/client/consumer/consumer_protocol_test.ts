@@ -13,11 +13,11 @@ function member(partitions: PartitionsByTopic): ConsumerGroupSession {
   const session = new ConsumerGroupSession();
   session.start(["t"]);
   session.next();
-  session.revoked(session.version);
+  session.revoked(session.stateVersion);
   session.accepted(session.heartbeat()!, 1);
-  session.assigned(session.membership, partitions);
+  session.assigned(session.membershipId, partitions);
   session.next();
-  session.applied(session.version);
+  session.applied(session.stateVersion);
   session.accepted(session.heartbeat()!, 1);
   return session;
 }
@@ -26,16 +26,16 @@ describe("ConsumerGroupSession", () => {
   test("joins inside a read, and reports its topics and partitions once", () => {
     const session = new ConsumerGroupSession();
     session.start(["t"]);
-    expect([session.heartbeat(), session.needsRead]).toEqual([null, true]);
+    expect([session.heartbeat(), session.needsPoll]).toEqual([null, true]);
     expect(session.next()).toEqual({ do: "revoke", revoked: new Map(), lost: new Map() });
-    session.revoked(session.version);
+    session.revoked(session.stateVersion);
     const joining = session.heartbeat()!;
     expect(joining).toMatchObject({ epoch: 0, topics: ["t"], owned: new Map() });
     session.accepted(joining, 3);
     expect(session.heartbeat()).toMatchObject({ epoch: 3, topics: null, owned: null });
-    session.assigned(session.membership, of(0, 1));
+    session.assigned(session.membershipId, of(0, 1));
     expect(session.next()).toEqual({ do: "apply", revoked: new Map(), added: of(0, 1) });
-    session.applied(session.version);
+    session.applied(session.stateVersion);
     expect([session.hasNews, session.heartbeat()!.owned]).toEqual([true, of(0, 1)]);
   });
 
@@ -47,45 +47,45 @@ describe("ConsumerGroupSession", () => {
 
   test("applies an assignment that arrives while callbacks run afterwards", () => {
     const session = member(of(0, 1));
-    session.assigned(session.membership, of(0));
+    session.assigned(session.membershipId, of(0));
     session.next();
-    session.assigned(session.membership, of(0, 2));
-    session.applied(session.version);
+    session.assigned(session.membershipId, of(0, 2));
+    session.applied(session.stateVersion);
     expect(session.next()).toEqual({ do: "apply", revoked: new Map(), added: of(2) });
   });
 
   test("confirms an assignment that takes back partitions before the application has got them", () => {
     const session = member(of(0));
-    session.assigned(session.membership, of(0, 1));
-    session.assigned(session.membership, of(0));
-    expect([session.needsRead, session.hasNews, session.heartbeat()!.owned]).toEqual([false, true, of(0)]);
+    session.assigned(session.membershipId, of(0, 1));
+    session.assigned(session.membershipId, of(0));
+    expect([session.needsPoll, session.hasNews, session.heartbeat()!.owned]).toEqual([false, true, of(0)]);
   });
 
   test("loses also the partitions whose callbacks were running when the membership ended", () => {
     const session = member(of(0));
-    session.assigned(session.membership, of(0, 1));
+    session.assigned(session.membershipId, of(0, 1));
     session.next();
-    session.refused(session.membership, "FENCED_MEMBER_EPOCH");
-    session.applied(session.version);
+    session.refused(session.membershipId, "FENCED_MEMBER_EPOCH");
+    session.applied(session.stateVersion);
     expect(session.next()).toEqual({ do: "revoke", revoked: new Map(), lost: of(0, 1) });
-    session.revoked(session.version);
+    session.revoked(session.stateVersion);
     expect(session.heartbeat()).toMatchObject({ epoch: 0, topics: ["t"], owned: new Map() });
   });
 
   test("ignores responses to requests of an earlier membership", () => {
     const session = member(of(0));
     const old = session.heartbeat()!;
-    session.leaveUntilNextRead();
-    session.revoked(session.version);
+    session.leaveUntilNextPoll();
+    session.revoked(session.stateVersion);
     expect(session.accepted(old, 9)).toBe(false);
-    session.refused(old.membership, "UNKNOWN_MEMBER_ID");
-    session.assigned(old.membership, of(5));
-    expect([session.epoch, session.needsRead]).toEqual([0, false]);
+    session.refused(old.membershipId, "UNKNOWN_MEMBER_ID");
+    session.assigned(old.membershipId, of(5));
+    expect([session.epoch, session.needsPoll]).toEqual([0, false]);
   });
 
   test("fails with an error that a new attempt does not solve", () => {
     const session = member(of(0));
-    session.refused(session.membership, "GROUP_MAX_SIZE_REACHED", "the group is full");
+    session.refused(session.membershipId, "GROUP_MAX_SIZE_REACHED", "the group is full");
     expect(session.next()).toEqual({ do: "fail", error: "GROUP_MAX_SIZE_REACHED", why: "the group is full", lost: of(0) });
   });
 });

@@ -15,15 +15,15 @@ const joined = (part: Partial<Joined> = {}): Joined => ({
 function stable(cooperative: boolean, assignment: PartitionsByTopic): GroupSession {
   const session = new GroupSession(cooperative);
   session.start(assignment.size === 0 ? ["t"] : [...assignment.keys()], "subscribed");
-  session.revoked(session.version);
+  session.revoked(session.stateVersion);
   rebalance(session, assignment);
   return session;
 }
 
 function rebalance(session: GroupSession, assignment: PartitionsByTopic, generation = 1): void {
-  session.joined(session.version, "NONE", joined({ generation }));
-  session.synced(session.version, "NONE", assignment);
-  session.applied(session.version);
+  session.joined(session.stateVersion, "NONE", joined({ generation }));
+  session.synced(session.stateVersion, "NONE", assignment);
+  session.applied(session.stateVersion);
 }
 
 describe("GroupSession", () => {
@@ -32,17 +32,17 @@ describe("GroupSession", () => {
     expect(session.next()).toEqual({ do: "wait" });
     session.start(["t"], "subscribed");
     expect(session.next()).toEqual({ do: "revoke", revoked: new Map(), lost: new Map() });
-    session.revoked(session.version);
+    session.revoked(session.stateVersion);
     expect(session.next()).toMatchObject({ do: "join", topics: ["t"] });
-    session.joined(session.version, "MEMBER_ID_REQUIRED", joined({ memberId: "given", generation: -1 }));
+    session.joined(session.stateVersion, "MEMBER_ID_REQUIRED", joined({ memberId: "given", generation: -1 }));
     expect([session.memberId, session.generation]).toEqual(["given", -1]);
     expect(session.next().do).toBe("join");
-    session.joined(session.version, "NONE", joined({ memberId: "given" }));
+    session.joined(session.stateVersion, "NONE", joined({ memberId: "given" }));
     expect(session.next()).toEqual({ do: "sync", assignment: null });
-    session.synced(session.version, "NONE", of(0, 1));
+    session.synced(session.stateVersion, "NONE", of(0, 1));
     expect(session.next()).toEqual({ do: "apply", revoked: new Map(), added: of(0, 1) });
     expect(session.needsHeartbeat).toBe(true);
-    session.applied(session.version);
+    session.applied(session.stateVersion);
     expect(session.next()).toEqual({ do: "wait" });
     expect(session.owned).toEqual(of(0, 1));
   });
@@ -51,12 +51,12 @@ describe("GroupSession", () => {
     for (const skipAssignment of [false, true]) {
       const session = new GroupSession(false);
       session.start(["t"], "subscribed");
-      session.revoked(session.version);
-      session.joined(session.version, "NONE", joined({ isLeader: true, skipAssignment }));
+      session.revoked(session.stateVersion);
+      session.joined(session.stateVersion, "NONE", joined({ isLeader: true, skipAssignment }));
       expect(session.next().do).toBe(skipAssignment ? "sync" : "assign");
       if (skipAssignment) continue;
       const assignment = new Map([["m", of(0)]]);
-      session.assigned(session.version, assignment);
+      session.assigned(session.stateVersion, assignment);
       expect(session.next()).toEqual({ do: "sync", assignment });
     }
   });
@@ -66,24 +66,24 @@ describe("GroupSession", () => {
     session.onResponse("REBALANCE_IN_PROGRESS", "m", 1);
     expect(session.next()).toEqual({ do: "revoke", revoked: of(0, 1), lost: new Map() });
     expect(session.needsHeartbeat).toBe(true);
-    session.revoked(session.version);
+    session.revoked(session.stateVersion);
     expect(session.next()).toMatchObject({ do: "join", owned: new Map(), previous: { owned: of(0, 1), generation: 1 } });
   });
 
   test("cooperative: a member that revoked partitions and returns to the same generation rejoins exactly once", () => {
     const session = stable(true, of(0, 1));
     session.onResponse("REBALANCE_IN_PROGRESS", "m", 1);
-    session.joined(session.version, "NONE", joined({ generation: 2 }));
-    session.synced(session.version, "NONE", of(1));
-    session.applied(session.version);
+    session.joined(session.stateVersion, "NONE", joined({ generation: 2 }));
+    session.synced(session.stateVersion, "NONE", of(1));
+    session.applied(session.stateVersion);
     expect(session.next()).toMatchObject({ do: "join", reason: "gave up partitions" });
-    session.leaveUntilNextRead("the application does not read");
+    session.leaveUntilNextPoll("the application does not read");
     // A static member: the coordinator returns its old assignment without a rebalance.
     for (const owes of [true, false]) {
-      if (session.next().do === "revoke") session.revoked(session.version);
-      session.joined(session.version, "NONE", joined({ generation: 2 }));
-      session.synced(session.version, "NONE", of(1));
-      session.applied(session.version);
+      if (session.next().do === "revoke") session.revoked(session.stateVersion);
+      session.joined(session.stateVersion, "NONE", joined({ generation: 2 }));
+      session.synced(session.stateVersion, "NONE", of(1));
+      session.applied(session.stateVersion);
       expect(session.next().do).toBe(owes ? "join" : "wait");
     }
   });
@@ -102,15 +102,15 @@ describe("GroupSession", () => {
     for (const assignment of [withheld, new Map([...withheld, ["new", of(2)]])]) {
       const session = new GroupSession(true);
       session.start(["t"], "subscribed");
-      session.revoked(session.version);
+      session.revoked(session.stateVersion);
       session.joined(
-        session.version,
+        session.stateVersion,
         "NONE",
         joined({ generation: 2, isLeader: true, members: [owner("m", 0), owner("other", 1, 2), owner("new")] }),
       );
-      session.assigned(session.version, assignment);
-      session.synced(session.version, "NONE", of(0));
-      session.applied(session.version);
+      session.assigned(session.stateVersion, assignment);
+      session.synced(session.stateVersion, "NONE", of(0));
+      session.applied(session.stateVersion);
       heartbeats(session, 2);
       expect(session.next().do).toBe("wait");
       heartbeats(session, 1);
@@ -122,10 +122,10 @@ describe("GroupSession", () => {
     for (const [cooperative, isLeader] of [[true, true], [true, false], [false, true]] as const) {
       const session = new GroupSession(cooperative);
       session.start(["t"], "subscribed");
-      session.revoked(session.version);
-      session.joined(session.version, "NONE", joined({ generation: 2, isLeader, skipAssignment: isLeader }));
-      session.synced(session.version, "NONE", of(0));
-      session.applied(session.version);
+      session.revoked(session.stateVersion);
+      session.joined(session.stateVersion, "NONE", joined({ generation: 2, isLeader, skipAssignment: isLeader }));
+      session.synced(session.stateVersion, "NONE", of(0));
+      session.applied(session.stateVersion);
       heartbeats(session, 3);
       expect([cooperative, isLeader, session.next().do]).toEqual([cooperative, isLeader, cooperative && isLeader ? "join" : "wait"]);
     }
@@ -135,10 +135,10 @@ describe("GroupSession", () => {
     const session = stable(true, of(0, 1));
     session.onResponse("REBALANCE_IN_PROGRESS", "m", 1);
     expect(session.next()).toMatchObject({ do: "join", owned: of(0, 1) });
-    session.joined(session.version, "NONE", joined({ generation: 2 }));
-    session.synced(session.version, "NONE", of(1, 2));
+    session.joined(session.stateVersion, "NONE", joined({ generation: 2 }));
+    session.synced(session.stateVersion, "NONE", of(1, 2));
     expect(session.next()).toEqual({ do: "apply", revoked: of(0), added: of(2) });
-    session.applied(session.version);
+    session.applied(session.stateVersion);
     expect(session.next()).toMatchObject({ do: "join", owned: of(1, 2), reason: "gave up partitions" });
     rebalance(session, of(1, 2), 3);
     expect(session.next()).toEqual({ do: "wait" });
@@ -148,7 +148,7 @@ describe("GroupSession", () => {
     const session = stable(true, new Map([["t", [0]], ["u", [1]]]));
     session.start(["t"], "subscription changed");
     expect(session.next()).toEqual({ do: "revoke", revoked: new Map([["u", [1]]]), lost: new Map() });
-    session.revoked(session.version);
+    session.revoked(session.stateVersion);
     expect(session.next()).toMatchObject({ do: "join", topics: ["t"], owned: of(0) });
   });
 
@@ -158,7 +158,7 @@ describe("GroupSession", () => {
       session.onResponse("UNKNOWN_MEMBER_ID", "m", 1);
       expect(session.next()).toEqual({ do: "revoke", revoked: new Map(), lost: of(0) });
       expect([session.memberId, session.generation, session.needsHeartbeat]).toEqual(["", -1, false]);
-      session.revoked(session.version);
+      session.revoked(session.stateVersion);
       expect(session.next()).toMatchObject({ do: "join", owned: new Map() });
     }
   });
@@ -174,11 +174,11 @@ describe("GroupSession", () => {
     for (const error of ["ILLEGAL_GENERATION", "UNKNOWN_MEMBER_ID"] as const) {
       const session = stable(true, of(0));
       session.onResponse("REBALANCE_IN_PROGRESS", "m", 1);
-      const { version } = session;
+      const { stateVersion } = session;
       session.onResponse(error, "m", 1);
-      session.joined(version, "NONE", joined({ generation: 2 }));
+      session.joined(stateVersion, "NONE", joined({ generation: 2 }));
       session.onResponse(error, "m", 2);
-      session.synced(session.version, "NONE", of(0));
+      session.synced(session.stateVersion, "NONE", of(0));
       expect(session.next()).toEqual({ do: "apply", revoked: new Map(), added: new Map() });
       expect([session.generation, session.owned]).toEqual([2, of(0)]);
       session.onResponse(error, "m", 2);
@@ -189,7 +189,7 @@ describe("GroupSession", () => {
   test("cooperative: all partitions are lost if the coordinator forgets the member during a join", () => {
     const session = stable(true, of(0));
     session.onResponse("REBALANCE_IN_PROGRESS", "m", 1);
-    session.joined(session.version, "UNKNOWN_MEMBER_ID", null);
+    session.joined(session.stateVersion, "UNKNOWN_MEMBER_ID", null);
     expect(session.next()).toEqual({ do: "revoke", revoked: new Map(), lost: of(0) });
   });
 
@@ -199,8 +199,8 @@ describe("GroupSession", () => {
     session.onResponse("UNKNOWN_MEMBER_ID", "m", 0);
     expect(session.next()).toEqual({ do: "wait" });
     session.onResponse("REBALANCE_IN_PROGRESS", "m", 1);
-    const old = session.version;
-    session.leaveUntilNextRead("the application does not read");
+    const old = session.stateVersion;
+    session.leaveUntilNextPoll("the application does not read");
     session.revoked(old);
     expect(session.next()).toEqual({ do: "revoke", revoked: new Map(), lost: of(0) });
   });
@@ -217,10 +217,10 @@ describe("GroupSession", () => {
       session.onResponse(error, "m", 1);
       expect(session.next()).toEqual({ do: "wait" });
       session.onResponse("REBALANCE_IN_PROGRESS", "m", 1);
-      session.joined(session.version, error, null);
+      session.joined(session.stateVersion, error, null);
       expect(session.next()).toMatchObject({ do: "join", owned: of(0) });
-      session.joined(session.version, "NONE", joined({ generation: 2 }));
-      session.synced(session.version, error, new Map());
+      session.joined(session.stateVersion, "NONE", joined({ generation: 2 }));
+      session.synced(session.stateVersion, error, new Map());
       expect(session.next()).toMatchObject({ do: "join", owned: of(0) });
       expect(session.memberId).toBe("m");
     }
@@ -235,19 +235,19 @@ describe("GroupSession", () => {
   test("a change during a rebalance starts another one afterwards", () => {
     const session = new GroupSession(false);
     session.start(["t"], "subscribed");
-    session.revoked(session.version);
+    session.revoked(session.stateVersion);
     session.start(["t", "u"], "subscription changed");
     rebalance(session, of(0));
     expect(session.next()).toEqual({ do: "revoke", revoked: of(0), lost: new Map() });
-    session.revoked(session.version);
+    session.revoked(session.stateVersion);
     expect(session.next()).toMatchObject({ do: "join", topics: ["t", "u"], reason: "subscription changed" });
   });
 
   test("a member that leaves because the application does not read loses its partitions and joins as a new member", () => {
     const session = stable(true, of(0));
-    session.leaveUntilNextRead("the application does not read");
+    session.leaveUntilNextPoll("the application does not read");
     expect(session.next()).toEqual({ do: "revoke", revoked: new Map(), lost: of(0) });
-    session.revoked(session.version);
+    session.revoked(session.stateVersion);
     expect(session.memberId).toBe("");
     expect(session.owned).toEqual(new Map());
   });
@@ -269,7 +269,7 @@ describe("GroupSession", () => {
     session.leave();
     session.onResponse("REBALANCE_IN_PROGRESS", "m", 1);
     session.rejoin("topics changed");
-    session.leaveUntilNextRead("the application does not read");
+    session.leaveUntilNextPoll("the application does not read");
     expect(session.next()).toEqual({ do: "wait" });
     expect(session.owned).toEqual(new Map());
   });
@@ -289,7 +289,7 @@ describe("GroupSession", () => {
       for (const { kind, error, partitions } of steps) {
         if (kind === "response") session.onResponse(error, session.memberId, session.generation);
         else if (kind === "rejoin") session.rejoin("topics changed");
-        else if (kind === "leave") session.leaveUntilNextRead("the application does not read");
+        else if (kind === "leave") session.leaveUntilNextPoll("the application does not read");
         else if (kind === "subscribe") session.start(["t"], "subscribed");
         else {
           const action = session.next();
@@ -302,12 +302,12 @@ describe("GroupSession", () => {
               expect(assigned.has(partition)).toBe(false);
               assigned.add(partition);
             }
-            if (action.do === "revoke") session.revoked(session.version);
-            else session.applied(session.version);
+            if (action.do === "revoke") session.revoked(session.stateVersion);
+            else session.applied(session.stateVersion);
           } else if (action.do === "join") {
             expect([...action.owned.get("t") ?? []].sort()).toEqual(cooperative ? [...assigned].sort() : []);
-            session.joined(session.version, error, error === "NONE" ? joined({ generation: ++generation }) : null);
-          } else if (action.do === "sync") session.synced(session.version, error, of(...partitions));
+            session.joined(session.stateVersion, error, error === "NONE" ? joined({ generation: ++generation }) : null);
+          } else if (action.do === "sync") session.synced(session.stateVersion, error, of(...partitions));
         }
       }
       const waiting = session.next();

@@ -40,7 +40,7 @@ export function joinWithClassic(context: StepContext, group: ConsumerGroup, comm
     return refuse(known === null ? "UNKNOWN_MEMBER_ID" : "FENCED_INSTANCE_ID");
   }
 
-  const profile = {
+  const details = {
     instanceId,
     rackId: subscription.rackId,
     clientId: command.clientId,
@@ -50,16 +50,16 @@ export function joinWithClassic(context: StepContext, group: ConsumerGroup, comm
     assignor: null,
     classic: { sessionTimeoutMs: command.sessionTimeoutMs, protocols },
   };
-  const previous = known?.profile.subscription ?? null;
-  if (known !== null && known.memberId !== memberId && becomesClassic(context, group, known, profile, clusterTopics)) {
+  const previous = known?.details.subscription ?? null;
+  if (known !== null && known.memberId !== memberId && becomesClassic(context, group, known, details, clusterTopics)) {
     return join(context, command);
   }
   const member = known === null
-    ? group.add(memberId, profile)
+    ? group.add(memberId, details)
     : known.memberId === memberId
     ? known
     : replaceStatic(context, group, known, memberId);
-  if (known !== null) group.update(member, profile);
+  if (known !== null) group.update(member, details);
   takeNextStep(context, group, member, { clusterTopics, owned: subscription.owned, previous });
   context.schedule(member.session, command.sessionTimeoutMs);
   // Remove the member if it does not request its assignment (SyncGroup) within the rebalance timeout.
@@ -77,7 +77,7 @@ export function syncWithClassic(context: StepContext, group: ConsumerGroup, comm
   const { requestId, clusterTopics, protocolType, protocolName } = command;
   const member = fencedMember(group, command);
   if (typeof member === "string") return context.reply(requestId, syncRefused(member));
-  const { protocols, sessionTimeoutMs } = member.profile.classic!;
+  const { protocols, sessionTimeoutMs } = member.details.classic!;
   const { name, metadata } = protocols[0]!;
   if ((protocolType !== null && protocolType !== "consumer") || (protocolName !== null && protocolName !== name)) {
     return context.reply(requestId, syncRefused("INCONSISTENT_GROUP_PROTOCOL"));
@@ -95,10 +95,10 @@ export function syncWithClassic(context: StepContext, group: ConsumerGroup, comm
 export function heartbeatWithClassic(context: StepContext, group: ConsumerGroup, command: HeartbeatCommand): void {
   const member = fencedMember(group, command);
   if (typeof member === "string") return context.reply(command.requestId, heartbeatReply(member));
-  context.schedule(member.session, member.profile.classic!.sessionTimeoutMs);
+  context.schedule(member.session, member.details.classic!.sessionTimeoutMs);
   const mustJoin = hasNews(group, member);
   // Remove the member if it does not join again within the rebalance timeout.
-  if (mustJoin && member.rebalance.index === -1) context.schedule(member.rebalance, member.profile.rebalanceTimeoutMs);
+  if (mustJoin && member.rebalance.index === -1) context.schedule(member.rebalance, member.details.rebalanceTimeoutMs);
   context.reply(command.requestId, heartbeatReply(mustJoin ? "REBALANCE_IN_PROGRESS" : "NONE"));
 }
 
@@ -131,6 +131,6 @@ function fencedMember(group: ConsumerGroup, { memberId, instanceId, generation }
   const member = instanceId === null ? group.member(memberId) : group.staticMember(instanceId);
   if (member === null) return "UNKNOWN_MEMBER_ID";
   if (member.memberId !== memberId) return "FENCED_INSTANCE_ID";
-  if (member.profile.classic === null) return "UNKNOWN_MEMBER_ID";
+  if (member.details.classic === null) return "UNKNOWN_MEMBER_ID";
   return member.assignment.epoch === generation ? member : "ILLEGAL_GENERATION";
 }

@@ -14,7 +14,7 @@ export function refuseConsumerCommit(group: ConsumerGroup, command: CommitComman
   if (generation < 0 && producer !== undefined && memberId === "" && instanceId === null) return null;
   const member = group.member(memberId);
   if (member === null) return "UNKNOWN_MEMBER_ID";
-  const isClassic = member.profile.classic !== null;
+  const isClassic = member.details.classic !== null;
   // Clients before OffsetCommit v9 do not know the error codes that consumer groups use.
   if (!isClassic && producer === undefined && !knowsGroupIdNotFound) return "UNSUPPORTED_VERSION";
   if (generation === member.assignment.epoch || (generation < member.assignment.epoch && ownedSince(member, command))) return null;
@@ -43,7 +43,7 @@ export function refuseConsumerFetch(group: ConsumerGroup, memberId: string | nul
   const member = group.member(memberId ?? "");
   if (member === null) return "UNKNOWN_MEMBER_ID";
   if (member.assignment.epoch === memberEpoch) return "NONE";
-  return member.profile.classic === null ? "STALE_MEMBER_EPOCH" : "ILLEGAL_GENERATION";
+  return member.details.classic === null ? "STALE_MEMBER_EPOCH" : "ILLEGAL_GENERATION";
 }
 
 /** Deletes an empty group with its offsets. If the write fails, the group stays. */

@@ -9,7 +9,7 @@ import { type MemberAssignment, NOT_JOINED } from "./assignment.ts";
 import { type Change, Changes, inLoadOrder } from "./changes.ts";
 import { type ConsumerMember, newMember } from "./member.ts";
 import { NO_PARTITIONS, type OwnedPartitions, type Partitions } from "./partitions.ts";
-import { type Profile, restoredProfile, storedMember, UNKNOWN_PROFILE } from "./profile.ts";
+import { DEFAULT_DETAILS, type MemberDetails, restoredDetails, storedMember } from "./member_details.ts";
 import { type Subscription, Subscriptions } from "./subscription.ts";
 import type { ConsumerGroupRecord, ConsumerGroupStateName, StoredRegex } from "./types.ts";
 
@@ -95,18 +95,18 @@ export class ConsumerGroup {
     return owner !== undefined && owner !== memberId;
   }
 
-  add(memberId: string, profile: Profile): ConsumerMember {
-    const member = newMember(this, memberId, profile);
+  add(memberId: string, details: MemberDetails): ConsumerMember {
+    const member = newMember(this, memberId, details);
     this.#members.set(memberId, member);
-    this.#count(member, profile);
+    this.#count(member, details);
     this.changes.add("consumerMember", memberId);
     return member;
   }
 
-  update(member: ConsumerMember, profile: Profile): void {
-    const { subscription } = member.profile;
+  update(member: ConsumerMember, details: MemberDetails): void {
+    const { subscription } = member.details;
     this.#removeInstance(member);
-    this.#count(member, profile);
+    this.#count(member, details);
     // Remove the old subscription after adding the new one. If both are equal, the members then keep the same shared object.
     this.#subscriptions.remove(subscription);
     this.changes.add("consumerMember", member.memberId);
@@ -115,7 +115,7 @@ export class ConsumerGroup {
   remove(member: ConsumerMember): void {
     const { memberId } = member;
     this.#removeInstance(member);
-    this.#subscriptions.remove(member.profile.subscription);
+    this.#subscriptions.remove(member.details.subscription);
     this.#release(member);
     this.#members.delete(memberId);
     this.#targets.delete(memberId);
@@ -186,7 +186,7 @@ export class ConsumerGroup {
       case "consumerAssignment":
         return { kind, groupId, memberId: id, value: member?.assignment ?? null };
       case "consumerMember":
-        return { kind, groupId, memberId: id, value: member === undefined ? null : storedMember(member.profile) };
+        return { kind, groupId, memberId: id, value: member === undefined ? null : storedMember(member.details) };
     }
   }
 
@@ -224,21 +224,21 @@ export class ConsumerGroup {
     if (record.kind === "consumerMember" && record.value === null) {
       if (known !== null) this.remove(known);
     } else if (record.kind === "consumerMember") {
-      const profile = restoredProfile(record.value!);
-      if (known === null) this.add(record.memberId, profile);
-      else this.update(known, profile);
+      const details = restoredDetails(record.value!);
+      if (known === null) this.add(record.memberId, details);
+      else this.update(known, details);
     } else if (record.value !== null || known !== null) {
-      this.assign(known ?? this.add(record.memberId, UNKNOWN_PROFILE), record.value ?? NOT_JOINED);
+      this.assign(known ?? this.add(record.memberId, DEFAULT_DETAILS), record.value ?? NOT_JOINED);
     }
   }
 
-  #count(member: ConsumerMember, profile: Profile): void {
-    const { topics, regex } = profile.subscription;
-    member.profile = { ...profile, subscription: this.#subscriptions.add(topics, regex) };
-    if (profile.instanceId !== null) this.#static.set(profile.instanceId, member.memberId);
+  #count(member: ConsumerMember, details: MemberDetails): void {
+    const { topics, regex } = details.subscription;
+    member.details = { ...details, subscription: this.#subscriptions.add(topics, regex) };
+    if (details.instanceId !== null) this.#static.set(details.instanceId, member.memberId);
   }
 
-  #removeInstance({ memberId, profile: { instanceId } }: ConsumerMember): void {
+  #removeInstance({ memberId, details: { instanceId } }: ConsumerMember): void {
     if (instanceId !== null && this.#static.get(instanceId) === memberId) this.#static.delete(instanceId);
   }
 

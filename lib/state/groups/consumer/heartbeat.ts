@@ -10,7 +10,7 @@ import type { ConsumerMember } from "./member.ts";
 import { takeNextStep } from "./next_step.ts";
 import { openGroup, type Refusal } from "./open_group.ts";
 import { includesAll, listOf, type PartitionList, samePartitions } from "./partitions.ts";
-import { UNKNOWN_PROFILE, updatedProfile } from "./profile.ts";
+import { DEFAULT_DETAILS, updatedDetails } from "./member_details.ts";
 import { removeMembers } from "./removal.ts";
 import { saveAndReply } from "./save.ts";
 import { leaveTemporarily, replaceStatic } from "./static_member.ts";
@@ -59,7 +59,7 @@ function refuseHeartbeat(
   if (known.memberId !== memberId) {
     const message = `Member ${known.memberId} uses instance id ${instanceId}`;
     if (!isJoining) return { error: "FENCED_INSTANCE_ID", message };
-    const isReleased = known.assignment.epoch === LEAVE_TEMPORARILY || known.profile.classic !== null;
+    const isReleased = known.assignment.epoch === LEAVE_TEMPORARILY || known.details.classic !== null;
     return isReleased ? null : { error: "UNRELEASED_INSTANCE_ID", message };
   }
   if (memberEpoch <= 0 || isCurrent(known.assignment, memberEpoch, owned)) return null;
@@ -87,15 +87,15 @@ function stay(context: StepContext, group: ConsumerGroup, known: ConsumerMember 
   const { memberId, clusterTopics, owned } = command;
   const { heartbeatIntervalMs, sessionTimeoutMs } = context.state.settings.consumerGroup(group.groupId);
   const before = known?.assignment.assigned ?? null;
-  const previous = known?.profile.subscription ?? null;
+  const previous = known?.details.subscription ?? null;
 
-  const profile = updatedProfile(known?.profile ?? UNKNOWN_PROFILE, command);
+  const details = updatedDetails(known?.details ?? DEFAULT_DETAILS, command);
   const member = known === null
-    ? group.add(memberId, profile)
+    ? group.add(memberId, details)
     : known.memberId === memberId
     ? known
     : replaceStatic(context, group, known, memberId);
-  if (profile !== member.profile) group.update(member, profile);
+  if (details !== member.details) group.update(member, details);
   takeNextStep(context, group, member, { clusterTopics, owned, previous });
   context.schedule(member.session, sessionTimeoutMs);
 

@@ -26,9 +26,9 @@ export function replayConsumerRecord({ consumerGroups, groups }: GroupsState, re
 export function loadedConsumerGroups(context: StepContext): void {
   for (const group of context.state.consumerGroups.values()) {
     const { sessionTimeoutMs } = context.state.settings.consumerGroup(group.groupId);
-    for (const { session, rebalance, profile, assignment } of group.members) {
-      context.schedule(session, profile.classic?.sessionTimeoutMs ?? sessionTimeoutMs);
-      if (assignment.state === "unrevoked") context.schedule(rebalance, profile.rebalanceTimeoutMs);
+    for (const { session, rebalance, details, assignment } of group.members) {
+      context.schedule(session, details.classic?.sessionTimeoutMs ?? sessionTimeoutMs);
+      if (assignment.state === "unrevoked") context.schedule(rebalance, details.rebalanceTimeoutMs);
     }
   }
 }

@@ -12,7 +12,7 @@ import { readAssignment, readSubscription, writeAssignment } from "./classic_pro
 import { ConsumerGroup } from "./group.ts";
 import type { ConsumerMember } from "./member.ts";
 import { listOf, partitionsOf } from "./partitions.ts";
-import type { Profile } from "./profile.ts";
+import type { MemberDetails } from "./member_details.ts";
 import { appendFor } from "./save.ts";
 import type { Topics } from "./types.ts";
 
@@ -84,14 +84,20 @@ export function replaceEmpty(context: StepContext, group: ConsumerGroup): void {
  * Handles a static member, `old`, that rejoins with the classic protocol. If it was the group's last KIP-848 member, converts the group to
  * a classic group and returns true. The caller must then pass the JoinGroup request to the classic group.
  */
-export function becomesClassic(context: StepContext, group: ConsumerGroup, old: ConsumerMember, profile: Profile, topics: Topics): boolean {
+export function becomesClassic(
+  context: StepContext,
+  group: ConsumerGroup,
+  old: ConsumerMember,
+  details: MemberDetails,
+  topics: Topics,
+): boolean {
   const members = [...group.members];
-  if (old.profile.classic !== null || members.some((member) => member !== old && member.profile.classic === null)) return false;
-  const { subscription } = old.profile;
+  if (old.details.classic !== null || members.some((member) => member !== old && member.details.classic === null)) return false;
+  const { subscription } = old.details;
   const isSettled = group.epoch === group.targetEpoch && group.topicsVersion === topics.version &&
     members.every(({ assignment: { state, epoch } }, row) => members[row] === old || (state === "stable" && epoch === group.epoch));
-  group.update(old, profile);
-  return downgradeIfClassic(context, group, isSettled && old.profile.subscription === subscription ? topics : null);
+  group.update(old, details);
+  return downgradeIfClassic(context, group, isSettled && old.details.subscription === subscription ? topics : null);
 }
 
 /**
@@ -103,8 +109,8 @@ export function downgradeIfClassic(context: StepContext, group: ConsumerGroup, t
   const members = [...group.members];
   const { migration } = context.state.settings.consumerGroup(groupId);
   if (!migration.downgrade || members.length === 0 || members.length > context.state.settings.maxSize) return false;
-  const protocolName = members[0]!.profile.classic?.protocols.find(({ name }) =>
-    members.every(({ profile }) => profile.classic?.protocols.some((protocol) => protocol.name === name))
+  const protocolName = members[0]!.details.classic?.protocols.find(({ name }) =>
+    members.every(({ details }) => details.classic?.protocols.some((protocol) => protocol.name === name))
   )?.name;
   if (protocolName === undefined) return false;
 
@@ -114,7 +120,7 @@ export function downgradeIfClassic(context: StepContext, group: ConsumerGroup, t
     protocolName,
     leader: members[0]!.memberId,
     stateTimestampMs: context.now.wall,
-    members: members.map(({ memberId, profile: { instanceId, clientId, clientHost, rebalanceTimeoutMs, classic } }) => {
+    members: members.map(({ memberId, details: { instanceId, clientId, clientHost, rebalanceTimeoutMs, classic } }) => {
       const subscription = classic!.protocols.find(({ name }) => name === protocolName)!.metadata;
       return {
         memberId,

@@ -18,9 +18,9 @@ export interface Report {
 
 export function takeNextStep(context: StepContext, group: ConsumerGroup, member: ConsumerMember, report: Report): void {
   const { clusterTopics, owned, previous } = report;
-  const { memberId, profile } = member;
+  const { memberId, details } = member;
   // Members with the same subscription share one object.
-  const hasSubscriptionChanged = profile.subscription !== previous;
+  const hasSubscriptionChanged = details.subscription !== previous;
   if (hasSubscriptionChanged || group.topicsVersion !== clusterTopics.version) considerTopics(group, clusterTopics, context.now);
   if (hasSubscriptionChanged) group.requestTarget();
   if (group.epoch > group.targetEpoch) {
@@ -33,13 +33,13 @@ export function takeNextStep(context: StepContext, group: ConsumerGroup, member:
   const next = reconcile(member.assignment, {
     targetEpoch: group.targetEpoch,
     target: group.target(memberId),
-    subscribed: subscribedIds(group, profile.subscription, clusterTopics),
+    subscribed: subscribedIds(group, details.subscription, clusterTopics),
     hasSubscriptionChanged,
     reported: owned,
     isTaken: (topicId, partition) => group.isTaken(topicId, partition, memberId),
   });
   if (next === member.assignment) return;
   group.assign(member, next);
-  if (next.state === "unrevoked") context.schedule(member.rebalance, profile.rebalanceTimeoutMs);
+  if (next.state === "unrevoked") context.schedule(member.rebalance, details.rebalanceTimeoutMs);
   else context.cancel(member.rebalance);
 }

@@ -1,7 +1,7 @@
 /** Describes consumer groups for the responses to admin clients. */
 import type { ConsumerGroup } from "./group.ts";
 import { listOf } from "./partitions.ts";
-import { storedMember } from "./profile.ts";
+import { storedMember } from "./member_details.ts";
 import { preferredAssignor } from "./target.ts";
 import type { ConsumerGroupSettings, DescribedConsumerGroup } from "./types.ts";
 
@@ -12,8 +12,8 @@ export function describeConsumerGroup(group: ConsumerGroup, settings: ConsumerGr
     epoch: group.epoch,
     targetEpoch: group.targetEpoch,
     assignor: preferredAssignor(group, settings),
-    members: [...group.members].map(({ memberId, profile, assignment }) => ({
-      ...storedMember(profile),
+    members: [...group.members].map(({ memberId, details, assignment }) => ({
+      ...storedMember(details),
       memberId,
       epoch: assignment.epoch,
       assignment: listOf(assignment.assigned),

@@ -23,9 +23,9 @@ export function leaveTemporarily(context: StepContext, group: ConsumerGroup, mem
 /** Gives the partitions of a static member to its new member id. The other members are not affected. */
 export function replaceStatic(context: StepContext, group: ConsumerGroup, old: ConsumerMember, memberId: string): ConsumerMember {
   const target = group.target(old.memberId);
-  const { profile, assignment: { assigned } } = old;
+  const { details, assignment: { assigned } } = old;
   cancelTimers(context, old);
-  const member = group.add(memberId, profile);
+  const member = group.add(memberId, details);
   group.remove(old);
   group.setTarget(memberId, target);
   group.assign(member, { ...NOT_JOINED, assigned: sinceEpochZero(assigned) });

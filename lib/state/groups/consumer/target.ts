@@ -81,7 +81,7 @@ export function updateTarget(group: ConsumerGroup, topics: Topics, settings: Con
   if (now.mono - group.assignedAtMs < settings.assignmentIntervalMs) return;
   const idsOf = new Map(group.subscriptions.map((subscription) => [subscription, subscribedIds(group, subscription, topics)]));
   const members = new Map<string, AssignorMember>();
-  for (const { memberId, profile: { instanceId, subscription } } of group.members) {
+  for (const { memberId, details: { instanceId, subscription } } of group.members) {
     members.set(memberId, { name: instanceId ?? memberId, topics: idsOf.get(subscription)!, previous: group.target(memberId) });
   }
   const partitionCounts = new Map<Uuid, number>();
@@ -101,7 +101,7 @@ export function updateTarget(group: ConsumerGroup, topics: Topics, settings: Con
 /** Returns the assignor that most members request. */
 export function preferredAssignor(group: ConsumerGroup, { defaultAssignor }: ConsumerGroupSettings): AssignorName {
   const votes = new Map<AssignorName, number>();
-  for (const { profile: { assignor } } of group.members) if (assignor !== null) votes.set(assignor, (votes.get(assignor) ?? 0) + 1);
+  for (const { details: { assignor } } of group.members) if (assignor !== null) votes.set(assignor, (votes.get(assignor) ?? 0) + 1);
   let preferred: AssignorName | null = null;
   for (const [name, count] of votes) if (preferred === null || count > votes.get(preferred)!) preferred = name;
   return preferred ?? defaultAssignor;

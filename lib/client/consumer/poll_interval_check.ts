@@ -2,10 +2,10 @@
 import { logOf } from "../../telemetry/mod.ts";
 import type { GroupMemberContext } from "./membership.ts";
 
-export class ReadingCheck {
+export class PollIntervalCheck {
   readonly #context: GroupMemberContext;
   readonly #log = logOf("client");
-  #lastReads = -1;
+  #lastPolls = -1;
   #lastProgressAt = 0;
 
   constructor(context: GroupMemberContext) {
@@ -20,9 +20,9 @@ export class ReadingCheck {
   mustLeave(isMember: boolean): boolean {
     const { io, settings: { maxPollIntervalMs }, groupId } = this.#context;
     const now = io.clock.mono();
-    const { reads, isReading } = this.#context.progress();
-    if (isReading || reads !== this.#lastReads) {
-      this.#lastReads = reads;
+    const { polls, isPolling } = this.#context.progress();
+    if (isPolling || polls !== this.#lastPolls) {
+      this.#lastPolls = polls;
       this.#lastProgressAt = now;
       return false;
     }

@@ -1,8 +1,8 @@
-/** A member's profile: its subscription and client details. Includes the conversion to and from the stored record. */
+/** A member's subscription and client details. Includes the conversion to and from the stored record. */
 import type { Subscription } from "./subscription.ts";
 import { type AssignorName, type ClassicMember, type ConsumerHeartbeatCommand, isAssignorName, type StoredMember } from "./types.ts";
 
-export interface Profile {
+export interface MemberDetails {
   /** Instance id of a static member (KIP-345), otherwise null. */
   readonly instanceId: string | null;
   readonly rackId: string | null;
@@ -19,7 +19,7 @@ export interface Profile {
  * Default subscription and client details of a new member. Log replay also uses this as a placeholder for a member whose assignment record
  * comes before its member record.
  */
-export const UNKNOWN_PROFILE: Profile = {
+export const DEFAULT_DETAILS: MemberDetails = {
   instanceId: null,
   rackId: null,
   clientId: "",
@@ -31,10 +31,10 @@ export const UNKNOWN_PROFILE: Profile = {
 };
 
 /**
- * Returns the member's profile (subscription and client details), updated from a heartbeat. Returns `known` itself if nothing has changed.
+ * Returns the member's subscription and client details, updated from a heartbeat. Returns `known` itself if nothing has changed.
  */
-export function updatedProfile(known: Profile, command: ConsumerHeartbeatCommand): Profile {
-  const next: Profile = {
+export function updatedDetails(known: MemberDetails, command: ConsumerHeartbeatCommand): MemberDetails {
+  const next: MemberDetails = {
     instanceId: command.instanceId ?? known.instanceId,
     rackId: command.rackId ?? known.rackId,
     clientId: command.clientId,
@@ -47,8 +47,8 @@ export function updatedProfile(known: Profile, command: ConsumerHeartbeatCommand
   return isSame(known, next) ? known : next;
 }
 
-/** Returns whether two member profiles are equal. Compares each field explicitly, because a loop would slow down every heartbeat. */
-function isSame(a: Profile, b: Profile): boolean {
+/** Returns whether the details of two members are equal. Compares each field explicitly, because a loop would slow down every heartbeat. */
+function isSame(a: MemberDetails, b: MemberDetails): boolean {
   return a.subscription === b.subscription && a.clientId === b.clientId && a.clientHost === b.clientHost && a.instanceId === b.instanceId &&
     a.rackId === b.rackId && a.rebalanceTimeoutMs === b.rebalanceTimeoutMs && a.assignor === b.assignor && a.classic === b.classic;
 }
@@ -65,11 +65,11 @@ function isSameSet(known: readonly string[], names: readonly string[]): boolean 
   return unique.size === known.length && known.every((name) => unique.has(name));
 }
 
-export function storedMember({ subscription: { topics, regex }, ...profile }: Profile): StoredMember {
-  return { ...profile, topicNames: topics, topicRegex: regex };
+export function storedMember({ subscription: { topics, regex }, ...details }: MemberDetails): StoredMember {
+  return { ...details, topicNames: topics, topicRegex: regex };
 }
 
-export function restoredProfile({ topicNames, topicRegex, assignor, ...stored }: StoredMember): Profile {
+export function restoredDetails({ topicNames, topicRegex, assignor, ...stored }: StoredMember): MemberDetails {
   return {
     ...stored,
     subscription: { topics: topicNames, regex: topicRegex },

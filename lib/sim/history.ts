@@ -36,7 +36,7 @@ interface PartitionId {
 export interface Produced extends Operation, PartitionId {
   readonly kind: "produced";
   /** Unique text at the start of the record value. Identifies the record when a consumer reads it. */
-  readonly marker: string;
+  readonly recordId: string;
   readonly outcome: RequestOutcome;
   /** Offset of the record in the log, as reported by the broker. -1 if it is unknown. */
   readonly offset: number;
@@ -58,7 +58,7 @@ export interface Produced extends Operation, PartitionId {
 export interface Read extends Operation, PartitionId {
   readonly kind: "read";
   readonly offset: number;
-  readonly marker: string;
+  readonly recordId: string;
   /** Empty for a consumer without a group. */
   readonly group: string;
 }
@@ -158,7 +158,7 @@ export interface FinalRead extends PartitionId {
   readonly logStart: number;
   readonly end: number;
   /** All records between `logStart` and `end`, in offset order. */
-  readonly records: readonly (readonly [offset: number, marker: string])[];
+  readonly records: readonly (readonly [offset: number, recordId: string])[];
 }
 
 export type HistoryEvent =
@@ -179,6 +179,8 @@ export type History = readonly HistoryEvent[];
 /** Checks one rule on a history, for example that no acknowledged record is lost. Returns one sentence for each violation. */
 export type Oracle = (history: History) => readonly string[];
 
-export const formatHistory = (history: History): string => history.map((event) => JSON.stringify(event) + "\n").join("");
+// The text format stores `recordId` under the key "marker". The text is part of a run's trace hash.
+export const formatHistory = (history: History): string =>
+  history.map((event) => JSON.stringify(event).replace('"recordId":', '"marker":') + "\n").join("");
 export const parseHistory = (text: string): History =>
-  text.split("\n").filter((line) => line !== "").map((line) => JSON.parse(line) as HistoryEvent);
+  text.split("\n").filter((line) => line !== "").map((line) => JSON.parse(line.replace('"marker":', '"recordId":')) as HistoryEvent);

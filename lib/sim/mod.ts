@@ -33,7 +33,7 @@
 export { Draws } from "./random.ts";
 export { type ScheduledEvent, Violation, World } from "./world.ts";
 export { type Exit, Machine } from "./machine.ts";
-export { markerOf, type SimDisk } from "./disk/types.ts";
+export { formatRecordId, type SimDisk } from "./disk/types.ts";
 export { PageCacheDisk, type PageCacheDiskOptions } from "./disk/disk.ts";
 export type { SimNet } from "./net/types.ts";
 export type * from "./plan.ts";

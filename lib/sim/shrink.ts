@@ -5,7 +5,7 @@
 import type { Fault, Plan, WorkloadPlan } from "./plan.ts";
 
 /**
- * Returns the first line of a violation without the parts that differ from run to run: numbers, ids and record markers. Two violations with
+ * Returns the first line of a violation without the parts that differ from run to run: numbers, UUIDs and record ids. Two violations with
  * the same key count as the same failure.
  */
 export function violationKey(violation: string): string {

@@ -23,7 +23,7 @@ export class ScheduledEvent {
   /** Due time in virtual milliseconds. */
   readonly at: number;
   /** Sequence number. Events with the same due time run in this order. */
-  readonly order: number;
+  readonly sequence: number;
   /** Name of the event in the trace. */
   readonly kind: string;
   readonly owner: Owner | null;
@@ -32,9 +32,9 @@ export class ScheduledEvent {
   readonly argument: unknown;
   cancelled = false;
 
-  constructor(at: number, order: number, kind: string, owner: Owner | null, fire: (argument: unknown) => void, argument: unknown) {
+  constructor(at: number, sequence: number, kind: string, owner: Owner | null, fire: (argument: unknown) => void, argument: unknown) {
     this.at = at;
-    this.order = order;
+    this.sequence = sequence;
     this.kind = kind;
     this.owner = owner;
     this.fire = fire;
@@ -202,7 +202,7 @@ class Heap {
     const time = event.at;
     while (at > 0) {
       const above = (at - 1) >> 1;
-      if (times[above]! < time || times[above] === time && events[above]!.order < event.order) break;
+      if (times[above]! < time || times[above] === time && events[above]!.sequence < event.sequence) break;
       events[at] = events[above]!;
       times[at] = times[above]!;
       at = above;
@@ -222,7 +222,7 @@ class Heap {
     let at = 0;
     for (let child = 1; child < length; child = 2 * at + 1) {
       if (child + 1 < length && this.#isBefore(child + 1, child)) child++;
-      if (times[child]! > time || times[child] === time && events[child]!.order > last.order) break;
+      if (times[child]! > time || times[child] === time && events[child]!.sequence > last.sequence) break;
       events[at] = events[child]!;
       times[at] = times[child]!;
       at = child;
@@ -233,7 +233,7 @@ class Heap {
 
   #isBefore(one: number, other: number): boolean {
     const times = this.#times;
-    return times[one]! < times[other]! || times[one] === times[other] && this.#events[one]!.order < this.#events[other]!.order;
+    return times[one]! < times[other]! || times[one] === times[other] && this.#events[one]!.sequence < this.#events[other]!.sequence;
   }
 
   #grow(): void {

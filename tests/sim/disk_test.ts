@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { createMemoryDisk } from "../../lib/io/memory/mod.ts";
 import { type Disk, type DiskFile, IoFailed } from "../../lib/io/mod.ts";
-import { markerOf } from "../../lib/sim/mod.ts";
+import { formatRecordId } from "../../lib/sim/mod.ts";
 import { OneDisk } from "./one_disk.ts";
 
 const encode = (text: string) => new TextEncoder().encode(text);
@@ -204,12 +204,12 @@ describe("PageCacheDisk end()", () => {
     const found = new Set(SEEDS.map((seed) => {
       const one = new OneDisk(seed);
       const file = one.open("/f", "create", true);
-      one.write(file, `${markerOf(7)}`);
-      expect(one.sim.isDurable(markerOf(7))).toBe(false);
+      one.write(file, `${formatRecordId(7)}`);
+      expect(one.sim.isDurable(formatRecordId(7))).toBe(false);
       one.crash("power");
       return one.text("/f");
     }));
-    expect(found).toEqual(new Set([null, markerOf(7)]));
+    expect(found).toEqual(new Set([null, formatRecordId(7)]));
   });
 
   test("process: completed writes survive, a pending write happens in part or not at all, and its promise never settles", () => {
@@ -308,26 +308,26 @@ describe("PageCacheDisk faults", () => {
 
   test("a sync whose deadline passes during a stall still takes effect later", () => {
     const { one, file } = prepared(1);
-    one.write(file, markerOf(1));
+    one.write(file, formatRecordId(1));
     one.apply({ kind: "syncStalls", forMs: 5000 });
     const sync = one.watch(file.sync(one.deadline(1000)));
     one.pass(2000);
     expect(sync.outcome).toBe("failed");
     expect((sync.error as Error).name).toBe("DeadlineExceeded");
-    expect(one.sim.isDurable(markerOf(1))).toBe(false);
+    expect(one.sim.isDurable(formatRecordId(1))).toBe(false);
     one.pass(4000);
-    expect(one.sim.isDurable(markerOf(1))).toBe(true);
+    expect(one.sim.isDurable(formatRecordId(1))).toBe(true);
   });
 
   test("syncLies: syncs succeed, but nothing is durable until a sync after the fault", () => {
     const { one, file } = prepared(1);
-    one.write(file, markerOf(1));
+    one.write(file, formatRecordId(1));
     one.apply({ kind: "syncLies", forMs: 1000 });
     one.sync(file);
-    expect(one.sim.isDurable(markerOf(1))).toBe(false);
+    expect(one.sim.isDurable(formatRecordId(1))).toBe(false);
     one.pass(1000);
     one.sync(file);
-    expect(one.sim.isDurable(markerOf(1))).toBe(true);
+    expect(one.sim.isDurable(formatRecordId(1))).toBe(true);
   });
 
   test("diskFull: files cannot grow but can be overwritten, and space() reports no free bytes", () => {
@@ -402,13 +402,13 @@ describe("PageCacheDisk concurrent calls", () => {
     const one = new OneDisk(1, { syncMs: [5, 5] });
     const file = one.open("/f");
     one.syncDirectory();
-    one.write(file, markerOf(1));
+    one.write(file, formatRecordId(1));
     const sync = one.watch(file.sync(one.deadline()));
-    one.write(file, markerOf(2), 100);
+    one.write(file, formatRecordId(2), 100);
     expect(sync.outcome).toBe("pending");
     one.pass(20);
     expect(sync.outcome).toBe("ok");
-    expect([1, 2].map((id) => one.sim.isDurable(markerOf(id)))).toEqual([true, false]);
+    expect([1, 2].map((id) => one.sim.isDurable(formatRecordId(id)))).toEqual([true, false]);
   });
 
   test("a sync that started earlier does not overwrite a durable write", () => {
@@ -420,52 +420,52 @@ describe("PageCacheDisk concurrent calls", () => {
       one.write(file, "lazy" + round, 50);
       const sync = one.watch(file.sync(one.deadline()));
       one.pass(1);
-      const write = one.watch(durable.write([encode(markerOf(round))], 0, one.deadline()));
+      const write = one.watch(durable.write([encode(formatRecordId(round))], 0, one.deadline()));
       one.pass(20);
       expect([sync.outcome, write.outcome]).toEqual(["ok", "ok"]);
-      expect(one.sim.isDurable(markerOf(round))).toBe(true);
+      expect(one.sim.isDurable(formatRecordId(round))).toBe(true);
     }
   });
 });
 
 describe("PageCacheDisk isDurable()", () => {
-  test("finds a marker across chunks and pages, and after renames, removals and a power loss", () => {
+  test("finds a record id across chunks and pages, and after renames, removals and a power loss", () => {
     const one = new OneDisk(3);
     const file = one.open("/f");
-    const marker = markerOf(123_456);
-    const bytes = encode("....~...~" + marker + "~~");
-    expect(one.sim.isDurable(marker)).toBe(false);
+    const recordId = formatRecordId(123_456);
+    const bytes = encode("....~...~" + recordId + "~~");
+    expect(one.sim.isDurable(recordId)).toBe(false);
     one.run(() => file.write([bytes.subarray(0, 11), bytes.subarray(11, 14), bytes.subarray(14)], 4096 - 13, one.deadline()));
     one.sync(file);
-    expect(one.sim.isDurable(marker)).toBe(false);
+    expect(one.sim.isDurable(recordId)).toBe(false);
     one.syncDirectory();
-    expect(one.sim.isDurable(marker)).toBe(true);
+    expect(one.sim.isDurable(recordId)).toBe(true);
     one.run((disk) => disk.rename("/f", "/g", one.deadline()));
-    expect(one.sim.isDurable(marker)).toBe(true);
+    expect(one.sim.isDurable(recordId)).toBe(true);
     one.crash("power");
-    expect(one.sim.isDurable(marker)).toBe(true);
+    expect(one.sim.isDurable(recordId)).toBe(true);
     const path = one.text("/f") === null ? "/g" : "/f";
     one.run((disk) => disk.removeFile(path, one.deadline()));
-    expect(one.sim.isDurable(marker)).toBe(true);
+    expect(one.sim.isDurable(recordId)).toBe(true);
     one.syncDirectory();
-    expect(one.sim.isDurable(marker)).toBe(false);
+    expect(one.sim.isDurable(recordId)).toBe(false);
   });
 
-  test("returns true for a marker that then survives a power loss", () => {
+  test("returns true for a record id that then survives a power loss", () => {
     for (const seed of SEEDS) {
       const one = new OneDisk(seed);
       const file = one.open("/f");
       one.syncDirectory();
-      const markers = Array.from({ length: 30 }, (_, id) => markerOf(id + 1000 * seed));
-      for (const [at, marker] of markers.entries()) {
-        one.write(file, marker, at * 700);
+      const recordIds = Array.from({ length: 30 }, (_, id) => formatRecordId(id + 1000 * seed));
+      for (const [at, recordId] of recordIds.entries()) {
+        one.write(file, recordId, at * 700);
         if (one.world.draws("test").chance(0.3)) one.sync(file);
       }
-      const durable = markers.filter((marker) => one.sim.isDurable(marker));
+      const durable = recordIds.filter((recordId) => one.sim.isDurable(recordId));
       one.crash("power");
       const text = one.text("/f")!;
-      for (const marker of durable) expect(text).toContain(marker);
-      expect(markers.filter((marker) => one.sim.isDurable(marker))).toEqual(markers.filter((marker) => text.includes(marker)));
+      for (const recordId of durable) expect(text).toContain(recordId);
+      expect(recordIds.filter((recordId) => one.sim.isDurable(recordId))).toEqual(recordIds.filter((recordId) => text.includes(recordId)));
     }
   });
 });

@@ -31,22 +31,22 @@ function history(...events: readonly (HistoryEvent | readonly HistoryEvent[])[])
 
 const op = { client: "c1", invokedAt: -1, completedAt: -1 };
 const place = { topic: "t", partition: 0 };
-const produced = (marker: string, offset: number, more: Partial<Produced> = {}): Produced => ({
-  ...{ ...op, ...place, kind: "produced", marker, offset, outcome: "ok", idempotent: true },
+const produced = (recordId: string, offset: number, more: Partial<Produced> = {}): Produced => ({
+  ...{ ...op, ...place, kind: "produced", recordId, offset, outcome: "ok", idempotent: true },
   ...more,
 });
-const transactional = (transaction: string, marker: string, offset: number, more: Partial<Produced> = {}): Produced =>
-  produced(marker, offset, { transaction, ...more });
-const read = (marker: string, offset: number, more: Partial<Read> = {}): Read => ({
-  ...{ ...op, ...place, kind: "read", client: "r1", marker, offset, group: "" },
+const transactional = (transaction: string, recordId: string, offset: number, more: Partial<Produced> = {}): Produced =>
+  produced(recordId, offset, { transaction, ...more });
+const read = (recordId: string, offset: number, more: Partial<Read> = {}): Read => ({
+  ...{ ...op, ...place, kind: "read", client: "r1", recordId, offset, group: "" },
   ...more,
 });
 /** Final read with consecutive records from `logStart`. */
-const finalRead = (markers: readonly string[], more: Partial<FinalRead> = {}): FinalRead => {
+const finalRead = (recordIds: readonly string[], more: Partial<FinalRead> = {}): FinalRead => {
   const logStart = more.logStart ?? 0;
   return {
-    ...{ ...place, kind: "finalRead", reader: "start 1", logStart, end: logStart + markers.length },
-    records: markers.map((marker, at) => [logStart + at, marker] as const),
+    ...{ ...place, kind: "finalRead", reader: "start 1", logStart, end: logStart + recordIds.length },
+    records: recordIds.map((recordId, at) => [logStart + at, recordId] as const),
     ...more,
   };
 };

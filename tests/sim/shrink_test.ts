@@ -50,7 +50,7 @@ test("shrink() ends after runsMax runs", async () => {
   expect(tier.run(shrunk.plan).violation).toBe(shrunk.violation);
 });
 
-test("violationKey() leaves out numbers, ids, markers and stack traces", () => {
+test("violationKey() leaves out numbers, UUIDs, record ids and stack traces", () => {
   for (
     const [one, other] of [
       ["Acknowledged 12, found 11 at 3.5 ms", "Acknowledged 7, found 2 at 19.25 ms"],

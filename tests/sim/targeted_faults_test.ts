@@ -11,7 +11,7 @@ const answer = (outcome: RequestOutcome): HistoryEvent => ({
     completedAt: 0,
     topic: "t",
     partition: 0,
-    marker: "m",
+    recordId: "m",
     outcome,
     offset: 0,
     idempotent: true,

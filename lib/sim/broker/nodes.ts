@@ -121,10 +121,10 @@ export class Nodes {
     return () => this.#nodes.every(({ supervised }, at) => supervised.starts > before[at]! && supervised.isSettled);
   }
 
-  /** Returns whether the record that contains the unique text `marker` is on enough disks to survive a power loss now. */
-  isDurable(marker: string): boolean {
+  /** Returns whether the record that contains the unique text `recordId` is on enough disks to survive a power loss now. */
+  isDurable(recordId: string): boolean {
     let copies = 0;
-    for (const { disk } of this.#nodes) if (disk.isDurable(marker)) copies++;
+    for (const { disk } of this.#nodes) if (disk.isDurable(recordId)) copies++;
     return copies >= Math.min(COPIES_MIN, this.#nodes.length);
   }
 

@@ -8,7 +8,7 @@
 import { Machine } from "../machine.ts";
 import { KafkaError } from "../../client/mod.ts";
 import { PageCacheDisk } from "../disk/disk.ts";
-import { markerOf } from "../disk/types.ts";
+import { formatRecordId } from "../disk/types.ts";
 import { formatHistory, type HistoryEvent } from "../history.ts";
 import { Network } from "../net/network.ts";
 import type { ClientFault, Fault, NetFault, Plan, RunResult, WorkloadPlan } from "../plan.ts";
@@ -52,7 +52,7 @@ export class BrokerRun {
   readonly #endings: (() => void)[] = [];
   readonly #counts = new Map<string, number>();
   readonly #clients: Machine[] = [];
-  #markers = 0;
+  #recordIds = 0;
   /** True once all faults have ended. Client machines created after that get no clock drift. */
   #isHealed = false;
   /** Time at which all nodes of a cluster had the same data again after the faults. Infinity before that. */
@@ -263,8 +263,8 @@ export class BrokerRun {
         this.#clusterChecks?.checkCommitted(this.#nodes.running);
       },
       onRunEnd: (end) => void this.#endings.push(end),
-      nextMarker: () => markerOf(++this.#markers),
-      isDurable: (marker) => this.#hasFalseSyncs || this.#isDamaged || this.#nodes.isDurable(marker),
+      nextRecordId: () => formatRecordId(++this.#recordIds),
+      isDurable: (recordId) => this.#hasFalseSyncs || this.#isDamaged || this.#nodes.isDurable(recordId),
       count: (name, by = 1) => this.#count(name, by),
     };
   }

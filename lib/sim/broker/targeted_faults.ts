@@ -38,22 +38,22 @@ export class TargetedFaults {
 
   /**
    * Schedules a crash for a randomly chosen moment: now, during the next disk write, or after the next acknowledgement or election.
-   * @param hit crashes the broker.
+   * @param crash crashes the broker.
    */
-  schedule(hit: () => void): void {
+  schedule(crash: () => void): void {
     const draws = this.#world.draws("aim");
-    if (!draws.chance(this.#share)) return hit();
-    if (this.#isInCluster && draws.chance(AT_ELECTION_CHANCE)) this.#waitForElection(hit);
-    else if (draws.chance(AT_CONFIRMATION_CHANCE)) this.#waitForConfirmation(hit);
-    else this.#waitForDiskCall(hit);
+    if (!draws.chance(this.#share)) return crash();
+    if (this.#isInCluster && draws.chance(AT_ELECTION_CHANCE)) this.#waitForElection(crash);
+    else if (draws.chance(AT_CONFIRMATION_CHANCE)) this.#waitForConfirmation(crash);
+    else this.#waitForDiskCall(crash);
   }
 
   /** Call this when a client operation completes. If it succeeded, triggers the crash that was waiting for an acknowledgement, if any. */
   completed(event: HistoryEvent): void {
-    const hit = this.#afterConfirmation;
-    if (hit === null || !("outcome" in event) || event.outcome !== "ok") return;
+    const crash = this.#afterConfirmation;
+    if (crash === null || !("outcome" in event) || event.outcome !== "ok") return;
     this.#afterConfirmation = null;
-    hit();
+    crash();
   }
 
   /**
@@ -61,42 +61,42 @@ export class TargetedFaults {
    * Call this when this node becomes the leader of a partition, or when the ISR of a partition that it leads changes.
    */
   partitionsChanged(): void {
-    const hit = this.#afterElection;
+    const crash = this.#afterElection;
     this.#afterElection = null;
-    hit?.();
+    crash?.();
   }
 
-  #waitForElection(hit: () => void): void {
-    const once = this.#once("fault.atElection", hit, () => this.#afterElection = null);
+  #waitForElection(crash: () => void): void {
+    const once = this.#once("fault.atElection", crash, () => this.#afterElection = null);
     this.#afterElection = () => once(this.#world.draws("aim").skewed(0.01, AFTER_ELECTION_MS_MAX));
   }
 
-  #waitForConfirmation(hit: () => void): void {
-    const once = this.#once("fault.atAnswer", hit, () => this.#afterConfirmation = null);
+  #waitForConfirmation(crash: () => void): void {
+    const once = this.#once("fault.atAnswer", crash, () => this.#afterConfirmation = null);
     // The crash happens after the current event, so that this confirmation is still checked and added to the history.
     this.#afterConfirmation = () => once(0);
   }
 
-  #waitForDiskCall(hit: () => void): void {
+  #waitForDiskCall(crash: () => void): void {
     const { kernel } = this.#disk;
-    const once = this.#once("fault.atCall", hit, () => kernel.onNextDeviceCall(null));
+    const once = this.#once("fault.atCall", crash, () => kernel.onNextDeviceCall(null));
     kernel.onNextDeviceCall((delayMs) => once(delayMs * this.#world.draws("aim").float()));
   }
 
   /**
-   * Schedules a crash (`hit`) for `DELAY_MS_MAX` from now.
+   * Schedules `crash` for `DELAY_MS_MAX` from now.
    * @param onTimeout called just before the crash, unless the crash was rescheduled.
    * @returns a function that reschedules the crash to `delayMs` after the call.
    */
-  #once(kind: string, hit: () => void, onTimeout: () => void): (delayMs: number) => void {
+  #once(kind: string, crash: () => void, onTimeout: () => void): (delayMs: number) => void {
     const timeout = this.#world.after(DELAY_MS_MAX, kind, null, () => {
       onTimeout();
-      hit();
+      crash();
     });
     return (delayMs) => {
       timeout.cancelled = true;
       this.#world.coveragePoint(`sim.${kind}`);
-      this.#world.after(delayMs, kind, null, hit);
+      this.#world.after(delayMs, kind, null, crash);
     };
   }
 }

@@ -37,7 +37,7 @@ export const brokerTier: Tier = {
   plan(seed: number): Plan {
     const draws = (stream: string) => new Draws(seed, `plan/${stream}`);
     const choose = draws("workloads");
-    const kinds = [...WORKLOADS.keys()].map((kind) => ({ kind, order: choose.float() })).sort((a, b) => a.order - b.order);
+    const kinds = [...WORKLOADS.keys()].map((kind) => ({ kind, sortKey: choose.float() })).sort((a, b) => a.sortKey - b.sortKey);
     const chosen = kinds.slice(0, 1 + choose.below(WORKLOADS_MAX)).map(({ kind }) => kind);
     const workloads = (draws("transactions?").chance(TRANSACTIONS_CHANCE) ? ["transactions"] : chosen)
       .map((kind) => withGroupProtocol(kind, draws("group protocol")))

@@ -23,7 +23,7 @@ interface Location {
  * A rename also removes the entry `from`.
  */
 interface Change {
-  readonly order: number;
+  readonly sequence: number;
   readonly to: Location;
   readonly node: TreeNode | null;
   readonly from: Location | null;
@@ -34,7 +34,7 @@ export class DirectoryTree {
   /** For each file or directory: the directories in which it would still have an entry after a power loss. */
   readonly #durableParents = new Map<TreeNode, SimDirectory[]>();
   #journal: Change[] = [];
-  #order = 0;
+  #sequence = 0;
   /** Cache of paths that were split into their parts. */
   readonly #parts = new Map<string, readonly string[]>();
   /** Called when a file has lost its last directory entry, so that the disk can free its space. */
@@ -126,21 +126,21 @@ export class DirectoryTree {
 
   /** Sequence number of the latest change. Read it when a sync starts, and pass it to `endSync` later. */
   get lastChange(): number {
-    return this.#order;
+    return this.#sequence;
   }
 
   /**
    * Completes the sync of a directory.
-   * @param order sequence number of the latest change when the sync started. Later changes stay unsynced.
+   * @param sequence sequence number of the latest change when the sync started. Later changes stay unsynced.
    */
-  endSync(directory: SimDirectory, order: number): void {
+  endSync(directory: SimDirectory, sequence: number): void {
     // A move between two directories becomes durable only together with all changes before it.
     let all = 0;
     for (const change of this.#journal) {
-      if (change.order <= order && touches(change, directory) && movesBetweenDirectories(change)) all = change.order;
+      if (change.sequence <= sequence && touches(change, directory) && movesBetweenDirectories(change)) all = change.sequence;
     }
     this.#journal = this.#journal.filter((change) => {
-      const durable = change.order <= all || change.order <= order && touches(change, directory);
+      const durable = change.sequence <= all || change.sequence <= sequence && touches(change, directory);
       if (durable) this.#makeDurable(change);
       return !durable;
     });
@@ -187,7 +187,7 @@ export class DirectoryTree {
     else to.directory.entries.set(to.name, node);
     if (node?.kind === "file" && from === null) node.links++;
     if (replaced?.kind === "file" && --replaced.links === 0) this.#onUnlinked(replaced);
-    this.#journal.push({ order: ++this.#order, to, node, from });
+    this.#journal.push({ sequence: ++this.#sequence, to, node, from });
   }
 
   #makeDurable({ to, node, from }: Change): void {

@@ -11,7 +11,7 @@ import { firstBytes, lengthOf } from "./chunks.ts";
 import { DiskFaults } from "./faults.ts";
 import type { SimFile } from "./file.ts";
 import { Kernel } from "./kernel.ts";
-import { MarkerIndex } from "./marker_index.ts";
+import { RecordIdIndex } from "./record_id_index.ts";
 import { type MountedDisk, SimMount } from "./mount.ts";
 import { DirectoryTree } from "./directory_tree.ts";
 import type { SimDisk } from "./types.ts";
@@ -43,7 +43,7 @@ export class PageCacheDisk implements SimDisk, MountedDisk {
   readonly #delays: Draws;
   readonly #syncErrors: Draws;
   readonly #canRot: (path: string) => boolean;
-  readonly #markers = new MarkerIndex();
+  readonly #recordIds = new RecordIdIndex();
   readonly #locks = new Set<string>();
   /** Files that a power loss would change. */
   readonly #unsynced = new Set<SimFile>();
@@ -97,8 +97,8 @@ export class PageCacheDisk implements SimDisk, MountedDisk {
     this.kernel.applyStall();
   }
 
-  isDurable(marker: string): boolean {
-    return this.#markers.isDurable(marker, (file) => this.tree.isDurable(file));
+  isDurable(recordId: string): boolean {
+    return this.#recordIds.isDurable(recordId, (file) => this.tree.isDurable(file));
   }
 
   get usedBytes(): number {
@@ -133,7 +133,7 @@ export class PageCacheDisk implements SimDisk, MountedDisk {
     const end = fits ? offset + length : (blocksOf(file.size) + Math.floor(room / BLOCK_BYTES)) * BLOCK_BYTES;
     const written = fits ? chunks : firstBytes(chunks, end - offset);
     this.#resizing(file, () => file.write(written, offset));
-    this.#markers.written(file, written, offset);
+    this.#recordIds.written(file, written, offset);
     this.trackUnsynced(file);
     if (!fits) throw new IoFailed("write", path, "ENOSPC");
   }

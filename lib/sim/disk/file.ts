@@ -31,7 +31,7 @@ export interface PendingSync {
   readonly bytes: Uint8Array;
   readonly size: number;
   readonly truncatedTo: number;
-  readonly order: number;
+  readonly sequence: number;
 }
 
 export interface PowerLossOptions {
@@ -51,7 +51,7 @@ export class SimFile {
   // The following four arrays have one entry for each stored page.
   readonly #version: number[] = [];
   readonly #durableVersion: number[] = [];
-  readonly #durableOrder: number[] = [];
+  readonly #durableSequence: number[] = [];
   /** Dirty flag of each page: true if the next sync will write it. As on Linux, a failed sync also clears the flag. */
   readonly #dirty: boolean[] = [];
   /** All pages whose current and durable versions may differ. */
@@ -63,9 +63,9 @@ export class SimFile {
   #durableSize = 0;
   /** The smallest size to which the file was truncated since the last sync. Infinity if it was not truncated. */
   #truncatedTo = Infinity;
-  #sizeOrder = 0;
+  #sizeSequence = 0;
   /** Counter that numbers syncs and O_DSYNC writes in order, so that a slow sync cannot overwrite data from a later one. */
-  #lastOrder = 0;
+  #lastSequence = 0;
 
   get size(): number {
     return this.#size;
@@ -117,7 +117,7 @@ export class SimFile {
     }
     const bytes = new Uint8Array(pages.length * PAGE_BYTES);
     for (let at = 0; at < pages.length; at++) copyPage(this.#current, pages[at]!, bytes, at);
-    const sync = { pages, versions, bytes, size: this.#size, truncatedTo: this.#truncatedTo, order: ++this.#lastOrder };
+    const sync = { pages, versions, bytes, size: this.#size, truncatedTo: this.#truncatedTo, sequence: ++this.#lastSequence };
     this.#pendingSyncs.push(sync);
     return sync;
   }
@@ -125,13 +125,13 @@ export class SimFile {
   /** Completes a successful sync by making its pages durable. Skips pages that a later sync or write has already made durable. */
   endSync(sync: PendingSync): void {
     this.failSync(sync);
-    const { pages, versions, bytes, size, truncatedTo, order } = sync;
+    const { pages, versions, bytes, size, truncatedTo, sequence } = sync;
     this.#growDurable();
     for (let at = 0; at < pages.length; at++) {
       const page = pages[at]!;
-      if (this.#durableOrder[page]! < order) this.#makePageDurable(page, bytes, at, versions[at]!, order);
+      if (this.#durableSequence[page]! < sequence) this.#makePageDurable(page, bytes, at, versions[at]!, sequence);
     }
-    if (this.#sizeOrder < order) this.#makeSizeDurable(size, truncatedTo, order);
+    if (this.#sizeSequence < sequence) this.#makeSizeDurable(size, truncatedTo, sequence);
   }
 
   /** Ends a failed sync. As on Linux, its pages stay marked as clean, so the next sync does not write them. */
@@ -147,21 +147,21 @@ export class SimFile {
   abandonSync(sync: PendingSync): void {
     this.failSync(sync);
     for (const [at, page] of sync.pages.entries()) {
-      this.#dirty[page] ||= this.#durableOrder[page]! < sync.order && this.#durableVersion[page] !== sync.versions[at];
+      this.#dirty[page] ||= this.#durableSequence[page]! < sync.sequence && this.#durableVersion[page] !== sync.versions[at];
     }
   }
 
   /** Ends a successful O_DSYNC write: makes its data and the file size durable. */
   makeDurable(offset: number, length: number): void {
-    const order = ++this.#lastOrder;
+    const sequence = ++this.#lastSequence;
     this.#growDurable();
     const end = Math.min(this.#pages, Math.ceil((offset + length) / PAGE_BYTES));
     for (let page = Math.floor(offset / PAGE_BYTES); page < end; page++) {
       this.#dirty[page] = false;
-      this.#makePageDurable(page, this.#current, page, this.#version[page]!, order);
+      this.#makePageDurable(page, this.#current, page, this.#version[page]!, sequence);
     }
-    if (this.#truncatedTo < Infinity) this.#truncateDurable(this.#truncatedTo, order);
-    this.#makeSizeDurable(this.#size, this.#truncatedTo, order);
+    if (this.#truncatedTo < Infinity) this.#truncateDurable(this.#truncatedTo, sequence);
+    this.#makeSizeDurable(this.#size, this.#truncatedTo, sequence);
   }
 
   /** Ends a failed O_DSYNC write. The new content is readable but not durable, and later syncs do not write it, as on Linux. */
@@ -178,7 +178,7 @@ export class SimFile {
     this.#growDurable();
     const isTruncationPending = this.#truncatedTo < this.#durableSize;
     const isTruncationLost = isTruncationPending && !draws.chance(0.5);
-    if (isTruncationPending && !isTruncationLost) this.#truncateDurable(this.#truncatedTo, ++this.#lastOrder);
+    if (isTruncationPending && !isTruncationLost) this.#truncateDurable(this.#truncatedTo, ++this.#lastSequence);
     const pages = [...this.#changedPages].sort((a, b) => a - b);
     const loss = draws.pick(LOSSES);
     const writtenPages = loss === "prefix" ? draws.below(pages.length + 1) : loss === "all" ? Infinity : 0;
@@ -240,7 +240,7 @@ export class SimFile {
     while (this.#version.length < end) {
       this.#version.push(ZEROS);
       this.#durableVersion.push(ZEROS);
-      this.#durableOrder.push(0);
+      this.#durableSequence.push(0);
       this.#dirty.push(false);
     }
     this.#current = grown(this.#current, end * PAGE_BYTES);
@@ -267,10 +267,10 @@ export class SimFile {
   }
 
   /** Truncates the durable content, as if the disk had written the truncation. */
-  #truncateDurable(size: number, order: number): void {
+  #truncateDurable(size: number, sequence: number): void {
     const last = Math.min(this.#pages, Math.ceil(this.#durableSize / PAGE_BYTES));
     for (let page = Math.floor(size / PAGE_BYTES); page < last; page++) {
-      if (this.#durableVersion[page] === ZEROS || this.#durableOrder[page] === order) continue;
+      if (this.#durableVersion[page] === ZEROS || this.#durableSequence[page] === sequence) continue;
       const from = Math.max(size, page * PAGE_BYTES);
       this.#durable.fill(0, from, (page + 1) * PAGE_BYTES);
       this.#durableVersion[page] = from > page * PAGE_BYTES ? ++this.#versions : ZEROS;
@@ -285,16 +285,16 @@ export class SimFile {
   }
 
   /** Makes one page of the file durable. @param at position of the page's content in `bytes`, counted in pages. */
-  #makePageDurable(page: number, bytes: Uint8Array, at: number, version: number, order: number): void {
+  #makePageDurable(page: number, bytes: Uint8Array, at: number, version: number, sequence: number): void {
     copyPage(bytes, at, this.#durable, page);
     this.#durableVersion[page] = version;
-    this.#durableOrder[page] = order;
+    this.#durableSequence[page] = sequence;
     if (this.#version[page] === version) this.#changedPages.delete(page);
   }
 
-  #makeSizeDurable(size: number, truncatedTo: number, order: number): void {
+  #makeSizeDurable(size: number, truncatedTo: number, sequence: number): void {
     this.#durableSize = size;
-    this.#sizeOrder = order;
+    this.#sizeSequence = sequence;
     if (this.#truncatedTo === truncatedTo) this.#truncatedTo = Infinity;
   }
 
@@ -303,9 +303,9 @@ export class SimFile {
    * Returns null if no sync is writing the page, or if a newer version of the page is already durable.
    */
   #contentInSync(page: number): Uint8Array | null {
-    for (const { pages, bytes, order } of this.#pendingSyncs.toReversed()) {
+    for (const { pages, bytes, sequence } of this.#pendingSyncs.toReversed()) {
       const at = pages.indexOf(page);
-      if (at >= 0) return this.#durableOrder[page]! < order ? pageOf(bytes, at) : null;
+      if (at >= 0) return this.#durableSequence[page]! < sequence ? pageOf(bytes, at) : null;
     }
     return null;
   }

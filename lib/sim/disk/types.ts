@@ -14,14 +14,14 @@ export interface SimDisk {
   /** Ends all disk faults, but does not repair data that is already damaged. */
   heal(): void;
   /**
-   * Returns whether the record that contains the unique text `marker` would survive a power loss now. Used to check that acknowledged data
-   * is really on disk.
+   * Returns whether the record that contains the unique text `recordId` would survive a power loss now. Used to check that acknowledged
+   * data is really on disk.
    */
-  isDurable(marker: string): boolean;
+  isDurable(recordId: string): boolean;
 }
 
 /**
- * Returns a marker: a short text that the simulated clients put into each record, so that the simulator can find the record on disk and in
- * responses. @param id unique in the run.
+ * Returns a record id: a short text that the simulated clients put into each record, so that the simulator can find the record on disk
+ * and in responses. @param id unique in the run.
  */
-export const markerOf = (id: number): string => `~${id.toString(36).padStart(7, "0")}~`;
+export const formatRecordId = (id: number): string => `~${id.toString(36).padStart(7, "0")}~`;

@@ -10,7 +10,7 @@ export interface AcknowledgedTopic {
   readonly name: string;
   readonly partitions: number;
   /** Unique text stored in the topic's `mark` setting. At the end of the run, every node must still have this value. */
-  readonly marker: string;
+  readonly recordId: string;
 }
 
 export class AcknowledgedMetadata {
@@ -59,12 +59,12 @@ export class AcknowledgedMetadata {
     const has = (what: string, is: boolean): void => {
       if (!is) this.#world.fail(`Node ${node} has lost an acknowledged change: ${what}`);
     };
-    for (const { name, partitions, marker } of this.#topics.values()) {
+    for (const { name, partitions, recordId } of this.#topics.values()) {
       const topic = image.topics.get(name);
       has(`topic "${name}"`, topic !== undefined);
       has(`the id of topic "${name}"`, topic !== undefined && image.topicById(topic.topicId) === topic);
       has(`${partitions} partition(s) of topic "${name}"`, topic?.partitions.length === partitions);
-      has(`the config of topic "${name}"`, topic?.configs.get("mark") === marker);
+      has(`the config of topic "${name}"`, topic?.configs.get("mark") === recordId);
     }
     for (const name of this.#deleted) has(`that topic "${name}" is deleted`, !image.topics.has(name));
     const partitions = [...image.topics.values()].reduce((sum, topic) => sum + topic.partitions.length, 0);

@@ -9,7 +9,7 @@ import type { Entry, Raft, SnapshotMeta } from "../../raft/mod.ts";
 import { type MetadataRules, snapshotHash } from "../../state/mod.ts";
 import { openStorage, type RaftStore, type StorageSettings } from "../../storage/mod.ts";
 import { PageCacheDisk } from "../disk/disk.ts";
-import { markerOf } from "../disk/types.ts";
+import { formatRecordId } from "../disk/types.ts";
 import { type EndKind, Machine } from "../machine.ts";
 import { ModelDisk } from "../raft/disk.ts";
 import type { ClusterContext, Member, ProposalOutcome, StateMachineFactory } from "../raft/member.ts";
@@ -204,33 +204,33 @@ class MetadataMember implements Member {
       this.#acknowledged.producerId(await controller.nextProducerId(deadline));
     } else {
       const name = `t${id}`;
-      const marker = markerOf(id);
+      const recordId = formatRecordId(id);
       const partitions = 1 + id % 3;
-      const topic = { name, partitions, replicationFactor: 1, assignments: [], configs: [{ name: "mark", value: marker }] };
+      const topic = { name, partitions, replicationFactor: 1, assignments: [], configs: [{ name: "mark", value: recordId }] };
       const [row] = await controller.createTopics([topic], false, deadline);
       // All brokers may have been fenced since the check above.
       if (row?.ok === false && row.error === "INVALID_REPLICATION_FACTOR") return;
       if (row?.ok !== true) return this.#context.world.fail(`Node ${this.id} refuses topic "${name}": ${row?.message}`);
-      this.#checkAcknowledged(controller, name, marker);
-      this.#acknowledged.created({ name, partitions, marker });
+      this.#checkAcknowledged(controller, name, recordId);
+      this.#acknowledged.created({ name, partitions, recordId });
       known.push(name);
     }
   }
 
-  #checkAcknowledged(controller: NodeController, name: string, marker: string): void {
+  #checkAcknowledged(controller: NodeController, name: string, recordId: string): void {
     const { world, oracles } = this.#context;
     if (!controller.image.topics.has(name)) {
       world.fail(`Node ${this.id} acknowledged the creation of "${name}", but does not have the topic`);
     }
-    if (this.#files !== null) oracles.checkDurable(marker);
+    if (this.#files !== null) oracles.checkDurable(recordId);
   }
 
   checkFinalState(): void {
     this.#acknowledged.check(this.id, this.#controller!.image);
   }
 
-  isDurable(marker: string): boolean {
-    return this.#files === null || this.#files.isDurable(marker);
+  isDurable(recordId: string): boolean {
+    return this.#files === null || this.#files.isDurable(recordId);
   }
 }
 

@@ -42,7 +42,7 @@ export const readsOfDeleted: Oracle = (history) => {
   const problems: string[] = [];
   const deletedRanges = Map.groupBy(changesOf(history, "deleteRecords").filter(({ outcome }) => outcome === "ok"), partitionName);
   const deletions = Map.groupBy(changesOf(history, "deleteTopic").filter(({ outcome }) => outcome === "ok"), ({ topic }) => topic);
-  const produced = new Map(eventsOf(history, "produced").filter(({ outcome }) => outcome === "ok").map((event) => [event.marker, event]));
+  const produced = new Map(eventsOf(history, "produced").filter(({ outcome }) => outcome === "ok").map((event) => [event.recordId, event]));
   for (const read of eventsOf(history, "read")) {
     const deletion = deletedRanges.get(partitionName(read))?.find((change) =>
       happensBefore(change, read) && read.offset < Number(change.detail)
@@ -50,17 +50,17 @@ export const readsOfDeleted: Oracle = (history) => {
     if (deletion !== undefined) {
       problems.push(`${partitionName(read)}: ${read.client} read offset ${read.offset}, but the log starts at ${deletion.detail}`);
     }
-    const record = produced.get(read.marker);
+    const record = produced.get(read.recordId);
     if (record === undefined) continue;
     const gone = deletions.get(read.topic)?.some((change) => happensBefore(record, change) && happensBefore(change, read));
-    if (gone) problems.push(`${partitionName(read)}: ${read.client} read ${read.marker}, whose topic had been deleted before`);
+    if (gone) problems.push(`${partitionName(read)}: ${read.client} read ${read.recordId}, whose topic had been deleted before`);
   }
   for (const finalRead of eventsOf(history, "finalRead")) {
-    for (const [offset, marker] of finalRead.records) {
-      const record = produced.get(marker);
+    for (const [offset, recordId] of finalRead.records) {
+      const record = produced.get(recordId);
       const gone = record !== undefined && deletions.get(finalRead.topic)?.some((change) => happensBefore(record, change));
       if (gone) {
-        problems.push(`${partitionName(finalRead)}: ${finalRead.reader} has ${marker} at offset ${offset}, whose topic had been deleted`);
+        problems.push(`${partitionName(finalRead)}: ${finalRead.reader} has ${recordId} at offset ${offset}, whose topic had been deleted`);
       }
     }
   }

@@ -156,9 +156,9 @@ export const groupSkips: Oracle = (history) => {
     const key = keyOf(commit);
     const from = checkedBelow.get(key) ?? 0;
     checkedBelow.set(key, Math.max(from, commit.offset));
-    for (const { offset, marker } of acknowledged.get(partitionName(commit)) ?? []) {
+    for (const { offset, recordId } of acknowledged.get(partitionName(commit)) ?? []) {
       if (offset < from || offset >= commit.offset || (read.get(key)?.get(offset) ?? Infinity) <= commit.invokedAt) continue;
-      problems.push(`${key}: ${commit.member} committed ${commit.offset}, but no member had read ${marker} at offset ${offset}`);
+      problems.push(`${key}: ${commit.member} committed ${commit.offset}, but no member had read ${recordId} at offset ${offset}`);
     }
   }
   return problems;

@@ -12,21 +12,21 @@ import { byPartition, eventsOf, lossesOf, partitionName } from "./facts.ts";
 export const oneRecordPerOffset: Oracle = (history) => {
   const problems: string[] = [];
   const { deleted } = lossesOf(history);
-  const known = new Map<string, { readonly marker: string; readonly client: string }>();
-  const compare = (place: string, offset: number, marker: string, client: string): void => {
+  const known = new Map<string, { readonly recordId: string; readonly client: string }>();
+  const compare = (place: string, offset: number, recordId: string, client: string): void => {
     const before = known.get(`${place}@${offset}`);
-    if (before === undefined) known.set(`${place}@${offset}`, { marker, client });
-    else if (before.marker !== marker) {
-      problems.push(`${place}: offset ${offset} is ${before.marker} for ${before.client} and ${marker} for ${client}`);
+    if (before === undefined) known.set(`${place}@${offset}`, { recordId, client });
+    else if (before.recordId !== recordId) {
+      problems.push(`${place}: offset ${offset} is ${before.recordId} for ${before.client} and ${recordId} for ${client}`);
     }
   };
   for (const event of history) {
     if (event.kind === "finalRead") {
-      for (const [offset, marker] of event.records) compare(partitionName(event), offset, marker, event.reader);
+      for (const [offset, recordId] of event.records) compare(partitionName(event), offset, recordId, event.reader);
     }
-    if (event.kind === "read" && !deleted.has(event.topic)) compare(partitionName(event), event.offset, event.marker, event.client);
+    if (event.kind === "read" && !deleted.has(event.topic)) compare(partitionName(event), event.offset, event.recordId, event.client);
     if (event.kind === "produced" && event.outcome === "ok" && event.offset >= 0 && !deleted.has(event.topic)) {
-      compare(partitionName(event), event.offset, event.marker, event.client);
+      compare(partitionName(event), event.offset, event.recordId, event.client);
     }
   }
   return problems;

@@ -9,19 +9,19 @@ import { byPartition, changesOf, eventsOf, lossesOf, partitionName } from "./fac
 export const lostWrites: Oracle = (history) => {
   const problems: string[] = [];
   const finalReads = byPartition(eventsOf(history, "finalRead"));
-  const order = new Map(history.map((event, at) => [event, at]));
+  const positions = new Map(history.map((event, at) => [event, at]));
   for (const [place, expected] of expectedRecords(history)) {
     for (const finalRead of finalReads.get(place) ?? []) {
       const { reader, logStart, records } = finalRead;
-      const markers = new Set(records.map(([, marker]) => marker));
+      const recordIds = new Set(records.map(([, recordId]) => recordId));
       for (const event of expected) {
-        const { marker, offset, client } = event;
+        const { recordId, offset, client } = event;
         // The record was acknowledged after this read, so it may be missing.
-        if (order.get(event)! > order.get(finalRead)!) continue;
+        if (positions.get(event)! > positions.get(finalRead)!) continue;
         // Records below the log start were deleted. If the broker only reported a duplicate, the offset is unknown (-1), and the record may
         // be one of the deleted ones.
-        if (markers.has(marker) || (offset < 0 ? logStart > 0 : offset < logStart)) continue;
-        problems.push(`${place}: ${reader} does not have ${marker}, which was acknowledged to ${client} at offset ${offset}`);
+        if (recordIds.has(recordId) || (offset < 0 ? logStart > 0 : offset < logStart)) continue;
+        problems.push(`${place}: ${reader} does not have ${recordId}, which was acknowledged to ${client} at offset ${offset}`);
       }
     }
   }
@@ -54,13 +54,13 @@ function expectedRecords(history: History): ReadonlyMap<string, readonly Produce
 /** Checks that no consumer gets a record that the broker has rejected. */
 export const refusedWrites: Oracle = (history) => {
   const refused = new Map(
-    eventsOf(history, "produced").filter(({ outcome }) => outcome === "failed").map((event) => [event.marker, event]),
+    eventsOf(history, "produced").filter(({ outcome }) => outcome === "failed").map((event) => [event.recordId, event]),
   );
-  return occurrences(history).flatMap(({ marker, place, offset, client }) => {
-    const event = refused.get(marker);
+  return occurrences(history).flatMap(({ recordId, place, offset, client }) => {
+    const event = refused.get(recordId);
     return event === undefined
       ? []
-      : [`${place}: ${client} has ${marker} at offset ${offset}, but its producer ${event.client} got an error`];
+      : [`${place}: ${client} has ${recordId} at offset ${offset}, but its producer ${event.client} got an error`];
   });
 };
 
@@ -69,20 +69,20 @@ export const refusedWrites: Oracle = (history) => {
  */
 export const duplicates: Oracle = (history) => {
   const problems: string[] = [];
-  const produced = new Map(eventsOf(history, "produced").map((event) => [event.marker, event]));
+  const produced = new Map(eventsOf(history, "produced").map((event) => [event.recordId, event]));
   const offsets = new Map<string, number>();
   const seen = new Set<string>();
-  for (const { marker, place, offset, client } of occurrences(history)) {
-    const event = produced.get(marker);
-    if (event === undefined || seen.has(`${marker} ${offset} ${place}`)) continue;
-    seen.add(`${marker} ${offset} ${place}`);
+  for (const { recordId, place, offset, client } of occurrences(history)) {
+    const event = produced.get(recordId);
+    if (event === undefined || seen.has(`${recordId} ${offset} ${place}`)) continue;
+    seen.add(`${recordId} ${offset} ${place}`);
     if (event.partition >= 0 && place !== partitionName(event)) {
-      problems.push(`${place}: ${client} has ${marker}, which was for ${partitionName(event)}`);
+      problems.push(`${place}: ${client} has ${recordId}, which was for ${partitionName(event)}`);
     }
-    const first = offsets.get(marker);
-    if (first === undefined) offsets.set(marker, offset);
+    const first = offsets.get(recordId);
+    if (first === undefined) offsets.set(recordId, offset);
     else if (event.idempotent && first !== offset) {
-      problems.push(`${place}: ${marker} is at offsets ${first} and ${offset}, but its producer ${event.client} is idempotent`);
+      problems.push(`${place}: ${recordId} is at offsets ${first} and ${offset}, but its producer ${event.client} is idempotent`);
     }
   }
   return problems;
@@ -91,20 +91,20 @@ export const duplicates: Oracle = (history) => {
 /** Checks that the records of an idempotent producer are in the log in the order of sending, within each partition. */
 export const producerOrder: Oracle = (history) => {
   const problems: string[] = [];
-  const order = new Map<string, { readonly event: Produced; readonly at: number }>();
+  const positions = new Map<string, { readonly event: Produced; readonly at: number }>();
   const asked = eventsOf(history, "produced").filter(({ idempotent }) => idempotent).toSorted(bySendOrder);
-  asked.forEach((event, at) => order.set(event.marker, { event, at }));
+  asked.forEach((event, at) => positions.set(event.recordId, { event, at }));
   for (const finalRead of eventsOf(history, "finalRead")) {
     const last = new Map<string, { readonly event: Produced; readonly at: number }>();
-    for (const [offset, marker] of finalRead.records) {
-      const found = order.get(marker);
+    for (const [offset, recordId] of finalRead.records) {
+      const found = positions.get(recordId);
       if (found === undefined) continue;
       const previous = last.get(found.event.client);
       if (previous !== undefined && previous.at > found.at) {
         problems.push(
           `${
             partitionName(finalRead)
-          }: ${marker} at offset ${offset} is behind ${previous.event.marker}, which ${found.event.client} sent after it`,
+          }: ${recordId} at offset ${offset} is behind ${previous.event.recordId}, which ${found.event.client} sent after it`,
         );
       }
       last.set(found.event.client, found);
@@ -121,45 +121,45 @@ export const singleInFlightOrder: Oracle = (history) => {
   const problems: string[] = [];
   const acknowledged = eventsOf(history, "produced").filter(({ outcome, singleInFlight }) => outcome === "ok" && singleInFlight === true)
     .toSorted(bySendOrder);
-  const order = new Map(acknowledged.map((event, at) => [event.marker, { event, at }]));
+  const positions = new Map(acknowledged.map((event, at) => [event.recordId, { event, at }]));
   for (const finalRead of eventsOf(history, "finalRead")) {
     // If the start of the log was deleted, the first remaining occurrence may be a duplicate.
     if (finalRead.logStart > 0) continue;
     const last = new Map<string, { readonly event: Produced; readonly at: number }>();
-    for (const [offset, marker] of finalRead.records) {
-      const found = order.get(marker);
+    for (const [offset, recordId] of finalRead.records) {
+      const found = positions.get(recordId);
       if (found === undefined) continue;
-      order.delete(marker);
+      positions.delete(recordId);
       const previous = last.get(found.event.client);
       if (previous === undefined || previous.at < found.at) last.set(found.event.client, found);
       else {
         problems.push(
-          `${partitionName(finalRead)}: ${marker} at offset ${offset} is behind ${previous.event.marker}, which was sent after it`,
+          `${partitionName(finalRead)}: ${recordId} at offset ${offset} is behind ${previous.event.recordId}, which was sent after it`,
         );
       }
     }
-    for (const [at, event] of acknowledged.entries()) order.set(event.marker, { event, at });
+    for (const [at, event] of acknowledged.entries()) positions.set(event.recordId, { event, at });
   }
   return problems;
 };
 
 /** Checks that every record that was read had been written by some client. */
 export const inventedRecords: Oracle = (history) => {
-  const known = new Set(eventsOf(history, "produced").map(({ marker }) => marker));
-  return occurrences(history).filter(({ marker }) => !known.has(marker))
-    .map(({ place, client, marker, offset }) =>
-      `${place}: ${client} has ${JSON.stringify(marker)} at offset ${offset}, which was never written`
+  const known = new Set(eventsOf(history, "produced").map(({ recordId }) => recordId));
+  return occurrences(history).filter(({ recordId }) => !known.has(recordId))
+    .map(({ place, client, recordId, offset }) =>
+      `${place}: ${client} has ${JSON.stringify(recordId)} at offset ${offset}, which was never written`
     );
 };
 
 /**
- * Orders records by the time of sending. Records that were sent at the same time are ordered by their marker, which contains a sequence
+ * Orders records by the time of sending. Records that were sent at the same time are ordered by their id, which contains a sequence
  * number.
  */
-const bySendOrder = (a: Produced, b: Produced): number => a.invokedAt - b.invokedAt || (a.marker < b.marker ? -1 : 1);
+const bySendOrder = (a: Produced, b: Produced): number => a.invokedAt - b.invokedAt || (a.recordId < b.recordId ? -1 : 1);
 
 interface Occurrence {
-  readonly marker: string;
+  readonly recordId: string;
   readonly place: string;
   readonly offset: number;
   readonly client: string;
@@ -168,13 +168,13 @@ interface Occurrence {
 function occurrences(history: History): readonly Occurrence[] {
   return [
     ...eventsOf(history, "read").map((event) => ({
-      marker: event.marker,
+      recordId: event.recordId,
       place: partitionName(event),
       offset: event.offset,
       client: event.client,
     })),
     ...eventsOf(history, "finalRead").flatMap((finalRead) =>
-      finalRead.records.map(([offset, marker]) => ({ marker, place: partitionName(finalRead), offset, client: finalRead.reader }))
+      finalRead.records.map(([offset, recordId]) => ({ recordId, place: partitionName(finalRead), offset, client: finalRead.reader }))
     ),
   ];
 }

@@ -9,12 +9,14 @@ import { byPartition, eventsOf, partitionName } from "./facts.ts";
 export const tornTransactions: Oracle = (history) => {
   const transactions = recordsByTransaction(history);
   return [...Map.groupBy(eventsOf(history, "finalRead"), ({ reader }) => reader)].flatMap(([reader, reads]) => {
-    const visible = new Set(reads.flatMap(({ records }) => records.map(([, marker]) => marker)));
+    const visible = new Set(reads.flatMap(({ records }) => records.map(([, recordId]) => recordId)));
     return [...transactions].flatMap(([transaction, events]) => {
-      const missing = events.find(({ marker }) => !visible.has(marker));
-      const found = events.find(({ marker }) => visible.has(marker));
+      const missing = events.find(({ recordId }) => !visible.has(recordId));
+      const found = events.find(({ recordId }) => visible.has(recordId));
       return missing === undefined || found === undefined ? [] : [
-        `${transaction}: ${reader} has ${found.marker} of ${partitionName(found)}, but not ${missing.marker} of ${partitionName(missing)}`,
+        `${transaction}: ${reader} has ${found.recordId} of ${partitionName(found)}, but not ${missing.recordId} of ${
+          partitionName(missing)
+        }`,
       ];
     });
   });
@@ -23,7 +25,7 @@ export const tornTransactions: Oracle = (history) => {
 /** Checks that consumers read committed records only, and skip none of them. */
 export const committedReads: Oracle = (history) => {
   const problems: string[] = [];
-  const transactional = new Set([...recordsByTransaction(history).values()].flat().map(({ marker }) => marker));
+  const transactional = new Set([...recordsByTransaction(history).values()].flat().map(({ recordId }) => recordId));
   const committed = new Map(
     [...byPartition(eventsOf(history, "finalRead"))].map(([place, reads]) => [place, reads[0]!.records] as const),
   );
@@ -32,11 +34,11 @@ export const committedReads: Oracle = (history) => {
   for (const read of eventsOf(history, "read")) {
     const place = partitionName(read);
     const records = committed.get(place);
-    if (!transactional.has(read.marker) || records === undefined) continue;
+    if (!transactional.has(read.recordId) || records === undefined) continue;
     const at = records.findIndex(([offset]) => offset === read.offset);
     const expected = next.get(`${read.client} ${place}`) ?? 0;
     next.set(`${read.client} ${place}`, at + 1);
-    if (at < 0) problems.push(`${place}: ${read.client} read ${read.marker} at offset ${read.offset}, which is not committed`);
+    if (at < 0) problems.push(`${place}: ${read.client} read ${read.recordId} at offset ${read.offset}, which is not committed`);
     else if (at > expected) {
       problems.push(
         `${place}: ${read.client} read offset ${read.offset} and skipped ${records[expected]![1]} at offset ${records[expected]![0]}`,
@@ -56,14 +58,14 @@ export const transactionOffsets: Oracle = (history) => {
   // If a disk has damaged records, the run has no complete reads to check.
   if (finalReads.length === 0) return problems;
   const firstFinalRead = history.indexOf(finalReads[0]!);
-  const visible = new Set(finalReads.flatMap(({ records }) => records.map(([, marker]) => marker)));
+  const visible = new Set(finalReads.flatMap(({ records }) => records.map(([, recordId]) => recordId)));
   const records = recordsByTransaction(history);
   const commits = eventsOf(history, "committed").filter(({ transaction }) => records.has(transaction ?? ""));
   for (const [at, seen] of history.entries()) {
     if (seen.kind !== "committedOffsetSeen") continue;
     for (const { group, offset, transaction } of commits) {
       if (group !== seen.group) continue;
-      const isVisible = visible.has(records.get(transaction!)![0]!.marker);
+      const isVisible = visible.has(records.get(transaction!)![0]!.recordId);
       if (offset === seen.offset && !isVisible) {
         problems.push(`${group}: ${seen.client} saw the offset ${offset} of ${transaction}, whose records are not committed`);
       }

@@ -25,10 +25,10 @@ export interface ObservedNode {
   readonly core: ObservedCore | null;
   readonly clock: { mono(): number };
   /**
-   * Returns whether the entry that contains the unique text `marker` would survive a power loss. Only nodes with real storage have this
+   * Returns whether the entry that contains the unique text `recordId` would survive a power loss. Only nodes with real storage have this
    * method.
    */
-  isDurable?(marker: string): boolean;
+  isDurable?(recordId: string): boolean;
 }
 
 /** Decodes a snapshot. Returns the index of its last entry and a fingerprint of its state, such as a hash. */
@@ -75,11 +75,11 @@ export class Oracles implements DiskObserver {
   #settledTerm = 0;
   #flappingNode: number;
 
-  /** @param flap id of the only node with faults. 0 if all nodes may have faults. */
-  constructor(world: World, flap: number, stateOf: StateOf) {
+  /** @param flappingNode id of the only node with faults. 0 if all nodes may have faults. */
+  constructor(world: World, flappingNode: number, stateOf: StateOf) {
     this.#world = world;
     this.#stateOf = stateOf;
-    this.#flappingNode = flap;
+    this.#flappingNode = flappingNode;
   }
 
   watch(nodes: readonly ObservedNode[]): void {
@@ -258,10 +258,10 @@ export class Oracles implements DiskObserver {
     if (known !== state) this.#world.fail(`Node ${node} has a different state after entry ${index} than another node`);
   }
 
-  /** Checks that an acknowledged entry is on the disks of a majority. @param marker text in the entry. */
-  checkDurable(marker: string): void {
-    const holders = this.#nodes.filter((node) => node.isDurable?.(marker) === true).length;
-    if (holders < this.#majority) this.#world.fail(`"${marker}" was acknowledged, but only ${holders} disk(s) have it`);
+  /** Checks that an acknowledged entry is on the disks of a majority. @param recordId text in the entry. */
+  checkDurable(recordId: string): void {
+    const holders = this.#nodes.filter((node) => node.isDurable?.(recordId) === true).length;
+    if (holders < this.#majority) this.#world.fail(`"${recordId}" was acknowledged, but only ${holders} disk(s) have it`);
   }
 
   checkRole(node: ObservedNode): void {

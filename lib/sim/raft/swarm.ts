@@ -102,21 +102,21 @@ function rolling(draws: Draws, nodes: number, electionMaxMs: number): Fault[] {
 
 /** Returns a plan in which only one node has faults. The other nodes must keep their leader and their term. */
 function flapping(draws: Draws, seed: number, nodes: number): Plan {
-  const flap = 1 + draws.below(nodes);
+  const flappingNode = 1 + draws.below(nodes);
   const faults: Fault[] = [];
   const gapMs = draws.skewed(100, 3_000);
   for (let at = 2_000; at < HORIZON_MS; at += Math.ceil(draws.float() * 2 * gapMs)) {
     const forMs = Math.ceil(draws.skewed(5, 4_000));
     const roll = draws.below(5);
-    if (roll === 0) faults.push({ kind: draws.chance(0.5) ? "kill" : "powerLoss", at, node: flap, forMs });
-    else if (roll === 1) faults.push({ kind: "pause", at, node: flap, forMs });
+    if (roll === 0) faults.push({ kind: draws.chance(0.5) ? "kill" : "powerLoss", at, node: flappingNode, forMs });
+    else if (roll === 1) faults.push({ kind: "pause", at, node: flappingNode, forMs });
     else {for (let other = 1; other <= nodes; other++) {
-        if (other === flap || draws.chance(0.3)) continue;
-        if (roll !== 2) faults.push({ kind: "cut", at, from: `node${flap}`, to: `node${other}`, forMs });
-        if (roll !== 3) faults.push({ kind: "cut", at, from: `node${other}`, to: `node${flap}`, forMs });
+        if (other === flappingNode || draws.chance(0.3)) continue;
+        if (roll !== 2) faults.push({ kind: "cut", at, from: `node${flappingNode}`, to: `node${other}`, forMs });
+        if (roll !== 3) faults.push({ kind: "cut", at, from: `node${other}`, to: `node${flappingNode}`, forMs });
       }}
   }
-  return plan(draws, seed, nodes, { ...sizes(draws), flap }, faults);
+  return plan(draws, seed, nodes, { ...sizes(draws), flap: flappingNode }, faults);
 }
 
 function plan(draws: Draws, seed: number, nodes: number, knobs: Plan["knobs"], faults: readonly Fault[]): Plan {

@@ -1,8 +1,8 @@
 /**
- * Creates the record batches that the clients append. Each record contains a unique text (marker), to find the record on disk and in reads.
+ * Creates the record batches that the clients append. Each record contains a unique id, to find the record on disk and in reads.
  */
 import { encodeBatch } from "../../protocol/records/mod.ts";
-import { markerOf } from "../disk/types.ts";
+import { formatRecordId } from "../disk/types.ts";
 import type { Draws } from "../random.ts";
 import type { NewBatch, TransactionPart } from "./stored_batch.ts";
 import type { Knobs } from "./settings.ts";
@@ -25,26 +25,26 @@ const encoder = new TextEncoder();
  * - `batchRecords`: maximum number of records.
  * - `keys`: number of distinct keys, or 0 for records without keys.
  */
-export function makeBatch(draws: Draws, knobs: Knobs, nowMs: number, nextMarker: () => number, producer: ProducerState | null): NewBatch {
+export function makeBatch(draws: Draws, knobs: Knobs, nowMs: number, nextRecordId: () => number, producer: ProducerState | null): NewBatch {
   const count = 1 + draws.below(knobs["batchRecords"] ?? 3);
   const most = (knobs["recordBytes"] ?? 100) * (draws.chance(LARGE_CHANCE) ? 8 : 1);
   const keyCount = knobs["keys"] ?? 0;
   const isTombstone = keyCount > 0 && draws.chance(0.1);
-  const markers: number[] = [];
+  const recordIds: number[] = [];
   const keys: string[] = [];
   const records = Array.from({ length: count }, () => {
-    const marker = nextMarker();
-    markers.push(marker);
+    const recordId = nextRecordId();
+    recordIds.push(recordId);
     const key = keyCount > 0 ? `key${draws.below(keyCount)}` : null;
     keys.push(key ?? "");
-    const value = isTombstone ? null : encoder.encode(markerOf(marker) + PADDING.slice(0, draws.below(most)));
+    const value = isTombstone ? null : encoder.encode(formatRecordId(recordId) + PADDING.slice(0, draws.below(most)));
     return { timestamp: nowMs, key: key === null ? null : encoder.encode(key), value };
   });
-  const batch = { bytes: encodeBatch({ records, ...producer }), markers, keys, timestamp: nowMs, isTombstone };
+  const batch = { bytes: encodeBatch({ records, ...producer }), recordIds, keys, timestamp: nowMs, isTombstone };
   return producer?.transactional === true ? { ...batch, transaction: { producerId: producer.producerId, end: null } } : batch;
 }
 
 /** Wraps an encoded commit or abort marker as a `NewBatch`. The model treats the marker as a tombstone with an empty key. */
-export function markerBatch(bytes: Uint8Array, marker: number, nowMs: number, transaction: TransactionPart): NewBatch {
-  return { bytes, markers: [marker], keys: [""], timestamp: nowMs, isTombstone: true, transaction };
+export function markerBatch(bytes: Uint8Array, recordId: number, nowMs: number, transaction: TransactionPart): NewBatch {
+  return { bytes, recordIds: [recordId], keys: [""], timestamp: nowMs, isTombstone: true, transaction };
 }

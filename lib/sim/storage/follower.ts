@@ -6,7 +6,7 @@ import { type Deadline, IoFailed } from "../../io/mod.ts";
 import { encodeEndTransactionMarker, patchBaseOffset, patchCrc, patchLeaderEpoch, writeInt32 } from "../../protocol/records/mod.ts";
 import { DiskFull } from "../../storage/mod.ts";
 import type { PartitionLog } from "../../storage/mod.ts";
-import { markerOf } from "../disk/types.ts";
+import { formatRecordId } from "../disk/types.ts";
 import { Violation } from "../world.ts";
 import { Actor } from "./actor.ts";
 import { makeBatch, markerBatch } from "./batches.ts";
@@ -131,11 +131,11 @@ export class Follower extends Actor {
     for (let left = 1 + draws.below(BATCHES_MAX); left > 0;) {
       const producerId = draws.pick(PRODUCERS);
       const isMarker = transactions?.isOpen(producerId) === true && draws.chance(0.3);
-      const batch = isMarker ? this.#marker(node, producerId, transactions) : this.#batch(node, producerId);
+      const batch = isMarker ? this.#transactionMarker(node, producerId, transactions) : this.#batch(node, producerId);
       if (isSplit) {
-        if (batch.markers.length === 1) continue;
+        if (batch.recordIds.length === 1) continue;
         end--;
-        model.committedEnd = end + batch.markers.length;
+        model.committedEnd = end + batch.recordIds.length;
       } else if (draws.chance(gapChance)) end += 1 + draws.below(GAP_MAX);
       isSplit = false;
       left--;
@@ -146,25 +146,25 @@ export class Follower extends Actor {
       // All producers use the offsets as sequence numbers.
       if (!isMarker) writeInt32(bytes, BASE_SEQUENCE_AT, end);
       patchCrc(bytes, 0);
-      const stored = { ...batch, bytes, base: end, last: end + batch.markers.length - 1, epoch: this.#epoch, earlier: null };
+      const stored = { ...batch, bytes, base: end, last: end + batch.recordIds.length - 1, epoch: this.#epoch, earlier: null };
       batches.push(stored);
       transactions?.add(stored);
-      end += batch.markers.length;
+      end += batch.recordIds.length;
     }
     return batches;
   }
 
   #batch({ io }: RunningNode, producerId: number): NewBatch {
     const producer = { producerId, producerEpoch: 0, baseSequence: 0, transactional: this.#hasTransactions && producerId !== PRODUCERS[0] };
-    return makeBatch(this.draws, this.#knobs, io.clock.wall(), () => this.run.nextMarker(), producer);
+    return makeBatch(this.draws, this.#knobs, io.clock.wall(), () => this.run.nextRecordId(), producer);
   }
 
-  #marker({ io }: RunningNode, producerId: number, transactions: TransactionList): NewBatch {
+  #transactionMarker({ io }: RunningNode, producerId: number, transactions: TransactionList): NewBatch {
     const type = this.draws.chance(0.5) ? "commit" : "abort";
     const aborted = type === "abort" ? transactions.abortedOffsets(producerId) : null;
     const timestamp = io.clock.wall();
     const bytes = encodeEndTransactionMarker({ type, aborted, producerId, producerEpoch: 0, coordinatorEpoch: 0, timestamp });
-    return markerBatch(bytes, this.run.nextMarker(), timestamp, { producerId, end: type });
+    return markerBatch(bytes, this.run.nextRecordId(), timestamp, { producerId, end: type });
   }
 
   /** Checks that newly appended records can be read from memory for replication before they are durable. */
@@ -190,7 +190,7 @@ export class Follower extends Actor {
         if (model.truncations !== truncations || topic !== this.run.topics.byName(this.#topicName)) return;
         this.run.counts.acknowledged++;
         model.acknowledge(last.last + 1);
-        const isDurable = () => last.isTombstone || this.run.disk.isDurable(markerOf(last.markers[0]!));
+        const isDurable = () => last.isTombstone || this.run.disk.isDurable(formatRecordId(last.recordIds[0]!));
         if (this.run.pastFaults.has("syncLies") || last.last < model.requestedStart || isDurable()) return;
         throw new Violation(`${model.name}: offset ${last.base} is reported as durable but is not`);
       }));

@@ -3,7 +3,7 @@
  * returns is compared with this model.
  */
 import { batchSize, decodeBatch, readInt32, readOffset } from "../../protocol/records/mod.ts";
-import { markerOf } from "../disk/types.ts";
+import { formatRecordId } from "../disk/types.ts";
 import { Violation } from "../world.ts";
 import type { RetentionLimits } from "./limits.ts";
 import { areEqual, type NewBatch, type StoredBatch } from "./stored_batch.ts";
@@ -18,8 +18,8 @@ export class PartitionModel {
   #batches: StoredBatch[] = [];
   /** Cached list of the transactions in the log. Reset to null when batches are removed, and rebuilt on the next use. */
   #transactions: TransactionList | null = null;
-  /** The batches in the log, keyed by the unique test id (marker) of their first record. */
-  readonly #byMarker = new Map<number, StoredBatch>();
+  /** The batches in the log, keyed by the id of their first record. */
+  readonly #byRecordId = new Map<number, StoredBatch>();
   /** Log end offset while the log is empty. */
   #emptyEnd = 0;
   /**
@@ -83,7 +83,7 @@ export class PartitionModel {
   /** Adds a batch that was appended at offset `base`. @param bytes the batch as readers must get it, with offset and leader epoch. */
   appended(batch: NewBatch, base: number, epoch: number, bytes: Uint8Array): StoredBatch {
     if (base !== this.end) this.#violated(`an append got offset ${base}, but the log ended at ${this.end}`);
-    const stored = { ...batch, bytes, base, last: base + batch.markers.length - 1, epoch, earlier: this.placeOf(batch) };
+    const stored = { ...batch, bytes, base, last: base + batch.recordIds.length - 1, epoch, earlier: this.placeOf(batch) };
     this.copied(stored);
     return stored;
   }
@@ -92,7 +92,7 @@ export class PartitionModel {
   copied(batch: StoredBatch): void {
     this.#batches.push(batch);
     this.#transactions?.add(batch);
-    this.#byMarker.set(batch.markers[0]!, batch);
+    this.#byRecordId.set(batch.recordIds[0]!, batch);
     this.#everStored.push(batch);
   }
 
@@ -109,8 +109,8 @@ export class PartitionModel {
   }
 
   /** Looks up a batch in the log. Returns the stored batch, which includes its offset, or null if it is not there. */
-  placeOf({ markers }: NewBatch): StoredBatch | null {
-    return this.#byMarker.get(markers[0]!) ?? null;
+  placeOf({ recordIds }: NewBatch): StoredBatch | null {
+    return this.#byRecordId.get(recordIds[0]!) ?? null;
   }
 
   /** Marks all records below `end` as acknowledged. They must survive every restart. */
@@ -179,7 +179,7 @@ export class PartitionModel {
     this.#restartingAt = null;
     this.#batches = [];
     this.#transactions = null;
-    this.#byMarker.clear();
+    this.#byRecordId.clear();
     this.#emptyEnd =
       this.start =
       this.requestedStart =
@@ -220,13 +220,13 @@ export class PartitionModel {
    */
   #restoreCopies(epochAt: (offset: number) => number): void {
     for (let at = this.#batches.length - 1; at >= 0; at--) {
-      const { base, epoch, markers } = this.#batches[at]!;
+      const { base, epoch, recordIds } = this.#batches[at]!;
       const found = epochAt(base);
       if (base < this.acknowledgedEnd || found === epoch) return;
-      const copy = this.#everStored.find((one) => one.base === base && one.epoch === found && one.markers[0] === markers[0]);
+      const copy = this.#everStored.find((one) => one.base === base && one.epoch === found && one.recordIds[0] === recordIds[0]);
       if (copy === undefined) return;
       this.#batches[at] = copy;
-      this.#byMarker.set(markers[0]!, copy);
+      this.#byRecordId.set(recordIds[0]!, copy);
       this.#transactions = null;
     }
   }
@@ -252,8 +252,8 @@ export class PartitionModel {
     }
     this.#batches = found;
     this.#transactions = null;
-    this.#byMarker.clear();
-    for (const stored of found) this.#byMarker.set(stored.markers[0]!, stored);
+    this.#byRecordId.clear();
+    for (const stored of found) this.#byRecordId.set(stored.recordIds[0]!, stored);
     this.#emptyEnd = Math.min(start, found[0]?.base ?? end);
     this.start = start;
     this.requestedStart = Math.max(start, this.requestedStart);
@@ -350,7 +350,7 @@ export class PartitionModel {
       const isMarker = stored?.transaction != null && stored.transaction.end !== null;
       const isSame = isMarker && index === 0 ||
         stored !== undefined && index >= 0 && stored.timestamp === timestamp && text(key) === stored.keys[index] &&
-          (stored.isTombstone ? value === null : text(value).startsWith(markerOf(stored.markers[index]!)));
+          (stored.isTombstone ? value === null : text(value).startsWith(formatRecordId(stored.recordIds[index]!)));
       if (!isSame) this.#violated(`the record at offset ${offset} differs from the written one`);
       seen?.add(offset);
     }
@@ -366,9 +366,9 @@ export class PartitionModel {
   #dropFrom(end: number): void {
     if (end < this.end) this.#transactions = null;
     while (this.#batches.length > 0 && this.#batches.at(-1)!.last >= end) {
-      const { markers, earlier } = this.#batches.pop()!;
-      if (earlier === null) this.#byMarker.delete(markers[0]!);
-      else this.#byMarker.set(markers[0]!, earlier);
+      const { recordIds, earlier } = this.#batches.pop()!;
+      if (earlier === null) this.#byRecordId.delete(recordIds[0]!);
+      else this.#byRecordId.set(recordIds[0]!, earlier);
     }
     if (this.#batches.length === 0) this.#emptyEnd = end;
   }

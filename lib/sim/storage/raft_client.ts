@@ -3,7 +3,7 @@
  */
 import { nodeId } from "../../protocol/mod.ts";
 import type { Entry } from "../../raft/types.ts";
-import { markerOf } from "../disk/types.ts";
+import { formatRecordId } from "../disk/types.ts";
 import { Violation } from "../world.ts";
 import { Actor } from "./actor.ts";
 import type { RunningNode, StorageRun } from "./run.ts";
@@ -45,15 +45,15 @@ export class RaftClient extends Actor {
     // Sometimes replaces uncommitted entries, as a node does when it gets different ones from a new leader.
     const from = draws.chance(0.1) ? committed + 1 + draws.below(raft.lastIndex - committed + 1) : raft.lastIndex + 1;
     const entries: Entry[] = [];
-    const markers: string[] = [];
+    const recordIds: string[] = [];
     for (let index = from; index < from + draws.below(4); index++) {
-      const marker = markerOf(this.run.nextMarker());
-      markers.push(marker);
+      const recordId = formatRecordId(this.run.nextRecordId());
+      recordIds.push(recordId);
       entries.push({
         index,
         term,
         kind: "command",
-        data: encoder.encode(marker + "r".repeat(draws.below(this.#knobs["dataBytes"] ?? 100))),
+        data: encoder.encode(recordId + "r".repeat(draws.below(this.#knobs["dataBytes"] ?? 100))),
       });
     }
     const last = entries.at(-1)?.index ?? raft.lastIndex;
@@ -65,8 +65,8 @@ export class RaftClient extends Actor {
       this.run.counts.raft++;
       raft.done();
       if (this.run.pastFaults.has("syncLies")) return;
-      for (const marker of markers) {
-        if (!this.run.disk.isDurable(marker)) throw new Violation("A Raft entry is reported as durable but is not");
+      for (const recordId of recordIds) {
+        if (!this.run.disk.isDurable(recordId)) throw new Violation("A Raft entry is reported as durable but is not");
       }
     }, (error) => {
       if (!this.run.isExplained(error)) throw new Violation(`Cannot store Raft entries: ${error.stack}`);
@@ -89,7 +89,7 @@ export class RaftClient extends Actor {
     const term = state.entries.find((entry) => entry.index === index)?.term ?? state.hardState?.term ?? 1;
     const meta = { index, term, voters: VOTERS };
     raft.snapshotAsked(meta);
-    const data = encoder.encode(markerOf(this.run.nextMarker()) + "s".repeat(draws.below(2000)));
+    const data = encoder.encode(formatRecordId(this.run.nextRecordId()) + "s".repeat(draws.below(2000)));
     this.watch(node, node.storage.raft.saveSnapshot(meta, data, node.io.deadlines.in("raft.snapshot", PERSIST_MS)), () => {
       this.#writing = false;
       this.run.counts.raft++;

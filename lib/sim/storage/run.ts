@@ -82,7 +82,7 @@ export class StorageRun {
   readonly hasSteadyClock: boolean;
   /** True if overlapping `diskFull` faults last long enough for Raft writes to time out. */
   readonly #isFullForLong: boolean;
-  #markers = 0;
+  #recordIds = 0;
   /** Number of failed starts since the last successful one. */
   #failedStarts = 0;
 
@@ -103,8 +103,8 @@ export class StorageRun {
     return this.plan.knobs[name] ?? otherwise;
   }
 
-  nextMarker(): number {
-    return ++this.#markers;
+  nextRecordId(): number {
+    return ++this.#recordIds;
   }
 
   start(): void {

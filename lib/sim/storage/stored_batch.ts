@@ -12,8 +12,8 @@ export interface TransactionPart {
 /** A batch that is not in the log yet. */
 export interface NewBatch {
   readonly bytes: Uint8Array;
-  /** The unique id of each record in the batch. Each record's value starts with its id, formatted by `markerOf`. */
-  readonly markers: readonly number[];
+  /** The unique id of each record in the batch. Each record's value starts with its id, formatted by `formatRecordId`. */
+  readonly recordIds: readonly number[];
   readonly keys: readonly string[];
   readonly timestamp: number;
   readonly isTombstone: boolean;

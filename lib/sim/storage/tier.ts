@@ -106,10 +106,10 @@ function employ(run: StorageRun, { kind, clients, operations, knobs }: WorkloadP
   }
 }
 
-/** Schedules the crash `hit` for the middle of the next disk write. If no write starts within `AIM_MS`, the crash happens anyway. */
-function aim({ world, plan, disk: { kernel } }: StorageRun, hit: () => void): void {
+/** Schedules `crash` for the middle of the next disk write. If no write starts within `AIM_MS`, the crash happens anyway. */
+function aim({ world, plan, disk: { kernel } }: StorageRun, crash: () => void): void {
   const inTime = (): void => {
-    if (world.now < plan.horizonMs) hit();
+    if (world.now < plan.horizonMs) crash();
   };
   const late = world.after(AIM_MS, "fault", null, () => {
     kernel.onNextDeviceCall(null);

@@ -76,7 +76,7 @@ export class TransactionWriter extends Actor {
   #write(node: RunningNode): void {
     this.left--;
     const producer = { producerId: this.#producerId, producerEpoch: this.#epoch, baseSequence: this.#sequence, transactional: true };
-    const batch = makeBatch(this.draws, this.#knobs, node.io.clock.wall(), () => this.run.nextMarker(), producer);
+    const batch = makeBatch(this.draws, this.#knobs, node.io.clock.wall(), () => this.run.nextRecordId(), producer);
     this.#step = { batch, isCommit: false, isNewEpoch: false, isInFlight: false };
   }
 
@@ -153,7 +153,7 @@ export class TransactionWriter extends Actor {
       );
     }
     const transaction = { producerId: this.#producerId, end: found.type };
-    model.appended(markerBatch(bytes, this.run.nextMarker(), node.io.clock.wall(), transaction), base, partition.leaderEpoch, bytes);
+    model.appended(markerBatch(bytes, this.run.nextRecordId(), node.io.clock.wall(), transaction), base, partition.leaderEpoch, bytes);
   }
 
   #checkDuplicate(model: PartitionModel, { batch }: Step, baseOffset: number): void {
@@ -171,7 +171,7 @@ export class TransactionWriter extends Actor {
     this.#step = null;
     model.acknowledge(Math.min(lastOffset + 1, model.end));
     this.#isOpen = batch !== null;
-    if (batch !== null) this.#sequence += batch.markers.length;
+    if (batch !== null) this.#sequence += batch.recordIds.length;
     if (!isNewEpoch) return;
     this.#epoch++;
     this.#sequence = 0;

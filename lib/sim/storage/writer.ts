@@ -4,7 +4,7 @@
  */
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { Partition } from "../../replication/mod.ts";
-import { markerOf } from "../disk/types.ts";
+import { formatRecordId } from "../disk/types.ts";
 import { Violation } from "../world.ts";
 import { Actor } from "./actor.ts";
 import { makeBatch } from "./batches.ts";
@@ -98,9 +98,9 @@ export class Writer extends Actor {
     const producer = this.#producerId < 0
       ? null
       : { producerId: this.#producerId, producerEpoch: this.#epoch, baseSequence: this.#sequence };
-    const batch = makeBatch(this.draws, this.#knobs, node.io.clock.wall(), () => this.run.nextMarker(), producer);
+    const batch = makeBatch(this.draws, this.#knobs, node.io.clock.wall(), () => this.run.nextRecordId(), producer);
     const pending = { batch, topic: this.#topic, sequence: this.#sequence, epoch: this.#epoch, inFlight: false, attempt: 0 };
-    this.#sequence += batch.markers.length;
+    this.#sequence += batch.recordIds.length;
     return pending;
   }
 
@@ -194,8 +194,8 @@ export class Writer extends Actor {
       return;
     }
     if (kept.isTombstone) return;
-    for (const marker of [kept.markers[0]!, kept.markers.at(-1)!]) {
-      if (!this.run.disk.isDurable(markerOf(marker))) {
+    for (const recordId of [kept.recordIds[0]!, kept.recordIds.at(-1)!]) {
+      if (!this.run.disk.isDurable(formatRecordId(recordId))) {
         throw new Violation(`${model.name}: offset ${kept.base} is acknowledged but not durable`);
       }
     }

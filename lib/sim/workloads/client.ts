@@ -74,12 +74,12 @@ export class Client {
 
   /**
    * Reports a violation if a record would not survive a power loss. Do not call this for topics whose records may be deleted.
-   * @param marker the unique string that the record contains.
+   * @param recordId the unique string that the record contains.
    * @param how what the client did with the record, for example "committed". Used in the error message.
    */
-  expectDurable(marker: string, how: string): void {
-    if (!this.#isGone && !this.context.isDurable(marker)) {
-      this.world.fail(`durability: ${marker}, which ${this.name} ${how}, is not durable`);
+  expectDurable(recordId: string, how: string): void {
+    if (!this.#isGone && !this.context.isDurable(recordId)) {
+      this.world.fail(`durability: ${recordId}, which ${this.name} ${how}, is not durable`);
     }
   }
 

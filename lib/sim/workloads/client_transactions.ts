@@ -56,8 +56,8 @@ async function write(
   if (offset !== null) recorded.addOffset(group, topic, offset);
   for (let left = 1 + draws.below(RECORDS_MAX); left > 0; left--) {
     const partition = draws.below(partitions);
-    const { marker, setOffset } = recorded.addRecord(topic, partition);
-    const sent = transaction.send({ topic, partition, value: valueOf(marker, draws.skewed(1, knob(context, "valueBytes"))) })
+    const { recordId, setOffset } = recorded.addRecord(topic, partition);
+    const sent = transaction.send({ topic, partition, value: valueOf(recordId, draws.skewed(1, knob(context, "valueBytes"))) })
       .then(({ offset }) => setOffset(offset), (error: unknown) => {
         // Ignore the error here: the transaction itself will fail, and its caller handles that.
         if (!(error instanceof KafkaError)) throw error;

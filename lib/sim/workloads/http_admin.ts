@@ -109,15 +109,15 @@ export class HttpAdmin {
   ): Promise<{ readonly operation: HttpOperation; readonly result: HttpResult }> {
     const key = repeatKey ?? this.client.newKey();
     const { context, draws, world } = this.#client;
-    const marker = context.nextMarker();
-    const event = { kind: "produced", topic, partition, marker } as const;
+    const recordId = context.nextRecordId();
+    const event = { kind: "produced", topic, partition, recordId } as const;
     const complete = this.#client.invoke((invocation) => ({ ...invocation, ...event, outcome: "unknown", offset: -1, idempotent: false }));
-    const body = { records: [{ partition, value: { format: "text", data: valueOf(marker, draws.skewed(1, 500)) } }] };
+    const body = { records: [{ partition, value: { format: "text", data: valueOf(recordId, draws.skewed(1, 500)) } }] };
     const operation = { method: "POST", path: `/v1/topics/${topic}/records`, body } as const;
     const result = await this.client.change(operation, key);
     const { outcome, response, isOnce } = result;
-    if (outcome === "ok" && !context.isDurable(marker)) {
-      world.fail(`durability: ${marker} was acknowledged to ${this.#client.name} over HTTP and is not durable`);
+    if (outcome === "ok" && !context.isDurable(recordId)) {
+      world.fail(`durability: ${recordId} was acknowledged to ${this.#client.name} over HTTP and is not durable`);
     }
     const offset = outcome === "ok" ? response!.body.results[0].offset : -1;
     // Each request has its own client name. The checks require that the records of one client are in order, but separate requests have no

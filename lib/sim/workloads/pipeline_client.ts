@@ -138,13 +138,13 @@ export class PipelineClient {
   async #produce(connection: WireConnection, partition: number): Promise<void> {
     const { context, draws } = this.#client;
     const topic = this.#topic;
-    const marker = context.nextMarker();
+    const recordId = context.nextRecordId();
     // Each record is sent only once, and in order on its connection. So the log must contain it at most once and in this order, as for an
     // idempotent producer.
-    const event = { ...this.#nextRequest(), kind: "produced", topic, partition, marker, idempotent: true } as const;
+    const event = { ...this.#nextRequest(), kind: "produced", topic, partition, recordId, idempotent: true } as const;
     const complete = this.#client.invoke((invocation) => ({ ...invocation, ...event, outcome: "unknown", offset: -1 }));
     const acks = draws.pick([-1, -1, -1, 1, 0]);
-    const value = valueOf(marker, draws.skewed(1, knob(context, "valueBytes")));
+    const value = valueOf(recordId, draws.skewed(1, knob(context, "valueBytes")));
     const request = produceRequest(this.#client, topic, partition, value, acks, knob(context, "timeoutMs"));
     let [outcome, offset]: [RequestOutcome, number] = ["unknown", -1];
     if (acks === 0) connection.sendWithoutReply(Produce, this.#version(Produce, PRODUCE_BY_NAME_MAX), request);
@@ -153,8 +153,8 @@ export class PipelineClient {
       if (reply !== null) [outcome, offset] = produceOutcome(reply);
     }
     if (outcome === "ok") {
-      if (!context.isDurable(marker)) {
-        this.#client.world.fail(`durability: ${marker} was acknowledged to ${event.client} and is not durable`);
+      if (!context.isDurable(recordId)) {
+        this.#client.world.fail(`durability: ${recordId} was acknowledged to ${event.client} and is not durable`);
       }
       this.#learnEnd(partition, offset + 1);
     }

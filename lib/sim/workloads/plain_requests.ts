@@ -20,7 +20,7 @@ import type { RequestOutcome } from "../history.ts";
 import type { Client } from "./client.ts";
 import { knob } from "./knobs.ts";
 import { outcomeOf } from "./recorded_cluster.ts";
-import { markerIn, valueOf } from "./values.ts";
+import { recordIdIn, valueOf } from "./values.ts";
 
 /** Last versions of Produce and Fetch that identify topics by name. Later versions use topic ids. */
 export const PRODUCE_BY_NAME_MAX = 12;
@@ -125,10 +125,10 @@ export function recordReads(
     for (const record of decodeBatch(bytes, at, BATCH_BYTES_MAX)) {
       // The first batch may begin before the requested offset.
       if (record.offset < offset) continue;
-      const marker = markerIn(record.value);
-      if (isKept) client.expectDurable(marker, `was given at ${topic}-${partition}, offset ${record.offset},`);
+      const recordId = recordIdIn(record.value);
+      if (isKept) client.expectDurable(recordId, `was given at ${topic}-${partition}, offset ${record.offset},`);
       client.observe(
-        (invocation) => ({ ...invocation, client: reader, kind: "read", topic, partition, offset: record.offset, marker, group: "" }),
+        (invocation) => ({ ...invocation, client: reader, kind: "read", topic, partition, offset: record.offset, recordId, group: "" }),
         invokedAt,
       );
       client.context.count("read");
@@ -157,10 +157,10 @@ export async function listOnce(client: Client, cluster: Cluster): Promise<Readon
 export async function produceOnce(client: Client, cluster: Cluster, topic: string, partition: number): Promise<void> {
   const { context, draws } = client;
   const leader = await leaderOf(client, cluster, topic, partition);
-  const marker = context.nextMarker();
-  const event = { kind: "produced", topic, partition, marker, idempotent: false } as const;
+  const recordId = context.nextRecordId();
+  const event = { kind: "produced", topic, partition, recordId, idempotent: false } as const;
   const complete = client.invoke((invocation) => ({ ...invocation, ...event, outcome: "unknown", offset: -1 }));
-  const request = produceRequest(client, topic, partition, valueOf(marker, draws.skewed(1, 500)), -1, knob(context, "requestTimeoutMs"));
+  const request = produceRequest(client, topic, partition, valueOf(recordId, draws.skewed(1, 500)), -1, knob(context, "requestTimeoutMs"));
   const [outcome, offset] = await cluster.call(leader, Produce, request, {
     deadline: deadlineOf(client, "produce"),
     maxVersion: PRODUCE_BY_NAME_MAX,

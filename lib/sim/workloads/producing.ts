@@ -1,4 +1,4 @@
-/** Producers that send records with unique texts (markers), and add the outcome of each record to the history. */
+/** Producers that send records with unique ids, and add the outcome of each record to the history. */
 import { KafkaError, openProducer, type ProducerApi, type ProducerOptions } from "../../client/mod.ts";
 import { COMPRESSION_TYPES, type CompressionType } from "../../protocol/mod.ts";
 import type { RequestOutcome } from "../history.ts";
@@ -128,17 +128,17 @@ export class RecordingProducer {
   /** Sends one record and adds its outcome to the history. Reports a violation if the record is acknowledged but not on disk. */
   async send(topic: string, partition: number): Promise<void> {
     const { context, draws } = this.#client;
-    const marker = context.nextMarker();
+    const recordId = context.nextRecordId();
     const event = {
       kind: "produced",
       topic,
       partition,
-      marker,
+      recordId,
       idempotent: this.#isIdempotent,
       singleInFlight: this.#isSingleInFlight,
     } as const;
     const complete = this.#client.invoke((invocation) => ({ ...invocation, ...event, outcome: "unknown", offset: -1 }));
-    const value = valueOf(marker, draws.skewed(1, 2 * knob(context, "valueBytes")));
+    const value = valueOf(recordId, draws.skewed(1, 2 * knob(context, "valueBytes")));
     const key = draws.chance(0.3) ? `key${draws.below(5)}` : null;
     let outcome: RequestOutcome = "ok";
     let offset = -1;
@@ -150,9 +150,9 @@ export class RecordingProducer {
       outcome = error.isOutcomeUnknown ? "unknown" : "failed";
     }
     if (this.#client.hasEnded) return;
-    if (outcome === "ok" && this.#checksDurability && !context.isDurable(marker)) {
+    if (outcome === "ok" && this.#checksDurability && !context.isDurable(recordId)) {
       throw new Violation(
-        `durability: ${marker} was acknowledged to ${this.#client.name} at ${topic}-${partition}, offset ${offset}, and is not durable`,
+        `durability: ${recordId} was acknowledged to ${this.#client.name} at ${topic}-${partition}, offset ${offset}, and is not durable`,
       );
     }
     complete((invocation) => ({ ...invocation, ...event, outcome, offset: outcome === "ok" ? offset : -1 }));

@@ -13,7 +13,7 @@ import { atLeastOne, clientOptions, knob, type Knobs, patientOptions } from "./k
 import type { WorkloadContext } from "./types.ts";
 import { isCompressed } from "./producing.ts";
 import { partitionsOf } from "./set_up.ts";
-import { markerIn } from "./values.ts";
+import { recordIdIn } from "./values.ts";
 
 export const readerKnobs = (draws: Draws): Knobs => ({
   fetchMinBytes: draws.chance(0.7) ? 1 : atLeastOne(draws.skewed(1, 5_000)),
@@ -75,9 +75,9 @@ export async function readUntilOver(
  * are deleted.
  */
 export function recordRead(client: Client, { topic, partition, offset, value }: IncomingRecord, group: string, invokedAt: number): void {
-  const marker = markerIn(value);
-  if (!isCompressed(client.context)) client.expectDurable(marker, `was given at ${topic}-${partition}, offset ${offset},`);
-  client.observe((invocation) => ({ ...invocation, kind: "read", topic, partition, offset, marker, group }), invokedAt);
+  const recordId = recordIdIn(value);
+  if (!isCompressed(client.context)) client.expectDurable(recordId, `was given at ${topic}-${partition}, offset ${offset},`);
+  client.observe((invocation) => ({ ...invocation, kind: "read", topic, partition, offset, recordId, group }), invokedAt);
   client.context.count("read");
 }
 
@@ -111,7 +111,7 @@ export async function readAllRecords(
   while (!hasReached(consumer, partitions, ends)) {
     for (const record of await consumer.poll(1_000)) {
       const at = partitions.findIndex(({ topic, partition }) => topic === record.topic && partition === record.partition);
-      if (record.offset < ends[at]!) found[at]!.push([record.offset, markerIn(record.value)]);
+      if (record.offset < ends[at]!) found[at]!.push([record.offset, recordIdIn(record.value)]);
     }
   }
   await consumer.close();

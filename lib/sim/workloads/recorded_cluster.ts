@@ -136,11 +136,11 @@ function offsetCommit(client: Client, request: Draft<typeof OffsetCommit.request
         offset: toNumberOrInfinity(committedOffset),
       } as const;
       const complete = client.invoke((invocation) => ({ ...invocation, ...event, outcome: "unknown" }));
-      const marker = client.context.nextMarker();
+      const recordId = client.context.nextRecordId();
       return {
         topic,
         partition,
-        marker,
+        recordId,
         complete: (outcome: RequestOutcome) => complete((invocation) => ({ ...invocation, ...event, outcome })),
       };
     })
@@ -148,18 +148,18 @@ function offsetCommit(client: Client, request: Draft<typeof OffsetCommit.request
   let next = 0;
   const topics = request.topics.map((topic) => ({
     ...topic,
-    partitions: topic.partitions.map((partition) => ({ ...partition, committedMetadata: rows[next++]!.marker })),
+    partitions: topic.partitions.map((partition) => ({ ...partition, committedMetadata: rows[next++]!.recordId })),
   }));
   return {
     request: { ...request, topics },
     replied({ topics }: Infer<typeof OffsetCommit.response>) {
-      for (const { topic, partition, marker, complete } of rows) {
+      for (const { topic, partition, recordId, complete } of rows) {
         const found = topics.find(({ name }) => name === topic)?.partitions.find(({ partitionIndex }) => partitionIndex === partition);
         const outcome = found === undefined ? "unknown" : outcomeOf(found.errorCode);
         complete(outcome);
         if (outcome !== "ok") continue;
         client.context.count("committed");
-        if (client.world.now - invokedAt < NOT_COMPACTED_MS) client.expectDurable(marker, `committed ${topic}-${partition} with`);
+        if (client.world.now - invokedAt < NOT_COMPACTED_MS) client.expectDurable(recordId, `committed ${topic}-${partition} with`);
       }
     },
     failed: (outcome: RequestOutcome) => rows.forEach(({ complete }) => complete(outcome)),

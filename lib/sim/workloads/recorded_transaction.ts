@@ -8,7 +8,7 @@ import type { Client } from "./client.ts";
 export class RecordedTransaction {
   readonly #client: Client;
   readonly #name: string;
-  readonly #markers: string[] = [];
+  readonly #recordIds: string[] = [];
   readonly #completions: ((outcome: RequestOutcome) => void)[] = [];
   #isCommitRequested = false;
 
@@ -20,17 +20,17 @@ export class RecordedTransaction {
 
   /**
    * Adds a record to the transaction.
-   * @returns `marker`, a unique string to put in the record's value, and `setOffset`, to call when the record's offset is known.
+   * @returns `recordId`, a unique string to put in the record's value, and `setOffset`, to call when the record's offset is known.
    */
-  addRecord(topic: string, partition: number): { readonly marker: string; setOffset(offset: number): void } {
-    const marker = this.#client.context.nextMarker();
+  addRecord(topic: string, partition: number): { readonly recordId: string; setOffset(offset: number): void } {
+    const recordId = this.#client.context.nextRecordId();
     let known = -1;
-    this.#markers.push(marker);
+    this.#recordIds.push(recordId);
     this.#add((outcome): Omit<Produced, keyof Invocation> => {
       const offset = outcome === "ok" ? known : -1;
-      return { kind: "produced", topic, partition, marker, idempotent: true, transaction: this.#name, offset, outcome };
+      return { kind: "produced", topic, partition, recordId, idempotent: true, transaction: this.#name, offset, outcome };
     });
-    return { marker, setOffset: (offset) => void (known = offset) };
+    return { recordId, setOffset: (offset) => void (known = offset) };
   }
 
   addOffset(group: string, topic: string, offset: number): void {
@@ -45,9 +45,9 @@ export class RecordedTransaction {
 
   /** Adds the transaction's outcome to the history. Reports a violation if the transaction committed but its data is not on disk. */
   end(outcome: RequestOutcome): void {
-    if (outcome === "ok") { for (const marker of this.#markers) this.#client.expectDurable(marker, "committed"); }
+    if (outcome === "ok") { for (const recordId of this.#recordIds) this.#client.expectDurable(recordId, "committed"); }
     for (const complete of this.#completions) complete(outcome);
-    if (!this.#client.hasEnded) this.#client.context.count(outcome === "ok" ? "acknowledged" : outcome, this.#markers.length);
+    if (!this.#client.hasEnded) this.#client.context.count(outcome === "ok" ? "acknowledged" : outcome, this.#recordIds.length);
   }
 
   #add(eventOf: (outcome: RequestOutcome) => Omit<Produced, keyof Invocation> | Omit<Committed, keyof Invocation>): void {

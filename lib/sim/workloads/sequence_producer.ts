@@ -35,7 +35,7 @@ const CONNECTIONS_MAX = 3;
  */
 const RECORD_AGE_MS = 12 * 3_600_000;
 
-type ProducedRecord = Pick<Produced, "kind" | "topic" | "partition" | "marker" | "idempotent">;
+type ProducedRecord = Pick<Produced, "kind" | "topic" | "partition" | "recordId" | "idempotent">;
 
 interface SequencedBatch {
   /** Position of the batch in the order of creation. */
@@ -43,7 +43,7 @@ interface SequencedBatch {
   readonly sequence: number;
   readonly epoch: number;
   readonly bytes: Uint8Array;
-  readonly markers: readonly string[];
+  readonly recordIds: readonly string[];
   readonly complete: (outcome: RequestOutcome, baseOffset: number) => void;
   /** Number of requests with this batch that have no response yet. */
   inFlight: number;
@@ -176,7 +176,7 @@ export class SequenceProducer {
 
   #next(): SequencedBatch {
     const batch = this.#batchAt(this.#sequence);
-    this.#sequence += batch.markers.length;
+    this.#sequence += batch.recordIds.length;
     this.#batches++;
     this.#pending.push(batch);
     return batch;
@@ -184,26 +184,26 @@ export class SequenceProducer {
 
   #batchAt(sequence: number, epoch = this.#epoch): SequencedBatch {
     const { context, draws, io } = this.#client;
-    const markers = Array.from({ length: 1 + draws.below(3) }, () => context.nextMarker());
+    const recordIds = Array.from({ length: 1 + draws.below(3) }, () => context.nextRecordId());
     const bytes = encodeBatch({
-      records: markers.map((marker) => ({
+      records: recordIds.map((recordId) => ({
         ...{ timestamp: io.clock.wall() - RECORD_AGE_MS, key: null, headers: [] },
-        value: new TextEncoder().encode(valueOf(marker, draws.skewed(1, knob(context, "valueBytes")))),
+        value: new TextEncoder().encode(valueOf(recordId, draws.skewed(1, knob(context, "valueBytes")))),
       })),
       ...{ producerId: this.#producerId, producerEpoch: epoch, baseSequence: sequence },
     });
-    const completions = markers.map((marker) => this.#startRecord(marker));
+    const completions = recordIds.map((recordId) => this.#startRecord(recordId));
     return {
-      ...{ ordinal: this.#batches, sequence, epoch, bytes, markers, inFlight: 0, offset: -2 },
+      ...{ ordinal: this.#batches, sequence, epoch, bytes, recordIds, inFlight: 0, offset: -2 },
       complete: (outcome, baseOffset) =>
         completions.forEach((complete, at) => complete(outcome, outcome === "ok" && baseOffset >= 0 ? baseOffset + at : -1)),
     };
   }
 
-  #startRecord(marker: string): (outcome: RequestOutcome, offset: number) => void {
+  #startRecord(recordId: string): (outcome: RequestOutcome, offset: number) => void {
     // Each producer id has its own client name in the history, because the order of records is guaranteed only for one producer id.
     const client = `${this.#client.name}/${this.#identities}`;
-    const event: ProducedRecord = { kind: "produced", topic: this.#topic, partition: this.#partition, marker, idempotent: true };
+    const event: ProducedRecord = { kind: "produced", topic: this.#topic, partition: this.#partition, recordId, idempotent: true };
     const complete = this.#client.invoke((invocation) => ({ ...invocation, ...event, client, outcome: "unknown", offset: -1 }));
     return (outcome, offset) => complete((invocation) => ({ ...invocation, ...event, client, outcome, offset }));
   }
@@ -286,11 +286,11 @@ export class SequenceProducer {
     // This acknowledgement implies that all earlier batches are in the log, too. They stay pending until their own acknowledgements arrive.
     this.#pending.splice(at, 1);
     this.#acknowledged.push(batch);
-    for (const marker of batch.markers) {
-      if (!context.isDurable(marker)) this.#fail(`durability: ${marker} was acknowledged and is not durable`);
+    for (const recordId of batch.recordIds) {
+      if (!context.isDurable(recordId)) this.#fail(`durability: ${recordId} was acknowledged and is not durable`);
     }
     batch.complete("ok", batch.offset);
-    context.count("acknowledged", batch.markers.length);
+    context.count("acknowledged", batch.recordIds.length);
   }
 
   /** Sends a batch. @returns the error code from the response, or null if no response arrived. */

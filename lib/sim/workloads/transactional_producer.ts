@@ -149,9 +149,9 @@ export class TransactionalProducer {
     const records = Array.from({ length: 1 + draws.below(3) }, () => transaction.addRecord(this.#options.topic, partition));
     this.#sequences.set(partition, baseSequence + records.length);
     const bytes = encodeBatch({
-      records: records.map(({ marker }) => ({
+      records: records.map(({ recordId }) => ({
         ...{ timestamp: io.clock.wall() - RECORD_AGE_MS, key: null, headers: [] },
-        value: new TextEncoder().encode(valueOf(marker, draws.skewed(1, knob(context, "valueBytes")))),
+        value: new TextEncoder().encode(valueOf(recordId, draws.skewed(1, knob(context, "valueBytes")))),
       })),
       ...{ producerId, producerEpoch, baseSequence, transactional: true },
     });

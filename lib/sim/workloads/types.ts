@@ -25,12 +25,12 @@ export interface WorkloadContext {
    */
   onRunEnd(end: () => void): void;
   /**
-   * Returns a new marker: a text that is unique in the run. Clients put it into each record, so that the simulator can find the record on
-   * disk and in responses.
+   * Returns a new record id: a text that is unique in the run. Clients put it into each record, so that the simulator can find the record
+   * on disk and in responses.
    */
-  nextMarker(): string;
-  /** Returns whether the record that contains the unique text `marker` would survive a power loss now. */
-  isDurable(marker: string): boolean;
+  nextRecordId(): string;
+  /** Returns whether the record that contains the unique text `recordId` would survive a power loss now. */
+  isDurable(recordId: string): boolean;
   /** Increases a counter in the result of the run, for example `acknowledged`, `read` or `committed`. */
   count(name: string, by?: number): void;
 }

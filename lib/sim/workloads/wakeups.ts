@@ -121,10 +121,10 @@ async function checkFetch(client: Client, connect: Connect, topic: string, parti
 
 /** Produces one record. @returns its offset, or null if it was not acknowledged. */
 async function produce(client: Client, connection: WireConnection, topic: string, partition: number, at: number): Promise<number | null> {
-  const marker = client.context.nextMarker();
-  const event = { kind: "produced", topic, partition, marker, idempotent: false } as const;
+  const recordId = client.context.nextRecordId();
+  const event = { kind: "produced", topic, partition, recordId, idempotent: false } as const;
   const complete = client.invoke((invocation) => ({ ...invocation, ...event, outcome: "unknown", offset: -1 }));
-  const request = produceRequest(client, topic, partition, valueOf(marker, 20), at % 2 === 0 ? -1 : 1, REQUEST_TIMEOUT_MS);
+  const request = produceRequest(client, topic, partition, valueOf(recordId, 20), at % 2 === 0 ? -1 : 1, REQUEST_TIMEOUT_MS);
   const reply = await connection.call(Produce, PRODUCE_BY_NAME_MAX, request);
   const [outcome, offset] = reply === null ? ["unknown" as const, -1] : produceOutcome(reply);
   complete((invocation) => ({ ...invocation, ...event, outcome, offset }));

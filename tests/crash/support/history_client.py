@@ -1,6 +1,6 @@
 """A librdkafka client that writes its history (lib/sim/history.ts) to standard output, one JSON object a line. A line on standard input stops it.
 
-produce CLIENT TOPIC PARTITIONS IDEMPOTENT TIMEOUT_MS: sends records with one marker each. Writes an "invoked" line before each record, so that the
+produce CLIENT TOPIC PARTITIONS IDEMPOTENT TIMEOUT_MS: sends records with one unique id each. Writes an "invoked" line before each record, so that the
 reader knows the open operations of a killed client. The outcome is `ok` or `unknown`: after a timeout librdkafka does not say whether the broker
 refused the record.
 consume CLIENT TOPIC GROUP: a group member that commits the records it has read. Takes a new client name with each assignment. Writes a "commitInvoked"
@@ -38,7 +38,7 @@ def stopping(wait=0.0):
     return bool(select.select([sys.stdin], [], [], wait)[0])
 
 
-def marker_of(value):
+def record_id_in(value):
     return value.split(b" ", 1)[0].decode()
 
 
@@ -63,7 +63,7 @@ def produce(client, topic, partitions, idempotent, timeout_ms):
         invocations = []
         for _ in range(10):
             invocations.append({"client": client, "invokedAt": now(), "topic": topic, "partition": draws.randrange(int(partitions)),
-                                "marker": f"{client}:{sequence:07}", "idempotent": idempotent})
+                                "recordId": f"{client}:{sequence:07}", "idempotent": idempotent})
             sequence += 1
         for invocation in invocations:
             say(kind="invoked", **invocation)
@@ -71,7 +71,7 @@ def produce(client, topic, partitions, idempotent, timeout_ms):
         for invocation in invocations:
             while True:
                 try:
-                    producer.produce(topic, f"{invocation['marker']} {'x' * draws.randrange(400)}", partition=invocation["partition"], on_delivery=delivered(invocation))
+                    producer.produce(topic, f"{invocation['recordId']} {'x' * draws.randrange(400)}", partition=invocation["partition"], on_delivery=delivered(invocation))
                     break
                 except BufferError:
                     producer.poll(0.01)
@@ -103,7 +103,7 @@ def consume(client, topic, group):
                 print(f"{assignment['name']}: {message.error()}", file=sys.stderr, flush=True)
                 continue
             say(kind="read", client=assignment["name"], group=group, invokedAt=assignment["since"], completedAt=now(), topic=topic,
-                partition=message.partition(), offset=message.offset(), marker=marker_of(message.value()))
+                partition=message.partition(), offset=message.offset(), recordId=record_id_in(message.value()))
             positions[message.partition()] = message.offset() + 1
         if positions:
             commit(consumer, assignment["name"], group, topic, positions)
@@ -139,7 +139,7 @@ def final_read(reader, topic, partitions):
                 if message.error():
                     raise KafkaException(message.error())
                 if message.offset() < end:
-                    records.append([message.offset(), marker_of(message.value())])
+                    records.append([message.offset(), record_id_in(message.value())])
                 at = message.offset() + 1
         say(kind="finalRead", reader=reader, topic=topic, partition=partition, logStart=start, end=end, records=records)
     consumer.close()

@@ -74,13 +74,13 @@ export async function ownProducer(where: Where, name: string, deliveryTimeoutMs:
   const producer = await Producer.connect({ bootstrapServers: where.bootstrap, ...QUICK, lingerMs: 1, deliveryTimeoutMs });
   let sequence = 0;
   const one = async (): Promise<void> => {
-    const marker = `${name}:${String(sequence++).padStart(7, "0")}`;
-    const invocation: Invocation = { client: name, invokedAt: now(), topic, partition: draw(partitions), marker, idempotent: true };
+    const recordId = `${name}:${String(sequence++).padStart(7, "0")}`;
+    const invocation: Invocation = { client: name, invokedAt: now(), topic, partition: draw(partitions), recordId, idempotent: true };
     recorder.invoke(invocation);
     // Sometimes sends a batch that is too large for a single durable write, so that the group commit needs a sync.
     const bytes = draw(200) === 0 ? 160_000 : draw(500);
     try {
-      const { offset } = await producer.send({ topic, partition: invocation.partition, value: `${marker} ${"y".repeat(bytes)}` });
+      const { offset } = await producer.send({ topic, partition: invocation.partition, value: `${recordId} ${"y".repeat(bytes)}` });
       recorder.complete(invocation, "ok", offset);
     } catch (error) {
       recorder.complete(invocation, outcomeOf(error));
@@ -99,8 +99,8 @@ export async function ownReader(where: Where, name: string): Promise<Client> {
   const since = now();
   return looping(name, async () => {
     for (const { partition, offset, value } of await consumer.poll(200)) {
-      const marker = markerOf(value);
-      recorder.add({ kind: "read", client: name, group: "", invokedAt: since, completedAt: now(), topic, partition, offset, marker });
+      const recordId = recordIdIn(value);
+      recorder.add({ kind: "read", client: name, group: "", invokedAt: since, completedAt: now(), topic, partition, offset, recordId });
     }
   }, () => consumer.close());
 }
@@ -178,7 +178,7 @@ export async function ownWhole(where: Where, reader: string, groups: readonly st
     consumer.assign([{ topic, partition }]);
     await consumer.seek({ topic, partition }, logStart);
     while ((records.at(-1)?.[0] ?? logStart - 1) < end - 1) {
-      for (const { offset, value } of await consumer.poll(5_000)) if (offset < end) records.push([offset, markerOf(value)]);
+      for (const { offset, value } of await consumer.poll(5_000)) if (offset < end) records.push([offset, recordIdIn(value)]);
     }
     recorder.add({ kind: "finalRead", reader, topic, partition, logStart, end, records });
   }
@@ -206,13 +206,13 @@ export async function kafkajsProducer(where: Where, name: string, draw: (count: 
     const at = now();
     const partition = draw(partitions);
     const invocations = Array.from({ length: 5 }, (): Invocation => {
-      const marker = `${name}:${String(sequence++).padStart(7, "0")}`;
-      return { client: name, invokedAt: at, topic, partition, marker, idempotent: false };
+      const recordId = `${name}:${String(sequence++).padStart(7, "0")}`;
+      return { client: name, invokedAt: at, topic, partition, recordId, idempotent: false };
     });
     for (const one of invocations) recorder.invoke(one);
     let first: number | null = null;
     try {
-      const messages = invocations.map(({ marker }) => ({ partition, value: `${marker} ${"z".repeat(draw(300))}` }));
+      const messages = invocations.map(({ recordId }) => ({ partition, value: `${recordId} ${"z".repeat(draw(300))}` }));
       first = Number((await producer.send({ topic, acks: -1, messages }))[0]!.baseOffset);
     } catch (error) {
       if (!(error instanceof Error && error.name.startsWith("KafkaJS"))) throw error;
@@ -261,7 +261,7 @@ export async function kafkajsMember(where: Where, name: string, group: string): 
       for (const { offset, value } of messages) {
         if (!isRunning() || isStale()) break;
         next = Number(offset) + 1;
-        recorder.add({ kind: "read", ...of, invokedAt: since, completedAt: now(), offset: Number(offset), marker: markerOf(value) });
+        recorder.add({ kind: "read", ...of, invokedAt: since, completedAt: now(), offset: Number(offset), recordId: recordIdIn(value) });
       }
       if (next < 0) return;
       const at = now();
@@ -299,4 +299,4 @@ function looping(name: string, step: () => Promise<void>, close: () => Promise<v
   };
 }
 
-const markerOf = (value: Uint8Array | null): Produced["marker"] => new TextDecoder().decode(value ?? undefined).split(" ", 1)[0]!;
+const recordIdIn = (value: Uint8Array | null): Produced["recordId"] => new TextDecoder().decode(value ?? undefined).split(" ", 1)[0]!;

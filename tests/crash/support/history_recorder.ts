@@ -18,7 +18,7 @@ export const now = (): number => performance.timeOrigin + performance.now();
 export class Recorder {
   readonly history: HistoryEvent[] = [];
   readonly counts = { acknowledged: 0, unknown: 0, failed: 0, read: 0, committed: 0, changed: 0 };
-  /** Sent records without an outcome, by marker. */
+  /** Sent records without an outcome, by record id. */
   readonly #open = new Map<string, Invocation>();
   /** Offset commits without an outcome, by client and partition. */
   readonly #openCommits = new Map<string, CommitInvocation>();
@@ -30,7 +30,7 @@ export class Recorder {
   }
 
   invoke(invocation: Invocation): void {
-    this.#open.set(invocation.marker, invocation);
+    this.#open.set(invocation.recordId, invocation);
   }
 
   complete(invocation: Invocation, outcome: Produced["outcome"], offset = -1): void {
@@ -39,7 +39,7 @@ export class Recorder {
 
   add(event: HistoryEvent): void {
     if (event.kind === "produced") {
-      this.#open.delete(event.marker);
+      this.#open.delete(event.recordId);
       this.counts[event.outcome === "ok" ? "acknowledged" : event.outcome]++;
     } else if (event.kind === "read") this.counts.read++;
     else if (event.kind === "committed") {

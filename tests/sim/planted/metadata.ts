@@ -55,7 +55,7 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "entries after an installed snapshot are written behind the replaced ones",
     tier,
     file: STORE,
-    line: "if (!this.#given.takeSnapshot(meta)) this.#restarts = true;",
+    line: "if (!this.#given.takeSnapshot(meta)) this.#mustDiscardStaleEntries = true;",
     wrong: "this.#given.takeSnapshot(meta);",
   },
   {

@@ -179,8 +179,6 @@ export type History = readonly HistoryEvent[];
 /** Checks one rule on a history, for example that no acknowledged record is lost. Returns one sentence for each violation. */
 export type Oracle = (history: History) => readonly string[];
 
-// The text format stores `recordId` under the key "marker". The text is part of a run's trace hash.
-export const formatHistory = (history: History): string =>
-  history.map((event) => JSON.stringify(event).replace('"recordId":', '"marker":') + "\n").join("");
+export const formatHistory = (history: History): string => history.map((event) => JSON.stringify(event) + "\n").join("");
 export const parseHistory = (text: string): History =>
-  text.split("\n").filter((line) => line !== "").map((line) => JSON.parse(line.replace('"marker":', '"recordId":')) as HistoryEvent);
+  text.split("\n").filter((line) => line !== "").map((line) => JSON.parse(line) as HistoryEvent);

@@ -46,6 +46,11 @@ const RETRY_MS = 1_000;
 /** Startup waits for a checkpoint if the WAL to replay exceeds `recoveryWalBytesMax` times this factor. */
 const START_FACTOR = 1.25;
 
+/** Number of logs that are serialized in one event-loop turn. Thousands at once would block the node until the controller fences it. */
+const LOGS_PER_TURN = 200;
+/** Maximum number of passes in `#serializeInSteps`. Logs that keep changing need a limit. */
+const PASSES_MAX = 4;
+
 const NOTHING = { bytes: 0, appends: 0, logs: 0 };
 
 export class Checkpoint {
@@ -53,6 +58,8 @@ export class Checkpoint {
   /** Cache of each log's JSON from the last checkpoint, so that unchanged logs need not be serialized again. */
   readonly #serializedLogs = new Map<StoredLog, string>();
   readonly #changed = new Set<StoredLog>();
+  /** Logs that the checkpoint in progress has already serialized, and that have not changed again since. */
+  readonly #prepared = new Set<StoredLog>();
   /** WAL bytes written since the latest checkpoint began. */
   #bytes = 0;
   /** Appends written to the WAL since the latest checkpoint began. */
@@ -107,10 +114,12 @@ export class Checkpoint {
   /** Includes the log in the next checkpoint, unless the log is closed. A late append can trigger this call even for a deleted log. */
   changed(log: StoredLog): void {
     if (!log.isClosed) this.#changed.add(log);
+    this.#prepared.delete(log);
   }
 
   forget(log: StoredLog): void {
     this.#changed.delete(log);
+    this.#prepared.delete(log);
     this.#serializedLogs.delete(log);
   }
 
@@ -236,6 +245,7 @@ export class Checkpoint {
     const isUrgent = () => clean || this.isOverdue || this.#stopped;
     await flush(isUrgent());
     for (const log of [...this.#changed]) await log.writeIndexes();
+    await this.#serializeInSteps();
     // Do not use `await` between these reads: the WAL position and the state of the logs must match.
     const wal = walPosition();
     const changed = [...this.#changed];
@@ -243,7 +253,8 @@ export class Checkpoint {
     this.#bytes = this.#appends = 0;
     this.#changed.clear();
     const ends = changed.map((log) => ({ log, end: log.durableEndOffset, truncations: log.truncations }));
-    for (const log of changed) this.#serializedLogs.set(log, JSON.stringify(log.serialize()));
+    for (const log of changed) if (!this.#prepared.has(log)) this.#serializedLogs.set(log, JSON.stringify(log.serialize()));
+    this.#prepared.clear();
     const serializedLogs = [...this.#serializedLogs.values()];
     try {
       await flush(isUrgent());
@@ -266,6 +277,22 @@ export class Checkpoint {
     this.#saving = NOTHING;
     saved();
     await trim(wal);
+  }
+
+  /**
+   * Serializes the changed logs over several event-loop turns. Each further pass covers the logs that changed during the previous one.
+   * Stops when few logs remain: `#write` serializes those in the same turn in which it reads the WAL position.
+   */
+  async #serializeInSteps(): Promise<void> {
+    const { io } = this.#dependencies;
+    for (let pass = 0; pass < PASSES_MAX && this.#changed.size - this.#prepared.size > LOGS_PER_TURN; pass++) {
+      for (const [at, log] of [...this.#changed].filter((log) => !this.#prepared.has(log)).entries()) {
+        if (at % LOGS_PER_TURN === 0) await new Promise<void>((resolve) => io.timers.soon(resolve));
+        if (!this.#changed.has(log)) continue; // The log was deleted meanwhile.
+        this.#serializedLogs.set(log, JSON.stringify(log.serialize()));
+        this.#prepared.add(log);
+      }
+    }
   }
 
   #save(wal: WalPosition, clean: boolean, logs: Iterable<string>, sequence = this.#dependencies.walPosition().sequence): Promise<void> {

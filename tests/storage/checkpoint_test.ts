@@ -105,3 +105,41 @@ test("a new segment without durable records when compaction starts loses no reco
   world.run(world.now + 1000);
   expect([found.logEndOffset, bytes]).toEqual([7, record("last").length]);
 });
+
+test("a checkpoint of many logs serializes few of them at a time, and includes changes that happen meanwhile", () => {
+  const world = new World(5);
+  const machine = new Machine(world, "node1", new PageCacheDisk(world, "node1"), new Network(world));
+  let storage: NodeStorage | null = null;
+  const open = (): void => {
+    storage = null;
+    const settings = { ...SETTINGS, checkpointMs: 600_000, checkpointWalBytes: 1 << 30 };
+    openStorage(machine.start(), settings, DIRECTORY).then((opened) => storage = opened as NodeStorage);
+    world.run(world.now + 60_000, () => storage !== null);
+  };
+  open();
+  const logs = Array.from({ length: 1_000 }, (_, partition) => storage!.createLog(id(1, partition), logSettings()) as StoredLog);
+  for (const log of logs) log.append(batch("first"), unpooled, 0, 1000);
+  world.run(world.now + 1_000);
+
+  const countByTime = new Map<number, number>();
+  for (const log of logs) {
+    const serialize = log.serialize.bind(log);
+    log.serialize = () => {
+      countByTime.set(world.now, (countByTime.get(world.now) ?? 0) + 1);
+      // Changes the first log after it was serialized. The high watermark is stored only in the checkpoint.
+      if (log === logs.at(-1)) logs[0]!.advanceHighWatermark(1);
+      return serialize();
+    };
+  }
+  let isSaved = false;
+  void storage!.checkpoint().then(() => isSaved = true);
+  world.run(world.now + 60_000, () => isSaved);
+  expect(isSaved).toBe(true);
+  expect(Math.max(...countByTime.values())).toBeLessThanOrEqual(400);
+
+  machine.end("power");
+  open();
+  expect(world.violation).toBeNull();
+  expect(logs.filter(({ topicId, partition }) => storage!.log(topicId, partition)?.logEndOffset !== 1)).toEqual([]);
+  expect([0, 1].map((partition) => storage!.log(id(1).topicId, partition)!.highWatermark)).toEqual([1, 0]);
+});

@@ -15,6 +15,18 @@ const CHECK_EVERY_BYTES = 4 * 1024 * 1024;
  */
 const HEADROOM_BYTES = 24 * 1024 * 1024;
 
+/** Maximum size of all JavaScript objects for which a collection may block the event loop. It takes about one millisecond per megabyte. */
+const BLOCKING_BYTES_MAX = 48 * 1024 * 1024;
+
+/**
+ * Collects garbage in Bun. A blocking collection frees the most memory. With thousands of partitions, however, it would take so long that
+ * the controller fences the node, so a large heap is collected in the background.
+ */
+export function collectGarbage(): void {
+  const { heapUsed, external } = process.memoryUsage();
+  Bun.gc(heapUsed - external <= BLOCKING_BYTES_MAX);
+}
+
 export class GarbageRelief {
   readonly #resident: Pick<ProcessMeter, "residentBytes">;
   readonly #collect: () => void;

@@ -4,7 +4,7 @@ import { createDeadlines } from "../deadline.ts";
 import type { Io } from "../io.ts";
 import { realClock, realRandom, realTimers } from "./clock.ts";
 import { createRealDisk } from "./disk.ts";
-import { GarbageRelief } from "./garbage.ts";
+import { collectGarbage, GarbageRelief } from "./garbage.ts";
 import { createRealNet } from "./net.ts";
 import { processMeter } from "./process.ts";
 import { isBun } from "./runtime.ts";
@@ -25,9 +25,7 @@ export interface RealIoOptions {
 
 export function createRealIo({ onFatal, residentSoftLimitBytes = 0 }: RealIoOptions): Io {
   const deadlines = createDeadlines(realClock, realTimers);
-  const relief = residentSoftLimitBytes === 0 || !isBun
-    ? null
-    : new GarbageRelief(processMeter(), () => Bun.gc(true), residentSoftLimitBytes);
+  const relief = residentSoftLimitBytes === 0 || !isBun ? null : new GarbageRelief(processMeter(), collectGarbage, residentSoftLimitBytes);
   return {
     clock: realClock,
     timers: realTimers,

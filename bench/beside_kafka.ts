@@ -91,6 +91,7 @@ const scenarios: Record<string, (load: LoadGenerator, ours: Rival, theirs: Rival
     const [a, b] = await duel(load, ours, theirs, "records", { ...shape, partitions: 4, records: 60_000, batch: 10_000, rate: 10_000 });
     const raw = await rawLatency({ ...shape, records: ROUNDS * 60_000, rate: 10_000 });
     const [c, d] = await duel(load, ours, theirs, "requests", { ...shape, partitions: 1, records: 6_000, batch: 1, rate: 1_000 });
+    const rawSlow = await rawLatency({ ...shape, records: 6_000, rate: 1_000 });
     return [
       { what: "10,000 records/s: p50 / p99 / p99.9", ours: text(a), beside: text(b), ratio: b.p99 / a.p99, target: 2 },
       { what: "  against a loop of write and fdatasync", ours: text(a), beside: text(raw), ratio: raw.p99 / a.p99, target: null },
@@ -102,6 +103,7 @@ const scenarios: Record<string, (load: LoadGenerator, ours: Rival, theirs: Rival
         target: 1,
       },
       { what: "1,000 requests/s: p50 against 0.45 ms", ours: text(c), beside: text(d), ratio: 0.45 / c.p50, target: 1 },
+      { what: "  against a loop of write and fdatasync", ours: text(c), beside: text(rawSlow), ratio: rawSlow.p50 / c.p50, target: null },
     ];
   },
 

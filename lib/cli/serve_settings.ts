@@ -41,7 +41,7 @@ export async function serveSettings(host: HostProcess, flags: ServeFlags): Promi
   return { loaded, config, problems: all, exitCode: flags.problems.length > 0 ? ExitCode.usage : ExitCode.config, notes };
 }
 
-/** Reads all sources and returns the settings with their problems. */
+/** Reads the flags, the environment and the configuration file. Returns the settings and any validation errors. */
 export async function loadFor(
   host: HostProcess,
   { configFile, settings, installation, problems }: SettingFlags,

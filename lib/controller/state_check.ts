@@ -29,7 +29,7 @@ const CHECK_AFTER_MS = 10_000;
 export class StateCheck {
   readonly #options: StateCheckOptions;
   #timer: Timer | null = null;
-  /** Raft index of the latest checksum request. 0 if there was none, or if it was applied during startup and therefore ignored. */
+  /** Raft index of the latest checksum request. 0 if there was none since this node finished starting. */
   #index = 0;
   readonly #reports = new Map<NodeId, number>();
   readonly #different = new Set<NodeId>();

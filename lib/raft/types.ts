@@ -141,7 +141,10 @@ export type Message =
     readonly commit: number;
     /** Send time on the leader's monotonic clock. The follower returns this value in its reply, so that the leader can renew its lease. */
     readonly sentAt: number;
-    /** If set, this message promotes the receiver from learner to voter. The value is the receiver's learner id. */
+    /**
+     * If set, promotes the receiver from learner to voter. A node with an empty disk picks a random `learnerId`, and accepts only a
+     * promotion with that id. So a delayed message cannot promote a node that has lost its disk again.
+     */
     readonly promotes?: number;
     /**
      * Start time of a read lease that the leader grants to the follower. Copied from `repliedAt` in the follower's latest reply.

@@ -149,8 +149,8 @@ export class PendingDeletions {
   }
 
   /**
-   * Handles an error from removing a directory. If the removal has definitely failed, new logs may use the directory again.
-   * @throws `error` if the removal may still happen, as after a timeout. The directory then stays blocked, to protect a new log's files.
+   * Handles an error from removing a directory. While a removal is pending, new logs must not use the directory, or they could lose their
+   * files. This block ends if the removal has definitely failed. After a timeout the removal may still happen, so the error is rethrown.
    */
   #stillUsable(directory: string, error: unknown): void {
     if (!(error instanceof IoFailed)) throw error;

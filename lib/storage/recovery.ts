@@ -206,7 +206,7 @@ class Replay {
     this.#dependencies = dependencies;
   }
 
-  /** Completes a change that was in progress when the checkpoint was written. */
+  /** Completes a truncation, deletion or compaction that was in progress when the checkpoint was written. */
   async pending({ topicId, partition }: SerializedLog, change: LogChange): Promise<void> {
     this.#dependencies.io.coveragePoint("storage.recovery.pending");
     await this.#change({ topicId, partition, ...change });

@@ -33,7 +33,7 @@ export const oneOwner: Oracle = (history) => {
 
 /**
  * Checks that a partition never has two owners under the consumer protocol (KIP-848). A member may get a partition only after the previous
- * owner has released it or left the group. A member whose next heartbeat fails is assumed to have left.
+ * owner has released it or left the group. The previous owner also counts as having left if its next heartbeat fails.
  */
 export const exclusiveOwners: Oracle = (history) => {
   const problems: string[] = [];

@@ -39,7 +39,7 @@ export class Oracles implements DiskObserver {
   #nodes: readonly ObservedNode[] = [];
   #majority = 1;
   readonly #committedEntries: Entry[] = [];
-  /** For each entry index: the current term of the first node that applied the entry. The entry was committed in this term or earlier. */
+  /** For each entry index: the term in which a node first applied the entry. The entry was committed in this term or earlier. */
   readonly #committedIn: number[] = [];
   /** State after each entry, by entry index. It must be the same on all nodes. */
   readonly #states: (number | string)[] = [];

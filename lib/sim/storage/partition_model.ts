@@ -102,7 +102,7 @@ export class PartitionModel {
 
   /**
    * True if the simulated leader should send a batch that begins before the log start offset and ends after it.
-   * To cover this case in some runs, it is true whenever a follower's log is empty and starts at an odd offset.
+   * This needs an empty log that may have gaps. The parity of the start offset serves as a coin flip, so that only some runs do it.
    */
   get isSplitAtStart(): boolean {
     return this.hasGaps && this.#batches.length === 0 && this.start === this.#emptyEnd && this.start % 2 === 1;

@@ -44,7 +44,7 @@ function startChange(client: Client, change: Change) {
 type PendingChange = ReturnType<typeof startChange>;
 
 /**
- * Returns a recorder that sets the outcome of each change from its topic's error code in the response.
+ * Returns a function that records the outcome of an admin request in the history, based on each topic's error code.
  * @param codeOf returns a topic's error code, or undefined if the response does not contain the topic.
  */
 function byTopic<Reply>(changes: readonly PendingChange[], codeOf: (reply: Reply, topic: string) => number | undefined) {

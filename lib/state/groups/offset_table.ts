@@ -10,7 +10,7 @@ type OffsetRecord = Extract<GroupRecord, { kind: "offset" }>;
 interface Entry {
   /** Latest offset that is durable, or null if there is none. */
   durable: CommittedOffset | null;
-  /** Log position of the record that set `durable`. A record with a lower position cannot overwrite it. */
+  /** Log position of the record that holds the committed offset in `durable`. Records from earlier positions are ignored. */
   order: number;
   /** Number of records for this partition that are being written. */
   inFlight: number;

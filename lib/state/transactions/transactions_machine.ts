@@ -54,7 +54,7 @@ interface Transaction {
    * lost. The field is not persisted, so the previous epoch is rejected after a coordinator failover.
    */
   lastProducerEpoch: number;
-  /** Sequence number of the latest append that wrote this transaction's state. */
+  /** Id of the latest append that wrote this transaction's state to the log. */
   lastToken: number;
   /** Whether the tombstone is being written. */
   isDeleting: boolean;

@@ -23,7 +23,7 @@ export class LogRepair {
     this.#changed = changed;
   }
 
-  /** Prepares a log from the checkpoint for the replay of WAL entries. Opens no file, because there may be thousands of logs. */
+  /** Prepares this log for WAL replay, after its checkpoint was loaded. Opens no file, because there may be thousands of logs. */
   beginRecovery(): void {
     this.#log.phase.beginRecovery();
     const last = this.#log.segments.at(-1);

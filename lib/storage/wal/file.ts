@@ -24,9 +24,7 @@ export interface WalFilesOptions {
 const FILE_MS = 30_000;
 /** Size of one write of zeros, which is synced before the next one. Larger writes would delay group commits: a sync of 4 MiB took 7 ms. */
 const ZEROS_BYTES = 256 * 1024;
-/**
- * How many times faster the next WAL file is preallocated than the current one fills up. Above 1, so that the next file is ready in time.
- */
+/** The next WAL file is preallocated gradually: this many bytes for each byte written to the current file, so that it is ready in time. */
 const FILL_AHEAD = 2;
 
 export class WalFiles {
@@ -58,7 +56,10 @@ export class WalFiles {
     return this.#spares.length > 0 || this.#next !== null;
   }
 
-  /** Returns the numbers of the WAL files on disk, in order. Also collects the spare files, and removes incomplete or surplus ones. */
+  /**
+   * Returns the numbers of the WAL files on disk, in order. Also finds the spare files (preallocated files for later use), and deletes
+   * those that are incomplete or not needed.
+   */
   async list(): Promise<number[]> {
     const generations: number[] = [];
     const entries = await this.#io.disk.list(this.#directory, this.#deadline("wal.list"));

@@ -46,10 +46,11 @@ const RETRY_MS = 1_000;
 /** Startup waits for a checkpoint if the WAL to replay exceeds `recoveryWalBytesMax` times this factor. */
 const START_FACTOR = 1.25;
 
-/** Number of logs that are serialized in one event-loop turn. Thousands at once would block the node until the controller fences it. */
-const LOGS_PER_TURN = 200;
-/** Maximum number of passes in `#serializeInSteps`. Logs that keep changing need a limit. */
-const PASSES_MAX = 4;
+/**
+ * Length of the JSON text that is built in one event-loop turn: enough for about 300 small logs, or 2,000 idempotent producers. Building
+ * all of it at once could block the node until the controller fences it.
+ */
+const CHARACTERS_PER_TURN = 100_000;
 
 const NOTHING = { bytes: 0, appends: 0, logs: 0 };
 
@@ -253,7 +254,7 @@ export class Checkpoint {
     this.#bytes = this.#appends = 0;
     this.#changed.clear();
     const ends = changed.map((log) => ({ log, end: log.durableEndOffset, truncations: log.truncations }));
-    for (const log of changed) if (!this.#prepared.has(log)) this.#serializedLogs.set(log, JSON.stringify(log.serialize()));
+    for (const log of changed) if (!this.#prepared.has(log)) this.#serialize(log);
     this.#prepared.clear();
     const serializedLogs = [...this.#serializedLogs.values()];
     try {
@@ -280,19 +281,33 @@ export class Checkpoint {
   }
 
   /**
-   * Serializes the changed logs over several event-loop turns. Each further pass covers the logs that changed during the previous one.
-   * Stops when few logs remain: `#write` serializes those in the same turn in which it reads the WAL position.
+   * Serializes the changed logs over several event-loop turns. Each further pass covers the logs that changed during the previous one, as
+   * long as this halves their number. `#write` serializes the remaining logs in the same turn in which it reads the WAL position.
    */
   async #serializeInSteps(): Promise<void> {
     const { io } = this.#dependencies;
-    for (let pass = 0; pass < PASSES_MAX && this.#changed.size - this.#prepared.size > LOGS_PER_TURN; pass++) {
-      for (const [at, log] of [...this.#changed].filter((log) => !this.#prepared.has(log)).entries()) {
-        if (at % LOGS_PER_TURN === 0) await new Promise<void>((resolve) => io.timers.soon(resolve));
+    let characters = 0;
+    for (let before = Infinity;;) {
+      const logs = [...this.#changed].filter((log) => !this.#prepared.has(log));
+      if (logs.length === 0 || logs.length > before / 2) return;
+      before = logs.length;
+      for (const log of logs) {
+        if (characters >= CHARACTERS_PER_TURN) {
+          characters = 0;
+          await new Promise<void>((resolve) => io.timers.soon(resolve));
+        }
         if (!this.#changed.has(log)) continue; // The log was deleted meanwhile.
-        this.#serializedLogs.set(log, JSON.stringify(log.serialize()));
+        characters += this.#serialize(log);
         this.#prepared.add(log);
       }
     }
+  }
+
+  /** Stores the log's JSON text for the checkpoint, and returns its length. */
+  #serialize(log: StoredLog): number {
+    const text = JSON.stringify(log.serialize());
+    this.#serializedLogs.set(log, text);
+    return text.length;
   }
 
   #save(wal: WalPosition, clean: boolean, logs: Iterable<string>, sequence = this.#dependencies.walPosition().sequence): Promise<void> {

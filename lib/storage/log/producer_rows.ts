@@ -83,14 +83,18 @@ export function producerAt(end: number, producer: Producer): Producer | null {
 export const isProducer = (row: ProducerRow | readonly [number]): row is ProducerRow => row.length > 1;
 
 export function rowOf(id: number, { epoch, batches, lastTimestamp, coordinatorEpoch, transactionStart }: Producer): ProducerRow {
-  const rows = batches.slice(-BATCHES_KEPT).flatMap((batch): BatchRow => [
-    batch.baseSequence,
-    batch.lastSequence,
-    batch.baseOffset,
-    batch.lastOffset,
-    int64ToJson(batch.timestamp),
-  ]);
-  return [id, epoch, int64ToJson(lastTimestamp), coordinatorEpoch, transactionStart, ...rows];
+  const row: [number, number, JsonInt64, number, number, ...JsonInt64[]] = [
+    id,
+    epoch,
+    int64ToJson(lastTimestamp),
+    coordinatorEpoch,
+    transactionStart,
+  ];
+  for (let at = Math.max(0, batches.length - BATCHES_KEPT); at < batches.length; at++) {
+    const { baseSequence, lastSequence, baseOffset, lastOffset, timestamp } = batches[at]!;
+    row.push(baseSequence, lastSequence, baseOffset, lastOffset, int64ToJson(timestamp));
+  }
+  return row;
 }
 
 export function producerOf([, epoch, lastTimestamp, coordinatorEpoch, transactionStart, ...fields]: ProducerRow): Producer {

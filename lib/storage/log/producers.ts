@@ -295,10 +295,12 @@ export class ProducerStates {
     const beforeMarkers = this.#transactions.ended.toReversed().flatMap(({ producerId, lastOffset, before }): [number, Producer][] =>
       lastOffset >= end && before !== null ? [[producerId, before]] : []
     );
-    return Array.from(new Map([...this.#producers, ...beforeMarkers])).flatMap(([id, latest]): (readonly [number, Producer])[] => {
+    const states: (readonly [number, Producer])[] = [];
+    for (const [id, latest] of beforeMarkers.length === 0 ? this.#producers : new Map([...this.#producers, ...beforeMarkers])) {
       const producer = producerAt(end, latest);
-      return producer === null ? [] : [[id, producer]];
-    });
+      if (producer !== null) states.push([id, producer]);
+    }
+    return states;
   }
 
   serializeCommitted(): CommittedProducers {

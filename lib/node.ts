@@ -41,7 +41,7 @@ import { nodeId as toNodeId, type Uuid } from "./protocol/mod.ts";
 import { ReplicaSet, type SenderSettings } from "./replication/mod.ts";
 import { clusterLinks, DISK_STALLED, followHealth } from "./node_cluster.ts";
 import { type NodeParts, stopNode } from "./node_stop.ts";
-import { controllerSettings, kafkaLimits, storageSettings } from "./node_settings.ts";
+import { CLUSTER_LIMITS, controllerSettings, kafkaLimits, storageSettings } from "./node_settings.ts";
 import { topicNameProblem } from "./state/mod.ts";
 import { DataDirectoryRefused, type LogSettings, openStorage, startupRollback, type StorageSettings } from "./storage/mod.ts";
 import { logOf, type LogRing } from "./telemetry/mod.ts";
@@ -245,7 +245,7 @@ export async function startNode(
     const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
     const gateways = forwarding === null ? [] : planned.value.filter(({ isForwarding }) => isForwarding).map(({ name }) => name);
     const server = new KafkaServer(services, forwarding?.wrap(HANDLERS) ?? HANDLERS, {
-      limits: { ...kafkaLimits(settings), ...tuning.limits },
+      limits: { ...kafkaLimits(settings), ...links === null ? {} : CLUSTER_LIMITS, ...tuning.limits },
       gateways,
     });
     links?.incoming.serve(server.router);

@@ -55,6 +55,9 @@ const TAIL_SHARE = 1 / 6;
 const requestBytesSoft = ({ queuedMaxRequestBytes }: BrokerSettings): number =>
   queuedMaxRequestBytes < 1 ? DEFAULT_REQUEST_BYTES : toNumberOrInfinity(queuedMaxRequestBytes);
 
+/** Limits that apply only in a cluster, where a node must answer Raft's heartbeats in time. */
+export const CLUSTER_LIMITS = { turnMsMax: 50 } satisfies Partial<BrokerLimits>;
+
 export function kafkaLimits(settings: BrokerSettings) {
   const soft = requestBytesSoft(settings);
   return {

@@ -109,7 +109,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     this.#closeListeners.clear();
   }
 
-  // ── called by the frame reader, the memory budget and the waiting producers ──
+  // ── called by the frame reader, the memory budget, the waiting producers and the turn limit ──
 
   onFrame(frame: Piece): void {
     this.#shared.router.route(frame, this);
@@ -118,7 +118,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   shouldStop(): boolean {
     const { apiKey } = this.#frames;
     return this.#isClosed || this.#isDraining || this.replies.unanswered >= this.#shared.limits.requestsInFlightMax ||
-      this.replies.unsentBytes > this.#unsentBytesMax || (apiKey !== null && !this.#shared.router.mayStart(apiKey, this));
+      this.replies.unsentBytes > this.#unsentBytesMax ||
+      (apiKey !== null && (!this.#shared.router.mayStart(apiKey, this) || this.#shared.turnLimit.mustWait(this)));
   }
 
   onRoom(): void {
@@ -128,6 +129,10 @@ export class Connection implements SocketHandler, FrameSink, Origin {
 
   onDiskReady(): void {
     this.#shared.io.coveragePoint("broker.connection.waited_for_disk");
+    this.#continueIfRoom();
+  }
+
+  onNextTurn(): void {
     this.#continueIfRoom();
   }
 

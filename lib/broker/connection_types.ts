@@ -5,6 +5,7 @@ import type { ConnectionInfo } from "./handler.ts";
 import type { BrokerLimits } from "./limits.ts";
 import type { UnsentTotal } from "./reply_writer.ts";
 import type { Router } from "./router.ts";
+import type { TurnLimit } from "./turn_limit.ts";
 
 /** Dependencies and limits that all connections of a broker share. */
 export interface SharedResources {
@@ -16,6 +17,7 @@ export interface SharedResources {
   readonly scratch: Uint8Array;
   readonly unsent: UnsentTotal;
   readonly router: Router;
+  readonly turnLimit: TurnLimit;
   /** Listeners whose clients see this node as the only broker (`forwarding.listeners`). */
   readonly gateways: ReadonlySet<string>;
   /** Called once, after the connection has closed and released its buffers. */

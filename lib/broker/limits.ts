@@ -44,6 +44,8 @@ export interface BrokerLimits {
   readonly connectionsPerIpMax: number;
   /** Maximum number of new connections per second. */
   readonly acceptsPerSecondMax: number;
+  /** Once requests have occupied one turn of the event loop for this long, further requests wait for the next turn. */
+  readonly turnMsMax: number;
 }
 
 const MIB = 1024 * 1024;
@@ -68,4 +70,5 @@ export const DEFAULT_LIMITS: BrokerLimits = {
   connectionsMax: 10_000,
   connectionsPerIpMax: 1_000,
   acceptsPerSecondMax: 500,
+  turnMsMax: Infinity,
 };

@@ -18,6 +18,7 @@ import { type BrokerLimits, DEFAULT_LIMITS } from "./limits.ts";
 import { type PeerEvent, PeerLog } from "./peer_log.ts";
 import { type ApiCount, Router } from "./router.ts";
 import type { Services } from "./services.ts";
+import { TurnLimit } from "./turn_limit.ts";
 
 export interface KafkaServerStats {
   readonly connections: number;
@@ -100,6 +101,7 @@ export class KafkaServer {
       scratch: newScratch(),
       unsent: { bytes: 0 },
       router: new Router(services, handlers, this.#log),
+      turnLimit: new TurnLimit(services.io, this.#limits.turnMsMax),
       gateways: new Set(gateways),
       onClosed: (connection) => this.#forget(connection),
     };

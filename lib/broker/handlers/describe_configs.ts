@@ -21,15 +21,20 @@ import { settingsOf } from "../settings_of.ts";
 type Resource = DescribeConfigsRequest["resources"][number];
 type Result = DescribeConfigsResponse["results"][number];
 
+/** Admin tools describe thousands of topics in one request. Doing so in one turn of the event loop would delay Raft's heartbeats. */
+const RESOURCES_PER_TURN = 250;
+
 export const describeConfigs = handler<DescribeConfigsRequest, DescribeConfigsResponse>({
   api: DescribeConfigs,
 
   async handle(request, { services, deadline }) {
     await services.controller.current(deadline);
-    const results = request.resources.map((resource) => {
+    const results: Result[] = [];
+    for (const resource of request.resources) {
       const rows = describe(resource, services);
-      return rows.ok ? result(resource, rows.value, request) : errorResult(resource, rows.error, rows.message);
-    });
+      results.push(rows.ok ? result(resource, rows.value, request) : errorResult(resource, rows.error, rows.message));
+      if (results.length % RESOURCES_PER_TURN === 0) await new Promise<void>((resolve) => services.io.timers.soon(resolve));
+    }
     return { results };
   },
 

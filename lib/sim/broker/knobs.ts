@@ -152,7 +152,8 @@ export function tuningOf(knobs: Knobs): NodeTuning {
   return {
     storage: group(knobs, "storage"),
     log: group(knobs, "log"),
-    limits: group(knobs, "limits"),
+    // Requests take no virtual time, so they cannot make a turn of the event loop too long.
+    limits: { turnMsMax: Infinity, ...group(knobs, "limits") },
     replication: group(knobs, "replication"),
   };
 }

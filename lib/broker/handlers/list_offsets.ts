@@ -50,9 +50,13 @@ export const listOffsets = handler<ListOffsetsRequest, ListOffsetsResponse>({
       const partition = context.services.partitions.byName(topic, at.partitionIndex);
       return partition === null ? null : leadershipOf(partition);
     });
+    let searches = 0;
     const found = await mapBounded(lookups, CONCURRENT_LOOKUPS_MAX, ({ topic, at }) => {
       if (repeated.has(at)) return Promise.resolve(errorRow(at, "INVALID_REQUEST"));
-      return lookUp(topic, at, request, context);
+      const isSearch = at.timestamp >= 0 || at.timestamp === MAX_TIMESTAMP;
+      if (!isSearch || ++searches <= CONCURRENT_LOOKUPS_MAX) return lookUp(topic, at, request, context);
+      // A search decodes a whole batch. Hundreds of them in one turn of the event loop would delay Raft's heartbeats.
+      return new Promise<void>((resolve) => context.services.io.timers.soon(resolve)).then(() => lookUp(topic, at, request, context));
     });
     const isStillLed = await confirmLeadership(led.flatMap((one) => one ?? []), context);
     const rows = found.map((row, at) =>

@@ -328,3 +328,14 @@ describe("listConfigResources", () => {
     expect((await broker.ask(listConfigResources, 1, { resourceTypes: [8] })).errorCode).toBe(errorCode("UNSUPPORTED_VERSION"));
   });
 });
+
+test("describeConfigs lets other work run while it describes hundreds of resources, and keeps their order", async () => {
+  const broker = await startBroker();
+  const names = Array.from({ length: 600 }, (_, at) => `group-${at}`);
+  const resources = names.map((resourceName) => ({ resourceType: GROUP, resourceName, configurationKeys: null }));
+  let hasOtherWorkRun = false;
+  broker.io.timers.soon(() => hasOtherWorkRun = true);
+  const { results } = await broker.ask(describeConfigs, 4, { resources, includeSynonyms: false, includeDocumentation: false });
+  expect(hasOtherWorkRun).toBe(true);
+  expect(results.map(({ resourceName }) => resourceName)).toEqual(names);
+});

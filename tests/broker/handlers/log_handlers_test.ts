@@ -67,6 +67,25 @@ describe("ListOffsets", () => {
     );
   }
 
+  test("searches many partitions by timestamp over several turns of the event loop, but finds their ends at once", async () => {
+    const wide = topicImage("wide", 5, 30);
+    const setup = new TestBroker({ topics: [wide] });
+    const turns: (() => void)[] = [];
+    setup.time.soon = (fire) => void turns.push(fire);
+    const all = (timestamp: number) => list(setup, Array.from({ length: 30 }, (_, partition) => ({ topic: "wide", partition, timestamp })));
+    expect((await all(-1)).length).toBe(30);
+    let rows: readonly { readonly error: string; readonly partitionIndex: number }[] = [];
+    void all(5).then((found) => rows = found);
+    const searchesPerTurn: number[] = [];
+    for (let turn = 0; turn < 4; turn++) {
+      await new Promise((resolve) => setImmediate(resolve));
+      searchesPerTurn.push(turns.length);
+      for (const fire of turns.splice(0)) fire();
+    }
+    expect(searchesPerTurn).toEqual([8, 8, 6, 0]);
+    expect(rows.map(({ error, partitionIndex }) => [error, partitionIndex])).toEqual(Array.from({ length: 30 }, (_, at) => ["NONE", at]));
+  });
+
   test.each<[string, number, { timestamp: number; offset: number; leaderEpoch: number }]>([
     ["latest", -1, { timestamp: -1, offset: 4, leaderEpoch: 4 }],
     ["earliest", -2, { timestamp: -1, offset: 1, leaderEpoch: 4 }],

@@ -22,7 +22,7 @@ const HEAD = `# Planted bugs
 
 Deliberate bugs that test the simulator ([simulator.md](simulator.md)). Each one is applied to a copy of the source. A hunt runs new seeds until one of them fails
 because of the bug. The table shows the average and the largest number of seeds over several hunts; 0 means that a saved script finds the bug. Numbers vary: a bug that
-takes 50 seeds on average takes more than 150 in one of 20 hunts.
+takes 50 seeds on average takes more than 150 in one of 20 hunts. Each bug that is listed as "not found" makes a unit test fail instead.
 
 Generated: \`bun tests/sim/planted/run.ts --write\` measures all bugs and updates their rows. \`--tier\` and \`--bug\` select some of them.
 `;

@@ -1,0 +1,33 @@
+import { expect, test } from "bun:test";
+import type { Disk } from "../../lib/io/mod.ts";
+import { openStorage } from "../../lib/storage/mod.ts";
+import { guardedDisk } from "../support/guarded_disk.ts";
+import { append, batch, deadline, DIRECTORY, durable, id, logSettings, memory, readAll, SETTINGS, testIo } from "./setup.ts";
+
+test("a read just before compaction replaces a segment file does not leave the old file in the cache of open files", async () => {
+  const inner = memory();
+  const reads: Promise<void>[] = [];
+  const disk: Disk = {
+    ...guardedDisk(inner, { change: (work) => work(), read: (work) => work() }),
+    async rename(from, to, until) {
+      if (from.endsWith(".swap")) {
+        // The read opens the old file, and then waits until the compaction has ended.
+        reads.push(log.read(0, log.durableEndOffset, 1, true, until).then(({ lease }) => lease.release()));
+        await new Promise<void>((resolve) => io.timers.soon(resolve));
+      }
+      await inner.rename(from, to, until);
+    },
+  };
+  const io = testIo(disk);
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  const settings = logSettings({ segmentBytes: 1_000, minCleanableDirtyRatio: 0, cleanupPolicy: { delete: false, compact: true } });
+  const log = storage.createLog(id(1), settings);
+  for (let count = 0; count < 6; count++) append(log, batch(`value${count}`.padEnd(100), { key: "same" }));
+  append(log, batch("x".repeat(800), { key: "other" }));
+  await durable(log);
+  await storage.maintain();
+
+  expect((await Promise.all(reads)).length).toBeGreaterThan(0);
+  expect(Buffer.from(await readAll(io, log)).toString("latin1").match(/value\d/g)).toEqual(["value5"]);
+  await storage.close(deadline(io));
+});

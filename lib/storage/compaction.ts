@@ -5,7 +5,7 @@
  *
  * Sources: KIP-58 (lag), KIP-354 (max lag), KIP-534 (delete horizon).
  */
-import { IoFailed } from "../io/mod.ts";
+import { type Io, IoFailed } from "../io/mod.ts";
 import { type Int64, INT64_MAX, minInt64, subtractInt64 } from "../protocol/mod.ts";
 import {
   BATCH_HEADER_BYTES,
@@ -17,7 +17,8 @@ import {
   readBatchHeader,
 } from "../protocol/records/mod.ts";
 import { fillerFor } from "./compacted_batch.ts";
-import { AbortedBatches, CompactionFilter, recordsOf, textOf, TooLarge } from "./compaction_filter.ts";
+import { CompactionDecoder, TooLarge } from "./compaction_decoder.ts";
+import { AbortedBatches, CompactionFilter, textOf } from "./compaction_filter.ts";
 import { misplaced } from "./log/batch_place.ts";
 import { CorruptLog } from "./errors.ts";
 import type { StoredLog } from "./log/partition_log.ts";
@@ -66,18 +67,19 @@ export function planCompaction(log: StoredLog, nowMs: number): CompactionPlan | 
 }
 
 /** Rewrites the planned segments. Takes the log offline if a segment is damaged, and leaves that segment unchanged. */
-export async function compact(settings: StorageSettings, plan: CompactionPlan, nowMs: number): Promise<void> {
+export async function compact(io: Io, settings: StorageSettings, plan: CompactionPlan, nowMs: number): Promise<void> {
   const { log, segments, startOffset, endOffset, truncations } = plan;
+  const decoder = new CompactionDecoder(io, settings.decompressedBytesMax);
   await log.flush();
   try {
-    const { latest, coveredTo } = await latestOffsets(settings, log, segments, endOffset);
-    const kept = new CompactionFilter(settings, log, latest, coveredTo, nowMs);
+    const { latest, coveredTo } = await latestOffsets(settings, decoder, log, segments, endOffset);
+    const kept = new CompactionFilter(decoder, log, latest, coveredTo, nowMs);
     const groups = groupsOf(segments.filter(({ base }) => base < coveredTo), log.settings.segmentBytes);
     for (const group of groups) {
       // Advance `cleanedTo` only when the last group of segments is rewritten. Otherwise a tombstone could be removed before the older
       // records of its key, and the deleted key would reappear.
       const cleanedTo = group === groups.at(-1) ? coveredTo : log.cleanedTo;
-      if (log.isClosed || !await rewrite(plan, group, kept, cleanedTo)) return;
+      if (log.isClosed || !await rewrite(plan, decoder, group, kept, cleanedTo)) return;
     }
   } catch (error) {
     // The log was truncated during the read, so the incomplete segment is not a sign of damage.
@@ -100,6 +102,7 @@ const TOO_LARGE = "Cannot compact a log: one of its batches is too large after d
  */
 async function latestOffsets(
   settings: StorageSettings,
+  decoder: CompactionDecoder,
   log: StoredLog,
   segments: readonly Segment[],
   endOffset: number,
@@ -111,13 +114,13 @@ async function latestOffsets(
     const end = segments[index + 1]?.base ?? endOffset;
     if (end <= log.cleanedTo) continue;
     const aborted = await AbortedBatches.of(log, segment);
-    await scanChecked(log, segment, (batch, at, header) => {
+    await scanChecked(decoder, log, segment, (batch, at, header) => {
       if (isControl(header) || aborted.has(header) || header.baseOffset + header.lastOffsetDelta < log.cleanedTo) return true;
       if (bytes > settings.compactionBufferBytes) {
         coveredTo = header.baseOffset;
         return false;
       }
-      for (const { key, offset } of recordsOf(batch, at, settings) ?? []) {
+      for (const { key, offset } of decoder.recordsOf(batch, at) ?? []) {
         if (key === null) continue;
         const text = textOf(key);
         if (!latest.has(text)) bytes += text.length + ENTRY_BYTES;
@@ -148,6 +151,7 @@ function groupsOf(segments: readonly Segment[], bytesMax: number): Segment[][] {
 /** Rewrites a group of segments as one segment. Returns false if the log changed meanwhile and the result was discarded. */
 async function rewrite(
   { log, truncations }: CompactionPlan,
+  decoder: CompactionDecoder,
   group: readonly Segment[],
   kept: CompactionFilter,
   cleanedTo: number,
@@ -174,7 +178,7 @@ async function rewrite(
     await kept.begin(old);
     let from = { position: 0, offset: old.base };
     while (from.position < old.written) {
-      from = await scanChecked(log, old, (bytes, at, header) => {
+      from = await scanChecked(decoder, log, old, (bytes, at, header) => {
         const batch = kept.of(bytes, at, header);
         if (batch !== null) add(batch);
         else last = { bytes: bytes.slice(at, at + BATCH_HEADER_BYTES), header };
@@ -201,6 +205,7 @@ async function rewrite(
  * new, valid checksum.
  */
 async function scanChecked(
+  decoder: CompactionDecoder,
   log: StoredLog,
   segment: Segment,
   visit: (bytes: Uint8Array, at: number, header: BatchHeader) => boolean,
@@ -219,7 +224,7 @@ async function scanChecked(
     offset = lastOffsetOf(bytes, at) + 1;
     stopped = !visit(bytes, at, readBatchHeader(bytes, at));
     return !stopped;
-  });
+  }, () => decoder.pause());
   if (damagedAt >= 0 || !stopped && next < segment.written) {
     throw new CorruptLog(`segment ${segment.base} is damaged at byte ${damagedAt >= 0 ? damagedAt : next}`);
   }

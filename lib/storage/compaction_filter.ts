@@ -4,46 +4,13 @@
  * Records of aborted transactions are removed. Once all records of a transaction are gone, its commit or abort marker stays for another
  * `delete.retention.ms`. This gives consumers that have already read those records time to reach the marker.
  */
-import {
-  baseOffsetOf,
-  type BatchHeader,
-  batchSize,
-  CorruptRecords,
-  decodeBatch,
-  type DecodedRecord,
-  DecompressionLimitExceeded,
-  hasDeleteHorizon,
-  isControl,
-  isTransactional,
-} from "../protocol/records/mod.ts";
+import { type BatchHeader, batchSize, type DecodedRecord, hasDeleteHorizon, isControl, isTransactional } from "../protocol/records/mod.ts";
 import { withRecords } from "./compacted_batch.ts";
+import type { CompactionDecoder } from "./compaction_decoder.ts";
 import type { AbortedEntry } from "./log/aborted_transactions.ts";
 import type { StoredLog } from "./log/partition_log.ts";
 import type { LatestBatch } from "./log/producers.ts";
 import type { Segment } from "./log/segment.ts";
-import type { StorageSettings } from "./settings.ts";
-
-/** Thrown for a batch that is too large to decompress. Its keys are unknown, so the log cannot be compacted. */
-export class TooLarge extends Error {
-  constructor(readonly offset: number, { message }: DecompressionLimitExceeded) {
-    super(message);
-  }
-}
-
-/**
- * Returns the records of a batch, or null if they are corrupt. Compaction keeps a corrupt batch unchanged.
- *
- * Corrupt records can reach the log because the broker normally stores compressed batches without decompressing them (HAZARDS N5).
- * @throws {TooLarge} if the batch is too large to decompress.
- */
-export function recordsOf(bytes: Uint8Array, at: number, { decompressedBytesMax }: StorageSettings): readonly DecodedRecord[] | null {
-  try {
-    return decodeBatch(bytes, at, decompressedBytesMax);
-  } catch (error) {
-    if (error instanceof CorruptRecords) return null;
-    throw error instanceof DecompressionLimitExceeded ? new TooLarge(baseOffsetOf(bytes, at), error) : error;
-  }
-}
 
 /** Finds out which batches of a segment belong to aborted transactions. Pass it the batches in the order of their offsets. */
 export class AbortedBatches {
@@ -70,7 +37,7 @@ export class AbortedBatches {
 }
 
 export class CompactionFilter {
-  readonly #settings: StorageSettings;
+  readonly #decoder: CompactionDecoder;
   readonly #log: StoredLog;
   readonly #latest: ReadonlyMap<string, number>;
   readonly #coveredTo: number;
@@ -86,8 +53,8 @@ export class CompactionFilter {
    * @param latest for each key, the offset of its latest record. Records of aborted transactions do not count.
    * @param coveredTo end of the offsets that `latest` covers. Later batches stay unchanged.
    */
-  constructor(settings: StorageSettings, log: StoredLog, latest: ReadonlyMap<string, number>, coveredTo: number, nowMs: number) {
-    this.#settings = settings;
+  constructor(decoder: CompactionDecoder, log: StoredLog, latest: ReadonlyMap<string, number>, coveredTo: number, nowMs: number) {
+    this.#decoder = decoder;
     this.#log = log;
     this.#latest = latest;
     this.#coveredTo = coveredTo;
@@ -112,7 +79,7 @@ export class CompactionFilter {
   }
 
   #data(bytes: Uint8Array, at: number, header: BatchHeader): Uint8Array | null {
-    const records = this.#aborted.has(header) ? [] : recordsOf(bytes, at, this.#settings);
+    const records = this.#aborted.has(header) ? [] : this.#decoder.recordsOf(bytes, at);
     if (records === null) return whole(bytes, at);
     // The first compaction of a batch sets its delete horizon: the time at which its tombstones can be removed. Until then, slow consumers
     // can still read them (KIP-534).
@@ -134,7 +101,7 @@ export class CompactionFilter {
   #marker(bytes: Uint8Array, at: number, header: BatchHeader): Uint8Array | null {
     if (this.#inTransaction.delete(header.producerId)) return whole(bytes, at);
     // Consumers may have read records of the transaction before this compaction, so keep the marker for them until its delete horizon.
-    if (!hasDeleteHorizon(header)) return withRecords(bytes, at, header, recordsOf(bytes, at, this.#settings) ?? [], this.#horizonMs);
+    if (!hasDeleteHorizon(header)) return withRecords(bytes, at, header, this.#decoder.recordsOf(bytes, at) ?? [], this.#horizonMs);
     if (this.#nowMs < header.baseTimestamp) return whole(bytes, at);
     return this.#mustStay(header) ? withRecords(bytes, at, header, []) : null;
   }

@@ -106,7 +106,7 @@ export class Maintenance {
     for (const plan of plans) {
       if (this.#stopped || plan.log.offlineReason !== null) continue;
       io.coveragePoint("storage.compaction");
-      await plan.log.unlessClosed(() => compact(settings, plan, nowMs));
+      await plan.log.unlessClosed(() => compact(io, settings, plan, nowMs));
     }
   }
 

@@ -133,12 +133,14 @@ export class SegmentStore {
   /**
    * Visits the batches between the file positions `from` and `to` without verifying checksums. `visit` returns false to stop. Returns the
    * position where the scan stopped: `to`, an incomplete batch, or the batch for which `visit` returned false.
+   * @param pause called before each batch. If it returns a promise, the scan waits. The log can change meanwhile, as during a read.
    */
   async scan(
     segment: { readonly base: number },
     from: number,
     to: number,
     visit: (bytes: Uint8Array, at: number, size: number, position: number) => boolean | void,
+    pause?: () => Promise<void> | null,
   ): Promise<number> {
     let position = from;
     let want = SCAN_BYTES;
@@ -149,6 +151,8 @@ export class SegmentStore {
         const count = await this.readSome(segment, bytes, position, this.#deadline("segment.scan"));
         let at = 0;
         for (let size; (size = wholeBatchAt(bytes, at, count)) > 0; at += size) {
+          const paused = pause?.();
+          if (paused) await paused;
           if (visit(bytes, at, size, position + at) === false) return position + at;
         }
         if (at === 0) {

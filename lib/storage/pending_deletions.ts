@@ -12,6 +12,10 @@ import type { LogTable } from "./log_table.ts";
 import type { StorageLog } from "./settings.ts";
 
 const FILE_MS = 30_000;
+/** Number of renames that start in one event-loop turn. Starting thousands at once would block the event loop. */
+const RENAMES_PER_TURN = 100;
+/** While a topic has more renamed directories than this, a removal does not list them to find out whether it was the last one. */
+const LISTED_MAX = 100;
 
 export class PendingDeletions {
   readonly #io: Io;
@@ -25,6 +29,12 @@ export class PendingDeletions {
    * Renames and removals in progress, by directory. An entry stays if its operation fails, because a timed-out one may still take effect.
    */
   readonly #vacating = new Map<string, Promise<unknown>>();
+  /** Callbacks that start the renames that wait for a later event-loop turn, oldest first. At most one for each deleted log. */
+  readonly #queuedRenames: (() => void)[] = [];
+  /** Number of renames that are queued or running. */
+  #renames = 0;
+  /** For each topic directory: the number of renamed directories whose removal has not ended. */
+  readonly #renamedCounts = new Map<string, number>();
   #stopped = false;
   #isFull = false;
 
@@ -84,7 +94,27 @@ export class PendingDeletions {
    * Renames the directory of a deleted log, and removes it after the topic's `file.delete.delay.ms`.
    * @param sequence number of the next WAL frame, used to make the new name unique.
    */
-  async rename({ store, segments, settings }: StoredLog, sequence: number): Promise<void> {
+  async rename(log: StoredLog, sequence: number): Promise<void> {
+    try {
+      if (++this.#renames > RENAMES_PER_TURN && !this.#stopped) {
+        await new Promise<void>((resolve) => {
+          if (this.#queuedRenames.push(resolve) === 1) this.#startRenamesSoon();
+        });
+      }
+      await this.#rename(log, sequence);
+    } finally {
+      this.#renames--;
+    }
+  }
+
+  #startRenamesSoon(): void {
+    this.#io.timers.soon(() => {
+      for (const start of this.#queuedRenames.splice(0, RENAMES_PER_TURN)) start();
+      if (this.#queuedRenames.length > 0) this.#startRenamesSoon();
+    });
+  }
+
+  async #rename({ store, segments, settings }: StoredLog, sequence: number): Promise<void> {
     const { directory } = store;
     store.forgetFiles(segments);
     if (!store.mayExist) return;
@@ -97,7 +127,18 @@ export class PendingDeletions {
     }
     // A concurrent reader may have opened an old file again. Close it, because a new log may use the same name.
     store.forgetFiles(segments);
-    this.later(settings.fileDeleteDelayMs, renamed, () => this.#removeDirectory(renamed));
+    this.#countRenamed(parentOf(directory), 1);
+    this.later(
+      settings.fileDeleteDelayMs,
+      renamed,
+      () => this.#removeDirectory(renamed, () => this.#countRenamed(parentOf(directory), -1)),
+    );
+  }
+
+  #countRenamed(topic: string, change: number): void {
+    const count = (this.#renamedCounts.get(topic) ?? 0) + change;
+    if (count === 0) this.#renamedCounts.delete(topic);
+    else this.#renamedCounts.set(topic, count);
   }
 
   /**
@@ -120,6 +161,8 @@ export class PendingDeletions {
   /** Cancels deletions that have not started, and waits for the others. */
   async stop(): Promise<void> {
     this.#stopped = true;
+    // Start the queued renames now. Later, another process may own the data directory.
+    for (const start of this.#queuedRenames.splice(0)) start();
     for (const timer of this.#waiting.keys()) timer.cancel();
     this.#waiting.clear();
     await Promise.all(this.#running);
@@ -136,12 +179,17 @@ export class PendingDeletions {
     return false;
   }
 
-  async #removeDirectory(path: string): Promise<void> {
+  async #removeDirectory(path: string, ended?: () => void): Promise<void> {
     const { disk, deadlines } = this.#io;
     const remove = (directory: string) => this.vacate(directory, disk.removeDirectory(directory, deadlines.in("log.remove", FILE_MS)));
-    await remove(path);
+    try {
+      await remove(path);
+    } finally {
+      ended?.();
+    }
     const topic = parentOf(path);
-    const isLast = (await this.#list(topic)).length === 0 && !this.#isTopicUsed(topic);
+    const hasMany = (this.#renamedCounts.get(topic) ?? 0) > LISTED_MAX;
+    const isLast = !hasMany && (await this.#list(topic)).length === 0 && !this.#isTopicUsed(topic);
     // If this fails, the empty topic directory stays. This does no harm: a new log can use it.
     if (isLast) await remove(topic).catch((error: unknown) => this.#stillUsable(topic, error));
     // A disk in memory frees the space only when the directory is synced.

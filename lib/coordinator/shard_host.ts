@@ -11,6 +11,7 @@ import type { Now } from "../state/groups/mod.ts";
 import { coordinatorError } from "./errors.ts";
 import { loadLog } from "./loader.ts";
 import { PendingRequests } from "./pending_requests.ts";
+import type { ReplayBudget } from "./replay_budget.ts";
 import type { Shard, ShardEffects } from "./shard.ts";
 import type { Awaitable } from "./types.ts";
 
@@ -79,8 +80,9 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
   }
 
   /** Loads the state from the log. During loading, requests fail with COORDINATOR_LOAD_IN_PROGRESS. Rejects if the log cannot be read. */
-  async load(bufferBytes: number, onWait: () => void): Promise<void> {
-    const isWhole = await loadLog(this.#io, this.partition, bufferBytes, (bytes) => this.shard.replay(bytes), onWait);
+  async load(bufferBytes: number, budget: ReplayBudget, onWait: () => void): Promise<void> {
+    const isClosed = () => this.#state === "closed";
+    const isWhole = await loadLog(this.#io, this.partition, bufferBytes, budget, (bytes) => this.shard.replay(bytes), onWait, isClosed);
     if (isWhole) this.#loaded();
     else this.close();
   }

@@ -9,6 +9,7 @@ import type { Partition, Partitions } from "../replication/types.ts";
 import type { MetadataDelta } from "../state/metadata/image.ts";
 import type { Log } from "../telemetry/mod.ts";
 import type { InternalTopic } from "./internal_topic.ts";
+import { ReplayBudget } from "./replay_budget.ts";
 import type { Shard } from "./shard.ts";
 import { ShardHost } from "./shard_host.ts";
 
@@ -42,11 +43,13 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
   readonly #nextOpen = new Map<number, { cancel(): void }>();
   /** Shards that are currently reading their log, at most `LOADS_MAX`. Excludes shards that are waiting for the high watermark. */
   readonly #loading = new Set<ShardHost<Command, Append, S>>();
+  readonly #budget: ReplayBudget;
   #isClosed = false;
 
   /** Starts to load all partitions that this node leads. */
   constructor(options: ShardsOptions<Command, Append, S>) {
     this.#options = options;
+    this.#budget = new ReplayBudget(options.io);
     this.#watching = options.controller.onApplied((delta) => this.#applied(delta));
     this.openAll();
   }
@@ -154,7 +157,7 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
     const elapsedMs = () => Math.round(io.clock.mono() - startedAt);
     try {
       // With too few in-sync replicas, a load waits until another node returns. Other partitions must not wait that long.
-      await host.load(loadBufferBytes, () => this.#letNextLoad(host));
+      await host.load(loadBufferBytes, this.#budget, () => this.#letNextLoad(host));
       const records = host.partition.logEndOffset - host.partition.logStartOffset;
       log("debug", `Loaded the ${content} of a partition`, { partition, records, elapsedMs: elapsedMs() });
     } catch (error) {

@@ -14,10 +14,15 @@ import {
 } from "../state/groups/mod.ts";
 import { encodeBatches, replayBatches } from "./log_format.ts";
 import type { Shard } from "./shard.ts";
+import type { ShardHost } from "./shard_host.ts";
 import type { RebalancedGroup } from "./types.ts";
+
+export type GroupHost = ShardHost<Command, GroupAppend, GroupShard>;
 
 export class GroupShard implements Shard<Command, GroupAppend> {
   readonly groups: GroupsMachine;
+  /** Number of records passed to `write` so far, including rejected ones. */
+  recordsWritten = 0;
   readonly #onRebalanced: (group: RebalancedGroup) => void;
 
   /** @param onRebalanced called when the result of a rebalance is durable. The callback must not call methods of this object. */
@@ -40,6 +45,7 @@ export class GroupShard implements Shard<Command, GroupAppend> {
   }
 
   *write({ records, producer, marker }: GroupAppend, partition: Partition, nowWallMs: number): Iterable<AppendResult> {
+    this.recordsWritten += records.length;
     if (marker !== null) yield partition.endTransaction(marker);
     else {
       for (const batch of encodeBatches(records.map(encodeGroupRecord), producer, nowWallMs)) {

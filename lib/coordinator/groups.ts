@@ -27,13 +27,13 @@ import type {
 } from "../state/groups/mod.ts";
 import type { MetadataDelta } from "../state/metadata/image.ts";
 import { type Log, logOf } from "../telemetry/mod.ts";
-import { GroupShard } from "./group_shard.ts";
+import { type GroupHost, GroupShard } from "./group_shard.ts";
 import { InternalTopic, OFFSETS_TOPIC } from "./internal_topic.ts";
 import { memberId } from "./member_id.ts";
 import { UNKNOWN_OUTCOME } from "./pending_requests.ts";
 import { offsetsTopic } from "./settings.ts";
-import type { ShardHost } from "./shard_host.ts";
 import { Shards } from "./shards.ts";
+import { TopicDeletions } from "./topic_deletions.ts";
 import { TopicsOfGroups } from "./topics.ts";
 import type {
   Awaitable,
@@ -47,8 +47,6 @@ import type {
 } from "./types.ts";
 
 const NO_BYTES = new Uint8Array(0);
-
-type GroupHost = ShardHost<Command, GroupAppend, GroupShard>;
 
 export interface GroupCoordinatorOptions {
   readonly io: Io;
@@ -67,6 +65,7 @@ export class Groups implements GroupCoordinator {
   readonly #settings: CoordinatorSettings;
   readonly #topic: InternalTopic;
   readonly #topics: TopicsOfGroups;
+  readonly #deletions: TopicDeletions;
   readonly #shards: Shards<Command, GroupAppend, GroupShard>;
   readonly #watching: { cancel(): void };
   #rebalancedListeners: ((group: RebalancedGroup) => void)[] = [];
@@ -82,6 +81,7 @@ export class Groups implements GroupCoordinator {
     this.#settings = settings;
     this.#topic = new InternalTopic(OFFSETS_TOPIC, controller, () => offsetsTopic(settings), log, "Consumer groups do not work");
     this.#topics = new TopicsOfGroups(controller);
+    this.#deletions = new TopicDeletions(io, (groupId) => this.partitionFor(groupId));
     this.#watching = controller.onApplied((delta) => this.#applied(delta));
     this.#shards = new Shards({
       io,
@@ -193,6 +193,7 @@ export class Groups implements GroupCoordinator {
   }
 
   commit(request: Parameters<GroupCoordinator["commit"]>[0], deadline: Deadline): Awaitable<CommitReply> {
+    this.#deletions.flush(request.groupId, request.topics);
     const errorReply = (error: KafkaErrorName): CommitReply => ({ error, topics: [] });
     return this.#request(
       request.groupId,
@@ -211,6 +212,7 @@ export class Groups implements GroupCoordinator {
   ): Promise<FetchedOffsets> {
     const host = this.#shards.host(groupId);
     if (typeof host === "string") return { error: host, topics: [] };
+    if (requireStable) this.#deletions.flush(groupId, topics);
     if (requireStable && !await this.#isDrained(host, deadline)) return { error: "NOT_COORDINATOR", topics: [] };
     const { groups } = host.shard;
     const fetched = (topic: string, partition: number): FetchedOffset => {
@@ -384,10 +386,7 @@ export class Groups implements GroupCoordinator {
 
   #applied(delta: MetadataDelta): void {
     this.#topics.applied(delta);
-    if (delta.topicsDeleted.length > 0) {
-      const topics = delta.topicsDeleted.map(({ name, topicId }) => ({ topic: name, topicId }));
-      for (const host of this.#shards.hosts) host.submit({ kind: "topicsDeleted", topics });
-    }
+    if (delta.topicsDeleted.length > 0) this.#deletions.add(this.#shards.hosts, delta.topicsDeleted);
   }
 
   #cleanUpLater(): Timer {

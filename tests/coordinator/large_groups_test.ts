@@ -1,6 +1,7 @@
 /** Tests that the coordinator spreads work on many committed offsets over several event-loop turns. */
 import { expect, spyOn, test } from "bun:test";
 import { OFFSETS_TOPIC } from "../../lib/coordinator/mod.ts";
+import { ZERO_UUID } from "../../lib/protocol/mod.ts";
 import { GroupsMachine } from "../../lib/state/groups/mod.ts";
 import { settle } from "../broker/handlers/broker_setup.ts";
 import { topicImage } from "../replication/metadata.ts";
@@ -63,4 +64,31 @@ test("Groups stops loading and releases its buffers if it is closed between two 
   using replay = spyOn(GroupsMachine.prototype, "replay");
   expect(await mostPerTurn(node, () => replay.mock.calls.length, () => node.groups.close())).toBe(0);
   for (const log of node.storage.byId.values()) expect(log.releasedReads).toBe(log.reads);
+});
+
+test("Groups writes few tombstones per turn when a topic with many offsets is deleted", async () => {
+  const node = await nodeWithOffsets();
+  const written = () => [...node.storage.byId.values()].reduce((sum, log) => sum + log.logEndOffset, 0);
+  expect(await mostPerTurn(node, written, () => node.delete(ORDERS))).toBeLessThanOrEqual(10_000);
+  expect(await offsetsOf(node)).toEqual(GROUP_IDS.map(() => []));
+});
+
+test("Groups keeps commits for a new topic while it deletes the offsets of an earlier topic with the same name", async () => {
+  const node = await nodeWithOffsets();
+  node.delete(ORDERS);
+  const successor = node.create(topicImage("orders", 2, 1));
+  for (const groupId of GROUP_IDS) void commit(node, groupId, 9, 1, successor.topicId);
+  // The remaining turns of the deletion run before the commits are durable.
+  node.time.advance(50);
+  await node.settle();
+  expect(await offsetsOf(node)).toEqual(GROUP_IDS.map(() => [9]));
+});
+
+test("Groups.fetch() with requireStable waits until the offsets of a deleted topic are deleted", async () => {
+  const node = await nodeWithOffsets(ZERO_UUID);
+  node.delete(ORDERS);
+  node.create(topicImage("orders", 2, 1));
+  const offsets = offsetsOf(node, true);
+  await node.settle();
+  expect(await offsets).toEqual(GROUP_IDS.map(() => []));
 });

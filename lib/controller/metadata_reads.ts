@@ -11,12 +11,18 @@ import { NotController } from "./errors.ts";
  * stale metadata is often good enough for clients.
  */
 const CONFIRM_MS = 500;
+/**
+ * Number of waiting callers that continue in one event-loop turn. Each may build a response with thousands of topics, so releasing hundreds
+ * at once would block this node until it is fenced.
+ */
+const CALLERS_PER_TURN = 4;
 
 export class MetadataReads {
   readonly #io: Io;
   readonly #raft: Raft;
   readonly #confirm: (deadline: Deadline) => Promise<unknown>;
-  #confirming: Promise<boolean> | null = null;
+  /** The confirmation in progress, if any: the number of its callers, and the promise that the latest caller waits for. */
+  #confirming: { callers: number; result: Promise<boolean> } | null = null;
   /** Total number of `current()` calls. */
   total = 0;
   /** Number of `current()` calls that did not have to wait, because this node had recently heard from the Raft leader. */
@@ -36,8 +42,12 @@ export class MetadataReads {
       this.underLease++;
       return true;
     }
-    this.#confirming ??= this.#ask(deadline).finally(() => this.#confirming = null);
-    return await this.#confirming;
+    const confirming = this.#confirming ??= { callers: 0, result: this.#ask(deadline).finally(() => this.#confirming = null) };
+    if (confirming.callers > 0 && confirming.callers % CALLERS_PER_TURN === 0) {
+      confirming.result = confirming.result.then((isCurrent) => new Promise((resolve) => this.#io.timers.soon(() => resolve(isCurrent))));
+    }
+    confirming.callers++;
+    return await confirming.result;
   }
 
   async #ask(deadline: Deadline): Promise<boolean> {

@@ -1,4 +1,4 @@
-/** Stub disk and network for simulated machines that need none. Using a stub throws, because it indicates a bug in the simulator. */
+/** Disk and network for simulated machines that need none. Every call throws, because it indicates a bug in the simulator. */
 import type { Disk, Net } from "../io/mod.ts";
 import type { SimNet } from "./net/types.ts";
 

@@ -1,6 +1,6 @@
 /**
  * Executes a Fetch request whose partitions have different leaders. The local node keeps the client's fetch session and sends a separate
- * fetch to each leader. Once one leader responds, the other leaders are told to respond immediately.
+ * fetch to each leader. Once one leader responds, this node asks the others to respond immediately.
  */
 import { errorCode, errorName, type FetchRequest, type FetchResponse, INT64_MAX, ZERO_UUID } from "../../protocol/mod.ts";
 import type { FetchOutcome, FetchTarget } from "../fetch_session.ts";

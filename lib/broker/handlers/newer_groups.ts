@@ -1,5 +1,5 @@
 /**
- * Stub handlers for share groups (KIP-932) and streams groups (KIP-1071), which this broker does not support.
+ * Handles requests for share groups (KIP-932) and streams groups (KIP-1071), which this broker does not support.
  *
  * ShareGroupDescribe, DescribeShareGroupOffsets, DeleteShareGroupOffsets and StreamsGroupDescribe always return GROUP_ID_NOT_FOUND. This
  * error makes admin clients try the other group types. The heartbeat APIs and AlterShareGroupOffsets have no handler.

@@ -230,7 +230,7 @@ function isDiskError(error: unknown): boolean {
   return error instanceof IoFailed || error instanceof StorageFenced || error instanceof DeadlineExceeded;
 }
 
-/** A stub that reports zero memory and CPU usage, because a simulated process has none to measure. */
+/** Reports zero memory and CPU usage, because a simulated process has none to measure. */
 const NO_METER: ProcessMeter = {
   runtime: "simulated",
   startSeconds: 0,

@@ -2,7 +2,7 @@
  * Checks that the local metadata is current before this node uses it to answer a request. A node that has not heard from the Raft leader
  * recently may have missed changes, so it first catches up with the leader's commit index.
  */
-import { type Deadline, DeadlineExceeded, type Io, narrow, Overloaded } from "../io/mod.ts";
+import { type Deadline, DeadlineExceeded, type Io, narrow, nextTurn, Overloaded } from "../io/mod.ts";
 import type { Raft } from "../raft/mod.ts";
 import { NotController } from "./errors.ts";
 
@@ -44,7 +44,7 @@ export class MetadataReads {
     }
     const confirming = this.#confirming ??= { callers: 0, result: this.#ask(deadline).finally(() => this.#confirming = null) };
     if (confirming.callers > 0 && confirming.callers % CALLERS_PER_TURN === 0) {
-      confirming.result = confirming.result.then((isCurrent) => new Promise((resolve) => this.#io.timers.soon(() => resolve(isCurrent))));
+      confirming.result = confirming.result.then((isCurrent) => nextTurn(this.#io).then(() => isCurrent));
     }
     confirming.callers++;
     return await confirming.result;

@@ -19,6 +19,7 @@ export {
   type TimerHandle,
 } from "./deadline.ts";
 export { SyncGate } from "./sync_gate.ts";
+export { nextTurn } from "./turns.ts";
 export { Closed, DeadlineExceeded, invariant, InvariantBroken, IoFailed, Overloaded } from "./errors.ts";
 export type {
   Address,

@@ -7,7 +7,7 @@
  *
  * Checkpoints are triggered by WAL growth or by a timer. If they fall too far behind, appends wait.
  */
-import { Closed, type Deadline, type Io, IoFailed, type Timer } from "../io/mod.ts";
+import { Closed, type Deadline, type Io, IoFailed, nextTurn, type Timer } from "../io/mod.ts";
 import type { Uuid } from "../protocol/ids.ts";
 import type { StoredLog } from "./log/partition_log.ts";
 import { type Manifest, writeManifest } from "./manifest.ts";
@@ -294,7 +294,7 @@ export class Checkpoint {
       for (const log of logs) {
         if (characters >= CHARACTERS_PER_TURN) {
           characters = 0;
-          await new Promise<void>((resolve) => io.timers.soon(resolve));
+          await nextTurn(io);
         }
         if (!this.#changed.has(log)) continue; // The log was deleted meanwhile.
         characters += this.#serialize(log);

@@ -2,7 +2,7 @@
  * Decodes batches for one compaction, and limits the work per event-loop turn. The size of a read does not limit this work: 1 MiB of
  * compressed batches can contain hundreds of thousands of records.
  */
-import type { Io } from "../io/mod.ts";
+import { type Io, nextTurn } from "../io/mod.ts";
 import {
   baseOffsetOf,
   batchSize,
@@ -64,6 +64,6 @@ export class CompactionDecoder {
   pause(): Promise<void> | null {
     if (this.#records < RECORDS_PER_TURN && this.#bytes < BYTES_PER_TURN) return null;
     this.#records = this.#bytes = 0;
-    return new Promise((resolve) => this.#io.timers.soon(resolve));
+    return nextTurn(this.#io);
   }
 }

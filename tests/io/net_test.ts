@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from "bun:test";
-import { type Io, IoFailed, type Listener, type Socket, type SocketHandler } from "../../lib/io/mod.ts";
+import { type Io, IoFailed, type Listener, nextTurn, type Socket, type SocketHandler } from "../../lib/io/mod.ts";
 import { createRealIo } from "../../lib/io/real/mod.ts";
 
 const io: Io = createRealIo({
@@ -160,7 +160,7 @@ describe("real net", () => {
     client.socket.destroy();
     for (const deadline = soon(); server.socket.write(new Uint8Array(1)) >= 0;) {
       expect(io.clock.mono()).toBeLessThan(deadline.at);
-      await new Promise<void>((resolve) => io.timers.soon(resolve));
+      await nextTurn(io);
     }
     await server.closed.promise;
     expect(server.closes.length).toBe(1);

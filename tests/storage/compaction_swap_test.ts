@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Disk } from "../../lib/io/mod.ts";
+import { type Disk, nextTurn } from "../../lib/io/mod.ts";
 import { openStorage } from "../../lib/storage/mod.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";
 import { append, batch, deadline, DIRECTORY, durable, id, logSettings, memory, readAll, SETTINGS, testIo } from "./setup.ts";
@@ -13,7 +13,7 @@ test("a read just before compaction replaces a segment file does not leave the o
       if (from.endsWith(".swap")) {
         // The read opens the old file, and then waits until the compaction has ended.
         reads.push(log.read(0, log.durableEndOffset, 1, true, until).then(({ lease }) => lease.release()));
-        await new Promise<void>((resolve) => io.timers.soon(resolve));
+        await nextTurn(io);
       }
       await inner.rename(from, to, until);
     },

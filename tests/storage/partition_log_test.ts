@@ -1,7 +1,7 @@
 /** Tests of PartitionLog. Random operations are compared with a simple model in memory: readers must always get the same bytes. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { IoFailed, unpooled } from "../../lib/io/mod.ts";
+import { IoFailed, nextTurn, unpooled } from "../../lib/io/mod.ts";
 import { patchBaseOffset, patchLeaderEpoch } from "../../lib/protocol/records/mod.ts";
 import { CorruptLog, type LogSettings, type NodeStorage, OffsetOutOfRange, openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";
@@ -107,7 +107,7 @@ test("PartitionLog.read() returns whole batches in order during concurrent appen
       } catch (error) {
         expect(error).toBeInstanceOf(OffsetOutOfRange);
       }
-      await new Promise<void>((resolve) => io.timers.soon(resolve));
+      await nextTurn(io);
     }
   };
   const readers = [reader(), reader()];

@@ -1,7 +1,7 @@
 /** A log that is deleted and created again under the same id, as when a replica moves away and soon returns. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { IoFailed } from "../../lib/io/mod.ts";
+import { IoFailed, nextTurn } from "../../lib/io/mod.ts";
 import { patchBaseOffset, patchLeaderEpoch } from "../../lib/protocol/records/mod.ts";
 import { type NodeStorage, openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";
@@ -48,7 +48,7 @@ for (const kind of ["rename", "removeDirectory"] as const) {
     const log = storage.createLog(id(1), SMALL);
     await fill(log, ["new", "newer"]);
     const saved = storage.checkpoint();
-    for (let i = 0; i < 100; i++) await new Promise<void>((resolve) => io.timers.soon(resolve));
+    for (let i = 0; i < 100; i++) await nextTurn(io);
     resume();
     await deleted;
     await saved;
@@ -119,7 +119,7 @@ test("deletions, returns, checkpoints and crashes in any order lose no records o
         const slow = guardedDisk(faulty, {
           async change(work) {
             state = (state * 1_103_515_245 + 12_345) % 2 ** 31;
-            for (let turns = state % 5; turns > 0; turns--) await new Promise<void>((resolve) => io.timers.soon(resolve));
+            for (let turns = state % 5; turns > 0; turns--) await nextTurn(io);
             return await work();
           },
           read: (work) => work(),
@@ -150,7 +150,7 @@ test("deletions, returns, checkpoints and crashes in any order lose no records o
         } else if (kind === "checkpoint") void node.storage.checkpoint();
         else if (kind === "maintain") await node.storage.maintain();
         else if (kind === "settle") {
-          for (let i = 0; i < 5 * count; i++) await new Promise<void>((resolve) => node.io.timers.soon(resolve));
+          for (let i = 0; i < 5 * count; i++) await nextTurn(node.io);
         } else {
           if (values.length > 0) await durable(log);
           await node.faulty.kill();

@@ -1,6 +1,6 @@
 /** Tests of storage through its public interface: opening a data directory, restarts, lost files, disk errors and a full disk. */
 import { expect, test } from "bun:test";
-import { DeadlineExceeded, type Disk, type DiskFile, IoFailed } from "../../lib/io/mod.ts";
+import { DeadlineExceeded, type Disk, type DiskFile, IoFailed, nextTurn } from "../../lib/io/mod.ts";
 import type { Entry, NodeId } from "../../lib/raft/types.ts";
 import { DataDirectoryRefused, DiskFull, type NodeStorage, openStorage, StorageFenced, type StorageHealth } from "../../lib/storage/mod.ts";
 import type { Uuid } from "../../lib/protocol/mod.ts";
@@ -294,7 +294,7 @@ test("a full disk rejects producers but not internal records and reads, and reco
   // Enough bytes to trigger a check of the free space.
   log.append(batch("x".repeat(17 * 1024 * 1024)), { retain() {}, release() {} }, 0, 0);
   await durable(log);
-  await new Promise<void>((resolve) => io.timers.soon(resolve));
+  await nextTurn(io);
   expect(() => append(log, batch("refused"))).toThrow(DiskFull);
   log.append(batch("internal"), { retain() {}, release() {} }, 0, 0, true);
   await durable(log);
@@ -327,7 +327,7 @@ test("while the disk is full, the files of deleted logs are removed without dela
   logs[2]!.append(batch("x".repeat(17 * 1024 * 1024)), { retain() {}, release() {} }, 0, 0);
   await full;
   await storage.deleteLog(logs[1]!, deadline(io));
-  while (await topics() > 1) await new Promise<void>((resolve) => io.timers.soon(resolve));
+  while (await topics() > 1) await nextTurn(io);
   freeBytes = 1e9;
   await storage.close(deadline(io));
 });

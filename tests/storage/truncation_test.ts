@@ -1,6 +1,6 @@
 /** Tests of truncations, as a follower needs them after a change of the leader. */
 import { expect, test } from "bun:test";
-import { unpooled } from "../../lib/io/mod.ts";
+import { nextTurn, unpooled } from "../../lib/io/mod.ts";
 import { LogTruncating, openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";
 import { faultyDisk } from "./faulty_disk.ts";
@@ -20,7 +20,7 @@ test("append() is refused during truncateTo(), so that the log after a restart i
   const truncated = log.truncateTo(4, LATER).then(() => isTruncated = true);
   for (let step = 0; !isTruncated; step++) {
     // Continue after each step of the truncation. Sometimes let the timers run too.
-    await (step % 50 === 49 ? new Promise<void>((resolve) => io.timers.soon(resolve)) : Promise.resolve());
+    await (step % 50 === 49 ? nextTurn(io) : Promise.resolve());
     try {
       if (!isTruncated) append(log, batch("too early"));
     } catch (error) {

@@ -1,6 +1,6 @@
 /** Preallocation of WAL files. The WAL also works without spare files, and filling them must not delay commits. */
 import { expect, test } from "bun:test";
-import { type Disk, IoFailed, unpooled } from "../../lib/io/mod.ts";
+import { type Disk, IoFailed, nextTurn, unpooled } from "../../lib/io/mod.ts";
 import { Machine, Network, PageCacheDisk, World } from "../../lib/sim/mod.ts";
 import { openStorage, type Storage } from "../../lib/storage/mod.ts";
 import { WalFiles } from "../../lib/storage/wal/file.ts";
@@ -41,7 +41,7 @@ test("WalFiles.prepare() fills a spare file only as fast as the current one is u
   const fileBytes = 8 << 20;
   const files = new WalFiles(io, "/wal", { fileBytes, preallocate: true, sparesMax: 1, durableWrites: false });
   const turns = async (count: number) => {
-    for (let turn = 0; turn < count; turn++) await new Promise<void>((resolve) => io.timers.soon(resolve));
+    for (let turn = 0; turn < count; turn++) await nextTurn(io);
   };
   files.prepare(0.25);
   await turns(200);
@@ -63,7 +63,7 @@ test("WalFiles.makeReady() creates the next file early, and a clean stop turns i
   const withSpare = async () => {
     const files = new WalFiles(io, "/wal", options);
     files.prepare(1);
-    while (!files.hasSpare) await new Promise<void>((resolve) => io.timers.soon(resolve));
+    while (!files.hasSpare) await nextTurn(io);
     return files;
   };
   const files = await withSpare();

@@ -1,4 +1,5 @@
 /** Calculates consumer lag per group and topic. Each node reports only the groups that it coordinates. */
+import { nextTurn } from "../../io/mod.ts";
 import { LATEST, type Services } from "../../broker/mod.ts";
 import { toNumberOrInfinity } from "../../protocol/mod.ts";
 import type { Committed } from "../lag.ts";
@@ -29,12 +30,12 @@ export async function groupLag(services: Services): Promise<{ readonly rows: rea
   /** End offsets by topic and partition. Null while unknown. */
   const ends = new Map<string, Map<number, number | null>>();
   let inTurn = 0;
-  const nextTurn = () => {
+  const endTurn = () => {
     inTurn = 0;
-    return new Promise<void>((resolve) => services.io.timers.soon(resolve));
+    return nextTurn(services.io);
   };
   for (const { groupId: group } of services.groups.list().groups) {
-    if (inTurn >= OFFSETS_PER_TURN) await nextTurn();
+    if (inTurn >= OFFSETS_PER_TURN) await endTurn();
     if (wanted.length >= max || services.io.clock.mono() > deadline.at) {
       omitted++;
       continue;
@@ -66,7 +67,7 @@ export async function groupLag(services: Services): Promise<{ readonly rows: rea
   }
   const rows: GroupLagRow[] = [];
   for (const { group, topic, offsets } of wanted) {
-    if (inTurn >= OFFSETS_PER_TURN) await nextTurn();
+    if (inTurn >= OFFSETS_PER_TURN) await endTurn();
     inTurn += offsets.length;
     const lag = sumOfLags(offsets, ends.get(topic)!);
     if (lag === null) omitted++;

@@ -5,6 +5,7 @@
  * - For groups and client metrics subscriptions without configs of their own, returns the defaults.
  * Not supported: broker loggers, because log levels are fixed at startup. The error is INVALID_REQUEST.
  */
+import { nextTurn } from "../../io/mod.ts";
 import { CONFIG_SOURCE_CODES, CONFIG_TYPE_CODES, type ConfigRow } from "../../config/mod.ts";
 import {
   DescribeConfigs,
@@ -33,7 +34,7 @@ export const describeConfigs = handler<DescribeConfigsRequest, DescribeConfigsRe
     for (const resource of request.resources) {
       const rows = describe(resource, services);
       results.push(rows.ok ? result(resource, rows.value, request) : errorResult(resource, rows.error, rows.message));
-      if (results.length % RESOURCES_PER_TURN === 0) await new Promise<void>((resolve) => services.io.timers.soon(resolve));
+      if (results.length % RESOURCES_PER_TURN === 0) await nextTurn(services.io);
     }
     return { results };
   },

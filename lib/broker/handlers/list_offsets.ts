@@ -8,6 +8,7 @@
  * - A partition that occurs twice gets a single INVALID_REQUEST result. If the request version is too old for a special timestamp, the
  *   error is UNSUPPORTED_VERSION.
  */
+import { nextTurn } from "../../io/mod.ts";
 import {
   errorCode,
   type Int64,
@@ -56,7 +57,7 @@ export const listOffsets = handler<ListOffsetsRequest, ListOffsetsResponse>({
       const isSearch = at.timestamp >= 0 || at.timestamp === MAX_TIMESTAMP;
       if (!isSearch || ++searches <= CONCURRENT_LOOKUPS_MAX) return lookUp(topic, at, request, context);
       // A search decodes a whole batch. Hundreds of them in one turn of the event loop would delay Raft's heartbeats.
-      return new Promise<void>((resolve) => context.services.io.timers.soon(resolve)).then(() => lookUp(topic, at, request, context));
+      return nextTurn(context.services.io).then(() => lookUp(topic, at, request, context));
     });
     const isStillLed = await confirmLeadership(led.flatMap((one) => one ?? []), context);
     const rows = found.map((row, at) =>

@@ -1,4 +1,5 @@
 /** `barnabas sim`: deterministic simulation. Reports failing seeds, and can shrink them to small scripts. */
+import { nextTurn } from "../../io/mod.ts";
 import {
   findUnknownNames,
   formatScript,
@@ -127,7 +128,7 @@ async function watchOf({ host, io }: Context, script: string | null): Promise<Ru
   host.onUncaught((error) => void errors.push(error));
   const stalls = await host.watchStall(ENDLESS_MS);
   return {
-    turnEventLoop: () => new Promise((resolve) => io.timers.soon(resolve)),
+    turnEventLoop: () => nextTurn(io),
     takeRejections: () => errors.splice(0),
     runStarted: (tier, plan) => stalls.begins(endlessText(tier, plan.seed, script)),
     runEnded: () => stalls.ends(),

@@ -7,7 +7,7 @@
  * `Membership` and `Assignment` decide which partitions to read, `PositionResolver` finds the start offsets, `Fetcher` loads records,
  * `RecordQueue` returns them, and `CommitScheduler` commits offsets.
  */
-import type { Deadline, Io } from "../../io/mod.ts";
+import { type Deadline, type Io, nextTurn } from "../../io/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { failureOf, KafkaError } from "../errors.ts";
 import { clientSettings } from "../options.ts";
@@ -299,7 +299,7 @@ export class Consumer implements ConsumerApi {
 
   async #yield(): Promise<void> {
     if (this.#io.clock.mono() - this.#yieldedAt < YIELD_AFTER_MS) return;
-    await new Promise<void>((resolve) => this.#io.timers.soon(resolve));
+    await nextTurn(this.#io);
     this.#yieldedAt = this.#io.clock.mono();
   }
 

@@ -38,6 +38,28 @@ test.each([STALLED_MS + 50, 12_000])("StallDetector does not blame the disk if t
   expect(events).toEqual([]);
 });
 
+test("StallDetector does not blame the disk if the process was blocked twice during one commit", () => {
+  const { time, events, stalls } = detector();
+  stalls.commitStarted(time.mono());
+  for (let block = 0; block < 2; block++) {
+    time.skip(STALLED_MS);
+    time.advance(10);
+  }
+  stalls.commitEnded();
+  time.advance(STALLED_MS);
+  expect(events).toEqual([]);
+});
+
+test("StallDetector reports a stalled disk even if the process is blocked again and again", () => {
+  const { time, events, stalls } = detector();
+  stalls.commitStarted(time.mono());
+  for (let block = 0; block < 6; block++) {
+    time.skip(STALLED_MS);
+    time.advance(10);
+  }
+  expect(events).toEqual(["stalled"]);
+});
+
 test("StallDetector requests a probe only if no commit starts for some time", () => {
   const { time, events, stalls } = detector();
   stalls.commitsBlocked();

@@ -13,8 +13,12 @@ export interface StallEvents {
   probe(): void;
 }
 
-/** Fraction of `wal.sync.stall.ms` that the second of two consecutive timers waits. `#watch` explains why there are two. */
-const SECOND_WAIT_SHARE = 0.2;
+/** Length of the grace period, as a fraction of `wal.sync.stall.ms`. See `#watch`. */
+const GRACE_SHARE = 0.2;
+/** Maximum number of grace periods for one commit, so that an overloaded node still reports a stalled disk. */
+const GRACE_PERIODS_MAX = 5;
+/** A timer that fires more than this many milliseconds late shows that the event loop was blocked. */
+const BLOCKED_MS = 100;
 
 export class StallDetector {
   readonly #io: Pick<Io, "clock" | "deadlines" | "coveragePoint">;
@@ -72,19 +76,31 @@ export class StallDetector {
 
   /**
    * Reports a stall if the commit that began at `startedAt` does not finish in time.
-   * Uses two consecutive timers to avoid false alarms. If the event loop was blocked, the first timer can fire before a finished write is
-   * noticed. The second timer gives the event loop time to catch up.
+   * A blocked event loop must not be reported as a stalled disk. The last part of the wait is therefore a separate timer, the grace
+   * period, in which the event loop can notice a finished write. If the event loop is blocked again, another grace period follows.
    */
   #watch(startedAt: number): void {
-    const { deadlines } = this.#io;
-    const ifRunning = (next: () => void) => (): void => {
+    const graceMs = this.#stalledMs * GRACE_SHARE;
+    this.#checkAt(startedAt + this.#stalledMs - graceMs, startedAt, () => this.#grantGrace(startedAt, GRACE_PERIODS_MAX));
+  }
+
+  #grantGrace(startedAt: number, periodsLeft: number): void {
+    const graceMs = this.#stalledMs * GRACE_SHARE;
+    const endsAt = this.#io.clock.mono() + graceMs;
+    this.#checkAt(endsAt, startedAt, () => {
+      const wasBlocked = this.#io.clock.mono() - endsAt > BLOCKED_MS;
+      if (wasBlocked && periodsLeft > 1) this.#grantGrace(startedAt, periodsLeft - 1);
+      else this.#set(true);
+    });
+  }
+
+  /** At time `at`, calls `stillRunning` if the commit that began at `startedAt` still runs. If a newer one runs, watches that one. */
+  #checkAt(at: number, startedAt: number, stillRunning: () => void): void {
+    this.#stallTimer = this.#io.deadlines.wake({ op: "wal.stall", at }, () => {
       this.#stallTimer = null;
-      if (this.#startedAt === startedAt) next();
+      if (this.#startedAt === startedAt) stillRunning();
       else if (this.#startedAt !== null) this.#watch(this.#startedAt);
-    };
-    const secondMs = this.#stalledMs * SECOND_WAIT_SHARE;
-    const waitAgain = () => this.#stallTimer = deadlines.wake(deadlines.in("wal.stall", secondMs), ifRunning(() => this.#set(true)));
-    this.#stallTimer = deadlines.wake({ op: "wal.stall", at: startedAt + this.#stalledMs - secondMs }, ifRunning(waitAgain));
+    });
   }
 
   #set(isStalled: boolean): void {

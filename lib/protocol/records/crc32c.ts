@@ -2,7 +2,7 @@
  * CRC-32C (Castagnoli), the checksum of record batches and of the WAL. Short inputs use a lookup table, longer ones a native module.
  *
  * The native module takes about 10 ms to load, so it is loaded only after the process has checksummed 32 KiB. If loading fails, for example
- * because the temporary directory is read-only, all inputs use the table, which is ten times slower.
+ * because the temporary directory is read-only, all inputs use the table, which is several times slower.
  */
 import { createRequire } from "node:module";
 import { once } from "../once.ts";
@@ -10,17 +10,19 @@ import { once } from "../once.ts";
 type Checksum = (bytes: Uint8Array, seed: number) => number;
 
 /** Minimum input size for the native module. For shorter inputs the lookup table is faster. */
-const NATIVE_MIN_BYTES = 96;
+const NATIVE_MIN_BYTES = 512;
 /** The native module is loaded only after this many bytes have been checksummed in JavaScript, because loading it is slow. */
 const BEFORE_NATIVE_BYTES = 32 * 1024;
 const POLYNOMIAL = 0x82f63b78;
 
-const table = new Uint32Array(256);
+/** Eight tables of 256 entries ("slicing by 8"). Table k holds the checksum of each byte value followed by k zero bytes. */
+const table = new Int32Array(8 * 256);
 for (let n = 0; n < 256; n++) {
   let crc = n;
   for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ POLYNOMIAL : crc >>> 1;
-  table[n] = crc >>> 0;
+  table[n] = crc;
 }
+for (let n = 256; n < table.length; n++) table[n] = (table[n - 256]! >>> 8) ^ table[table[n - 256]! & 0xff]!;
 
 const loaded = once((): { readonly checksum: Checksum; readonly refusal: string | null } => {
   try {
@@ -52,6 +54,13 @@ export function crc32c(bytes: Uint8Array, start = 0, end = bytes.length, seed = 
 
 function byTable(bytes: Uint8Array, start: number, end: number, seed: number): number {
   let crc = ~seed;
-  for (let i = start; i < end; i++) crc = (crc >>> 8) ^ table[(crc ^ bytes[i]!) & 0xff]!;
+  let i = start;
+  for (; i + 8 <= end; i += 8) {
+    crc ^= bytes[i]! | bytes[i + 1]! << 8 | bytes[i + 2]! << 16 | bytes[i + 3]! << 24;
+    crc = table[0x700 + (crc & 0xff)]! ^ table[0x600 + (crc >>> 8 & 0xff)]! ^ table[0x500 + (crc >>> 16 & 0xff)]! ^
+      table[0x400 + (crc >>> 24)]! ^ table[0x300 + bytes[i + 4]!]! ^ table[0x200 + bytes[i + 5]!]! ^ table[0x100 + bytes[i + 6]!]! ^
+      table[bytes[i + 7]!]!;
+  }
+  for (; i < end; i++) crc = (crc >>> 8) ^ table[(crc ^ bytes[i]!) & 0xff]!;
   return ~crc >>> 0;
 }

@@ -12,7 +12,9 @@ test("crc32c() returns the check values of RFC 3720 and of the CRC catalogue", (
 });
 
 test("crc32c() returns the same checksum with the lookup table and the native module, in one step and in several", () => {
-  fc.assert(fc.property(fc.uint8Array({ minLength: 0, maxLength: 1000 }), fc.nat(1000), fc.nat(1000), (all, a, b) => {
+  // The native module is used only after the first 32 KiB.
+  crc32c(new Uint8Array(32 * 1024));
+  fc.assert(fc.property(fc.uint8Array({ maxLength: 3000, size: "max" }), fc.nat(1000), fc.nat(3000), (all, a, b) => {
     const [from, to] = [Math.min(a, b, all.length), Math.min(Math.max(a, b), all.length)];
     // Parts this short use the lookup table, not the native module.
     let byTable = 0;

@@ -27,6 +27,8 @@ export interface ReplicaSetDependencies {
 
 /** Timeout for deleting a log. The deletion only renames the directory. Its files are removed later. */
 const DELETE_MS = 30_000;
+/** Number of partitions that a single node opens per turn of the event loop after its start. Whole topics are opened at once. */
+const OPENED_PER_TURN = 1_000;
 
 interface HostedTopic {
   readonly name: string;
@@ -40,6 +42,8 @@ export class ReplicaSet implements Partitions {
   readonly #warn: NonNullable<ReplicaSetDependencies["warn"]>;
   readonly #byName = new Map<string, HostedTopic>();
   readonly #byId = new Map<Uuid, HostedTopic>();
+  /** Topics whose partitions `start` has left to be opened later. They are already in `#byName` and `#byId`. */
+  readonly #unopened = new Map<HostedTopic, TopicImage>();
   readonly #deletions = new Set<Promise<void>>();
   #count = 0;
 
@@ -49,19 +53,21 @@ export class ReplicaSet implements Partitions {
     this.#warn = dependencies.warn ?? ((line, properties) => log("warn", line, properties));
   }
 
+  /** Number of open partitions. */
   get size(): number {
     return this.#count;
   }
 
   byName(topic: string, partition: number): Partition | null {
-    return this.#byName.get(topic)?.partitions[partition] ?? null;
+    return this.#partitionOf(this.#byName.get(topic), partition);
   }
 
   byId(topicId: Uuid, partition: number): LocalPartition | null {
-    return this.#byId.get(topicId)?.partitions[partition] ?? null;
+    return this.#partitionOf(this.#byId.get(topicId), partition);
   }
 
   *all(): Iterable<LocalPartition> {
+    for (const hosted of this.#unopened.keys()) this.#openNow(hosted);
     for (const { partitions } of this.#byId.values()) {
       for (const partition of partitions) if (partition !== undefined) yield partition;
     }
@@ -70,11 +76,20 @@ export class ReplicaSet implements Partitions {
   /**
    * Opens the partitions that the metadata assigns to this node, and deletes the logs of deleted topics.
    * Call this once at startup, after this node has caught up with the committed metadata log.
+   *
+   * A single node opens only the first partitions here, so that it can serve clients sooner. The others follow in the next turns of the
+   * event loop, or when a request needs them.
    */
   start(image: MetadataImage): void {
-    for (const topic of image.topics.values()) this.#sync(topic, true);
-    for (const log of [...this.#dependencies.storage.logs()]) {
-      if (this.byId(log.topicId, log.partition) !== null) continue;
+    const { storage, replicator, nodeId } = this.#dependencies;
+    for (const topic of image.topics.values()) {
+      if (replicator === undefined && this.#count >= OPENED_PER_TURN) this.#postpone(topic);
+      else this.#sync(topic, true);
+    }
+    this.#openMoreSoon();
+    for (const log of [...storage.logs()]) {
+      const hosted = this.#byId.get(log.topicId);
+      if (hosted !== undefined && image.topics.get(hosted.name)?.partitions[log.partition]?.replicas.includes(nodeId)) continue;
       if (image.deletedTopics.has(log.topicId)) {
         this.#warn("Deleting the log of a deleted topic", describe(log));
         this.#delete(log);
@@ -105,11 +120,52 @@ export class ReplicaSet implements Partitions {
    * close the logs.
    */
   async close(): Promise<void> {
+    this.#unopened.clear();
     for (const partition of this.all()) {
       partition.close("REQUEST_TIMED_OUT");
       this.#dependencies.replicator?.removed(partition);
     }
     await Promise.allSettled(this.#deletions);
+  }
+
+  #partitionOf(hosted: HostedTopic | undefined, partition: number): LocalPartition | null {
+    return hosted?.partitions[partition] ?? this.#openNow(hosted)?.partitions[partition] ?? null;
+  }
+
+  /** Leaves the partitions of a topic to be opened later. Configures their logs now, because retention must not use default settings. */
+  #postpone(topic: TopicImage): void {
+    const { storage, settingsOf } = this.#dependencies;
+    const { log } = settingsOf(topic);
+    for (const { partition } of topic.partitions) storage.log(topic.topicId, partition)?.configure(log);
+    this.#unopened.set(this.#add(topic), topic);
+  }
+
+  /** Opens the partitions of `hosted` if they were postponed. Returns `hosted`. */
+  #openNow(hosted: HostedTopic | undefined): HostedTopic | undefined {
+    const topic = hosted === undefined ? undefined : this.#unopened.get(hosted);
+    if (topic === undefined) return hosted;
+    this.#unopened.delete(hosted!);
+    this.#sync(topic, true);
+    return hosted;
+  }
+
+  #openMoreSoon(): void {
+    if (this.#unopened.size === 0) return;
+    this.#dependencies.io.timers.soon(() => {
+      const countMax = this.#count + OPENED_PER_TURN;
+      for (const hosted of this.#unopened.keys()) {
+        if (this.#count >= countMax) break;
+        this.#openNow(hosted);
+      }
+      this.#openMoreSoon();
+    });
+  }
+
+  #add({ name, topicId }: TopicImage): HostedTopic {
+    const hosted = { name, topicId, partitions: [] };
+    this.#byId.set(topicId, hosted);
+    this.#byName.set(name, hosted);
+    return hosted;
   }
 
   /**
@@ -118,7 +174,7 @@ export class ReplicaSet implements Partitions {
    */
   #sync(topic: TopicImage, isRestart = false): void {
     const { nodeId, settingsOf } = this.#dependencies;
-    let hosted = this.#byId.get(topic.topicId);
+    let hosted = this.#openNow(this.#byId.get(topic.topicId));
     const settings = settingsOf(topic);
     for (const state of topic.partitions) {
       const present = hosted?.partitions[state.partition];
@@ -131,11 +187,7 @@ export class ReplicaSet implements Partitions {
         present.configure(settings);
         continue;
       }
-      if (hosted === undefined) {
-        hosted = { name: topic.name, topicId: topic.topicId, partitions: [] };
-        this.#byId.set(topic.topicId, hosted);
-        this.#byName.set(topic.name, hosted);
-      }
+      hosted ??= this.#add(topic);
       hosted.partitions[state.partition] = this.#open(topic, state, settings, isRestart);
       this.#count++;
     }
@@ -154,14 +206,14 @@ export class ReplicaSet implements Partitions {
   }
 
   #configure(topic: TopicImage): void {
-    const hosted = this.#byId.get(topic.topicId);
+    const hosted = this.#openNow(this.#byId.get(topic.topicId));
     if (hosted === undefined) return;
     const settings = this.#dependencies.settingsOf(topic);
     for (const partition of hosted.partitions) partition?.configure(settings);
   }
 
   #close(topic: TopicImage): void {
-    const hosted = this.#byId.get(topic.topicId);
+    const hosted = this.#openNow(this.#byId.get(topic.topicId));
     if (hosted === undefined) return;
     for (const partition of hosted.partitions) if (partition !== undefined) this.#remove(partition, hosted, "UNKNOWN_TOPIC_OR_PARTITION");
     this.#byId.delete(topic.topicId);

@@ -124,6 +124,48 @@ test("ReplicaSet.start() keeps the log of a topic that is missing from the metad
   expect([storage.deleted, lines]).toEqual([[], ["Found a log that is not in the metadata. The log is kept"]]);
 });
 
+/** Starts with three topics of 1,000 partitions. The last topic has a log with three records. */
+function startedWithManyPartitions() {
+  const storage = new MemoryStorage();
+  const log = storage.createLog({ topicId: topicId(3), partition: 7 }, { ...LOG_SETTINGS, retentionMs: 1 });
+  log.append(batch(3), unpooled, 0);
+  log.sync();
+  const started = replicas(storage);
+  const topics = [1, 2, 3].map((number) => topicImage(`topic${number}`, number, 1_000));
+  started.replicaSet.start(metadataImage(topics));
+  return { ...started, topics, log };
+}
+
+test("ReplicaSet.start() opens many partitions over several turns, but configures their logs at once", () => {
+  const { replicaSet, time, log, lines } = startedWithManyPartitions();
+  expect([replicaSet.size, log.settings, lines]).toEqual([1_000, SETTINGS.log, []]);
+  time.advance(10);
+  expect([replicaSet.size, log.highWatermark]).toEqual([3_000, 3]);
+});
+
+test("ReplicaSet opens a postponed partition when it is needed", () => {
+  expect(startedWithManyPartitions().replicaSet.byName("topic3", 7)?.highWatermark).toBe(3);
+  expect(startedWithManyPartitions().replicaSet.byId(topicId(3), 7)?.highWatermark).toBe(3);
+  expect([...startedWithManyPartitions().replicaSet.all()].length).toBe(3_000);
+});
+
+test("ReplicaSet.apply() changes and deletes topics that are not open yet", async () => {
+  const { replicaSet, storage, time, topics } = startedWithManyPartitions();
+  const changed = { ...topics[1]!, configs: new Map([["min.insync.replicas", "2"]]) };
+  replicaSet.apply(metadataDelta({ topicsChanged: [changed], topicsDeleted: [topics[2]!] }), metadataImage([topics[0]!, changed]));
+  time.advance(10);
+  expect([replicaSet.size, replicaSet.byId(topicId(2), 0)?.settings.minInsyncReplicas]).toEqual([2_000, 2]);
+  await replicaSet.close();
+  expect(storage.deleted).toContain(`${topicId(3)}-7`);
+});
+
+test("ReplicaSet opens no more partitions after close()", async () => {
+  const { replicaSet, time } = startedWithManyPartitions();
+  await replicaSet.close();
+  time.advance(10);
+  expect([replicaSet.size, replicaSet.byName("topic3", 7)]).toEqual([1_000, null]);
+});
+
 test("ReplicaSet reports a failed deletion and continues", async () => {
   const { replicaSet, storage, lines } = replicas();
   const orders = topicImage("orders", 1, 1);

@@ -305,7 +305,7 @@ export class Checkpoint {
 
   /** Stores the log's JSON text for the checkpoint, and returns its length. */
   #serialize(log: StoredLog): number {
-    const text = JSON.stringify(log.serialize());
+    const text = log.stateAt(log.durableEndOffset);
     this.#serializedLogs.set(log, text);
     return text.length;
   }

@@ -2,12 +2,15 @@
  * The checkpoint file: describes the synced segments of every log, and the WAL position from which recovery must replay. A single file, so
  * that a start with thousands of partitions does not need to open thousands of files.
  */
-import { type Deadline, type Io } from "../io/mod.ts";
+import { type Deadline, type Io, nextTurn } from "../io/mod.ts";
 import type { SerializedLog } from "./log/log_state.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
 import type { WalPosition } from "./wal/frame.ts";
 
 export const MANIFEST_FILE = "checkpoint";
+
+/** Length of the text that is encoded in one event-loop turn. A turn exceeds this limit by at most the text of one log. */
+const CHARACTERS_PER_TURN = 2_000_000;
 
 export interface Manifest {
   readonly wal: WalPosition;
@@ -33,8 +36,19 @@ export async function writeManifest(
   { logs, ...head }: Required<Omit<Manifest, "logs">> & { readonly logs: Iterable<string> },
   deadline: Deadline,
 ): Promise<void> {
-  const text = `${JSON.stringify(head).slice(0, -1)},"logs":[\n${[...logs].join(",\n")}\n]}\n`;
-  await replaceFile(io, directory, MANIFEST_FILE, [new TextEncoder().encode(text)], deadline);
+  const encoder = new TextEncoder();
+  const chunks: Uint8Array[] = [];
+  let text = `${JSON.stringify(head).slice(0, -1)},"logs":[\n`;
+  for (const [index, log] of [...logs].entries()) {
+    if (text.length >= CHARACTERS_PER_TURN) {
+      chunks.push(encoder.encode(text));
+      text = "";
+      await nextTurn(io);
+    }
+    text += index === 0 ? log : `,\n${log}`;
+  }
+  chunks.push(encoder.encode(`${text}\n]}\n`));
+  await replaceFile(io, directory, MANIFEST_FILE, chunks, deadline);
 }
 
 /** Returns null if the file does not exist, or "damaged" if its content is invalid. */

@@ -123,18 +123,19 @@ test("a checkpoint of many logs serializes few of them at a time, and includes c
 
   const countByTime = new Map<number, number>();
   for (const log of logs) {
-    const serialize = log.serialize.bind(log);
-    log.serialize = () => {
+    const stateAt = log.stateAt.bind(log);
+    log.stateAt = (end) => {
       countByTime.set(world.now, (countByTime.get(world.now) ?? 0) + 1);
       // Changes the first log after it was serialized. The high watermark is stored only in the checkpoint.
       if (log === logs.at(-1)) logs[0]!.advanceHighWatermark(1);
-      return serialize();
+      return stateAt(end);
     };
   }
   let isSaved = false;
   void storage!.checkpoint().then(() => isSaved = true);
   world.run(world.now + 60_000, () => isSaved);
   expect(isSaved).toBe(true);
+  expect(countByTime.size).toBeGreaterThan(1);
   expect(Math.max(...countByTime.values())).toBeLessThanOrEqual(400);
 
   machine.end("power");

@@ -280,7 +280,17 @@ export class LogState {
 
   /** Returns the state for the checkpoint. Includes only records below `end`, which must be durable. */
   serialize(end = this.durableEnd): SerializedLog {
-    if (this.#beforeTruncation !== null) return this.#beforeTruncation;
+    return this.#beforeTruncation ?? this.#serializeWith(this.producers.serialize(end), end);
+  }
+
+  /** Returns the result of `serialize` as JSON text. Reuses the text of unchanged producers. */
+  toJson(end = this.durableEnd): string {
+    if (this.#beforeTruncation !== null) return JSON.stringify(this.#beforeTruncation);
+    const text = JSON.stringify(this.#serializeWith([], end));
+    return text.replace('"producers":[]', () => `"producers":${this.producers.toJson(end)}`);
+  }
+
+  #serializeWith(producers: readonly ProducerRow[], end: number): SerializedLog {
     const later = new Map<Segment, number>();
     for (const { segment, bytes, lastOffset } of this.tail.pending()) {
       if (lastOffset >= end) later.set(segment, (later.get(segment) ?? 0) + bytes.length);
@@ -299,7 +309,7 @@ export class LogState {
       sparseTo: this.sparseTo,
       rebuiltTo: this.rebuiltTo,
       epochs: this.epochs.serialize(this.start, end),
-      producers: this.producers.serialize(end),
+      producers,
       committedProducers: this.producers.serializeCommitted(),
       endedTransactions: this.producers.serializeEnded(end),
       segments,

@@ -206,7 +206,7 @@ export class StoredLog implements PartitionLog, Participant {
   }
 
   stateAt(end: number): string {
-    return JSON.stringify(this.#state.serialize(end));
+    return this.#state.toJson(end);
   }
 
   read(fromOffset: number, endOffset: number, maxBytes: number, atLeastOne: boolean, deadline: Deadline): Promise<LogRead> {

@@ -31,6 +31,8 @@ export interface Producer {
    * Not saved in checkpoints: a restart resets it to the first sequence number in `batches`.
    */
   firstSequence?: number | undefined;
+  /** Whether `ProducerRowCache` has the producer's current row. Must be reset whenever the producer changes. */
+  isCached?: boolean;
 }
 
 /**
@@ -79,6 +81,10 @@ export function producerAt(end: number, producer: Producer): Producer | null {
   const batches = producer.batches.filter(({ lastOffset }) => lastOffset < end);
   return { ...producer, batches, transactionStart: producer.transactionStart < end ? producer.transactionStart : -1 };
 }
+
+/** Returns whether the producer's state is the same for a log that ends at `end` and for any longer one. */
+export const isBelow = (end: number, { epochStart, transactionStart, batches }: Producer): boolean =>
+  epochStart < end && transactionStart < end && (batches.at(-1)?.lastOffset ?? -1) < end;
 
 export const isProducer = (row: ProducerRow | readonly [number]): row is ProducerRow => row.length > 1;
 

@@ -5,6 +5,7 @@
 import type { Int64 } from "../../protocol/mod.ts";
 import { type BatchHeader, type EndTransactionMarker, isControl, isTransactional } from "../../protocol/records/mod.ts";
 import type { ActiveProducer, MarkerCheck, SequenceCheck, TransactionMarker } from "../types.ts";
+import { ProducerRowCache } from "./producer_row_cache.ts";
 import {
   type CommittedProducers,
   forgetOld,
@@ -17,9 +18,8 @@ import {
   rowOf,
   startEpoch,
 } from "./producer_rows.ts";
+import { addToSequence, distance } from "./sequences.ts";
 import { type EndedTransaction, UndecidedTransactions } from "./undecided_transactions.ts";
-
-const SEQUENCE_MAX = 2 ** 31 - 1;
 
 /** An ended transaction in the checkpoint: producer id, first offset of the transaction, offset of its marker. */
 export type EndedRow = readonly [number, number, number];
@@ -38,13 +38,6 @@ export interface StatesAt {
   readonly producers: readonly (readonly [id: number, Producer])[];
 }
 
-/** Adds `count` to a sequence number. Sequence numbers continue at 0 after 2^31 - 1. */
-export const addToSequence = (sequence: number, count: number): number =>
-  sequence > SEQUENCE_MAX - count ? count - (SEQUENCE_MAX - sequence) - 1 : sequence + count;
-
-/** Returns the distance from one sequence number to a later one. The number after 2^31 - 1 is 0. */
-const distance = (from: number, to: number): number => to >= from ? to - from : SEQUENCE_MAX - from + to + 1;
-
 export class ProducerStates {
   readonly #countMax: number;
   /** Producers by id. The one that has been inactive longest comes first. */
@@ -56,6 +49,7 @@ export class ProducerStates {
    */
   #committed: ProducerSnapshot = { offset: 0, producers: [] };
   #next: ProducerSnapshot = { offset: 0, producers: [] };
+  #rowCache: ProducerRowCache | null = null;
 
   constructor(countMax: number) {
     this.#countMax = countMax;
@@ -154,6 +148,7 @@ export class ProducerStates {
       this.#evictIfFull();
     } else this.#producers.delete(producerId);
     this.#producers.set(producerId, producer);
+    producer.isCached = false;
     if (isControl(batch)) this.#endTransaction(producerId, producer, baseOffset, marker, baseOffset < durableEnd);
     if (batch.producerEpoch !== producer.epoch) startEpoch(producer, batch.producerEpoch, baseOffset);
     producer.lastTimestamp = batch.maxTimestamp;
@@ -290,13 +285,16 @@ export class ProducerStates {
     return this.#producersAt(end).map(([id, producer]) => rowOf(id, producer));
   }
 
+  /** Returns the result of `serialize` as JSON text. Reuses the text of unchanged producers. */
+  toJson(end: number): string {
+    return (this.#rowCache ??= new ProducerRowCache()).toJson(end, this.#producers, this.#transactions.statesBeforeMarkers(end));
+  }
+
   /** Returns the producer states as if the log ended at `end`. A transaction counts as open if its marker is at or after `end`. */
   #producersAt(end: number): (readonly [number, Producer])[] {
-    const beforeMarkers = this.#transactions.ended.toReversed().flatMap(({ producerId, lastOffset, before }): [number, Producer][] =>
-      lastOffset >= end && before !== null ? [[producerId, before]] : []
-    );
+    const beforeMarkers = this.#transactions.statesBeforeMarkers(end);
     const states: (readonly [number, Producer])[] = [];
-    for (const [id, latest] of beforeMarkers.length === 0 ? this.#producers : new Map([...this.#producers, ...beforeMarkers])) {
+    for (const [id, latest] of beforeMarkers.size === 0 ? this.#producers : new Map([...this.#producers, ...beforeMarkers])) {
       const producer = producerAt(end, latest);
       if (producer !== null) states.push([id, producer]);
     }
@@ -336,6 +334,7 @@ export class ProducerStates {
     this.#producers.delete(id);
     if (producer === null) return;
     this.#producers.set(id, producer);
+    producer.isCached = false;
     if (producer.transactionStart >= 0) this.#transactions.begin(id, producer.transactionStart);
   }
 

@@ -35,6 +35,15 @@ export class UndecidedTransactions<State> {
     return this.#ended;
   }
 
+  /** For each producer with transaction markers at or after `end`, returns its state before the first of them. */
+  statesBeforeMarkers(end: number): ReadonlyMap<number, State> {
+    const states = new Map<number, State>();
+    for (const { producerId, lastOffset, before } of this.#ended.toReversed()) {
+      if (lastOffset >= end && before !== null) states.set(producerId, before);
+    }
+    return states;
+  }
+
   begin(producerId: number, firstOffset: number): void {
     if (firstOffset < this.#newest) this.#isSorted = false;
     else this.#newest = firstOffset;

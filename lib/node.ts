@@ -205,7 +205,7 @@ export async function startNode(
       log: logOf("coordinator"),
     });
     opened.push(() => groups.close());
-    const markers = new MarkerWriter({ controller, partitions: replicas, groups });
+    const markers = new MarkerWriter({ io, controller, partitions: replicas, groups });
     const nodeRequests = links === null ? null : new NodeRequests({ io, controller }, links.outgoing);
     const transactions = new Transactions({
       io,

@@ -132,7 +132,7 @@ export class TestNode {
       settings: { ...coordinatorSettings(new NodeSettings().values), offsetsTopicPartitions: PARTITIONS, ...this.#settings },
       log: (_level, event, properties = {}) => this.log.push({ event, properties }),
     });
-    this.markers = new MarkerWriter({ controller: this.controller, partitions: this.replicaSet, groups: this.groups });
+    this.markers = new MarkerWriter({ io: this.io, controller: this.controller, partitions: this.replicaSet, groups: this.groups });
     this.transactions = new Transactions({
       io: this.io,
       nodeId: NODE,

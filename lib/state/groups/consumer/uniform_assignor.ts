@@ -18,7 +18,11 @@ export function uniformAssignor({ members, partitionCounts }: AssignorInput): Ma
   const free = topics.map(({ topicId, count, subscribers }) => distribution.keepPrevious(topicId, count, subscribers));
   for (const [i, { topicId, subscribers }] of topics.entries()) distribution.assign(topicId, free[i]!, subscribers);
   // Each move makes the distribution more even, so the loop ends.
-  while (!distribution.isEven && topics.some(({ topicId, subscribers }) => distribution.balance(topicId, subscribers)));
+  for (let hasMoved = true; hasMoved && !distribution.isEven;) {
+    hasMoved = false;
+    // Continue with the next topic after a move. Starting again with the first topic would take quadratic time.
+    for (const { topicId, subscribers } of topics) if (distribution.balance(topicId, subscribers)) hasMoved = true;
+  }
   return new Map([...members.keys()].map((memberId, index) => [memberId, distribution.partitionsOf(index)]));
 }
 
@@ -40,7 +44,7 @@ interface Quota {
 }
 
 /** The partitions of each member. Members are identified by their index. */
-class Distribution {
+export class Distribution {
   readonly #previous: readonly Partitions[];
   readonly #assigned: Map<Uuid, Set<number>>[];
   /** Number of partitions of each member. */

@@ -1,11 +1,11 @@
 /** Property tests of the assignors of consumer groups: completeness, balance, and that only what must move moves. */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import fc from "fast-check";
 import type { Uuid } from "../../../../lib/protocol/ids.ts";
 import type { Assignor, AssignorInput, AssignorMember } from "../../../../lib/state/groups/consumer/assignor.ts";
 import { countPartitions, NO_PARTITIONS, type Partitions } from "../../../../lib/state/groups/consumer/partitions.ts";
 import { rangeAssignor } from "../../../../lib/state/groups/consumer/range_assignor.ts";
-import { uniformAssignor } from "../../../../lib/state/groups/consumer/uniform_assignor.ts";
+import { Distribution, uniformAssignor } from "../../../../lib/state/groups/consumer/uniform_assignor.ts";
 
 const RUNS = { numRuns: 300, seed: 848 };
 const topicId = (index: number) => `topic-${index}` as Uuid;
@@ -118,6 +118,16 @@ describe("uniformAssignor()", () => {
       }),
       RUNS,
     );
+  });
+
+  test("balances each topic only a few times if many members with different subscriptions join", () => {
+    const counts = Array<number>(100).fill(10);
+    const all = [...counts.keys()];
+    const subscriptions = all.map((member) => member % 2 === 0 ? all : all.slice(0, 80));
+    const given = input({ counts, subscriptions }, uniformAssignor(input({ counts, subscriptions: subscriptions.slice(0, 20) })));
+    using balance = spyOn(Distribution.prototype, "balance");
+    expectComplete(given, uniformAssignor(given));
+    expect(balance.mock.calls.length).toBeLessThanOrEqual(10 * counts.length);
   });
 
   test("moves only the partitions that a new member receives", () => {

@@ -1,6 +1,6 @@
 /** The group coordinator of a node. Each shard holds the groups of one `__consumer_offsets` partition. Source: KIP-62. */
 import type { Controller } from "../controller/types.ts";
-import { type Deadline, DeadlineExceeded, type Io, type Random, type Timer } from "../io/mod.ts";
+import { type Deadline, DeadlineExceeded, type Io, type Random } from "../io/mod.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
 import { type NodeId, nodeId, toNumberOrInfinity, ZERO_UUID } from "../protocol/mod.ts";
 import type { TransactionMarker } from "../protocol/records/mod.ts";
@@ -32,6 +32,7 @@ import { InternalTopic, OFFSETS_TOPIC } from "./internal_topic.ts";
 import { memberId } from "./member_id.ts";
 import { UNKNOWN_OUTCOME } from "./pending_requests.ts";
 import { offsetsTopic } from "./settings.ts";
+import { OffsetExpiry } from "./offset_expiry.ts";
 import { Shards } from "./shards.ts";
 import { TopicDeletions } from "./topic_deletions.ts";
 import { TopicsOfGroups } from "./topics.ts";
@@ -62,15 +63,14 @@ export class Groups implements GroupCoordinator {
   readonly #random: Random;
   readonly #controller: Controller;
   readonly #partitions: Partitions;
-  readonly #settings: CoordinatorSettings;
   readonly #topic: InternalTopic;
   readonly #topics: TopicsOfGroups;
   readonly #deletions: TopicDeletions;
+  readonly #expiry: OffsetExpiry;
   readonly #shards: Shards<Command, GroupAppend, GroupShard>;
   readonly #watching: { cancel(): void };
   #rebalancedListeners: ((group: RebalancedGroup) => void)[] = [];
   #rebalances = 0;
-  #cleanUp: Timer;
 
   /** Starts to load the groups of all partitions that this node leads. */
   constructor({ io, controller, partitions, settings, log = logOf("coordinator") }: GroupCoordinatorOptions) {
@@ -78,7 +78,6 @@ export class Groups implements GroupCoordinator {
     this.#random = io.random("member-id");
     this.#controller = controller;
     this.#partitions = partitions;
-    this.#settings = settings;
     this.#topic = new InternalTopic(OFFSETS_TOPIC, controller, () => offsetsTopic(settings), log, "Consumer groups do not work");
     this.#topics = new TopicsOfGroups(controller);
     this.#deletions = new TopicDeletions(io, (groupId) => this.partitionFor(groupId));
@@ -96,7 +95,7 @@ export class Groups implements GroupCoordinator {
       // not in the metadata was deleted.
       opened: (host) => host.submit({ kind: "existingTopics", topics: controller.image.topics }),
     });
-    this.#cleanUp = this.#cleanUpLater();
+    this.#expiry = new OffsetExpiry(io, () => settings.offsetsRetentionCheckIntervalMs, () => this.#shards.hosts);
   }
 
   async stop(deadline: Deadline): Promise<void> {
@@ -111,7 +110,7 @@ export class Groups implements GroupCoordinator {
 
   #stopTimers(): void {
     this.#watching.cancel();
-    this.#cleanUp.cancel();
+    this.#expiry.stop();
   }
 
   partitionFor(groupId: string): number {
@@ -387,12 +386,5 @@ export class Groups implements GroupCoordinator {
   #applied(delta: MetadataDelta): void {
     this.#topics.applied(delta);
     if (delta.topicsDeleted.length > 0) this.#deletions.add(this.#shards.hosts, delta.topicsDeleted);
-  }
-
-  #cleanUpLater(): Timer {
-    return this.#io.timers.after(this.#settings.offsetsRetentionCheckIntervalMs, () => {
-      for (const host of this.#shards.hosts) host.submit({ kind: "cleanUp" });
-      this.#cleanUp = this.#cleanUpLater();
-    });
   }
 }

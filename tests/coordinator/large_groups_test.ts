@@ -1,6 +1,6 @@
 /** Tests that the coordinator spreads work on many committed offsets over several event-loop turns. */
 import { expect, spyOn, test } from "bun:test";
-import { OFFSETS_TOPIC } from "../../lib/coordinator/mod.ts";
+import { type CoordinatorSettings, OFFSETS_TOPIC } from "../../lib/coordinator/mod.ts";
 import { ZERO_UUID } from "../../lib/protocol/mod.ts";
 import { GroupsMachine } from "../../lib/state/groups/mod.ts";
 import { settle } from "../broker/handlers/broker_setup.ts";
@@ -19,8 +19,8 @@ function commit(node: TestNode, groupId: string, offset: number, count: number, 
   return node.groups.commit(request, node.deadline());
 }
 
-async function nodeWithOffsets(topicId = ORDERS.topicId): Promise<TestNode> {
-  const node = new TestNode([topicImage(OFFSETS_TOPIC, 900, SHARDS), ORDERS]);
+async function nodeWithOffsets(topicId = ORDERS.topicId, settings: Partial<CoordinatorSettings> = {}): Promise<TestNode> {
+  const node = new TestNode([topicImage(OFFSETS_TOPIC, 900, SHARDS), ORDERS], settings);
   for (const groupId of GROUP_IDS) void commit(node, groupId, 1, OFFSETS_PER_GROUP, topicId);
   await node.settle();
   // Each callback of `soon` runs only when the test advances the time.
@@ -91,4 +91,11 @@ test("Groups.fetch() with requireStable waits until the offsets of a deleted top
   const offsets = offsetsOf(node, true);
   await node.settle();
   expect(await offsets).toEqual(GROUP_IDS.map(() => []));
+});
+
+test("Groups writes few tombstones per turn when many offsets expire together", async () => {
+  const node = await nodeWithOffsets(ORDERS.topicId, { offsetsRetentionMs: 1_000, offsetsRetentionCheckIntervalMs: 5_000 });
+  const written = () => [...node.storage.byId.values()].reduce((sum, log) => sum + log.logEndOffset, 0);
+  expect(await mostPerTurn(node, written, () => node.time.advance(4_999))).toBeLessThanOrEqual(10_000);
+  expect(await offsetsOf(node)).toEqual(GROUP_IDS.map(() => []));
 });

@@ -163,6 +163,10 @@ export class GroupsMachine {
     return this.#state.groups.size + this.#state.consumerGroups.size;
   }
 
+  get offsetCount(): number {
+    return this.#state.offsets.size;
+  }
+
   list(): ListedGroup[] {
     const classic = Array.from(this.#state.groups.values(), (group): ListedGroup => {
       const { groupId, protocolType } = group;

@@ -29,6 +29,13 @@ export interface TopicOffsets {
 export class OffsetTable {
   readonly #groups = new Map<string, Map<string, Map<number, Entry>>>();
 
+  /** Number of offsets in all groups, including those that are not durable yet. */
+  get size(): number {
+    let size = 0;
+    for (const topics of this.#groups.values()) for (const partitions of topics.values()) size += partitions.size;
+    return size;
+  }
+
   /** Returns the durable offset, or null. */
   get(groupId: string, topic: string, partition: number): CommittedOffset | null {
     return this.#groups.get(groupId)?.get(topic)?.get(partition)?.durable ?? null;

@@ -2,7 +2,7 @@
  * The partitions that this node hosts. Opens, configures, updates and closes them when the metadata changes.
  */
 import type { TopicConfig } from "../config/mod.ts";
-import type { Io } from "../io/mod.ts";
+import type { Io, Timer } from "../io/mod.ts";
 import type { NodeId, Uuid } from "../protocol/ids.ts";
 import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "../state/metadata/image.ts";
 import type { PartitionLog, Storage } from "../storage/types.ts";
@@ -29,6 +29,8 @@ export interface ReplicaSetDependencies {
 const DELETE_MS = 30_000;
 /** Number of partitions that a single node opens per turn of the event loop after its start. Whole topics are opened at once. */
 const OPENED_PER_TURN = 1_000;
+/** Delay before the postponed partitions are opened, so that they do not slow down the rest of the start. */
+const OPEN_DELAY_MS = 200;
 
 interface HostedTopic {
   readonly name: string;
@@ -45,6 +47,7 @@ export class ReplicaSet implements Partitions {
   /** Topics whose partitions `start` has left to be opened later. They are already in `#byName` and `#byId`. */
   readonly #unopened = new Map<HostedTopic, TopicImage>();
   readonly #deletions = new Set<Promise<void>>();
+  #openTimer: Timer | null = null;
   #count = 0;
 
   constructor(dependencies: ReplicaSetDependencies) {
@@ -77,16 +80,16 @@ export class ReplicaSet implements Partitions {
    * Opens the partitions that the metadata assigns to this node, and deletes the logs of deleted topics.
    * Call this once at startup, after this node has caught up with the committed metadata log.
    *
-   * A single node opens only the first partitions here, so that it can serve clients sooner. The others follow in the next turns of the
-   * event loop, or when a request needs them.
+   * A single node opens only the first partitions here, so that it can serve clients sooner. The others follow shortly afterward,
+   * or when a request needs them.
    */
   start(image: MetadataImage): void {
-    const { storage, replicator, nodeId } = this.#dependencies;
+    const { io, storage, replicator, nodeId } = this.#dependencies;
     for (const topic of image.topics.values()) {
       if (replicator === undefined && this.#count >= OPENED_PER_TURN) this.#postpone(topic);
       else this.#sync(topic, true);
     }
-    this.#openMoreSoon();
+    if (this.#unopened.size > 0) this.#openTimer = io.timers.after(OPEN_DELAY_MS, () => this.#openMore());
     for (const log of [...storage.logs()]) {
       const hosted = this.#byId.get(log.topicId);
       if (hosted !== undefined && image.topics.get(hosted.name)?.partitions[log.partition]?.replicas.includes(nodeId)) continue;
@@ -120,6 +123,7 @@ export class ReplicaSet implements Partitions {
    * close the logs.
    */
   async close(): Promise<void> {
+    this.#openTimer?.cancel();
     this.#unopened.clear();
     for (const partition of this.all()) {
       partition.close("REQUEST_TIMED_OUT");
@@ -149,16 +153,12 @@ export class ReplicaSet implements Partitions {
     return hosted;
   }
 
-  #openMoreSoon(): void {
-    if (this.#unopened.size === 0) return;
-    this.#dependencies.io.timers.soon(() => {
-      const countMax = this.#count + OPENED_PER_TURN;
-      for (const hosted of this.#unopened.keys()) {
-        if (this.#count >= countMax) break;
-        this.#openNow(hosted);
-      }
-      this.#openMoreSoon();
-    });
+  #openMore(): void {
+    const countMax = this.#count + OPENED_PER_TURN;
+    for (const hosted of this.#unopened.keys()) {
+      if (this.#count >= countMax) return this.#dependencies.io.timers.soon(() => this.#openMore());
+      this.#openNow(hosted);
+    }
   }
 
   #add({ name, topicId }: TopicImage): HostedTopic {

@@ -139,7 +139,7 @@ function startedWithManyPartitions() {
 test("ReplicaSet.start() opens many partitions over several turns, but configures their logs at once", () => {
   const { replicaSet, time, log, lines } = startedWithManyPartitions();
   expect([replicaSet.size, log.settings, lines]).toEqual([1_000, SETTINGS.log, []]);
-  time.advance(10);
+  time.advance(1_000);
   expect([replicaSet.size, log.highWatermark]).toEqual([3_000, 3]);
 });
 
@@ -153,7 +153,7 @@ test("ReplicaSet.apply() changes and deletes topics that are not open yet", asyn
   const { replicaSet, storage, time, topics } = startedWithManyPartitions();
   const changed = { ...topics[1]!, configs: new Map([["min.insync.replicas", "2"]]) };
   replicaSet.apply(metadataDelta({ topicsChanged: [changed], topicsDeleted: [topics[2]!] }), metadataImage([topics[0]!, changed]));
-  time.advance(10);
+  time.advance(1_000);
   expect([replicaSet.size, replicaSet.byId(topicId(2), 0)?.settings.minInsyncReplicas]).toEqual([2_000, 2]);
   await replicaSet.close();
   expect(storage.deleted).toContain(`${topicId(3)}-7`);
@@ -162,7 +162,7 @@ test("ReplicaSet.apply() changes and deletes topics that are not open yet", asyn
 test("ReplicaSet opens no more partitions after close()", async () => {
   const { replicaSet, time } = startedWithManyPartitions();
   await replicaSet.close();
-  time.advance(10);
+  time.advance(1_000);
   expect([replicaSet.size, replicaSet.byName("topic3", 7)]).toEqual([1_000, null]);
 });
 

@@ -92,7 +92,7 @@ export class KafkaServer {
     this.#shared = {
       io: this.#io,
       limits: this.#limits,
-      pool: new BufferPool({ idleBytesMax: this.#limits.idleBufferBytesMax }),
+      pool: new BufferPool({ idleBytesMax: this.#limits.idleBufferBytesMax }, this.#io),
       budget: new ByteBudget({
         softBytes: this.#limits.inFlightBytesSoft,
         resumeBytes: Math.min(this.#limits.inFlightBytesResume, this.#limits.inFlightBytesSoft * RESUME_SHARE_MAX),

@@ -2,6 +2,7 @@
  * Pooled byte buffers with reference counts. To keep pooled bytes beyond the current call, call `retain` on their `Lease`, and `release`
  * when done.
  */
+import type { Io } from "./io.ts";
 import { invariant } from "./errors.ts";
 
 /** A reference-counted handle to bytes from a buffer pool. The bytes stay valid until the last reference is released. */
@@ -57,8 +58,13 @@ export class BufferPool {
   /** Size in bytes of the next slab (shared buffer) to allocate. */
   #slabBytes = FIRST_SLAB_BYTES;
 
-  constructor({ idleBytesMax }: { readonly idleBytesMax: number }) {
+  /** @param io with this, the pool drops its unused buffers when the process becomes idle. */
+  constructor({ idleBytesMax }: { readonly idleBytesMax: number }, io?: Pick<Io, "onIdle">) {
     this.#idleBytesMax = idleBytesMax;
+    io?.onIdle?.(() => {
+      this.#idle.clear();
+      this.#idleBytes = 0;
+    });
   }
 
   /** Allocates exactly `length` bytes, which may contain old data. The caller must release the result once. */

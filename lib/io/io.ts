@@ -21,6 +21,11 @@ export interface Io {
    * the process exits.
    */
   fatal(exitCode: number, why: string): void;
+  /**
+   * Calls `freeMemory` whenever the process becomes idle after load, for as long as it runs. Absent if the process runs more than this
+   * broker.
+   */
+  onIdle?(freeMemory: () => void): void;
   /** Marks a branch for the coverage report of the simulator. Does nothing in production. */
   coveragePoint(name: string): void;
 }

@@ -16,11 +16,12 @@ const IDLE_BYTES_MAX = 16 << 20;
 const BUSY: CopyResult = { result: "busy", endOffset: -1, epoch: -1 };
 
 export class ReplicaReceiver implements PurposeHandler {
-  readonly buffers = new BufferPool({ idleBytesMax: IDLE_BYTES_MAX });
+  readonly buffers: BufferPool;
   #partitionById: PartitionById = () => null;
 
   /** Registers the receiver with `network`. Must be called before `network.start`. */
   constructor(network: PeerNetwork) {
+    this.buffers = new BufferPool({ idleBytesMax: IDLE_BYTES_MAX }, network.context.io);
     network.handle(PURPOSE, this);
   }
 

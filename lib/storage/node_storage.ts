@@ -100,7 +100,7 @@ export class NodeStorage implements Storage {
       settings,
       syncs: new SegmentSyncs(),
       files: this.#files,
-      pool: new BufferPool({ idleBytesMax: settings.idleBufferBytes }),
+      pool: new BufferPool({ idleBytesMax: settings.idleBufferBytes }, io),
       indexes: new IndexCache(settings.indexCacheBytes),
       admit: (byteLength, internal) => this.#admit(byteLength, internal),
       commit: (log, baseOffset, end, bytes) => this.#wal!.append(log, baseOffset, end, bytes),
@@ -285,6 +285,8 @@ export class NodeStorage implements Storage {
     this.#writeback.look();
     this.#checkpoint.begin();
     this.#maintenance.start();
+    // A checkpoint writes the buffered records to their segments, which frees their memory.
+    this.#io.onIdle?.(() => this.#writeback.bytes > 0 && void this.#checkpoint.run());
     this.inspected = this.#inspect();
   }
 

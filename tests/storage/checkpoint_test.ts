@@ -144,3 +144,19 @@ test("a checkpoint of many logs serializes few of them at a time, and includes c
   expect(logs.filter(({ topicId, partition }) => storage!.log(topicId, partition)?.logEndOffset !== 1)).toEqual([]);
   expect([0, 1].map((partition) => storage!.log(id(1).topicId, partition)!.highWatermark)).toEqual([1, 0]);
 });
+
+test("storage writes its buffered records to their segments when the process becomes idle", () => {
+  const world = new World(1);
+  const machine = new Machine(world, "node1", new PageCacheDisk(world, "node1"), new Network(world));
+  const listeners: (() => void)[] = [];
+  const io = { ...machine.start(), onIdle: (freeMemory: () => void) => void listeners.push(freeMemory) };
+  let storage: Storage | null = null;
+  openStorage(io, { ...SETTINGS, checkpointMs: 60_000, tailBytesMax: 1 << 20 }, DIRECTORY).then((opened) => storage = opened);
+  world.run(1000, () => storage !== null);
+  storage!.createLog(id(1), logSettings()).append(batch("x"), unpooled, 0, 1000);
+  world.run(world.now + 1000);
+  expect(storage!.stats.unwrittenBytes).toBeGreaterThan(0);
+  for (const freeMemory of listeners) freeMemory();
+  world.run(world.now + 1000);
+  expect([world.violation, storage!.stats.unwrittenBytes]).toEqual([null, 0]);
+});

@@ -34,6 +34,11 @@ export class DirectBuffers {
     if (--this.#users === 0) this.#usedBytes = 0;
   }
 
+  /** Frees the memory unless it is in use. The next `take` allocates it again. */
+  drop(): void {
+    if (this.#users === 0 && this.#memory !== null) this.#memory = undefined;
+  }
+
   /** Turns direct I/O off: `take` returns null from now on. Call this if the file system refuses direct I/O. */
   disable(): void {
     this.#memory = null;

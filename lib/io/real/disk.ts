@@ -7,7 +7,7 @@
  */
 import fs from "node:fs";
 import type { Deadline, Deadlines } from "../deadline.ts";
-import type { GarbageRelief } from "./garbage.ts";
+import type { MemoryRelief } from "./garbage.ts";
 import { IoFailed } from "../errors.ts";
 import type { Disk, DiskFile, OpenOptions, WriteOptions } from "../io.ts";
 import { SyncGate } from "../sync_gate.ts";
@@ -26,9 +26,9 @@ const FLAGS = { read: O_RDONLY, write: O_RDWR, create: O_RDWR | O_CREAT, exclusi
  * Creates the `Disk` for the real file system.
  * @param relief triggers garbage collection after large reads if memory use is high. Null if the process has no soft memory limit.
  */
-export function createRealDisk(deadlines: Deadlines, relief: GarbageRelief | null = null): Disk {
+export function createRealDisk(deadlines: Deadlines, relief: MemoryRelief | null = null, direct = new DirectBuffers()): Disk {
   const syncs = new SyncGate(deadlines);
-  const shared = { deadlines, syncs, relief, direct: new DirectBuffers() };
+  const shared = { deadlines, syncs, relief, direct };
   const call = <T>(op: string, path: string, deadline: Deadline, start: (done: Done<T>) => void): Promise<T> =>
     deadlines.guard(deadline, path, promised(op, path, start));
 
@@ -80,7 +80,7 @@ export function createRealDisk(deadlines: Deadlines, relief: GarbageRelief | nul
 interface FileDependencies {
   readonly deadlines: Deadlines;
   readonly syncs: SyncGate;
-  readonly relief: GarbageRelief | null;
+  readonly relief: MemoryRelief | null;
   readonly direct: DirectBuffers;
 }
 
@@ -90,7 +90,7 @@ class RealFile implements DiskFile {
   readonly #durableWrites: boolean;
   readonly #deadlines: Deadlines;
   readonly #syncs: SyncGate;
-  readonly #relief: GarbageRelief | null;
+  readonly #relief: MemoryRelief | null;
   readonly #direct: DirectBuffers;
   #isClosed = false;
 

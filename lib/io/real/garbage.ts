@@ -27,7 +27,12 @@ export function collectGarbage(): void {
   Bun.gc(heapUsed - external <= BLOCKING_BYTES_MAX);
 }
 
-export class GarbageRelief {
+/** Counts the bytes that the process reads from sockets and files, and frees memory when necessary. */
+export interface MemoryRelief {
+  received(byteLength: number): void;
+}
+
+export class GarbageRelief implements MemoryRelief {
   readonly #resident: Pick<ProcessMeter, "residentBytes">;
   readonly #collect: () => void;
   readonly #limitBytes: number;

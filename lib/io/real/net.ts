@@ -6,7 +6,7 @@ import { lookup } from "node:dns/promises";
 import type { Deadline, Deadlines } from "../deadline.ts";
 import { DeadlineExceeded } from "../errors.ts";
 import type { Address, Net } from "../io.ts";
-import type { GarbageRelief } from "./garbage.ts";
+import type { MemoryRelief } from "./garbage.ts";
 import { defaultGateways } from "./gateways.ts";
 import { listenHttp } from "./http.ts";
 import { openFilesLimit } from "./proc.ts";
@@ -15,7 +15,7 @@ import { failed, isIpAddress } from "./tcp.ts";
 import { bunTcp } from "./tcp_bun.ts";
 import { nodeTcp } from "./tcp_node.ts";
 
-export function createRealNet(deadlines: Deadlines, relief: GarbageRelief | null): Net {
+export function createRealNet(deadlines: Deadlines, relief: MemoryRelief | null): Net {
   const tcp = isBun ? bunTcp(relief) : nodeTcp();
   return {
     socketsMax: openFilesLimit() ?? Infinity,

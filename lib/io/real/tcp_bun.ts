@@ -1,6 +1,6 @@
 /** TCP through `Bun.listen` and `Bun.connect`. */
 import type { Address, Socket, SocketHandler } from "../io.ts";
-import type { GarbageRelief } from "./garbage.ts";
+import type { MemoryRelief } from "./garbage.ts";
 import { HostNames } from "./host_names.ts";
 import { type Accept, failed, isIpAddress, KEEP_ALIVE_MS, plainIp, type Tcp } from "./tcp.ts";
 
@@ -12,7 +12,7 @@ const ATTEMPTS_MAX = 4;
  */
 const FREED_BYTES_MIN = 16 * 1024;
 
-export function bunTcp(relief: GarbageRelief | null, hostNames = new HostNames()): Tcp {
+export function bunTcp(relief: MemoryRelief | null, hostNames = new HostNames()): Tcp {
   let nextId = 1;
   const attach = (bun: Bun.Socket<BunSocket>, accept: Accept): void => {
     const socket = new BunSocket(nextId++, bun, relief);
@@ -85,12 +85,12 @@ class BunSocket implements Socket {
   readonly remote: Address;
   readonly local: Address;
   readonly #bun: Bun.Socket<BunSocket>;
-  readonly #relief: GarbageRelief | null;
+  readonly #relief: MemoryRelief | null;
   #handler: SocketHandler | null = null;
   #error: Error | null = null;
   #closed = false;
 
-  constructor(id: number, bun: Bun.Socket<BunSocket>, relief: GarbageRelief | null) {
+  constructor(id: number, bun: Bun.Socket<BunSocket>, relief: MemoryRelief | null) {
     this.id = id;
     this.#bun = bun;
     this.#relief = relief;

@@ -117,7 +117,7 @@ function refuseCommit(`,
       "    if (isNewer) this.#lastAcknowledged = last;",
       "    this.#lastAcknowledged = last;",
     ),
-    script: "tests/sim/scripts/broker/acknowledged_out_of_order.json",
+    script: "tests/sim/scripts/broker/retry_acknowledged_after_later_batch.json",
   },
   {
     ...planted(

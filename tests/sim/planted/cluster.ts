@@ -74,6 +74,6 @@ export const PLANTED: readonly PlantedBug[] = [
     file: "lib/controller/read_lease.ts",
     line: "return this.#suspensions === 0 && ",
     wrong: "return ",
-    seedsMax: 5_000,
+    script: "tests/sim/scripts/cluster/stop_without_answers.json",
   },
 ];

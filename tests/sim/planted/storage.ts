@@ -196,7 +196,7 @@ export const PLANTED: readonly PlantedBug[] = [
       "    this.forgetFiles(old);\n    this.#namesDirty = true;\n",
       "    this.#namesDirty = true;\n",
     ),
-    script: "tests/sim/scripts/storage/read_while_compacted_takes_its_place.json",
+    script: "tests/sim/scripts/storage/many_readers_during_compaction.json",
   },
   // ── transactions ──
   bug(

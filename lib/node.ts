@@ -34,7 +34,7 @@ import {
   parseListeners,
   resolveTopicConfig,
 } from "./config/mod.ts";
-import { followBrokerConfigs, Membership, type NodeController, openController } from "./controller/mod.ts";
+import { followBrokerConfigs, hasLostData, logCopying, Membership, type NodeController, openController } from "./controller/mod.ts";
 import { coordinatorSettings, Groups, MarkerWriter, Transactions, transactionSettings } from "./coordinator/mod.ts";
 import { type Address, type Deadline, type Io } from "./io/mod.ts";
 import { nodeId as toNodeId, type Uuid } from "./protocol/mod.ts";
@@ -262,7 +262,9 @@ export async function startNode(
     });
     opened.push(() => membership.close());
     const registration = { id: nodeId, rack: settings.brokerRack || null, endpoints: listeners.map(endpointOf), directoryId };
+    const isReplacement = links !== null && hasLostData(controller.image, nodeId, directoryId);
     await unlessInterrupted(membership.register(registration, deadline));
+    if (isReplacement) logCopying(io.clock, controller, nodeId);
     if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId, settings });
     await unlessInterrupted(createMissing(controller, topics, deadline));
 

@@ -15,6 +15,7 @@ export { Isolation } from "./isolation.ts";
 export { Membership } from "./membership.ts";
 export { READ_LEASE_MS_MAX } from "./read_lease.ts";
 export { RemoteCommands } from "./remote_commands.ts";
+export { hasLostData, logCopying } from "./replacement.ts";
 export { followBrokerConfigs, metadataRules } from "./configs.ts";
 export { type ControllerSettings, loneController } from "./settings.ts";
 export { randomUuid } from "./uuid.ts";

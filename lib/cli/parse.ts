@@ -7,6 +7,16 @@ import { parseDuration, parseSize } from "./values.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
+/** Flags of other commands and tools, each with the flag to suggest instead. Their spelling is too different for `suggestion`. */
+const SYNONYMS: ReadonlyMap<string, string> = new Map([
+  ["admin", "url"],
+  ["url", "admin"],
+  ["broker", "bootstrap"],
+  ["brokers", "bootstrap"],
+  ["broker-list", "bootstrap"],
+  ["port", "listen"],
+]);
+
 /** Returns the values of all flags and arguments. With --help, other flags are not validated. @throws {UsageError} */
 export function parseCommand(command: Command, words: readonly string[], env: Environment): CommandValues {
   const flags = flagsOf(command);
@@ -86,6 +96,8 @@ function isFlag(flags: Flags, byShort: ReadonlyMap<string, string>, word: string
 }
 
 function nearestFlag(flags: Flags, name: string): string {
+  const synonym = SYNONYMS.get(name);
+  if (synonym !== undefined && Object.hasOwn(flags, synonym)) return `: did you mean "--${synonym}"?`;
   // Kafka's tools have longer names for some flags, such as `--bootstrap-server`.
   const shorter = Object.keys(flags).find((known) => name.startsWith(`${known}-`));
   return suggestion(shorter ?? name, Object.keys(flags)).replace(/"(.+)"/, '"--$1"');

@@ -1,7 +1,10 @@
 import { describe, expect, test } from "bun:test";
+import { debugBundleCommand } from "../../lib/cli/debug_bundle.ts";
 import { command } from "../../lib/cli/declare.ts";
 import { UsageError } from "../../lib/cli/exit.ts";
+import { healthCommand } from "../../lib/cli/health.ts";
 import { parseCommand } from "../../lib/cli/parse.ts";
+import { serveCommand } from "../../lib/cli/serve.ts";
 
 const sample = command({
   name: "sample",
@@ -116,4 +119,12 @@ describe("parseCommand()", () => {
     const one = command({ ...sample, arguments: { first: { label: "FIRST", help: "" } }, run: () => Promise.resolve() });
     expect(() => parseCommand(one, ["a", "b"], {})).toThrow('Cannot use "b": sample takes FIRST and flags');
   });
+});
+
+test("parseCommand() suggests a flag with the same meaning, if the command has one", () => {
+  expect(() => parseCommand(healthCommand, ["--admin", "a:1"], {})).toThrow('Unknown flag "--admin": did you mean "--url"?');
+  expect(() => parseCommand(healthCommand, ["--brokers=a:1"], {})).toThrow('Unknown flag "--brokers": did you mean "--bootstrap"?');
+  expect(() => parseCommand(debugBundleCommand, ["--url", "a:1"], {})).toThrow('Unknown flag "--url": did you mean "--admin"?');
+  expect(() => parseCommand(serveCommand, ["--port", "1"], {})).toThrow('Unknown flag "--port": did you mean "--listen"?');
+  expect(() => parseCommand(sample, ["a", "--admin"], {})).toThrow(/^Unknown flag "--admin"$/);
 });

@@ -59,7 +59,10 @@ export class RealClients implements Clients {
       return cluster;
     } catch (error) {
       if (!isKafkaError(error)) throw error;
-      if (error.error === "INVALID_CONFIG") throw new UsageError(`Invalid "--bootstrap ${this.bootstrap}": ${error.message}`);
+      if (error.error === "INVALID_CONFIG") {
+        // The client's prefix refers to the options of the library, which a user of the command line does not see.
+        throw new UsageError(`Invalid "--bootstrap ${this.bootstrap}": ${error.message.replace("Cannot use the options: ", "")}`);
+      }
       throw new CommandFailed(unreachable(this.bootstrap, error.message), ExitCode.unreachable);
     }
   }

@@ -196,3 +196,10 @@ press barnabas serve --log-level = d`;
     expect(await bash.exited).toBe(0);
   });
 });
+
+test("a command rejects a URL as the bootstrap address with one reason", async () => {
+  expect(await cli("topic", "list", "--bootstrap", "http://a:1")).toMatchObject({
+    error: expect.stringContaining('Invalid "--bootstrap http://a:1": bootstrap server "http://a:1" is not host:port'),
+    code: 64,
+  });
+});

@@ -59,19 +59,22 @@ export class MarkerSender {
    */
   async send(markers: PartitionMarkers, isCoordinator: () => boolean): Promise<boolean> {
     this.#sending++;
-    let left = markers.partitions;
-    for (let delayMs = RETRY_MS_MIN;; delayMs = Math.min(RETRY_MS_MAX, 2 * delayMs)) {
-      const results = (await Promise.all(
-        this.#byLeader(left).map(([leader, partitions]) => this.#write(leader, { ...markers, partitions })),
-      )).flat();
-      left = this.#failed(results, markers);
-      const isDone = left.size === 0;
-      const isFenced = results.some(({ error }) => error === "TRANSACTION_COORDINATOR_FENCED");
-      if (isDone || isFenced || this.#isClosed || !isCoordinator()) {
-        this.#sending--;
-        return isDone && !isFenced;
+    try {
+      let left = markers.partitions;
+      for (let delayMs = RETRY_MS_MIN;; delayMs = Math.min(RETRY_MS_MAX, 2 * delayMs)) {
+        const results = (await Promise.all(
+          this.#byLeader(left).map(([leader, partitions]) => this.#write(leader, { ...markers, partitions })),
+        )).flat();
+        left = this.#failed(results, markers);
+        if (results.some(({ error }) => error === "TRANSACTION_COORDINATOR_FENCED")) return false;
+        if (left.size === 0) return true;
+        if (this.#isClosed || !isCoordinator()) return false;
+        await this.#wait(delayMs);
+        // Check again: a new coordinator may have ended the transaction, and a late marker could then end the producer's next one.
+        if (this.#isClosed || !isCoordinator()) return false;
       }
-      await this.#wait(delayMs);
+    } finally {
+      this.#sending--;
     }
   }
 

@@ -56,7 +56,9 @@ async function byHttp({ host }: Context, url: string, timeoutMs: number): Promis
     const { status, text } = await host.getHttp(address, timeoutMs);
     return status === 200 ? [] : reasonsIn(text) ?? [`"${address}" answers ${status}: is this the admin listener of a Barnabas node?`];
   } catch (error) {
-    return [`Cannot reach "${address}": ${causeOf(error)}: start the broker, or set the address of the admin listener with --url`];
+    const cause = causeOf(error);
+    const advice = cause === "ECONNRESET" ? "the connection was closed. If this is the Kafka port," : "start the broker, or";
+    return [`Cannot reach "${address}": ${cause}: ${advice} set the address of the admin listener with --url`];
   }
 }
 

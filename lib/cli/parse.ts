@@ -20,7 +20,7 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
 /** Returns the values of all flags and arguments. With --help, other flags are not validated. @throws {UsageError} */
 export function parseCommand(command: Command, words: readonly string[], env: Environment): CommandValues {
   const flags = flagsOf(command);
-  const { options, rest } = spelledOut(flags, words);
+  const { options, rest } = spelledOut(command, flags, words);
   const given = parseArgs(options as string[], {
     string: Object.keys(flags).filter((name) => flags[name]!.type !== "boolean"),
     boolean: Object.keys(flags).filter((name) => flags[name]!.type === "boolean"),
@@ -35,7 +35,11 @@ export function parseCommand(command: Command, words: readonly string[], env: En
  * Separates flags from positional arguments, and normalizes the flags to `--name=value`. A flag's value may begin with a dash, as in
  * `--from -10`.
  */
-function spelledOut(flags: Flags, words: readonly string[]): { readonly options: readonly string[]; readonly rest: readonly string[] } {
+function spelledOut(
+  command: Command,
+  flags: Flags,
+  words: readonly string[],
+): { readonly options: readonly string[]; readonly rest: readonly string[] } {
   const byShort = new Map(Object.entries(flags).flatMap(([name, { short }]) => short === undefined ? [] : [[short, name] as const]));
   const options: string[] = [];
   const rest: string[] = [];
@@ -50,6 +54,7 @@ function spelledOut(flags: Flags, words: readonly string[]): { readonly options:
       rest.push(word);
       continue;
     }
+    refuseArgumentAsFlag(command, flags, word);
     const { name, value, next } = named(flags, byShort, word);
     const flag = flags[name]!;
     if (next !== undefined) words = [...words.slice(0, at + 1), next, ...words.slice(at + 1)];
@@ -88,6 +93,14 @@ function named(
   if (word.length === 2) return { name };
   if (flags[name]!.type === "boolean") return { name, next: `-${word.slice(2)}` };
   return { name, value: word.slice(word[2] === "=" ? 3 : 2) };
+}
+
+/** Explains flags of Kafka's tools that are arguments here, such as `--topic`. @throws {UsageError} */
+function refuseArgumentAsFlag(command: Command, flags: Flags, word: string): void {
+  const name = /^--([^=]+)/.exec(word)?.[1] ?? "";
+  const argument = Object.values(command.arguments).find(({ label }) => label.split(/\W/)[0] === name.toUpperCase());
+  if (argument === undefined || Object.hasOwn(flags, name)) return;
+  throw new UsageError(`Unknown flag "--${name}": write ${argument.label} as an argument, without a flag`);
 }
 
 function isFlag(flags: Flags, byShort: ReadonlyMap<string, string>, word: string): boolean {

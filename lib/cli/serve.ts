@@ -143,7 +143,8 @@ function adviceFor({ code, target }: IoFailed, { values }: NodeSettings): string
     case "EADDRINUSE":
       return isForPeers
         ? `: another program listens there. Check whether node ${values.nodeId} is already running. Otherwise choose another port in the list of voters of all nodes`
-        : `: another program listens there, choose another address ${isForAdmin ? "for the HTTP API with --admin" : "with --listen"}`;
+        : `: another program listens there, choose another address ${isForAdmin ? "for the HTTP API with --admin" : "with --listen"}` +
+          ". If that program is Barnabas, this node may already be running";
     case "EADDRNOTAVAIL":
     case "ENOTFOUND":
       return isForPeers

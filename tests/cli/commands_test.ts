@@ -344,6 +344,11 @@ describe("barnabas health", () => {
     expect(await runWith({ http: http(404, "no") }, "health", "--url", "http://a:1/", "--json")).toMatchObject({ code: 1 });
     expect(asked).toEqual(["http://127.0.0.1:9644/readyz", "http://127.0.0.1:7/readyz", "http://a:1/readyz"]);
     expect(await runWith({}, "health")).toMatchObject({ error: expect.stringContaining("set the address of the admin listener"), code: 1 });
+    const reset = () => Promise.reject(Object.assign(new Error("closed"), { code: "ECONNRESET" }));
+    expect(await runWith({ http: reset }, "health")).toMatchObject({
+      error: expect.stringContaining("If this is the Kafka port"),
+      code: 1,
+    });
     expect(await runWith({}, "health", "--url", "a:1")).toMatchObject({ code: 64 });
   });
 

@@ -128,3 +128,7 @@ test("parseCommand() suggests a flag with the same meaning, if the command has o
   expect(() => parseCommand(serveCommand, ["--port", "1"], {})).toThrow('Unknown flag "--port": did you mean "--listen"?');
   expect(() => parseCommand(sample, ["a", "--admin"], {})).toThrow(/^Unknown flag "--admin"$/);
 });
+
+test("parseCommand() explains an argument that is written as a flag", () => {
+  expect(() => parseCommand(sample, ["--first=a"], {})).toThrow('Unknown flag "--first": write FIRST as an argument, without a flag');
+});

@@ -285,7 +285,9 @@ export class LogState {
 
   /** Returns the result of `serialize` as JSON text. Reuses the text of unchanged producers. */
   toJson(end = this.durableEnd): string {
-    if (this.#beforeTruncation !== null) return JSON.stringify(this.#beforeTruncation);
+    // Only checkpoints use the cache. For large commits, whose records are not durable yet, it was measured to be slower.
+    const usesCache = this.#beforeTruncation === null && end === this.durableEnd && this.producers.size > 0;
+    if (!usesCache) return JSON.stringify(this.serialize(end));
     const text = JSON.stringify(this.#serializeWith([], end));
     return text.replace('"producers":[]', () => `"producers":${this.producers.toJson(end)}`);
   }

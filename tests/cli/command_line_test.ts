@@ -129,7 +129,7 @@ describe("barnabas", () => {
     using taken = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data: () => undefined } });
     const cwd = await folder();
     const ended = await end(cwd, ["serve", "--listen", `127.0.0.1:${taken.port}`, "--admin", "none"]);
-    expect(ended.error).toContain("choose another address with --listen\n");
+    expect(ended.error).toContain("choose another address with --listen. If that program is Barnabas, this node may already be running\n");
     expect(ended.code).toBe(78);
     expect(await readdir(cwd)).toEqual([]);
   });

@@ -95,7 +95,7 @@ export const PLANTED: readonly PlantedBug[] = [
     "cluster",
     "markers that a partition could not write are not sent again",
     "lib/coordinator/transactions/marker_sender.ts",
-    "      const isDone = left.size === 0;",
-    "      const isDone = left.size >= 0;",
+    "        if (left.size === 0) return true;",
+    "        if (left.size >= 0) return true;",
   ),
 ];

@@ -367,10 +367,12 @@ export class Groups implements GroupCoordinator {
     return typeof host === "string" ? errorReply(host) : host.request(command, errorReply, timeoutError, deadline);
   }
 
-  /** Returns whether the offset was committed for the current topic, and not for a deleted topic of the same name. */
+  /**
+   * Returns false if the offset belongs to a deleted topic. Such an offset stays in the shard until its tombstone is durable, which can take
+   * seconds if a replica is down.
+   */
   #isCurrent(topic: string, committed: CommittedOffset): boolean {
-    const current = this.#controller.image.topics.get(topic)?.topicId ?? ZERO_UUID;
-    return committed.topicId === ZERO_UUID || current === ZERO_UUID || committed.topicId === current;
+    return committed.topicId === ZERO_UUID || committed.topicId === this.#controller.image.topics.get(topic)?.topicId;
   }
 
   async #isDrained(host: GroupHost, deadline: Deadline): Promise<boolean> {

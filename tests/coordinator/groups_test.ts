@@ -236,9 +236,10 @@ test("Groups deletes offsets of deleted topics, and hides those of an earlier to
   await node.settle();
   await Promise.all(commits);
   node.delete(ORDERS);
+  // The tombstones are not durable yet. The old offset must be hidden both before and after the topic is created again.
+  expect(await committedOffset(node, "g")).toBeNull();
   const successor = topicImage("orders", 2, 3);
   node.create(successor);
-  // The tombstones are not durable yet, but the new topic id already hides the old offset.
   expect(await committedOffset(node, "g")).toBeNull();
   const commit = node.groups.commit(committing("g", 9, successor.topicId), node.deadline());
   await node.settle();

@@ -9,7 +9,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   metadata: [122, 131, 317, 1795289553036],
   peers: [],
   failover: [],
-  cluster: [18, 45, 47, 125, 1017, 2094, 100078, 8100386, 2052],
+  cluster: [18, 45, 47, 125, 1017, 2094, 100078, 8100386, 2052, 2000038],
   storage: [
     25,
     131,

@@ -7,7 +7,7 @@ import { parseDuration, parseSize } from "./values.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Flags of other commands and tools, each with the flag to suggest instead. Their spelling is too different for `suggestion`. */
+/** Flags of other commands and tools that `suggestion` cannot translate, each with the flag to suggest and its value, if it needs one. */
 const SYNONYMS: ReadonlyMap<string, string> = new Map([
   ["admin", "url"],
   ["url", "admin"],
@@ -15,6 +15,7 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
   ["brokers", "bootstrap"],
   ["broker-list", "bootstrap"],
   ["port", "listen"],
+  ["from-beginning", "from earliest"],
 ]);
 
 /** Returns the values of all flags and arguments. With --help, other flags are not validated. @throws {UsageError} */
@@ -110,7 +111,7 @@ function isFlag(flags: Flags, byShort: ReadonlyMap<string, string>, word: string
 
 function nearestFlag(flags: Flags, name: string): string {
   const synonym = SYNONYMS.get(name);
-  if (synonym !== undefined && Object.hasOwn(flags, synonym)) return `: did you mean "--${synonym}"?`;
+  if (synonym !== undefined && Object.hasOwn(flags, synonym.split(" ")[0]!)) return `: did you mean "--${synonym}"?`;
   // Kafka's tools have longer names for some flags, such as `--bootstrap-server`.
   const shorter = Object.keys(flags).find((known) => name.startsWith(`${known}-`));
   return suggestion(shorter ?? name, Object.keys(flags)).replace(/"(.+)"/, '"--$1"');

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { consumeCommand } from "../../lib/cli/consume.ts";
 import { debugBundleCommand } from "../../lib/cli/debug_bundle.ts";
 import { command } from "../../lib/cli/declare.ts";
 import { UsageError } from "../../lib/cli/exit.ts";
@@ -131,4 +132,9 @@ test("parseCommand() suggests a flag with the same meaning, if the command has o
 
 test("parseCommand() explains an argument that is written as a flag", () => {
   expect(() => parseCommand(sample, ["--first=a"], {})).toThrow('Unknown flag "--first": write FIRST as an argument, without a flag');
+});
+
+test("parseCommand() suggests the flag and the value that replace --from-beginning", () => {
+  expect(() => parseCommand(consumeCommand, ["a", "--from-beginning"], {})).toThrow('did you mean "--from earliest"?');
+  expect(() => parseCommand(healthCommand, ["--from-beginning"], {})).toThrow(/^Unknown flag "--from-beginning"$/);
 });

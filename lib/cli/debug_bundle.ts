@@ -16,6 +16,8 @@ import { counted } from "./values.ts";
 
 /** Maximum number of characters of each HTTP response to include in the bundle. */
 const ANSWER_CHARS_MAX = 8 * 1024 * 1024;
+/** Maximum number of default file names to try. If all of them exist, the command fails. */
+const NAMES_MAX = 100;
 
 export const debugBundleCommand = command({
   name: "bundle",
@@ -39,7 +41,7 @@ export const debugBundleCommand = command({
     "out": {
       type: "string",
       value: "FILE",
-      help: "file name of the archive; default barnabas-debug-TIME.tar.gz; existing files are not overwritten",
+      help: "file name of the archive; default barnabas-debug-TIME[-N].tar.gz; existing files are not overwritten",
     },
     "wait": { type: "duration", default: "10s", help: "timeout for each response of the broker, and for the disk" },
   },
@@ -76,10 +78,11 @@ export const debugBundleCommand = command({
       json({ made: `${time}Z`, by: `barnabas ${VERSION}`, data: directory, admin, answered, problems }),
     );
 
-    const files: TarFile[] = [...texts].map(([path, text]) => ({ name: `${name}/${path}`, bytes: new TextEncoder().encode(text) }));
-    const archive = await gzip(tarOf(files, Math.floor(wallMs / 1000)));
-    const path = flags.out ?? `${name}.tar.gz`;
-    await writeNew(context, path, archive);
+    const pack = (folder: string) => {
+      const files: TarFile[] = [...texts].map(([path, text]) => ({ name: `${folder}/${path}`, bytes: new TextEncoder().encode(text) }));
+      return gzip(tarOf(files, Math.floor(wallMs / 1000)));
+    };
+    const { path, archive } = await writeArchive(context, flags.out, name, pack);
     for (const problem of problems) out.note(`Missing in the archive: ${problem}`);
     await out.result(
       { path, bytes: archive.length, files: [...texts.keys()], problems },
@@ -88,13 +91,29 @@ export const debugBundleCommand = command({
   },
 });
 
-async function writeNew({ host }: Context, path: string, bytes: Uint8Array): Promise<void> {
-  try {
-    await host.writeNewFile(path, bytes);
-  } catch (error) {
-    const { code, message } = error as Error & { readonly code?: string };
-    const advice = code === "EEXIST" ? "the file already exists: choose another name with --out" : message;
-    throw new CommandFailed(`Cannot write "${path}": ${advice}`);
+/**
+ * Writes the archive to a new file. If the default name exists, appends -2, -3 and so on. The folder in the archive gets the same number,
+ * so that two archives can be unpacked side by side.
+ */
+async function writeArchive(
+  { host }: Context,
+  explicitPath: string | null,
+  name: string,
+  pack: (folder: string) => Promise<Uint8Array>,
+): Promise<{ readonly path: string; readonly archive: Uint8Array }> {
+  for (let number = 1;; number++) {
+    const folder = number === 1 ? name : `${name}-${number}`;
+    const path = explicitPath ?? `${folder}.tar.gz`;
+    const archive = await pack(folder);
+    try {
+      await host.writeNewFile(path, archive);
+      return { path, archive };
+    } catch (error) {
+      const { code, message } = error as Error & { readonly code?: string };
+      if (code === "EEXIST" && explicitPath === null && number < NAMES_MAX) continue;
+      const advice = code === "EEXIST" ? "the file already exists: choose another name with --out" : message;
+      throw new CommandFailed(`Cannot write "${path}": ${advice}`);
+    }
   }
 }
 

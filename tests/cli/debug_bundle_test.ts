@@ -1,5 +1,5 @@
 /** Runs `barnabas debug bundle` as a process, for a node that runs, a node that is down, and without a node. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { mkdir, mkdtemp, readdir, readFile, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -134,4 +134,22 @@ test("debug bundle finds the node through --config, unless flags name another on
   const bundle = async (...flags: string[]) => (await runWith({ files }, "debug", "bundle", "--config", "two.properties", ...flags)).error;
   expect(await bundle()).toContain('"two" holds no data and nothing answers at "http://127.0.0.1:9645"');
   expect(await bundle("--data", "d", "--admin", "http://a:1")).toContain('"d" holds no data and nothing answers at "http://a:1"');
+});
+
+test("debug bundle numbers the default names of one second, up to a limit", async () => {
+  const written = new Map<string, string>();
+  const bundle = () => runWith({ written, http: async () => ({ status: 200, text: "{}" }) }, "debug", "bundle", "--json");
+  const name = "barnabas-debug-20260131-120000";
+  const now = spyOn(Date, "now").mockReturnValue(Date.parse("2026-01-31T12:00:00Z"));
+  try {
+    for (const path of [`${name}.tar.gz`, `${name}-2.tar.gz`, `${name}-3.tar.gz`]) {
+      const { code, out } = await bundle();
+      expect(code).toBe(0);
+      expect(JSON.parse(out)).toMatchObject({ path });
+    }
+    for (let number = 4; number <= 100; number++) written.set(`${name}-${number}.tar.gz`, "");
+    expect(await bundle()).toMatchObject({ code: 1, error: expect.stringContaining(`"${name}-100.tar.gz": the file already exists`) });
+  } finally {
+    now.mockRestore();
+  }
 });

@@ -95,12 +95,10 @@ export function logSettings({ loaded, notes }: ServeSettings): void {
 /** Returns the output of `serve --check`: all settings, warnings and errors. */
 export function settingsReport({ loaded, problems, notes }: ServeSettings): string {
   const { understood, ignored, warnings } = loaded;
-  const width = Math.max(
-    0,
-    ...understood.map(({ name, value }) => name.length + value.length + 1),
-    ...ignored.map(({ name }) => name.length),
-  );
-  const line = (left: string, right: string) => `  ${left.padEnd(Math.min(width, WIDTH_MAX))}  ${right}`;
+  const lengths = [...understood.map(({ name, value }) => name.length + value.length + 1), ...ignored.map(({ name }) => name.length)];
+  const width = Math.max(0, ...lengths.filter((length) => length <= WIDTH_MAX));
+  const line = (left: string, right: string) =>
+    left.length > width ? `  ${left}\n  ${" ".repeat(width)}  ${right}` : `  ${left.padEnd(width)}  ${right}`;
   const chapter = (title: string, lines: readonly string[]) => lines.length === 0 ? [] : [`${title} (${lines.length}):`, ...lines];
   const lines = [
     ...chapter(
@@ -116,6 +114,7 @@ export function settingsReport({ loaded, problems, notes }: ServeSettings): stri
   return `${[...lines, end].join("\n")}\n`;
 }
 
+/** Maximum width of the first column. A longer setting gets its own line, and its source follows on the next line. */
 const WIDTH_MAX = 60;
 
 const byGroup = <T extends { readonly group: string }>(ignored: readonly T[]): readonly T[] =>

@@ -89,6 +89,16 @@ describe("settingsReport()", () => {
       "",
     ]);
   });
+  test("keeps the columns aligned if a setting is too long for the first column", async () => {
+    const voters = "controller.quorum.voters=1@127.0.0.1:19093,2@127.0.0.1:29093,3@127.0.0.1:39093";
+    const report = settingsReport(await settings(["--set", voters, "--set", "node.id=1"]));
+    expect(report.split("\n").slice(0, 4)).toEqual([
+      "Understood (2):",
+      `  ${voters}`,
+      "             the flags",
+      "  node.id=1  the flags",
+    ]);
+  });
   test("ends with the invalid settings", async () => {
     const report = settingsReport(await settings(["--set", "node.id=x", "--listen", "nowhere"]));
     expect(report).toContain("Cannot be used (2):\n  Invalid value");

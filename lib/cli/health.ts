@@ -20,7 +20,7 @@ is healthy if it responds, has a controller, and all partitions have a leader.`,
       type: "string",
       value: "URL",
       env: "BARNABAS_ADMIN_URL",
-      help: "URL of the HTTP admin API; default from BARNABAS_ADMIN_LISTENER, or http://127.0.0.1:9644",
+      help: "URL or HOST:PORT of the HTTP admin API; default from BARNABAS_ADMIN_LISTENER, or http://127.0.0.1:9644",
     },
     "bootstrap": { type: "string", short: "b", value: "HOST:PORT", help: "check these brokers over the Kafka protocol instead of HTTP" },
     "timeout": { type: "duration", default: "5s", help: "timeout of the check" },
@@ -31,9 +31,8 @@ is healthy if it responds, has a controller, and all partitions have a leader.`,
     { command: "barnabas health --bootstrap kafka.example:9092", does: "any Kafka cluster" },
   ],
   async run(context, { flags }) {
-    const reasons = flags.bootstrap === null
-      ? await byHttp(context, flags.url ?? defaultUrl(context.host.env["BARNABAS_ADMIN_LISTENER"]), flags.timeout)
-      : await byWire(context);
+    const url = () => flags.url === null ? defaultUrl(context.host.env["BARNABAS_ADMIN_LISTENER"]) : givenUrl(flags.url);
+    const reasons = flags.bootstrap === null ? await byHttp(context, url(), flags.timeout) : await byWire(context);
     const { out } = context;
     await out.result({ status: reasons.length === 0 ? "ok" : "unavailable", reasons }, () => reasons.length === 0 ? "ok\n" : "");
     for (const reason of reasons) out.error(reason);
@@ -48,9 +47,17 @@ function defaultUrl(listener: string | undefined): string {
   return adminUrl(parsed.value);
 }
 
+/** Converts the value of --url, an HTTP URL or HOST:PORT, to a URL. @throws {UsageError} */
+function givenUrl(text: string): string {
+  if (/^https?:\/\/./.test(text)) return text;
+  const parsed = parseAddress(text);
+  // `parseAddress` also accepts NAME://HOST:PORT, which is the form of a Kafka listener.
+  if (!parsed.ok || text.includes("://")) throw new UsageError(`Invalid "--url ${text}": write HOST:PORT or http://HOST:PORT`);
+  return adminUrl(parsed.value);
+}
+
 /** Queries `/readyz` and returns the reasons why the broker is not ready. An empty list means that it is ready. */
 async function byHttp({ host }: Context, url: string, timeoutMs: number): Promise<readonly string[]> {
-  if (!/^https?:\/\/./.test(url)) throw new UsageError(`Invalid "--url ${url}": write http://HOST:PORT`);
   const address = `${url.replace(/\/+$/, "")}/readyz`;
   try {
     const { status, text } = await host.getHttp(address, timeoutMs);

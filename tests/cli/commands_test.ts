@@ -349,7 +349,7 @@ describe("barnabas health", () => {
       error: expect.stringContaining("If this is the Kafka port"),
       code: 1,
     });
-    expect(await runWith({}, "health", "--url", "a:1")).toMatchObject({ code: 64 });
+    expect(await runWith({}, "health", "--url", "ftp://a:1")).toMatchObject({ code: 64 });
   });
 
   test("checks any cluster over the Kafka protocol, and lists partitions without a leader", async () => {

@@ -1,18 +1,22 @@
 /**
- * Monitors the free disk space of the data directory (HAZARDS W3). Checks it after every 16 MiB written, and every second while space is
- * short. Storage rejects producers while free space is below the minimum. Deletes nothing.
+ * Monitors the free disk space of the data directory (HAZARDS W3). Storage rejects producers while free space is below the minimum.
+ * The monitor checks after every 16 MiB written, and also at intervals, because other programs can fill the disk. It deletes nothing.
  */
 import { type Io, type Timer } from "../io/mod.ts";
+import type { StorageSettings } from "./settings.ts";
 
 const CHECK_EVERY_BYTES = 16 * 1024 * 1024;
+/** Interval between checks while the disk is full. */
 const RECHECK_MS = 1000;
 const SPACE_MS = 5000;
 const GIB = 1024 * 1024 * 1024;
 
+type Settings = Pick<StorageSettings, "minFreeBytes" | "spaceCheckMs">;
+
 export class DiskSpaceMonitor {
   readonly #io: Io;
   readonly #directory: string;
-  readonly #minFreeBytes: number | null;
+  readonly #settings: Settings;
   readonly #changed: () => void;
   #full = false;
   /** Bytes written since the last check. */
@@ -21,10 +25,10 @@ export class DiskSpaceMonitor {
   #timer: Timer | null = null;
   #stopped = false;
 
-  constructor(io: Io, directory: string, minFreeBytes: number | null, changed: () => void) {
+  constructor(io: Io, directory: string, settings: Settings, changed: () => void) {
     this.#io = io;
     this.#directory = directory;
-    this.#minFreeBytes = minFreeBytes;
+    this.#settings = settings;
     this.#changed = changed;
   }
 
@@ -41,6 +45,7 @@ export class DiskSpaceMonitor {
   ranOut(): void {
     if (!this.#full) {
       this.#full = true;
+      this.#cancelTimer();
       this.#changed();
     }
     this.#later();
@@ -52,23 +57,29 @@ export class DiskSpaceMonitor {
     this.#uncheckedBytes = 0;
     try {
       const { freeBytes, totalBytes } = await this.#io.disk.space(this.#directory, this.#io.deadlines.in("storage.space", SPACE_MS));
-      this.#set(freeBytes < (this.#minFreeBytes ?? Math.min(GIB, totalBytes / 20)));
+      this.#set(freeBytes < (this.#settings.minFreeBytes ?? Math.min(GIB, totalBytes / 20)));
     } catch {
-      // The free space could not be read, so keep the current state. The next check comes after more writes.
+      // The free space could not be read, so keep the current state until the next check.
       this.#io.coveragePoint("storage.space.unknown");
     }
     this.#checking = false;
-    if (this.#full) this.#later();
+    this.#later();
   }
 
   stop(): void {
     this.#stopped = true;
+    this.#cancelTimer();
+  }
+
+  #cancelTimer(): void {
     this.#timer?.cancel();
+    this.#timer = null;
   }
 
   #later(): void {
-    if (this.#timer !== null || this.#stopped) return;
-    this.#timer = this.#io.timers.after(RECHECK_MS, () => {
+    const delayMs = this.#full ? RECHECK_MS : this.#settings.spaceCheckMs;
+    if (this.#timer !== null || this.#stopped || delayMs === 0) return;
+    this.#timer = this.#io.timers.after(delayMs, () => {
       this.#timer = null;
       void this.check();
     }, false);
@@ -81,6 +92,7 @@ export class DiskSpaceMonitor {
       return;
     }
     this.#full = full;
+    this.#cancelTimer();
     this.#changed();
   }
 }

@@ -73,7 +73,7 @@ export class NodeStorage implements Storage {
       durableWrites: settings.durableWriteBytesMax > 0,
     });
     this.raft = new StoredRaft(io, `${directory}/raft`);
-    this.#space = new DiskSpaceMonitor(io, directory, settings.minFreeBytes, () => this.#spaceChanged());
+    this.#space = new DiskSpaceMonitor(io, directory, settings, () => this.#spaceChanged());
     this.#writeback = new Writeback(io, settings, {
       drained: () => this.#wal?.wake(),
       failed: (error) => this.#backgroundFailed("segment.write", error),

@@ -79,6 +79,8 @@ export interface StorageSettings {
 
   /** Free disk space below which producers are rejected. Null means 5 % of the disk, but at most 1 GiB. */
   readonly minFreeBytes: number | null;
+  /** Interval between checks of the free disk space. 0 disables the timer, for in-memory disks: other programs cannot fill them. */
+  readonly spaceCheckMs: number;
 
   readonly producerIdExpirationMs: number;
   /** Maximum number of producers remembered per partition. The one that has been inactive longest is forgotten first. */
@@ -125,6 +127,7 @@ export const DEFAULT_STORAGE_SETTINGS: Omit<StorageSettings, "nodeId"> = {
   indexCacheBytes: 32 * MIB,
   idleBufferBytes: 20 * MIB,
   minFreeBytes: null,
+  spaceCheckMs: 10_000,
   producerIdExpirationMs: 86_400_000,
   producersPerLogMax: 10_000,
   retentionCheckMs: 300_000,
@@ -143,6 +146,7 @@ export const MEMORY_STORAGE_SETTINGS: Partial<StorageSettings> = {
   recoveryMemoryBytes: 0,
   tailBytesMax: 2 * MIB,
   minFreeBytes: 32 * MIB,
+  spaceCheckMs: 0,
 };
 
 /** Settings of a recovered log until `configure` is called: Kafka's defaults, but with unlimited retention. */

@@ -1,6 +1,7 @@
 /** Preallocation of WAL files. The WAL also works without spare files, and filling them must not delay commits. */
 import { expect, test } from "bun:test";
 import { type Disk, IoFailed, nextTurn, unpooled } from "../../lib/io/mod.ts";
+import { createMemoryDisk } from "../../lib/io/memory/mod.ts";
 import { Machine, Network, PageCacheDisk, World } from "../../lib/sim/mod.ts";
 import { openStorage, type Storage } from "../../lib/storage/mod.ts";
 import { WalFiles } from "../../lib/storage/wal/file.ts";
@@ -53,6 +54,36 @@ test("WalFiles.prepare() fills a spare file only as fast as the current one is u
   files.prepare(0.5);
   await turns(200);
   expect(files.hasSpare).toBe(true);
+});
+
+test("WalFiles.prepare() leaves the space of a small disk to the records, and tries again later", async () => {
+  let [freeBytes, checks] = [2 << 20, 0];
+  const disk = guardedDisk(testIo().disk, { change: (work) => work(), read: (work) => work() });
+  const io = testIo({ ...disk, space: () => (checks++, Promise.resolve({ totalBytes: 1e9, freeBytes })) });
+  await io.disk.makeDirectory("/wal", deadline(io));
+  const files = new WalFiles(io, "/wal", { fileBytes: 1 << 20, preallocate: true, sparesMax: 1, durableWrites: false });
+  const commits = async () => {
+    for (let turn = 0; turn < 100; turn++) {
+      files.prepare(1);
+      await nextTurn(io);
+    }
+  };
+  await commits();
+  expect([checks, await io.disk.list("/wal", deadline(io))]).toEqual([1, []]);
+  freeBytes = 3 << 20;
+  io.clock.pass(10_000);
+  await commits();
+  expect([checks, files.hasSpare]).toEqual([2, true]);
+});
+
+test("WalFiles.prepare() removes the incomplete file if the disk becomes full", async () => {
+  const disk = guardedDisk(createMemoryDisk(600 * 1024), { change: (work) => work(), read: (work) => work() });
+  const io = testIo({ ...disk, space: async () => ({ totalBytes: 1e9, freeBytes: 1e9 }) });
+  await io.disk.makeDirectory("/wal", deadline(io));
+  const files = new WalFiles(io, "/wal", { fileBytes: 1 << 20, preallocate: true, sparesMax: 1, durableWrites: false });
+  files.prepare(1);
+  for (let turn = 0; turn < 100; turn++) await nextTurn(io);
+  expect([files.hasSpare, await io.disk.list("/wal", deadline(io))]).toEqual([false, []]);
 });
 
 test("WalFiles.makeReady() creates the next file early, and a clean stop turns it into a spare file again", async () => {

@@ -26,6 +26,10 @@ const FILE_MS = 30_000;
 const ZEROS_BYTES = 256 * 1024;
 /** The next WAL file is preallocated gradually: this many bytes for each byte written to the current file, so that it is ready in time. */
 const FILL_AHEAD = 2;
+/** A WAL file is preallocated only if the disk has space for this many of them. On a small disk, the records need the space more. */
+const FREE_FILES_MIN = 3;
+/** Time until the next attempt if a WAL file could not be preallocated. */
+const FILL_RETRY_MS = 10_000;
 
 export class WalFiles {
   readonly #io: Io;
@@ -39,6 +43,8 @@ export class WalFiles {
    * True once preallocating a file has timed out. Preallocation then stops for good, because the timed-out write may still reach the disk.
    */
   #gaveUp = false;
+  /** Monotonic time before which no preallocation starts. */
+  #retryAt = -Infinity;
   #closed = false;
   #usedShare = 0;
   /** The next WAL file, which `makeReady` renames into place. `failure` resolves to the error of that rename, or to null on success. */
@@ -158,17 +164,19 @@ export class WalFiles {
 
   /**
    * Preallocates a spare file for use as the next WAL file, unless one exists. Writes the zeros gradually in the background, so that
-   * commits are not delayed. If the disk is full, the WAL continues without a spare file.
+   * commits are not delayed. If disk space is short, the WAL continues without a spare file.
    * @param usedShare how full the current WAL file is, from 0 to 1. Sets the pace of preallocation: 1 means full speed.
    */
   prepare(usedShare: number): void {
     this.#usedShare = usedShare;
     this.#continueFilling?.();
     if (!this.#options.preallocate || this.hasSpare || this.#preparing !== null || this.#closed || this.#gaveUp) return;
-    this.#preparing = this.#fill().catch((error: unknown) => {
+    if (this.#io.clock.mono() < this.#retryAt) return;
+    this.#preparing = this.#addSpare().catch((error: unknown) => {
       if (error instanceof DeadlineExceeded) this.#gaveUp = true;
       else if (!(error instanceof IoFailed)) throw error;
     }).finally(() => {
+      if (!this.hasSpare) this.#retryAt = this.#io.clock.mono() + FILL_RETRY_MS;
       this.#preparing = null;
     });
   }
@@ -194,8 +202,22 @@ export class WalFiles {
     await this.#syncNames();
   }
 
-  async #fill(): Promise<void> {
+  async #addSpare(): Promise<void> {
+    const { freeBytes } = await this.#io.disk.space(this.#directory, this.#deadline("wal.space"));
+    if (freeBytes < FREE_FILES_MIN * this.#options.fileBytes) return;
     const path = `${this.#directory}/filling.tmp`;
+    const remove = () => this.#io.disk.removeFile(path, this.#deadline("wal.remove"));
+    try {
+      await this.#fill(path);
+    } catch (error) {
+      // The incomplete file may hold the last free space of the disk.
+      if (error instanceof IoFailed) await remove();
+      throw error;
+    }
+    await (this.#closed ? remove() : this.#adopt(path));
+  }
+
+  async #fill(path: string): Promise<void> {
     const zeros = new Uint8Array(Math.min(ZEROS_BYTES, this.#options.fileBytes));
     const file = await this.#io.disk.open(path, { mode: "create" }, this.#deadline("wal.open"));
     try {
@@ -208,8 +230,6 @@ export class WalFiles {
     } finally {
       await file.close(this.#deadline("wal.close"));
     }
-    if (this.#closed) await this.#io.disk.removeFile(path, this.#deadline("wal.remove"));
-    else await this.#adopt(path);
   }
 
   /**

@@ -96,6 +96,16 @@ test("hanging transactions are found in all partitions, and aborted", async () =
   expect(aborted).toEqual([hanging]);
 });
 
+test("find-hanging and abort-hanging say that they did not check younger transactions", async () => {
+  const topic = { name: "orders", partitions: [{ partition: 0 }] } as never;
+  const admin = { describeTopics: async () => new Map([["orders", ok(topic)]]), findHangingTransactions: async () => [] };
+  for (const command of ["find-hanging", "abort-hanging"]) {
+    const note = async (...flags: string[]) => (await runWith({ admin }, "transaction", command, "orders", ...flags)).error;
+    expect(await note()).toContain("with a record in the last 15m 0s were not checked: use a shorter --older-than");
+    expect(await note("--older-than", "0s")).toBe("No hanging transactions found\n");
+  }
+});
+
 test("transactional ids are completed", async () => {
   const listTransactions = async () => [{ transactionalId: "billing", producerId: 7, state: "Ongoing", coordinator: 1 }];
   const { out } = await runWith({ admin: { listTransactions } }, "__complete", "zsh", "--", "transaction", "describe", "b");

@@ -9,7 +9,7 @@ import { explained } from "../errors.ts";
 import { CommandFailed } from "../exit.ts";
 import { settle } from "../outcomes.ts";
 import { chosenPartitions, partitionText } from "../partitions.ts";
-import { timeText } from "../values.ts";
+import { durationText, timeText } from "../values.ts";
 
 const OLDER_THAN = {
   type: "duration",
@@ -50,7 +50,7 @@ export const findHanging = command({
         rows.map((row) => [row.topic, row.partition, row.producerId, row.producerEpoch, row.startOffset, timeText(row.lastTimestamp)]),
       ));
     if (!out.isJson) {
-      out.note(rows.length === 0 ? "No hanging transactions found" : 'Abort them with "barnabas transaction abort-hanging TOPIC"');
+      out.note(rows.length === 0 ? noneFound(flags["older-than"]) : 'Abort them with "barnabas transaction abort-hanging TOPIC"');
     }
     for (const one of found) if (!one.ok) out.error(explained(one.error));
     if (found.some(({ ok }) => !ok)) throw new CommandFailed("");
@@ -72,7 +72,7 @@ export const abortHanging = command({
     const transactions = transactionsOf(found);
     if (transactions.length > 0) {
       await confirm(context, `Abort the hanging transactions in ${listed("partition", [...new Set(transactions.map(partitionText))])}`);
-    } else if (!context.out.isJson) context.out.note("No hanging transactions found");
+    } else if (!context.out.isJson) context.out.note(noneFound(flags["older-than"]));
     const aborted = await Promise.all(transactions.map(async (one) => ({ one, outcome: await admin.abortTransaction(one) })));
     const failed = found.flatMap((row) => row.ok ? [] : [{ of: { topic: row.topic, partition: row.partition }, outcome: row }]);
     await settle(
@@ -85,6 +85,12 @@ export const abortHanging = command({
     );
   },
 });
+
+function noneFound(olderThanMs: number): string {
+  if (olderThanMs === 0) return "No hanging transactions found";
+  return `No hanging transactions found. Open transactions with a record in the last ${durationText(olderThanMs)} were not checked: ` +
+    "use a shorter --older-than to include them";
+}
 
 type Found = PartitionOutcome<readonly PartitionTransaction[]>;
 

@@ -80,10 +80,24 @@ export function clusterLinks(
   };
   const raft = new RaftPeers(network);
   const hasMajority = () => 2 * raft.problems().length < voters.length;
+  /** Returns the nodes with an empty data directory if the other running nodes are too few to elect a leader (`raft/founding.ts`). */
+  const emptyNodesThatBlock = (): readonly NodeId[] => {
+    if (controller === null || controller.core.status.leader !== null) return [];
+    const reported = raft.reportedLogs();
+    const isEmpty = controller.core.status.lastIndex === 0;
+    if (isEmpty && reported.withData.length === 0) return []; // The cluster may be new.
+    const empty = [...reported.empty, ...isEmpty ? [local.nodeId] : []].sort((a, b) => a - b);
+    return 2 * (empty.length + raft.problems().length) < voters.length ? [] : empty;
+  };
   const waitsFor = () => {
     if (!network.context.log.isStarting) return "This node is registering with the cluster";
     if (controller?.core.status.isLearner !== false && raft.problems().length > 0) {
       return `Waiting for other nodes: all ${voters.length} nodes must run when a cluster starts for the first time, or when a node has lost its data`;
+    }
+    const empty = emptyNodesThatBlock();
+    if (empty.length > 0) {
+      return `Waiting for nodes with data: nodes with an empty data directory (${empty.join(", ")}) cannot vote. ` +
+        `Start a majority of the ${voters.length} nodes with their own data directory, or each with its own backup`;
     }
     return hasMajority() ? "The nodes are electing a leader" : `Waiting for other nodes: a majority of the ${voters.length} nodes must run`;
   };
@@ -94,7 +108,15 @@ export function clusterLinks(
     timer = io.timers.after(REPEAT_MS, report);
   };
   timer = io.timers.after(WAITING_MS, report);
+  // The empty nodes may start after the first report. Report them soon, not only after `REPEAT_MS`.
+  raft.onPreVoteReply = () => {
+    if (emptyNodesThatBlock().length === 0) return;
+    raft.onPreVoteReply = () => {};
+    timer?.cancel();
+    timer = io.timers.after(WAITING_MS, report);
+  };
   const started = () => {
+    raft.onPreVoteReply = () => {};
     network.context.log.isStarting = false;
     timer?.cancel();
   };

@@ -1,8 +1,8 @@
-/** The start of a cluster node whose other nodes are not running, in virtual time. */
+/** The start of a cluster node whose other nodes are not running or have no data, in virtual time. */
 import { resetSync } from "@logtape/logtape";
 import { afterEach, expect, test } from "bun:test";
 import { loadSettings, NodeSettings } from "../../lib/config/mod.ts";
-import { startNode } from "../../lib/node.ts";
+import { type RunningNode, startNode } from "../../lib/node.ts";
 import { Machine, Network, PageCacheDisk, World } from "../../lib/sim/mod.ts";
 import { configureLog } from "../../lib/telemetry/mod.ts";
 
@@ -55,4 +55,33 @@ test("a node that waits for a majority stops at once, and removes its new data d
   );
   world.run(10_200);
   expect(await listing).toBe("ENOENT");
+});
+
+test("a node with data and two empty nodes all log that the empty nodes cannot vote", () => {
+  const events: string[] = [];
+  configureLog({ level: "warn", format: "json", write: (line) => events.push((JSON.parse(line) as { event: string }).event) });
+  const world = new World(1);
+  const network = new Network(world);
+  const machines = [1, 2, 3].map((id) => new Machine(world, `node${id}`, new PageCacheDisk(world, `node${id}`), network));
+  const ios = machines.map((machine) => machine.start());
+  const running: RunningNode[] = [];
+  const start = (id: number, directory: string) => {
+    const voters = "1@node1:9093,2@node2:9093,3@node3:9093";
+    const flags = { "node.id": `${id}`, "controller.quorum.voters": voters, "admin.listener": "none", "listeners": `node${id}:9092` };
+    const config = new NodeSettings(loadSettings({ flags: new Map(Object.entries(flags)) }).given);
+    void startNode({ io: ios[id - 1]!, config, directory, inMemory: false }).then((node) => running.push(node));
+  };
+  const warnings = () => events.filter((event) => event.startsWith("Waiting for nodes with data"));
+  for (const id of [1, 2, 3]) start(id, "data");
+  world.run(20_000);
+  expect(running).toHaveLength(3);
+  for (const node of running) node.stop().catch(() => {});
+  world.run(60_000);
+  start(1, "data");
+  world.run(70_000);
+  expect(warnings()).toEqual([]);
+
+  for (const id of [2, 3]) start(id, "empty");
+  world.run(100_000);
+  expect(warnings()).toEqual(Array(3).fill(expect.stringContaining("an empty data directory (2, 3) cannot vote. Start a majority")));
 });

@@ -12,6 +12,10 @@ export class RaftPeers implements Peers, PurposeHandler {
   readonly network: PeerNetwork;
   readonly #peers = new Map<NodeId, Peer>();
   readonly #onDown: ((node: NodeId) => void)[] = [];
+  /** For each node that has replied to a pre-vote, whether its Raft log was empty at its latest reply. */
+  readonly #isEmpty = new Map<NodeId, boolean>();
+  /** Called after each reply to a pre-vote. */
+  onPreVoteReply: () => void = () => {};
   #receive: ((message: Message) => void) | null = null;
 
   /** Sets up the Raft connections to and from the other voters. Call this before `network.start`. */
@@ -55,6 +59,12 @@ export class RaftPeers implements Peers, PurposeHandler {
     return Array.from(this.#peers.values(), ({ problem }) => problem).filter((problem) => problem !== null);
   }
 
+  /** Returns the reachable nodes that have replied to a pre-vote, divided into those with an empty Raft log and those with entries. */
+  reportedLogs(): { readonly empty: readonly NodeId[]; readonly withData: readonly NodeId[] } {
+    const ids = [...this.#isEmpty.keys()].filter((id) => this.#peers.get(id)!.problem === null);
+    return { empty: ids.filter((id) => this.#isEmpty.get(id)), withData: ids.filter((id) => !this.#isEmpty.get(id)) };
+  }
+
   stats(): readonly PeerStats[] {
     return Array.from(this.#peers.values(), (peer) => peer.stats());
   }
@@ -89,6 +99,9 @@ export class RaftPeers implements Peers, PurposeHandler {
   #deliver(peer: Peer, message: Message): void {
     peer.messagesReceived++;
     this.#receive?.(message);
+    if (message.kind !== "preVoteReply") return;
+    this.#isEmpty.set(message.from, message.isEmpty ?? false);
+    this.onPreVoteReply();
   }
 
   onClose(connection: IncomingConnection, byPeer: boolean): void {

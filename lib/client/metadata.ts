@@ -203,7 +203,8 @@ export class MetadataCache {
       const { partitionIndex: partition, leaderId: leader, leaderEpoch, replicaNodes: replicas, isrNodes: isr } = one;
       const before = isSameTopic ? old.partitions[partition] : undefined;
       const isOlder = before?.partition === partition && leaderEpoch >= 0 && leaderEpoch < before.leaderEpoch;
-      return isOlder ? before : { partition, leader, leaderEpoch, replicas, isr };
+      const offline = one.offlineReplicas.length > 0 ? { offlineReplicas: one.offlineReplicas } : null;
+      return isOlder ? before : { partition, leader, leaderEpoch, replicas, isr, ...offline };
     }).sort((a, b) => a.partition - b.partition);
     const view: TopicView = { name, topicId: row.topicId ?? ZERO_UUID, isInternal: row.isInternal, partitions };
     this.#topics.delete(name); // Delete the topic first, so that `set` adds it at the end of the eviction order.

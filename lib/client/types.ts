@@ -46,6 +46,8 @@ export interface PartitionView {
   readonly leaderEpoch: number;
   readonly replicas: readonly number[];
   readonly isr: readonly number[];
+  /** Replicas whose broker is down or whose log is offline. Absent if there are none. */
+  readonly offlineReplicas?: readonly number[];
 }
 
 export interface TopicView {

@@ -39,6 +39,7 @@ export class NodeStorage implements Storage {
   replayedBytes = 0;
   /** Resolves when the directories of all logs have been checked after the start. */
   inspected: Promise<void> = Promise.resolve();
+  mayHaveOfflineLogs = false;
   readonly #io: Io;
   readonly #settings: StorageSettings;
   readonly #directory: string;
@@ -108,6 +109,7 @@ export class NodeStorage implements Storage {
       unwritten: (log, byteLength, isInNetworkBuffer) => this.#writeback.unwritten(log, byteLength, isInNetworkBuffer),
       written: (byteLength, isInNetworkBuffer) => this.#writeback.written(byteLength, isInNetworkBuffer),
       changed: (log) => this.#checkpoint.changed(log),
+      wentOffline: () => void (this.mayHaveOfflineLogs = true),
       removeLater: (delayMs, what, remove) => this.#pendingDeletions.later(delayMs, what, remove),
       whenFree: (directory) => this.#pendingDeletions.whenFree(directory),
     };

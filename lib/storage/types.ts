@@ -256,6 +256,8 @@ export interface Storage {
   /** All logs: those recovered at startup and those created since. */
   logs(): Iterable<PartitionLog>;
   log(topicId: Uuid, partition: number): PartitionLog | null;
+  /** Whether any log has gone offline since the start. While this is false, callers need not check each log. */
+  readonly mayHaveOfflineLogs: boolean;
   /** Returns the log of the partition. If there is none, creates it in memory. Its directory and files are created by the first append. */
   createLog(id: TopicIdPartition, settings: LogSettings): PartitionLog;
   /** Closes the log, renames its directory to `.deleted`, and removes it after `file.delete.delay.ms`. */

@@ -18,6 +18,8 @@ import { isInternalTopic, type MetadataImage, type PartitionImage, topicNameProb
 import { ALL_ON_TOPIC } from "../authorized_operations.ts";
 import { type Viewpoint, visibleLeader } from "../endpoints.ts";
 import { handler } from "../handler.ts";
+import { offlineReplica } from "../offline_replica.ts";
+import type { Services } from "../services.ts";
 
 type TopicRow = DescribeTopicPartitionsResponse["topics"][number];
 type Cursor = DescribeTopicPartitionsRequest["cursor"];
@@ -41,7 +43,7 @@ export const describeTopicPartitions = handler<DescribeTopicPartitionsRequest, D
     const all = request.topics.length === 0;
     const requested = all ? [...image.topics.keys()] : request.topics.map(({ name }) => name);
     const names = [...new Set(requested)].filter((name) => cursor === null || name >= cursor.topicName).sort();
-    return page(image, names, cursor, Math.max(1, Math.min(request.responsePartitionLimit, PARTITIONS_MAX)), connection);
+    return page(services, names, cursor, Math.max(1, Math.min(request.responsePartitionLimit, PARTITIONS_MAX)), connection);
   },
 
   refuse: (request, error) => ({
@@ -51,12 +53,13 @@ export const describeTopicPartitions = handler<DescribeTopicPartitionsRequest, D
 });
 
 function page(
-  image: MetadataImage,
+  services: Services,
   names: readonly string[],
   cursor: Cursor,
   limit: number,
   client: Viewpoint,
 ): DescribeTopicPartitionsResponse {
+  const { image } = services.controller;
   const topics: TopicRow[] = [];
   let left = limit;
   for (const topicName of names) {
@@ -75,7 +78,9 @@ function page(
       name: topicName,
       topicId: topic.topicId,
       isInternal: topic.internal,
-      partitions: shown.map((partition) => partitionRow(partition, image, client)),
+      partitions: shown.map((partition) =>
+        partitionRow(partition, image, client, offlineReplica(services, topic.topicId, partition.partition))
+      ),
       topicAuthorizedOperations: ALL_ON_TOPIC,
     });
     const next = from + shown.length;
@@ -84,7 +89,12 @@ function page(
   return { topics, nextCursor: null };
 }
 
-function partitionRow(partition: PartitionImage, image: MetadataImage, client: Viewpoint): TopicRow["partitions"][number] {
+function partitionRow(
+  partition: PartitionImage,
+  image: MetadataImage,
+  client: Viewpoint,
+  offline: number | null,
+): TopicRow["partitions"][number] {
   return {
     errorCode: 0,
     partitionIndex: partition.partition,
@@ -94,7 +104,7 @@ function partitionRow(partition: PartitionImage, image: MetadataImage, client: V
     isrNodes: partition.isr,
     eligibleLeaderReplicas: partition.elr,
     lastKnownElr: [],
-    offlineReplicas: partition.replicas.filter((id) => image.brokers.get(id)?.fenced ?? true),
+    offlineReplicas: partition.replicas.filter((id) => id === offline || (image.brokers.get(id)?.fenced ?? true)),
   };
 }
 

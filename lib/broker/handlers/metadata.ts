@@ -6,6 +6,7 @@
  *   are ignored.
  * - Creates missing topics if the client and `auto.create.topics.enable` allow it. The response already contains them.
  * - Logs a warning if the client cannot reach the advertised address (advertised_check.ts).
+ * - `offlineReplicas` includes this node if its log is offline. It stays the leader, so that clients get KAFKA_STORAGE_ERROR.
  * - Authorized operations are included on request (KIP-430). v13 has an error for the whole response (KIP-1102).
  */
 import {
@@ -22,6 +23,7 @@ import { ALL_ON_CLUSTER, ALL_ON_TOPIC, NOT_REQUESTED } from "../authorized_opera
 import { autoCreate } from "../auto_create.ts";
 import { controllerIdOf, reachableBrokers } from "../endpoints.ts";
 import { handler, type RequestContext } from "../handler.ts";
+import { offlineReplica } from "../offline_replica.ts";
 
 type TopicRow = MetadataResponse["topics"][number];
 type PartitionRow = TopicRow["partitions"][number];
@@ -73,7 +75,7 @@ function response(
   for (const broker of brokers) services.advertisedCheck.check(connection.listener, broker, connection.remote);
   const only = connection.gateway === null ? null : brokers[0]?.nodeId ?? -1;
   const reachable = only === null ? brokers.filter(({ fenced }) => !fenced).map(({ nodeId }) => nodeId) : activeBrokers(image);
-  const visible: Visible = { reachable: new Set(reachable), only };
+  const visible: Visible = { reachable: new Set(reachable), only, services };
   const operations = request.includeTopicAuthorizedOperations ? ALL_ON_TOPIC : NOT_REQUESTED;
   return {
     throttleTimeMs: 0,
@@ -92,6 +94,7 @@ interface Visible {
   readonly reachable: ReadonlySet<number>;
   /** Id of the broker to report as the leader of every partition. Null unless the client is on one of the `forwarding.listeners`. */
   readonly only: number | null;
+  readonly services: RequestContext["services"];
 }
 
 const activeBrokers = (image: MetadataImage): readonly number[] =>
@@ -125,12 +128,13 @@ function topicRow(topic: TopicImage, visible: Visible, topicAuthorizedOperations
     name: topic.name,
     topicId: topic.topicId,
     isInternal: topic.internal,
-    partitions: topic.partitions.map((partition) => partitionRow(partition, visible)),
+    partitions: topic.partitions.map((partition) => partitionRow(topic.topicId, partition, visible)),
     topicAuthorizedOperations,
   };
 }
 
-function partitionRow(partition: PartitionImage, { reachable, only }: Visible): PartitionRow {
+function partitionRow(topicId: Uuid, partition: PartitionImage, { reachable, only, services }: Visible): PartitionRow {
+  const offline = offlineReplica(services, topicId, partition.partition);
   const error = partition.leader === -1 ? "LEADER_NOT_AVAILABLE" : reachable.has(partition.leader) ? "NONE" : "LISTENER_NOT_FOUND";
   return {
     errorCode: errorCode(error),
@@ -139,7 +143,7 @@ function partitionRow(partition: PartitionImage, { reachable, only }: Visible): 
     leaderEpoch: partition.leaderEpoch,
     replicaNodes: partition.replicas,
     isrNodes: partition.isr,
-    offlineReplicas: partition.replicas.filter((id) => !reachable.has(id)),
+    offlineReplicas: partition.replicas.filter((id) => id === offline || !reachable.has(id)),
   };
 }
 

@@ -23,7 +23,7 @@ export const info = command({
       fenced: cluster.nodes.filter(({ isFenced }) => isFenced).map(({ id }) => id),
       topics: topics.length,
       partitions: topics.reduce((sum, { partitions }) => sum + partitions.length, 0),
-      offline: impaired.filter(({ leader }) => leader < 0).length,
+      offline: impaired.filter(({ isOffline }) => isOffline).length,
       underReplicated: impaired.filter(({ outOfSync }) => outOfSync.length > 0).length,
       impaired,
     };

@@ -1,4 +1,4 @@
-/** Finds under-replicated and leaderless partitions, together with their eligible leader replicas. */
+/** Finds under-replicated and offline partitions, together with their eligible leader replicas. */
 import { DescribeTopicPartitions } from "../../protocol/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
 import type { Cluster, TopicView } from "../../client/mod.ts";
@@ -10,30 +10,46 @@ export interface ImpairedPartition {
   readonly partition: number;
   /** Node id of the leader, or -1 if there is none. */
   readonly leader: number;
+  /** Whether clients cannot use the partition. */
+  readonly isOffline: boolean;
   readonly inSync: readonly number[];
   readonly outOfSync: readonly number[];
   /** Replicas that are not in sync, but have all committed records (KIP-966). Null if the cluster does not report them. */
   readonly eligible: readonly number[] | null;
 }
 
-/** Returns all partitions that have no leader, or a replica that is not in sync. */
+type Replicas = Pick<TopicView["partitions"][number], "leader" | "isr" | "offlineReplicas">;
+
+/** Returns whether the partition has no leader, or all its in-sync replicas are offline, for example because files are missing. */
+export function isOffline({ leader, isr, offlineReplicas }: Replicas): boolean {
+  return leader < 0 || offlineReplicas !== undefined && isr.every((id) => offlineReplicas.includes(id));
+}
+
+/** Returns the text for the LEADER column of a table. */
+export function leaderText(partition: { readonly leader: number; readonly isOffline: boolean }): string | number {
+  if (partition.leader < 0) return "none";
+  return partition.isOffline ? `${partition.leader} (offline)` : partition.leader;
+}
+
+/** Returns all partitions that are offline, or have a replica that is not in sync. */
 export async function impairedPartitions(
   clients: Clients,
   topics: readonly TopicView[],
   deadline: Deadline,
 ): Promise<readonly ImpairedPartition[]> {
   const found = topics.flatMap(({ name: topic, partitions }) =>
-    partitions.filter(({ leader, isr, replicas }) => leader < 0 || isr.length < replicas.length).map((partition) => ({
+    partitions.filter((one) => isOffline(one) || one.isr.length < one.replicas.length).map((partition) => ({
       topic,
       ...partition,
     }))
   );
   if (found.length === 0) return [];
   const eligible = await eligibleReplicas(await clients.cluster(), [...new Set(found.map(({ topic }) => topic))], deadline);
-  return found.map(({ topic, partition, leader, isr, replicas }) => ({
+  return found.map(({ topic, partition, leader, isr, replicas, ...rest }) => ({
     topic,
     partition,
     leader,
+    isOffline: isOffline({ leader, isr, ...rest }),
     inSync: isr,
     outOfSync: replicas.filter((id) => !isr.includes(id)),
     eligible: eligible?.get(`${topic}-${partition}`) ?? null,
@@ -66,15 +82,15 @@ const page = (
 
 const ROWS_MAX = 20;
 
-/** Formats the partitions as a table with at most 20 rows. Partitions without a leader come first. */
+/** Formats the partitions as a table with at most 20 rows. Offline partitions come first. */
 export function impairedTable(out: Output, partitions: readonly ImpairedPartition[]): string {
   const table = out.table(
     [{ title: "PARTITION" }, { title: "LEADER", align: "right" }, { title: "IN SYNC" }, { title: "OUT OF SYNC" }, { title: "ELIGIBLE" }],
-    partitions.toSorted((a, b) => Number(b.leader < 0) - Number(a.leader < 0)).slice(0, ROWS_MAX).map((
-      { topic, partition, leader, inSync, outOfSync, eligible },
+    partitions.toSorted((a, b) => Number(b.isOffline) - Number(a.isOffline)).slice(0, ROWS_MAX).map((
+      { topic, partition, inSync, outOfSync, eligible, ...state },
     ) => [
       `${topic}-${partition}`,
-      leader < 0 ? "none" : leader,
+      leaderText(state),
       inSync.join(","),
       outOfSync.join(","),
       eligible?.join(",") ?? null,

@@ -2,7 +2,7 @@
 import type { AdminApi, ConfigEntry, TopicView } from "../../client/mod.ts";
 import { isDefault, noEffectIn } from "../../config/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
-import { type ImpairedPartition, impairedPartitions, impairedTable } from "../cluster/impaired.ts";
+import { type ImpairedPartition, impairedPartitions, impairedTable, leaderText } from "../cluster/impaired.ts";
 import type { Clients } from "../context.ts";
 import { command } from "../declare.ts";
 import { explained } from "../errors.ts";
@@ -16,7 +16,7 @@ export const describe = command({
   summary: "show partitions, leaders, offsets and settings of topics",
   connects: true,
   json:
-    "an array of name, topicId, isInternal, partitions with their leaders, replicas and offsets, configs, and impaired (partitions with a replica that is not in sync)",
+    "an array of name, topicId, isInternal, partitions with their leaders, replicas and offsets, configs, and impaired (partitions that are offline or under-replicated)",
   flags: {},
   arguments: { names: { label: "TOPIC", help: "its name", many: true, completes: "topic" } },
   examples: [{ command: "barnabas topic describe orders", does: "partitions, leaders, offsets and changed settings" }],
@@ -79,6 +79,7 @@ async function details(admin: AdminApi, clients: Clients, view: TopicView, deadl
 }
 
 function text(out: Output, { name, topicId, isInternal, partitions, configs, impaired }: Described): string {
+  const offline = new Set(impaired.filter(({ isOffline }) => isOffline).map(({ partition }) => partition));
   return [
     out.fields([
       ["Topic", `${name}${isInternal ? " (internal)" : ""}`],
@@ -99,7 +100,7 @@ function text(out: Output, { name, topicId, isInternal, partitions, configs, imp
       ],
       partitions.map(({ partition, leader, leaderEpoch, replicas, isr, start, end }) => [
         partition,
-        leader < 0 ? "none" : leader,
+        leaderText({ leader, isOffline: offline.has(partition) }),
         leaderEpoch,
         replicas.join(","),
         isr.join(","),
@@ -108,6 +109,8 @@ function text(out: Output, { name, topicId, isInternal, partitions, configs, imp
         start === null || end === null ? null : end - start,
       ]),
     ),
-    ...(impaired.length === 0 ? [] : ["\nNot fully replicated:\n", impairedTable(out, impaired)]),
+    ...(impaired.length === 0
+      ? []
+      : [offline.size > 0 ? "\nOffline or not fully replicated:\n" : "\nNot fully replicated:\n", impairedTable(out, impaired)]),
   ].join("");
 }

@@ -1,5 +1,6 @@
 /** `barnabas topic list`: lists topics with their partition counts and the state of their replicas. */
 import type { TopicView } from "../../client/mod.ts";
+import { isOffline } from "../cluster/impaired.ts";
 import { command } from "../declare.ts";
 
 export const list = command({
@@ -43,7 +44,7 @@ export function summaryOf({ name, topicId, isInternal, partitions }: TopicView) 
     partitions: partitions.length,
     replicationFactor: Math.max(0, ...partitions.map(({ replicas }) => replicas.length)),
     underReplicated: partitions.filter(({ isr, replicas }) => isr.length < replicas.length).length,
-    offline: partitions.filter(({ leader }) => leader < 0).length,
+    offline: partitions.filter(isOffline).length,
   };
 }
 

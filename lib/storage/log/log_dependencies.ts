@@ -27,6 +27,8 @@ export interface LogDependencies extends StoreDependencies {
   written(byteLength: number, isInNetworkBuffer: boolean): void;
   /** Includes the log in the next checkpoint. */
   changed(log: StoredLog): void;
+  /** Reports that a log has gone offline. */
+  wentOffline(): void;
   /** Runs `remove` after the delay. If the storage closes earlier, the next start removes the files. */
   removeLater(delayMs: number, what: string, remove: () => Promise<void>): void;
 }

@@ -16,10 +16,12 @@ import {
   readEndTransactionMarker,
   wholeBatchAt,
 } from "../../protocol/records/mod.ts";
-import type { StorageLog, StorageSettings } from "../settings.ts";
+import type { StorageLog } from "../settings.ts";
 import type { LogSettings } from "../types.ts";
 import type { SegmentBounds } from "./batch_place.ts";
 import { EpochHistory } from "./epochs.ts";
+import { reportOffline } from "./damage_reports.ts";
+import type { LogDependencies } from "./log_dependencies.ts";
 import { LogPhase } from "./log_phase.ts";
 import type { CommittedProducers, ProducerRow } from "./producer_rows.ts";
 import { type EndedRow, ProducerStates } from "./producers.ts";
@@ -102,7 +104,8 @@ export class LogState {
   readonly report: StorageLog;
   readonly io: Io;
 
-  constructor(io: Io, storage: StorageSettings, topicId: Uuid, partition: number, settings: LogSettings, store: SegmentStore) {
+  constructor(dependencies: LogDependencies, topicId: Uuid, partition: number, settings: LogSettings, store: SegmentStore) {
+    const { io, settings: storage } = dependencies;
     this.io = io;
     this.report = storage.log;
     this.topicId = topicId;
@@ -110,7 +113,7 @@ export class LogState {
     this.settings = settings;
     this.store = store;
     this.producers = new ProducerStates(storage.producersPerLogMax);
-    this.phase = new LogPhase(this, (reason) => this.#reportOffline(reason));
+    this.phase = new LogPhase(this, (reason) => reportOffline(dependencies, this, reason));
   }
 
   /** End offset of the records that are both committed and durable on this node. Never below the log start. */
@@ -242,15 +245,6 @@ export class LogState {
   unlessClosed(error: unknown): void {
     if (!this.phase.isClosed) throw error;
     this.io.coveragePoint("storage.log.deleted_meanwhile");
-  }
-
-  #reportOffline(reason: string): void {
-    this.report("error", "A partition is offline: restore its files from a backup and restart, or delete the topic", {
-      topicId: this.topicId,
-      partition: this.partition,
-      directory: this.store.directory,
-      reason,
-    });
   }
 
   /** While compaction replaces segment files, a promise that resolves when it has finished. Otherwise null. Never rejects. */

@@ -64,7 +64,7 @@ export class StoredLog implements PartitionLog, Participant {
     this.walId.set(uuidToBytes(topicId));
     writeInt32(this.walId, 16, partition);
     this.store = new SegmentStore(dependencies, directory, exists);
-    this.#state = new LogState(dependencies.io, dependencies.settings, topicId, partition, settings, this.store);
+    this.#state = new LogState(dependencies, topicId, partition, settings, this.store);
     this.#appends = new LogAppends(dependencies, this, this.#state);
     this.#reads = new LogReads(this.#state, dependencies.settings.decompressedBytesMax);
     this.repair = new LogRepair(this.#state, () => dependencies.changed(this));

@@ -59,6 +59,7 @@ export class StoppedLog {
       unwritten: nothing,
       written: nothing,
       changed: nothing,
+      wentOffline: nothing,
       removeLater: nothing,
       whenFree: never,
     };

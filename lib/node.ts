@@ -43,7 +43,7 @@ import { clusterLinks, DISK_STALLED, followHealth } from "./node_cluster.ts";
 import { type NodeParts, stopNode } from "./node_stop.ts";
 import { CLUSTER_LIMITS, controllerSettings, kafkaLimits, storageSettings } from "./node_settings.ts";
 import { topicNameProblem } from "./state/mod.ts";
-import { DataDirectoryRefused, type LogSettings, openStorage, startupRollback, type StorageSettings } from "./storage/mod.ts";
+import { DataDirectoryRefused, type LogSettings, openStorage, startupRollback, type StorageSettings, TopicNameLog } from "./storage/mod.ts";
 import { logOf, type LogRing } from "./telemetry/mod.ts";
 
 export interface NodeOptions {
@@ -156,7 +156,10 @@ export async function startNode(
     opened.push(() => admin?.close());
 
     const voters = cluster.value?.voters.map(({ id }) => id) ?? [settings.nodeId];
-    const storage = await openStorage(io, { ...storageSettings(settings, inMemory), voters, ...tuning.storage }, directory, false);
+    const storageOptions = { ...storageSettings(settings, inMemory), voters, ...tuning.storage };
+    const named = new TopicNameLog(storageOptions.log);
+    opened.push(() => named.release());
+    const storage = await openStorage(io, { ...storageOptions, log: named.log }, directory, false);
     opened.push(() => storage.close(deadline));
 
     const clusterId = clusterIdOf(settings.clusterId);
@@ -173,6 +176,7 @@ export async function startNode(
     const controllerOptions = controllerSettings(nodeId, settings, clusterId, cluster.value);
     const controller = await unlessInterrupted(openController(io, controllerOptions, storage.raft, links));
     links?.started();
+    named.release((topicId) => controller.image.topicById(topicId)?.name);
     opened.push(() => controller.close());
     if (links !== null) deadline = io.deadlines.in("start", START_MS); // Restart the time limit: other nodes may have started much later.
     if (links === null) isUnused = () => controller.image.topics.size === 0;

@@ -16,6 +16,7 @@ export {
   type StorageSettings,
 } from "./settings.ts";
 export { NodeStorage } from "./node_storage.ts";
+export { TopicNameLog } from "./topic_name_log.ts";
 
 const REBUILD = "it is rebuilt from all segments. Segments that were lost too cannot be detected: compare the topics with a backup";
 /** Timeout for reading and writing the small files during a start. */

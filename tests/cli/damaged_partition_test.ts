@@ -1,9 +1,31 @@
 /** Tests what the commands and the log say about a damaged partition. */
-import { expect, test } from "bun:test";
+import { resetSync } from "@logtape/logtape";
+import { afterEach, expect, test } from "bun:test";
 import { Admin, Producer } from "../../lib/connect.ts";
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
+import { TopicNameLog } from "../../lib/storage/mod.ts";
+import { configureLog } from "../../lib/telemetry/mod.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { runWith } from "./fake.ts";
+
+afterEach(() => resetSync());
+
+/** Returns a list that receives the errors that the storage logs. */
+function storageErrors(): readonly unknown[] {
+  const lines: unknown[] = [];
+  configureLog({ level: "error", format: "json", write: (line) => void (line.includes('"storage"') && lines.push(JSON.parse(line))) });
+  return lines;
+}
+
+/** Overwrites one byte of the batch at `offset`. All five batches have the same size. */
+async function damage(cluster: TestCluster, log: StoredLog, offset: number, byte: number): Promise<void> {
+  const { io } = cluster.node(1).services;
+  const [segment] = log.segments;
+  const deadline = io.deadlines.in("test", 1_000);
+  const file = await io.disk.open(log.store.path(segment!, ".log"), { mode: "write" }, deadline);
+  await file.write([new Uint8Array([0x55])], segment!.written / 5 * offset + byte, deadline);
+  await file.close(deadline);
+}
 
 /** Creates the topic "orders" on node 1. Partition 0 has five batches of one record each, which are in the segment file. */
 async function createOrders(cluster: TestCluster) {
@@ -27,4 +49,33 @@ test("topic list, topic describe and cluster info show a partition whose only lo
   expect((await cli("topic", "list")).out).toContain("1 offline");
   expect((await cli("cluster", "info")).out).toMatch(/Offline +1\n/);
   expect((await cli("topic", "describe", "orders", "--timeout", "1s")).out).toMatch(/ 0 +1 \(offline\) .*\n +1 +1 +\d/);
+});
+
+test("the log names the topic and the offset after each damaged batch, once", async () => {
+  const lines = storageErrors();
+  await using cluster = await TestCluster.start({ nodes: 1 });
+  const { log } = await createOrders(cluster);
+  for (const offset of [1, 3]) await damage(cluster, log, offset, 67);
+  const deadline = cluster.node(1).services.io.deadlines.in("test", 5_000);
+  for (const offset of [1, 1, 3, 1, 3]) await expect(log.read(offset, 5, 1_000, true, deadline)).rejects.toThrow("checksum");
+  const line = { event: "Cannot serve damaged records", topic: "orders", partition: 0 };
+  expect(lines).toMatchObject([{ ...line, offset: 1, nextOffset: 2 }, { ...line, offset: 3, nextOffset: 4 }]);
+});
+
+test("the offset in the log skips the batches that a damaged length makes unreachable", async () => {
+  const lines = storageErrors();
+  await using cluster = await TestCluster.start({ nodes: 1 });
+  const { log } = await createOrders(cluster);
+  await damage(cluster, log, 1, 8);
+  await expect(log.read(1, 5, 1_000, true, cluster.node(1).services.io.deadlines.in("test", 5_000))).rejects.toThrow("batch header");
+  expect(lines).toMatchObject([{ offset: 1, nextOffset: 5 }]);
+});
+
+test("a line from before the metadata is available gets its topic name later", () => {
+  const lines: unknown[] = [];
+  const named = new TopicNameLog((_level, _event, properties) => void lines.push(properties));
+  named.log("error", "A partition is offline", { topicId: "id" });
+  named.log("info", "Replayed the WAL", { frames: 1 });
+  named.release(() => "orders");
+  expect(lines).toEqual([{ frames: 1 }, { topic: "orders", topicId: "id" }]);
 });

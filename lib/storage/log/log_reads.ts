@@ -8,6 +8,7 @@ import { forEachBatch, lastOffsetOf } from "../../protocol/records/mod.ts";
 import { CorruptLog, OffsetOutOfRange } from "../errors.ts";
 import type { LogRead, TimestampOffset } from "../types.ts";
 import type { AbortedEntry } from "./aborted_transactions.ts";
+import { reportDamage, reportGap } from "./damage_reports.ts";
 import type { LogState } from "./log_state.ts";
 import type { Segment } from "./segment.ts";
 import { EMPTY_READ } from "./segment_reader.ts";
@@ -167,7 +168,7 @@ export class LogReads {
       read?.lease.release();
     } catch (error) {
       if (this.#log.filesReplaced === null && this.#log.segments.includes(segment)) {
-        if (error instanceof CorruptLog) this.#reportOnce(segment, error);
+        if (error instanceof CorruptLog) await reportDamage(this.#log, segment, from, error, deadline);
         if (error instanceof IoFailed && error.code === "ENOENT") this.#log.phase.takeOffline(`segment ${segment.base} is missing`);
         else throw error;
       }
@@ -187,15 +188,8 @@ export class LogReads {
         next - 1
       } are missing. Restore the file from a backup, or continue at offset ${next}`,
     );
-    this.#reportOnce(segment, error);
+    reportGap(this.#log, segment, from, next, error);
     throw error;
-  }
-
-  /** Logs the damage of a segment only once, although every read of the damaged part fails. */
-  #reportOnce(segment: Segment, error: CorruptLog): void {
-    if (segment.isDamageReported) return;
-    segment.isDamageReported = true;
-    this.#log.report("error", "Cannot serve damaged records", { partition: this.#log.partition, cause: error.message });
   }
 
   #range(from: number, end: number, least: number, deadline: Deadline): SearchRange {

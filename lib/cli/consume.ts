@@ -8,6 +8,7 @@ import { CommandFailed, UsageError } from "./exit.ts";
 import { valueOf } from "./outcomes.ts";
 import { chosenPartitions, offsetsAt } from "./partitions.ts";
 import { Progress } from "./progress.ts";
+import { FetchErrors } from "./records/fetch_errors.ts";
 import { compileFormat, FORMAT_HELP } from "./records/format.ts";
 import { Printer } from "./records/printer.ts";
 import { durationText, OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "./values.ts";
@@ -65,7 +66,16 @@ ${FORMAT_HELP}`,
     const partitions = await chosenPartitions(admin, "TOPIC", names);
     const stops = until === null ? null : byKey(partitions, await offsetsAt(context, admin, partitions, until, flags.isolation));
     const printer = new Printer(context.out, write);
-    const reading = { partitions, stops, count: flags.count, skipErrors: flags["skip-errors"], isolation: flags.isolation, printer };
+    const errors = new FetchErrors();
+    const reading = {
+      errors,
+      partitions,
+      stops,
+      count: flags.count,
+      skipErrors: flags["skip-errors"],
+      isolation: flags.isolation,
+      printer,
+    };
     if (flags.group === null) await alone(context, admin, { ...reading, from: from ?? "earliest" });
     else await asMember(context, admin, { ...reading, group: flags.group, reset: from === "latest" ? "latest" : "earliest" });
   },
@@ -79,6 +89,7 @@ interface Reading {
   readonly skipErrors: boolean;
   readonly isolation: "read_uncommitted" | "read_committed";
   readonly printer: Printer;
+  readonly errors: FetchErrors;
   /**
    * Partitions ("topic/partition") with records that were received but not printed. The consumer's position in these partitions must not be
    * committed, or the group would skip those records.
@@ -98,7 +109,7 @@ async function alone(context: Context, admin: AdminApi, reading: Reading & { rea
   const open = partitions.map((partition, row) => ({ partition, start: starts[row]! }))
     .filter(({ partition, start }) => stops === null || start < stops.get(keyOf(partition))!);
   if (open.length === 0) return;
-  const consumer = await context.clients.consumer({ autoCommitIntervalMs: null, isolation });
+  const consumer = await context.clients.consumer({ autoCommitIntervalMs: null, isolation, onFetchRetry: reading.errors.onFetchRetry });
   consumer.assign(open.map(({ partition }) => partition));
   await Promise.all(open.map(({ partition, start }) => consumer.seek(partition, start)));
   await read(context, consumer, reading, () => Promise.resolve(true), () => Promise.resolve());
@@ -137,6 +148,7 @@ async function asMember(
       await commit(consumer);
     },
     onLost: () => void printed(),
+    onFetchRetry: reading.errors.onFetchRetry,
   });
   consumer.subscribe([...new Set(partitions.map(({ topic }) => topic))]);
   let committedAt = context.io.clock.mono();
@@ -223,7 +235,7 @@ async function read(
       if (stops === null) continue;
       if (isDone(consumer, stops) && await isAssigned()) return;
       if (clock.mono() - movedAt > context.clients.timeoutMs) {
-        throw new CommandFailed(stalled(consumer, context.clients.timeoutMs, isolation));
+        throw new CommandFailed([stalled(consumer, context.clients.timeoutMs, isolation), ...reading.errors.lines(consumer)].join("\n"));
       }
     }
   } finally {

@@ -274,6 +274,8 @@ export interface ConsumerOptions extends ClientOptions {
   readonly onRevoked?: (partitions: readonly TopicPartition[]) => void | Promise<void>;
   /** Called instead of `onRevoked` if another member may already own the partitions. Offsets can then no longer be committed. */
   readonly onLost?: (partitions: readonly TopicPartition[]) => void | Promise<void>;
+  /** Called when a broker returns a retriable error for a fetch at this offset. The consumer tries again and does not throw the error. */
+  readonly onFetchRetry?: (error: KafkaError, at: TopicPartition & { readonly offset: number }) => void;
 }
 
 export interface OffsetAndMetadata {

@@ -79,3 +79,12 @@ test("a line from before the metadata is available gets its topic name later", (
   named.release(() => "orders");
   expect(lines).toEqual([{ frames: 1 }, { topic: "orders", topicId: "id" }]);
 });
+
+test("consume names the error that the broker kept returning", async () => {
+  await using cluster = await TestCluster.start({ nodes: 1 });
+  const { log, cli } = await createOrders(cluster);
+  await damage(cluster, log, 2, 67);
+  const { out, error, code } = await cli("consume", "orders", "--timeout", "1s");
+  expect({ out, code }).toEqual({ out: "a\nb\n", code: 1 });
+  expect(error).toMatch(/at offset 2: Cannot fetch "orders-0": .*\(CORRUPT_MESSAGE\)/);
+});

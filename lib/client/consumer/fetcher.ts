@@ -261,6 +261,7 @@ export class Fetcher {
     this.#context.resolvePositions();
     const failure = failureOf(error, `fetch "${partition.topic}-${partition.partition}"`);
     if (!failure.retriable) this.#context.onError(failure);
+    else settings.onFetchRetry?.(failure, { topic: target.topic, partition: target.partition, offset: target.fetchOffset });
   }
 
   #wakeIn(ms: number): void {

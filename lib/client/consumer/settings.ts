@@ -5,7 +5,7 @@ import { expectAtLeast, rejectOptions } from "../options.ts";
 import type { Assignor, ConsumerOptions } from "../types.ts";
 import { ASSIGNORS } from "./assignors/by_name.ts";
 
-type Callbacks = Pick<ConsumerOptions, "onAssigned" | "onRevoked" | "onLost">;
+type Callbacks = Pick<ConsumerOptions, "onAssigned" | "onRevoked" | "onLost" | "onFetchRetry">;
 
 export interface ConsumerSettings extends Callbacks {
   readonly groupId: string | null;
@@ -76,12 +76,13 @@ export function consumerSettings(options: ConsumerOptions, client: ClientSetting
   }
   if (options.groupId === "") rejectOptions(`"groupId" is empty`);
   if (options.groupInstanceId !== undefined && options.groupId === undefined) rejectOptions(`"groupInstanceId" needs a "groupId"`);
-  const { onAssigned, onRevoked, onLost } = options;
+  const { onAssigned, onRevoked, onLost, onFetchRetry } = options;
   return {
     ...numbers,
     ...(onAssigned && { onAssigned }),
     ...(onRevoked && { onRevoked }),
     ...(onLost && { onLost }),
+    ...(onFetchRetry && { onFetchRetry }),
     groupId: options.groupId ?? null,
     groupInstanceId: options.groupInstanceId ?? null,
     groupProtocol,

@@ -88,3 +88,14 @@ test("consume names the error that the broker kept returning", async () => {
   expect({ out, code }).toEqual({ out: "a\nb\n", code: 1 });
   expect(error).toMatch(/at offset 2: Cannot fetch "orders-0": .*\(CORRUPT_MESSAGE\)/);
 });
+
+test.each([[1, "restore its files from a backup"], [3, "restart it with an empty data directory. Do not restore a backup"]])(
+  "with %d nodes, the line about an offline partition advises: %s",
+  async (nodes, advice) => {
+    const lines = storageErrors();
+    await using cluster = await TestCluster.start({ nodes });
+    const { log } = await createOrders(cluster);
+    log.takeOffline("the test has damaged it");
+    expect(lines).toMatchObject([{ event: expect.stringContaining(advice), topic: "orders", partition: 0 }]);
+  },
+);

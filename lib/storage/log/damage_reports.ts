@@ -5,9 +5,15 @@ import type { LogDependencies } from "./log_dependencies.ts";
 import type { LogState } from "./log_state.ts";
 import type { Segment } from "./segment.ts";
 
+const RESTORE_ADVICE = "restore its files from a backup and restart, or delete the topic";
+/** A node of a cluster must not start with old files. An empty directory loses the records that no other node has. */
+const CLUSTER_ADVICE = "if all partitions of this node have an in-sync replica on another node, restart it with an empty data directory. " +
+  "Do not restore a backup";
+
 export function reportOffline(dependencies: LogDependencies, log: LogState, reason: string): void {
   dependencies.wentOffline();
-  log.report("error", "A partition is offline: restore its files from a backup and restart, or delete the topic", {
+  const isInCluster = (dependencies.settings.voters?.length ?? 1) > 1;
+  log.report("error", `A partition is offline: ${isInCluster ? CLUSTER_ADVICE : RESTORE_ADVICE}`, {
     topicId: log.topicId,
     partition: log.partition,
     directory: log.store.directory,
@@ -38,7 +44,8 @@ export function reportGap(log: LogState, segment: Segment, offset: number, nextO
 function writeLine(log: LogState, segment: Segment, offset: number, nextOffset: number | null, error: CorruptLog): void {
   segment.damageReportedTo = nextOffset ?? Infinity;
   const { topicId, partition } = log;
-  log.report("error", "Cannot serve damaged records", { partition, offset, nextOffset, topicId, cause: error.message });
+  const advice = 'See "A file is damaged" in docs/operations.md';
+  log.report("error", "Cannot serve damaged records", { partition, offset, nextOffset, topicId, cause: error.message, advice });
 }
 
 /**

@@ -184,9 +184,7 @@ export class LogReads {
   #throwGap(segment: Segment, from: number, next: number): never {
     const path = this.#log.store.path(segment, ".log");
     const error = new CorruptLog(
-      `Cannot read "${path}": the records from offset ${from} to ${
-        next - 1
-      } are missing. Restore the file from a backup, or continue at offset ${next}`,
+      `Cannot read "${path}": the records from offset ${from} to ${next - 1} are missing. The log continues at offset ${next}`,
     );
     reportGap(this.#log, segment, from, next, error);
     throw error;

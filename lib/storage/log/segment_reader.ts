@@ -143,9 +143,7 @@ export class SegmentReader {
 
   #damaged(segment: { readonly base: number }, position: number, why: string): CorruptLog {
     return new CorruptLog(
-      `Cannot read "${
-        this.#store.path(segment, ".log")
-      }" at byte ${position}: ${why}. Restore the file from a replica or a backup. The file was not changed`,
+      `Cannot read "${this.#store.path(segment, ".log")}" at byte ${position}: ${why}. The file was not changed`,
     );
   }
 }

@@ -24,10 +24,19 @@ for (let n = 0; n < 256; n++) {
 }
 for (let n = 256; n < table.length; n++) table[n] = (table[n - 256]! >>> 8) ^ table[table[n - 256]! & 0xff]!;
 
+/** A WebAssembly module with one function that has a SIMD variable. On x86, V8 accepts it only if the processor has SSE 4. */
+const SIMD_MODULE = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 4, 1, 96, 0, 0, 3, 2, 1, 0, 10, 6, 1, 4, 1, 1, 123, 11);
+
+/** Loads the native module in Node.js and Deno. Unlike Bun, they also run on processors without SSE 4, where the module would crash. */
+function importNative(): unknown {
+  if (!WebAssembly.validate(SIMD_MODULE)) throw new Error("The processor has no SSE 4 instructions");
+  return createRequire(import.meta.url)("@node-rs/crc32");
+}
+
 const loaded = once((): { readonly checksum: Checksum; readonly refusal: string | null } => {
   try {
-    // Bun's compiler embeds the native library only if `require` is called directly. Deno has no global `require`.
-    const native = typeof require === "function" ? require("@node-rs/crc32") : createRequire(import.meta.url)("@node-rs/crc32");
+    // Bun's compiler embeds the native library only if `require` is called directly. Node.js and Deno have no global `require`.
+    const native = typeof require === "function" ? require("@node-rs/crc32") : importNative();
     return { checksum: (native as typeof import("@node-rs/crc32")).crc32c, refusal: null };
   } catch (error) {
     return { checksum: (bytes, seed) => byTable(bytes, 0, bytes.length, seed), refusal: String(error) };

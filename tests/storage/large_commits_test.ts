@@ -11,7 +11,7 @@ const LARGE = { ...SETTINGS, largeCommitBytes: 1_000 };
 const LATER = { op: "test", at: Infinity };
 const text = (at: number): string => `${at}`.padEnd(2_000, ".");
 
-/** Returns a storage with two logs, each with one record. The checkpoint contains their segments, so that large commits can write to them. */
+/** Returns a storage with two logs, each with one record. The checkpoint contains their segments. */
 async function started(io: Io, changes: Partial<StorageSettings> = {}): Promise<NodeStorage> {
   const storage = await openStorage(io, { ...LARGE, ...changes }, DIRECTORY);
   for (const partition of [0, 1]) {
@@ -38,6 +38,22 @@ test("a large commit writes its records to the segments, and not to the WAL", as
   const recovered = next.createLog(id(1), logSettings());
   expect(recovered.logEndOffset).toBe(21);
   expect(await readAll(io, recovered)).toEqual(expected);
+  await next.close(deadline(io));
+});
+
+test("a large commit creates the files of a new log", async () => {
+  const disk = memory();
+  const storage = await started(testIo(disk));
+  const log = storage.createLog(id(2), logSettings());
+  const before = storage.stats.writtenBytes;
+  for (let at = 0; at < 5; at++) append(log, batch(text(at)));
+  await durable(log);
+  expect(storage.stats.writtenBytes - before).toBeLessThan(1_000);
+  const expected = await readAll(testIo(disk), log);
+  disk.crash();
+  const io = testIo(disk);
+  const next = await openStorage(io, LARGE, DIRECTORY);
+  expect(await readAll(io, next.log(id(2).topicId, 0)!)).toEqual(expected);
   await next.close(deadline(io));
 });
 
@@ -97,7 +113,7 @@ test("a large commit does not wait for a change of its log that waits for the ne
 type Step = (storage: NodeStorage) => Promise<unknown>;
 
 const appends = (...counts: readonly number[]): Step => async (storage) => {
-  const logs = counts.map((_, partition) => storage.log(id(1).topicId, partition)!);
+  const logs = counts.map((_, partition) => storage.createLog(id(1, partition), logSettings()));
   for (const [partition, log] of logs.entries()) {
     for (let at = 0; at < counts[partition]!; at++) append(log, batch(text(log.logEndOffset)));
   }
@@ -123,10 +139,16 @@ const STEPS: readonly Step[] = [
     await appends(2, 2)(storage);
   },
   appends(1, 1),
+  small,
+  // The previous segment of log 0 has a batch that is only in the WAL. Log 2 has no directory yet.
+  async (storage) => {
+    storage.log(id(1).topicId, 0)!.roll();
+    await appends(1, 0, 2)(storage);
+  },
 ];
 
 async function contentOf(io: Io, storage: NodeStorage): Promise<string[]> {
-  const logs = [0, 1].map((partition) => storage.createLog(id(1, partition), logSettings()));
+  const logs = [0, 1, 2].map((partition) => storage.createLog(id(1, partition), logSettings()));
   return await Promise.all(logs.map(async (log) => `${log.logStartOffset} ${(await readAll(io, log)).toHex()}`));
 }
 

@@ -16,6 +16,7 @@ test("commits continue without spare files after the disk has hung while a spare
     ...SETTINGS,
     walPreallocate: true,
     walFileBytes: 4 << 20,
+    largeCommitBytes: Infinity, // All records go to the WAL.
     syncFatalMs: 300_000,
     checkpointWalBytes: 1 << 30,
     checkpointMs: 600_000,

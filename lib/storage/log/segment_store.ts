@@ -62,23 +62,12 @@ export class SegmentStore {
 
   /** Appends to the segment's file. The data is durable after `sync`. */
   async write(segment: Segment, chunks: readonly Uint8Array[], byteLength: number): Promise<void> {
-    if (!this.#directoryMade) {
-      await this.#dependencies.whenFree(this.directory);
-      await this.#dependencies.io.disk.makeDirectory(this.directory, this.#deadline("segment.makeDirectory"));
-      this.#directoryMade = this.#fresh = true;
-    }
     const { written } = segment;
-    await this.#dependencies.files.use(this.path(segment, ".log"), segment.made ? "write" : "create", async (file) => {
-      // Remove old content: a deleted log may have left a file with this name.
-      if (!segment.made) await file.truncate(0, this.#deadline("segment.truncate"));
-      await file.write(chunks, written, this.#deadline("segment.write"));
-    });
-    if (!segment.made) this.#namesDirty = true;
-    segment.made = true;
+    await this.#writeAt(segment, chunks, written);
     segment.written = written + byteLength;
   }
 
-  /** Writes the batches of a large commit directly to an existing segment file, bypassing the WAL. Does not sync. */
+  /** Writes the batches of a large commit directly to the segment's file, bypassing the WAL. Does not sync. */
   async writeBypassingWal(
     segment: Segment,
     chunks: readonly Uint8Array[],
@@ -86,12 +75,24 @@ export class SegmentStore {
     byteLength: number,
     options: WriteOptions,
   ): Promise<void> {
-    await this.#dependencies.files.use(
-      this.path(segment, ".log"),
-      "write",
-      (file) => file.write(chunks, position, this.#deadline("segment.write"), options),
-    );
+    await this.#writeAt(segment, chunks, position, options);
     segment.bypassEnd = position + byteLength;
+  }
+
+  /** Writes to the segment's file. Creates the file and the log's directory if necessary. */
+  async #writeAt(segment: Segment, chunks: readonly Uint8Array[], position: number, options?: WriteOptions): Promise<void> {
+    if (!this.#directoryMade) {
+      await this.#dependencies.whenFree(this.directory);
+      await this.#dependencies.io.disk.makeDirectory(this.directory, this.#deadline("segment.makeDirectory"));
+      this.#directoryMade = this.#fresh = true;
+    }
+    await this.#dependencies.files.use(this.path(segment, ".log"), segment.made ? "write" : "create", async (file) => {
+      // Remove old content: a deleted log or an interrupted large commit may have left a file with this name.
+      if (!segment.made) await file.truncate(0, this.#deadline("segment.truncate"));
+      await file.write(chunks, position, this.#deadline("segment.write"), options);
+    });
+    if (!segment.made) this.#namesDirty = true;
+    segment.made = true;
   }
 
   /**

@@ -49,11 +49,11 @@ export class TailWriter {
     return true;
   }
 
-  /** Returns true if the pending batches below `end` can bypass the WAL: they must all belong to one segment whose file exists. */
+  /** Returns true if the pending batches below `end` can bypass the WAL: they must all belong to one segment. */
   mayBypassWal(end: number): boolean {
     const run = this.#state.tail.pendingBelow(end);
     const segment = run[0]?.segment;
-    return segment?.made === true && run.at(-1)!.segment === segment && this.#state.phase.isUsable;
+    return segment !== undefined && run.at(-1)!.segment === segment && this.#state.phase.isUsable;
   }
 
   /**
@@ -62,9 +62,11 @@ export class TailWriter {
    * @returns false if the batches can no longer bypass the WAL (see `mayBypassWal`).
    */
   async writeBypassingWal(end: number, options: WriteOptions): Promise<boolean> {
-    // Batches of earlier large commits are already in the file. They stay in memory for readers.
+    // Recovery will skip the log's earlier WAL entries, so their batches must be in the files, too. If the previous batches came from a
+    // large commit to the same segment, they are there already, and can stay in memory for readers.
     const first = this.#state.tail.pendingBelow(end)[0];
-    if (first?.position !== first?.segment.bypassEnd) await this.writeAll();
+    const followsLargeCommit = first !== undefined && first.position > 0 && first.position === first.segment.bypassEnd;
+    if (!followsLargeCommit) await this.writeAll();
     if (!this.mayBypassWal(end)) return false;
     const { segment } = this.#state.tail.pendingBelow(end)[0]!;
     // The file already has some batches if an earlier attempt found no disk space.

@@ -32,6 +32,12 @@ export const PLANTED: readonly PlantedBug[] = [
     "    if (!segment.made) this.#namesDirty = true;\n",
     "",
   ),
+  bug(
+    "a large commit to a new segment forgets the records of the previous one",
+    "log/tail_writer.ts",
+    "first !== undefined && first.position > 0 && ",
+    "first !== undefined && ",
+  ),
   bug("a replaced file's directory is not synced", "durable_file.ts", "  await io.disk.syncDirectory(directory, deadline);\n", ""),
   bug("a start does not sync the last frame of the WAL", "recovery.ts", "    await file.sync(deadline);\n", ""),
   bug(

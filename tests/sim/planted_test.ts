@@ -24,7 +24,10 @@ const quick = ["raft", "peers", "metadata", "storage", "broker", "cluster"].flat
   bugs.find((bug) => bug.tier === tier && (bug.seedsMax ?? SEEDS_MAX) <= 50) ?? []
 );
 
-for (const bug of quick) {
+// A change of the source can change a run, so that a script no longer reaches its bug.
+const scripted = bugs.filter(({ script }) => script !== undefined);
+
+for (const bug of new Set([...quick, ...scripted])) {
   test(`the simulator of the tier ${bug.tier} finds: ${bug.name}`, async () => {
     const { script } = bug;
     const caught = await withPlanted(

@@ -142,6 +142,12 @@ function refuseCommit(`,
       '      opened: (host) => host.submit({ kind: "existingTopics", topics: controller.image.topics }),\n',
       "",
     ),
+    // Reads would still hide these offsets.
+    also: [{
+      file: "lib/coordinator/groups.ts",
+      line: "committed !== null && this.#isCurrent(topic, committed)",
+      wrong: "committed !== null",
+    }],
     script: "tests/sim/scripts/broker/offset_outlives_its_topic.json",
   },
   planted(

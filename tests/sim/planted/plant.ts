@@ -22,14 +22,19 @@ export async function plantedBugs(): Promise<readonly PlantedBug[]> {
 }
 
 /** Returns the content of all files with the bug. @throws {Error} when a line does not occur exactly once. */
-export function wrongTexts(bug: PlantedBug): Promise<readonly { readonly file: string; readonly text: string }[]> {
-  const places = [bug, ...bug.also ?? []];
-  return Promise.all(places.map(async (place) => ({ file: place.file, text: await wrongText({ ...bug, ...place }) })));
+export async function wrongTexts(bug: PlantedBug): Promise<readonly { readonly file: string; readonly text: string }[]> {
+  const texts = new Map<string, string>();
+  for (const place of [bug, ...bug.also ?? []]) texts.set(place.file, await wrongText({ ...bug, ...place }, texts.get(place.file)));
+  return Array.from(texts, ([file, text]) => ({ file, text }));
 }
 
-/** Returns the content of one file with the bug. @throws {Error} when its line does not occur exactly once. */
-export async function wrongText({ name, file, line, wrong }: PlantedBug): Promise<string> {
-  const parts = (await readFile(join(root, file), "utf8")).split(line);
+/**
+ * Returns the content of one file with the bug.
+ * @param content the file's content, if another part of the bug has already changed it.
+ * @throws {Error} when its line does not occur exactly once.
+ */
+export async function wrongText({ name, file, line, wrong }: PlantedBug, content?: string): Promise<string> {
+  const parts = (content ?? await readFile(join(root, file), "utf8")).split(line);
   if (parts.length !== 2) throw new Error(`Cannot plant "${name}": its line occurs ${parts.length - 1} times in ${file}`);
   if (wrong === line) throw new Error(`Cannot plant "${name}": it changes nothing`);
   return parts.join(wrong);

@@ -8,6 +8,7 @@ import { type LoadGenerator, loadGenerator } from "./support/librdkafka.ts";
 import { fillPageCache } from "./support/page_cache.ts";
 import { cpuMicros, residentMib } from "./support/process_stats.ts";
 import { quietDisk } from "./support/quiet_disk.ts";
+import { syncedBytesPerMs } from "./support/raw_disk.ts";
 import { median } from "./support/table.ts";
 import { createTopics } from "./support/wire.ts";
 
@@ -50,6 +51,8 @@ const scenarios: Record<string, Scenario> = {
       add(`1 KiB records, ${partitions} partitions: thousands a second`, records / ms);
       add(`1 KiB records, ${partitions} partitions: CPU of all nodes, us a record`, (cpu(cluster) - before) / records);
     }
+    await quietDisk();
+    add("the disk alone, three synced copies: thousand KiB a second", await syncedBytesPerMs(REPLICAS) / 1024);
   },
 
   async latency(cluster, load, round, add) {

@@ -223,7 +223,7 @@ const logs = [
   limit(
     "log.min.free.bytes",
     -1,
-    "Free disk space below which the broker rejects writes; -1 is 1 GiB, or 5 % of a disk smaller than 20 GiB",
+    "Free disk space below which the broker rejects writes; -1 is 5 % of the disk, from 64 MiB (at most a quarter) to 1 GiB",
     own,
   ),
 ] as const;

@@ -1,15 +1,25 @@
 /**
  * Monitors the free disk space of the data directory (HAZARDS W3). Storage rejects producers while free space is below the minimum.
- * The monitor checks after every 16 MiB written, and also at intervals, because other programs can fill the disk. It deletes nothing.
+ * The monitor checks after at most 16 MiB written, and also at intervals, because other programs can fill the disk. It deletes nothing.
  */
 import { type Io, type Timer } from "../io/mod.ts";
 import type { StorageSettings } from "./settings.ts";
 
-const CHECK_EVERY_BYTES = 16 * 1024 * 1024;
+const MIB = 1024 * 1024;
+/** Limits for the number of bytes written between two checks. The less space is left, the sooner the next check comes. */
+const STEP_BYTES_MAX = 16 * MIB;
+const STEP_BYTES_MIN = MIB;
 /** Interval between checks while the disk is full. */
 const RECHECK_MS = 1000;
 const SPACE_MS = 5000;
-const GIB = 1024 * 1024 * 1024;
+
+/**
+ * Returns the default for the minimum free space: 5 % of the disk, between 64 MiB and 1 GiB. The 64 MiB are for records that were accepted
+ * but are still in memory. Disks below 256 MiB keep a quarter of their size free.
+ */
+function defaultMinFreeBytes(totalBytes: number): number {
+  return Math.min(1024 * MIB, Math.max(totalBytes / 20, Math.min(64 * MIB, totalBytes / 4)));
+}
 
 type Settings = Pick<StorageSettings, "minFreeBytes" | "spaceCheckMs">;
 
@@ -21,6 +31,7 @@ export class DiskSpaceMonitor {
   #full = false;
   /** Bytes written since the last check. */
   #uncheckedBytes = 0;
+  #stepBytes = STEP_BYTES_MAX;
   #checking = false;
   #timer: Timer | null = null;
   #stopped = false;
@@ -38,7 +49,7 @@ export class DiskSpaceMonitor {
 
   wrote(bytes: number): void {
     this.#uncheckedBytes += bytes;
-    if (this.#uncheckedBytes >= CHECK_EVERY_BYTES) void this.check();
+    if (this.#uncheckedBytes >= this.#stepBytes) void this.check();
   }
 
   /** Marks the disk as full and schedules a check of the free space. Call this when a write fails with ENOSPC. */
@@ -57,7 +68,10 @@ export class DiskSpaceMonitor {
     this.#uncheckedBytes = 0;
     try {
       const { freeBytes, totalBytes } = await this.#io.disk.space(this.#directory, this.#io.deadlines.in("storage.space", SPACE_MS));
-      this.#set(freeBytes < (this.#settings.minFreeBytes ?? Math.min(GIB, totalBytes / 20)));
+      const usableBytes = freeBytes - (this.#settings.minFreeBytes ?? defaultMinFreeBytes(totalBytes));
+      // Records may take twice their size: once in the WAL, and once in a segment.
+      this.#stepBytes = Math.max(STEP_BYTES_MIN, Math.min(STEP_BYTES_MAX, usableBytes / 2));
+      this.#set(usableBytes < 0);
     } catch {
       // The free space could not be read, so keep the current state until the next check.
       this.#io.coveragePoint("storage.space.unknown");

@@ -193,7 +193,11 @@ export class PendingDeletions {
     // If this fails, the empty topic directory stays. This does no harm: a new log can use it.
     if (isLast) await remove(topic).catch((error: unknown) => this.#stillUsable(topic, error));
     // A disk in memory frees the space only when the directory is synced.
-    await disk.syncDirectory(isLast ? this.#topicsDirectory : topic, deadlines.in("log.syncDirectory", FILE_MS));
+    const parent = isLast ? this.#topicsDirectory : topic;
+    await disk.syncDirectory(parent, deadlines.in("log.syncDirectory", FILE_MS)).catch((error: unknown) => {
+      // The removal of another partition may have removed the topic's directory meanwhile.
+      if (!(error instanceof IoFailed && error.code === "ENOENT")) throw error;
+    });
   }
 
   /**

@@ -77,7 +77,7 @@ export interface StorageSettings {
   /** Maximum total size of the unused buffers that are kept for reuse. */
   readonly idleBufferBytes: number;
 
-  /** Free disk space below which producers are rejected. Null means 5 % of the disk, but at most 1 GiB. */
+  /** Free disk space below which producers are rejected. Null selects a default that depends on the size of the disk. */
   readonly minFreeBytes: number | null;
   /** Interval between checks of the free disk space. 0 disables the timer, for in-memory disks: other programs cannot fill them. */
   readonly spaceCheckMs: number;

@@ -57,6 +57,21 @@ test("a large commit creates the files of a new log", async () => {
   await next.close(deadline(io));
 });
 
+test("the directory that an interrupted large commit has left is removed with its log", async () => {
+  const io = testIo(memory());
+  const storage = await started(io);
+  const { directory } = storage.createLog(id(2), logSettings()).store;
+  await storage.close(deadline(io));
+  await io.disk.makeDirectory(directory, LATER);
+  const next = await openStorage(io, LARGE, DIRECTORY, false);
+  const log = next.createLog(id(2), logSettings());
+  next.beginBackgroundWork();
+  await next.inspected;
+  await next.deleteLog(log, LATER);
+  await expect(io.disk.list(directory, LATER)).rejects.toThrow("ENOENT");
+  await next.close(deadline(io));
+});
+
 test("a large commit uses the WAL if the state of the log is large, too", async () => {
   const storage = await started(testIo(memory()));
   const log = storage.log(id(1).topicId, 0)!;

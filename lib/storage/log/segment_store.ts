@@ -189,6 +189,7 @@ export class SegmentStore {
       this.#directoryMade = false;
       return bases;
     }
+    this.#mayExist = true; // An interrupted large commit can leave a directory for a log without records.
     for (const { name, kind } of entries) {
       if (kind !== "file") continue;
       const base = /^(\d{20})\.(log|index|timeindex|txnindex)$/.exec(name)?.[1];

@@ -111,3 +111,16 @@ export function producerOf([, epoch, lastTimestamp, coordinatorEpoch, transactio
   }
   return { epoch, epochStart: -1, batches, lastTimestamp: int64FromJson(lastTimestamp), coordinatorEpoch, transactionStart };
 }
+
+/**
+ * Returns `known`, plus an empty state for each other id in `ids`. The empty state has epoch 0, so that it accepts the marker of any epoch.
+ * Used for a producer whose transaction is still open although all its batches were deleted.
+ */
+export function withUnknownProducers(known: readonly (readonly [number, Producer])[], ids: Iterable<number>): Map<number, Producer> {
+  const states = new Map(known);
+  for (const id of ids) {
+    if (states.has(id)) continue;
+    states.set(id, { epoch: 0, epochStart: -1, batches: [], lastTimestamp: -1, coordinatorEpoch: -1, transactionStart: -1 });
+  }
+  return states;
+}

@@ -17,6 +17,7 @@ import {
   type ProducerSnapshot,
   rowOf,
   startEpoch,
+  withUnknownProducers,
 } from "./producer_rows.ts";
 import { addToSequence, distance } from "./sequences.ts";
 import { type EndedTransaction, UndecidedTransactions } from "./undecided_transactions.ts";
@@ -261,7 +262,8 @@ export class ProducerStates {
    * `correct` afterwards. The truncation must not remove a committed transaction marker.
    */
   statesAt(end: number): StatesAt {
-    return { open: this.#transactions.openAt(end), ended: this.#transactions.ended, producers: this.#producersAt(end) };
+    const ended = this.#transactions.ended.filter(({ lastOffset }) => lastOffset < end);
+    return { open: this.#transactions.openAt(end), ended, producers: this.#producersAt(end) };
   }
 
   /**
@@ -269,14 +271,14 @@ export class ProducerStates {
    * that were already deleted. Pass the value that `statesAt` returned before the truncation.
    */
   correct({ open, ended, producers }: StatesAt): void {
-    this.#transactions.correctStarts(ended);
-    for (const [id, state] of producers) {
+    this.#transactions.correctEnded(ended);
+    for (const [id, state] of withUnknownProducers(producers, open.keys())) {
       const producer = this.#producers.get(id);
       const isNewer = lastOffsetOf(state) > lastOffsetOf(producer);
       const transactionStart = open.get(id) ?? -1;
-      if (!isNewer && (producer === undefined || producer.transactionStart === transactionStart)) continue;
+      if (!isNewer && (producer?.transactionStart ?? -1) === transactionStart) continue;
       this.#remember(id, producer);
-      this.#set(id, { ...isNewer ? state : producer!, transactionStart, rememberedAt: this.#next.offset });
+      this.#set(id, { ...isNewer ? state : producer ?? state, transactionStart, rememberedAt: this.#next.offset });
     }
   }
 

@@ -103,13 +103,13 @@ export class UndecidedTransactions<State> {
   }
 
   /**
-   * Restores the first offsets of ended transactions after a truncation. The truncation rebuilds the transactions by replaying the log,
-   * which gives a wrong first offset if a transaction began in a deleted segment.
-   * @param known the ended transactions from before the truncation, with their correct first offsets.
+   * Repairs the ended transactions after a truncation. The truncation rebuilds them by replaying the log. If a transaction began in a
+   * deleted segment, the replay finds a wrong first offset. If only its marker is left, the replay misses the transaction.
+   * @param known the ended transactions from before the truncation whose markers are still in the log.
    */
-  correctStarts(known: readonly EndedTransaction<State>[]): void {
-    const starts = new Map(known.map(({ firstOffset, lastOffset }) => [lastOffset, firstOffset]));
-    this.#ended = this.#ended.map((ended) => ({ ...ended, firstOffset: starts.get(ended.lastOffset) ?? ended.firstOffset }));
+  correctEnded(known: readonly EndedTransaction<State>[]): void {
+    const byMarker = new Map([...this.#ended, ...known].map((ended) => [ended.lastOffset, ended]));
+    this.#ended = [...byMarker.values()].sort((a, b) => a.lastOffset - b.lastOffset);
   }
 
   /** Forgets ended transactions whose marker is at or above `end`. */

@@ -322,7 +322,9 @@ export class TransactionsMachine {
 
   #startTimeout(transaction: Transaction, now: Now, delayMinMs = 0): void {
     const { state, startedMs, timeoutMs } = transaction.stored;
-    if (state === "Ongoing") this.#timers.schedule(transaction.timer, now.mono + Math.max(delayMinMs, startedMs + timeoutMs - now.wall));
+    // The start can be in the future if this node's clock is behind that of the previous coordinator.
+    const elapsedMs = Math.max(0, now.wall - startedMs);
+    if (state === "Ongoing") this.#timers.schedule(transaction.timer, now.mono + Math.max(delayMinMs, timeoutMs - elapsedMs));
   }
 
   #effects({ records, changed, callbacks, replies, markers, early }: StepContext): TransactionsEffects {

@@ -9,7 +9,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   metadata: [122, 131, 317, 1795289553036],
   peers: [],
   failover: [],
-  cluster: [18, 45, 47, 125, 1017, 2094, 100078, 8100386, 2052, 2000038],
+  cluster: [18, 45, 47, 125, 1017, 2094, 100078, 8100386, 2052, 2000038, 1798265659047],
   storage: [
     25,
     131,
@@ -48,6 +48,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     1795293132447,
     1795316158925,
     1795316160254,
+    1798265658843,
     1795316158737,
     1795316159481,
     1795316000424,

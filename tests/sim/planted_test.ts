@@ -7,7 +7,7 @@ import type { PlantedBug } from "./planted/types.ts";
 const bugs = await plantedBugs();
 
 test("every planted bug has a unique name, and its line occurs exactly once in the source", async () => {
-  for (const bug of bugs) expect(await wrongTexts(bug)).toHaveLength(1 + (bug.also?.length ?? 0));
+  for (const bug of bugs) expect(await wrongTexts(bug)).toHaveLength(new Set([bug, ...bug.also ?? []].map(({ file }) => file)).size);
   expect(new Set(bugs.map(({ name }) => name)).size).toBe(bugs.length);
 });
 

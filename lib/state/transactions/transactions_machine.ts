@@ -322,8 +322,7 @@ export class TransactionsMachine {
 
   #startTimeout(transaction: Transaction, now: Now, delayMinMs = 0): void {
     const { state, startedMs, timeoutMs } = transaction.stored;
-    // The start can be in the future if this node's clock is behind that of the previous coordinator.
-    const elapsedMs = Math.max(0, now.wall - startedMs);
+    const elapsedMs = Math.max(0, now.wall - startedMs); // This node's clock may be behind that of the previous coordinator.
     if (state === "Ongoing") this.#timers.schedule(transaction.timer, now.mono + Math.max(delayMinMs, timeoutMs - elapsedMs));
   }
 

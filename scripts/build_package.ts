@@ -66,6 +66,11 @@ async function bundle(directory: string, packages: readonly string[]): Promise<v
           { filter: /^@std\// },
           ({ path }) => ({ path: paths[path]!.replace(/^npm:(deno-std)@[^/]+/, "$1"), external: true }),
         );
+        // The bundler takes `require` for always defined, and would remove the processor check that Node.js and Deno need.
+        build.onLoad({ filter: /\/crc32c\.ts$/ }, async ({ path }) => ({
+          loader: "ts",
+          contents: (await readFile(path, "utf8")).replace('typeof require === "function"', 'typeof Bun !== "undefined"'),
+        }));
         build.onLoad({ filter: /\/(?:mod|main)\.ts$/ }, async ({ path }) => {
           const text = await readFile(path, "utf8");
           return {

@@ -82,6 +82,19 @@ describe("the npm package", () => {
     expect(await run(project, "node", "common.cjs")).toEqual({ code: 0, text: "1\n" });
   });
 
+  test.each(["import", "require"])("with %s in Node.js, loads the native checksum only if the processor has SSE 4", async (load) => {
+    const script = `if (process.argv[2] === "old") WebAssembly.validate = () => false;
+      Promise.resolve(${load}("barnabas")).then(async ({ Broker }) => {
+        const broker = await Broker.start({ storage: "memory" });
+        await broker.produce("orders", ["a".repeat(100_000)]);
+        console.log((await broker.records("orders")).length, Object.keys(require.cache).some((path) => /crc32.*\\.node$/.test(path)));
+        await broker.close();
+      });`;
+    await writeFile(join(project, "checksum.cjs"), script);
+    expect(await run(project, "node", "checksum.cjs", "new")).toEqual({ code: 0, text: "1 true\n" });
+    expect(await run(project, "node", "checksum.cjs", "old")).toEqual({ code: 0, text: "1 false\n" });
+  });
+
   test("prints the names of its errors as in the source", async () => {
     const script = `import { KafkaError, SettingsRefused } from "barnabas";
       console.log(new KafkaError("INVALID_CONFIG", "one"), KafkaError.name, SettingsRefused.name);`;

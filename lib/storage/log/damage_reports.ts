@@ -9,6 +9,8 @@ const RESTORE_ADVICE = "restore its files from a backup and restart, or delete t
 /** A node of a cluster must not start with old files. An empty directory loses the records that no other node has. */
 const CLUSTER_ADVICE = "if all partitions of this node have an in-sync replica on another node, restart it with an empty data directory. " +
   "Do not restore a backup";
+/** Maximum number of damaged places that are logged for one segment. */
+const REPORTS_MAX = 100;
 
 export function reportOffline(dependencies: LogDependencies, log: LogState, reason: string): void {
   dependencies.wentOffline();
@@ -23,8 +25,9 @@ export function reportOffline(dependencies: LogDependencies, log: LogState, reas
 
 /** Logs that the read at `offset` has failed, and where reads work again. Logs only once, although every read of the damaged part fails. */
 export async function reportDamage(log: LogState, segment: Segment, offset: number, error: CorruptLog, deadline: Deadline): Promise<void> {
-  if (offset < segment.damageReportedTo) return;
-  segment.damageReportedTo = Infinity; // Concurrent reads must not start another search.
+  if (isReported(segment, offset)) return;
+  const search = { start: 0, end: Infinity }; // Concurrent reads must not start another search.
+  segment.reportedDamage = [...segment.reportedDamage, search];
   const nextOffset = await nextReadable(log, segment, offset, deadline).catch((cause: unknown) => {
     log.report("warn", "Cannot find the offset after damaged records", {
       partition: log.partition,
@@ -33,16 +36,21 @@ export async function reportDamage(log: LogState, segment: Segment, offset: numb
     });
     return null;
   });
+  segment.reportedDamage = segment.reportedDamage.filter((range) => range !== search);
   writeLine(log, segment, offset, nextOffset, error);
 }
 
 /** Logs once that the records from `offset` to `nextOffset` (exclusive) are missing. */
 export function reportGap(log: LogState, segment: Segment, offset: number, nextOffset: number, error: CorruptLog): void {
-  if (offset >= segment.damageReportedTo) writeLine(log, segment, offset, nextOffset, error);
+  if (!isReported(segment, offset)) writeLine(log, segment, offset, nextOffset, error);
+}
+
+function isReported({ reportedDamage }: Segment, offset: number): boolean {
+  return reportedDamage.length >= REPORTS_MAX || reportedDamage.some(({ start, end }) => start <= offset && offset < end);
 }
 
 function writeLine(log: LogState, segment: Segment, offset: number, nextOffset: number | null, error: CorruptLog): void {
-  segment.damageReportedTo = nextOffset ?? Infinity;
+  segment.reportedDamage = [...segment.reportedDamage, { start: offset, end: nextOffset ?? Infinity }];
   const { topicId, partition } = log;
   const advice = 'See "A file is damaged" in docs/operations.md';
   log.report("error", "Cannot serve damaged records", { partition, offset, nextOffset, topicId, cause: error.message, advice });

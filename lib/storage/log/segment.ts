@@ -56,8 +56,8 @@ export class Segment {
   /** Whether the file exists. */
   made = false;
   readonly verified = new VerifiedRanges();
-  /** Offset after the last damage that was logged for this segment. Failed reads below it are not logged again. */
-  damageReportedTo = 0;
+  /** Offsets whose damage has been logged, with an exclusive `end`. Failed reads of these offsets are not logged again. */
+  reportedDamage: readonly { readonly start: number; readonly end: number }[] = [];
   #bytesSinceIndex = 0;
   /** File positions at which readers stopped. The key is the offset of the next batch. The oldest position comes first. */
   readonly #cursors = new Map<number, number>();

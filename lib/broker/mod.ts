@@ -15,6 +15,7 @@ export { HANDLERS } from "./handlers/mod.ts";
 export { ledPartition } from "./led_partition.ts";
 export { type BrokerLimits, DEFAULT_LIMITS } from "./limits.ts";
 export { KafkaServer, type KafkaServerOptions, type KafkaServerStats } from "./listener.ts";
+export { offlineReplica } from "./offline_replica.ts";
 export { type PeerEvent, PeerLog } from "./peer_log.ts";
 export { type Phase, Readiness, type Unready, UNREADY_CODES } from "./readiness.ts";
 export * from "./offset_lookup.ts";

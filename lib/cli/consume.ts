@@ -66,7 +66,7 @@ ${FORMAT_HELP}`,
     const partitions = await chosenPartitions(admin, "TOPIC", names);
     const stops = until === null ? null : byKey(partitions, await offsetsAt(context, admin, partitions, until, flags.isolation));
     const printer = new Printer(context.out, write);
-    const errors = new FetchErrors();
+    const errors = new FetchErrors(context.io.clock);
     const reading = {
       errors,
       partitions,
@@ -232,7 +232,10 @@ async function read(
       for (const key of complete) unprinted.delete(key);
       if (progress.records === count) return;
       await between();
-      if (stops === null) continue;
+      if (stops === null) {
+        for (const line of reading.errors.takeLasting(context.clients.timeoutMs)) context.out.error(line);
+        continue;
+      }
       if (isDone(consumer, stops) && await isAssigned()) return;
       if (clock.mono() - movedAt > context.clients.timeoutMs) {
         throw new CommandFailed([stalled(consumer, context.clients.timeoutMs, isolation), ...reading.errors.lines(consumer)].join("\n"));

@@ -1,6 +1,8 @@
 /** Tests what the commands and the log say about a damaged partition. */
 import { resetSync } from "@logtape/logtape";
 import { afterEach, expect, test } from "bun:test";
+import { FetchErrors } from "../../lib/cli/records/fetch_errors.ts";
+import { KafkaError } from "../../lib/client/mod.ts";
 import { Admin, Producer } from "../../lib/connect.ts";
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import { TopicNameLog } from "../../lib/storage/mod.ts";
@@ -51,6 +53,14 @@ test("topic list, topic describe and cluster info show a partition whose only lo
   expect((await cli("topic", "describe", "orders", "--timeout", "1s")).out).toMatch(/ 0 +1 \(offline\) .*\n +1 +1 +\d/);
 });
 
+test("the HTTP API lists the replica whose log is offline", async () => {
+  await using cluster = await TestCluster.start({ nodes: 1, settings: { "admin.listener": "127.0.0.1:0" } });
+  const { log } = await createOrders(cluster);
+  log.takeOffline("the test has damaged it");
+  const reply = await fetch(`http://127.0.0.1:${cluster.node(1).adminAddress!.port}/v1/topics/orders`);
+  expect(await reply.json()).toMatchObject({ partitions: [{ offlineReplicas: [1] }, { offlineReplicas: [] }] });
+});
+
 test("the log names the topic and the offset after each damaged batch, once", async () => {
   const lines = storageErrors();
   await using cluster = await TestCluster.start({ nodes: 1 });
@@ -60,6 +70,16 @@ test("the log names the topic and the offset after each damaged batch, once", as
   for (const offset of [1, 1, 3, 1, 3]) await expect(log.read(offset, 5, 1_000, true, deadline)).rejects.toThrow("checksum");
   const line = { event: "Cannot serve damaged records", topic: "orders", partition: 0 };
   expect(lines).toMatchObject([{ ...line, offset: 1, nextOffset: 2 }, { ...line, offset: 3, nextOffset: 4 }]);
+});
+
+test("the log also names a damaged batch before one that it has already named", async () => {
+  const lines = storageErrors();
+  await using cluster = await TestCluster.start({ nodes: 1 });
+  const { log } = await createOrders(cluster);
+  for (const offset of [1, 3]) await damage(cluster, log, offset, 67);
+  const deadline = cluster.node(1).services.io.deadlines.in("test", 5_000);
+  for (const offset of [3, 1, 3, 1]) await expect(log.read(offset, 5, 1_000, true, deadline)).rejects.toThrow("checksum");
+  expect(lines).toMatchObject([{ offset: 3, nextOffset: 4 }, { offset: 1, nextOffset: 2 }]);
 });
 
 test("the offset in the log skips the batches that a damaged length makes unreachable", async () => {
@@ -87,6 +107,17 @@ test("consume names the error that the broker kept returning", async () => {
   const { out, error, code } = await cli("consume", "orders", "--timeout", "1s");
   expect({ out, code }).toEqual({ out: "a\nb\n", code: 1 });
   expect(error).toMatch(/at offset 2: Cannot fetch "orders-0": .*\(CORRUPT_MESSAGE\)/);
+});
+
+test("a fetch that keeps failing at one offset is shown once, and errors that are far apart are not", () => {
+  let now = 0;
+  const errors = new FetchErrors({ mono: () => now, wall: () => now });
+  const failAt = (ms: number) => {
+    now = ms;
+    errors.onFetchRetry(new KafkaError("CORRUPT_MESSAGE", "damaged"), { topic: "orders", partition: 0, offset: 2 });
+    return errors.takeLasting(5_000);
+  };
+  expect([0, 60_000, 64_000, 65_000, 66_000].map(failAt)).toEqual([[], [], [], ["Still trying to read offset 2: damaged"], []]);
 });
 
 test.each([[1, "restore its files from a backup"], [3, "restart it with an empty data directory. Do not restore a backup"]])(

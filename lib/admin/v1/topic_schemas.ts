@@ -1,6 +1,6 @@
 /** Response schemas for topics and partitions, and functions that build these responses from this node's metadata and logs. */
 import { z } from "@hono/zod-openapi";
-import type { Services } from "../../broker/mod.ts";
+import { offlineReplica, type Services } from "../../broker/mod.ts";
 import { suggestion } from "../../config/mod.ts";
 import type { NewTopic as TopicToMake } from "../../controller/types.ts";
 import type { BrokerImage, PartitionImage, TopicImage } from "../../state/mod.ts";
@@ -68,7 +68,7 @@ export const PartitionView = z.object({
   replicas: field(z.array(nodeId), "Nodes with a replica, preferred leader first", [1]),
   inSyncReplicas: field(z.array(nodeId), "Replicas that are in sync with the leader", [1]),
   eligibleReplicas: field(z.array(nodeId), "Replicas that are not in sync, but have all committed records and can become the leader", []),
-  offlineReplicas: field(z.array(nodeId), "Replicas on failed nodes", []),
+  offlineReplicas: field(z.array(nodeId), "Replicas on failed nodes, and the replica of this node if its log is offline", []),
   sizeBytes: field(z.int().min(0).nullable(), "Size of the log on this node, in bytes; null if this node has no replica", 524288),
   startOffset: field(z.int().min(0).nullable(), "First readable offset; null if this node has no replica", 0),
   highWatermark: field(z.int().min(0).nullable(), "Offset after the last readable record; null if this node has no replica", 1042),
@@ -86,8 +86,10 @@ export function topicSummary(topic: TopicImage, { partitions }: Services): z.out
   };
 }
 
-export function partitionView(topic: string, image: PartitionImage, { controller, partitions }: Services): z.output<typeof PartitionView> {
+export function partitionView(topic: string, image: PartitionImage, services: Services): z.output<typeof PartitionView> {
+  const { controller, partitions } = services;
   const log = partitions.byName(topic, image.partition);
+  const offline = log === null ? null : offlineReplica(services, log.topicId, image.partition);
   return {
     partition: image.partition,
     leader: image.leader === -1 ? null : image.leader,
@@ -95,7 +97,7 @@ export function partitionView(topic: string, image: PartitionImage, { controller
     replicas: [...image.replicas],
     inSyncReplicas: [...image.isr],
     eligibleReplicas: [...image.elr],
-    offlineReplicas: image.replicas.filter((id) => controller.image.brokers.get(id)?.fenced ?? true),
+    offlineReplicas: image.replicas.filter((id) => id === offline || (controller.image.brokers.get(id)?.fenced ?? true)),
     sizeBytes: log?.sizeBytes ?? null,
     startOffset: log?.logStartOffset ?? null,
     highWatermark: log?.highWatermark ?? null,

@@ -1,15 +1,45 @@
 /** Keeps the latest fetch error of each partition, to explain why a consumer receives no records. */
 import type { ConsumerApi, ConsumerOptions } from "../../client/mod.ts";
+import type { Clock } from "../../io/mod.ts";
 import { partitionText } from "../partitions.ts";
 
 const LINES_MAX = 5;
+/** Errors that are further apart count as separate failures. A quiet partition stays at the same offset for a long time. */
+const SAME_FAILURE_MS = 10_000;
+
+/** Fetches that have failed one after another at the same offset. */
+interface Failure {
+  readonly offset: number;
+  readonly message: string;
+  /** Times of the first and the latest error. */
+  readonly sinceMs: number;
+  readonly latestMs: number;
+  isShown: boolean;
+}
 
 export class FetchErrors {
-  readonly #latest = new Map<string, { readonly offset: number; readonly message: string }>();
+  readonly #latest = new Map<string, Failure>();
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   readonly onFetchRetry: NonNullable<ConsumerOptions["onFetchRetry"]> = ({ message }, at) => {
-    this.#latest.set(partitionText(at), { offset: at.offset, message });
+    const key = partitionText(at);
+    const known = this.#latest.get(key);
+    const now = this.#clock.mono();
+    const isSameFailure = known?.offset === at.offset && now - known.latestMs < SAME_FAILURE_MS;
+    const { sinceMs, isShown } = isSameFailure ? known : { sinceMs: now, isShown: false };
+    this.#latest.set(key, { offset: at.offset, message, sinceMs, latestMs: now, isShown });
   };
+
+  /** Returns a line for each partition whose fetches have failed at the same offset for `durationMs`. Returns each failure only once. */
+  takeLasting(durationMs: number): readonly string[] {
+    const lasting = [...this.#latest.values()].filter(({ sinceMs, latestMs, isShown }) => !isShown && latestMs - sinceMs >= durationMs);
+    for (const failure of lasting) failure.isShown = true;
+    return lasting.map(({ offset, message }) => `Still trying to read offset ${offset}: ${message}`);
+  }
 
   /** Returns a line for each partition that is still at the offset of its latest error. */
   lines(consumer: ConsumerApi): readonly string[] {

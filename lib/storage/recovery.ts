@@ -104,6 +104,7 @@ export async function recover(dependencies: RecoveryDependencies, manifest: Mani
     };
   }
   for (const frame of kept) await replay.frame(frame);
+  replay.applyCollected();
   if (rest !== null) {
     await rescanWal({ ...source, keptBytesMax: 0 }, rest, ends, async (frame) => {
       await replay.frame(frame);
@@ -199,6 +200,11 @@ class Replay {
   readonly #dependencies: RecoveryDependencies;
   /** Logs with replayed entries. */
   readonly #changed = new Set<StoredLog>();
+  /**
+   * Appends that wait for `applyCollected`, by topic and partition. The WAL interleaves thousands of logs. Replaying one log after another
+   * is faster, because the state of the log stays in the processor's cache.
+   */
+  readonly #collected = new Map<Uuid, { readonly entry: AppendEntry; readonly sequence: number }[][]>();
   /** Number of replayed appends. */
   appends = 0;
 
@@ -223,20 +229,38 @@ class Replay {
     });
   }
 
-  /** Replays the entries of a frame that belong to logs. */
+  /** Replays the entries of a frame that belong to logs. If the frame stays in memory, its appends are only collected. */
   async frame({ entries, batches, staysValid, header: { sequence } }: ScannedFrame): Promise<void> {
     // Entries that cannot be applied synchronously: the first one that changes files, and all later ones.
     let waiting: LogWalEntry[] | null = null;
     const log = (entry: LogWalEntry): void => {
       if (waiting !== null) waiting.push(entry);
-      else if (entry.kind === "append") this.#append(entry, staysValid, sequence);
-      else waiting = [entry];
+      else if (entry.kind !== "append") waiting = [entry];
+      else if (staysValid) this.#collect(entry, sequence);
+      else this.#append(entry, staysValid, sequence);
     };
     forEachEntry(entries, batches, { log });
+    if (waiting !== null) this.applyCollected();
     for (const entry of waiting ?? [] as LogWalEntry[]) {
       if (entry.kind === "append") this.#append(entry, staysValid, sequence);
       else await this.#change(entry, sequence);
     }
+  }
+
+  /** Replays the collected appends, one log after another. Call this before any other change to a log. */
+  applyCollected(): void {
+    for (const partitions of this.#collected.values()) {
+      partitions.forEach((appends) => {
+        for (const { entry, sequence } of appends) this.#append(entry, true, sequence);
+      });
+    }
+    this.#collected.clear();
+  }
+
+  #collect(entry: AppendEntry, sequence: number): void {
+    let partitions = this.#collected.get(entry.topicId);
+    if (partitions === undefined) this.#collected.set(entry.topicId, partitions = []);
+    (partitions[entry.partition] ??= []).push({ entry, sequence });
   }
 
   /** Replays an append in memory only. Opening the files of thousands of logs would slow down recovery. */

@@ -10,7 +10,7 @@ import type { Io } from "../io/io.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
 import type { NodeId, Uuid } from "../protocol/ids.ts";
 import type { Int64 } from "../protocol/int64.ts";
-import { encodeEndTransactionMarker, validateProduceBatch } from "../protocol/records/mod.ts";
+import { BATCH_HEADER_BYTES, encodeEndTransactionMarker, validateProduceBatch } from "../protocol/records/mod.ts";
 import type { PartitionImage } from "../state/metadata/image.ts";
 import type { ActiveProducer, EpochEnd, LogRead, PartitionLog, TimestampOffset, TransactionMarker } from "../storage/types.ts";
 import { Acknowledgements } from "./acknowledgements.ts";
@@ -26,9 +26,6 @@ import type { ReplicationListener } from "./replication_listener.ts";
 import { TransactionJoins } from "./transaction_joins.ts";
 import type { AcknowledgementWaiter, AppendOptions, AppendResult, Partition, PartitionRead, Reader, ReadRequest } from "./types.ts";
 import { Watchers } from "./watchers.ts";
-
-/** Size of a batch header, and therefore the minimum size of a batch. */
-const BATCH_BYTES_MIN = 61;
 
 export class LocalPartition implements Partition {
   readonly topicId: Uuid;
@@ -51,7 +48,7 @@ export class LocalPartition implements Partition {
   #nextImage: PartitionImage | null = null;
   /** Log end offset at the start of the current leader epoch. All records committed in earlier epochs are below this offset. */
   #epochStart = 0;
-  readonly #readableBytes = new ReadableBytes();
+  readonly #readableBytes: ReadableBytes;
   #settings: TopicConfig;
   #isClosed = false;
   /** Whether a callback for the next sync is registered with the log. */
@@ -80,6 +77,7 @@ export class LocalPartition implements Partition {
     this.#replicated = new Acknowledgements(io.clock, io.deadlines);
     this.#deletions = new Deletions(io.deadlines, () => this.isLeader ? [...this.#state.awaitedFollowers, ...this.#image.elr] : null);
     this.#state = new PartitionState(nodeId, log.highWatermark, settings.minInsyncReplicas, firstLedEpoch);
+    this.#readableBytes = new ReadableBytes(this.highWatermark, this.lastStableOffset);
     this.#followerLog = new FollowerLog(io, log, () => this.#truncated());
     this.#listener = listener;
     this.#image = state;
@@ -198,7 +196,7 @@ export class LocalPartition implements Partition {
   }
 
   availableBytes(offset: number, reader: Reader): number {
-    return offset < this.#bound(reader) ? BATCH_BYTES_MIN : 0;
+    return offset < this.#bound(reader) ? BATCH_HEADER_BYTES : 0; // No batch is smaller than its header.
   }
 
   readableBytes(reader: Reader): number {

@@ -5,8 +5,13 @@
 import type { Reader } from "./types.ts";
 
 export class ReadableBytes {
-  readonly #belowHighWatermark = new BytesBelow();
-  readonly #belowLastStableOffset = new BytesBelow();
+  readonly #belowHighWatermark: BytesBelow;
+  readonly #belowLastStableOffset: BytesBelow;
+
+  constructor(highWatermark = 0, lastStableOffset = 0) {
+    this.#belowHighWatermark = new BytesBelow(highWatermark);
+    this.#belowLastStableOffset = new BytesBelow(lastStableOffset);
+  }
 
   /** Returns how many bytes have become readable since the partition was opened. */
   total(reader: Reader): number {
@@ -41,7 +46,12 @@ class BytesBelow {
   #appends: number[] = [];
   /** Elements before this index are already counted in `total`. */
   #head = 0;
+  #offset: number;
   total = 0;
+
+  constructor(offset: number) {
+    this.#offset = offset;
+  }
 
   appended(end: number, byteLength: number): void {
     if (this.#appends.length >= ITEMS_MAX) this.#addPairs();
@@ -51,14 +61,20 @@ class BytesBelow {
   truncated(end: number): void {
     const appends = this.#appends;
     while (appends.length > this.#head && appends.at(-2)! > end) appends.length -= 2;
+    this.#offset = Math.min(this.#offset, end);
   }
 
   advanceTo(offset: number): void {
     const appends = this.#appends;
+    const before = this.total;
     while (this.#head < appends.length && appends[this.#head]! <= offset) {
       this.total += appends[this.#head + 1]!;
       this.#head += 2;
     }
+    // The size is unknown for records from before a restart, and for a part of the batches that a follower has copied at once.
+    // Count one byte, so that a fetch that waits for any record ends.
+    if (offset > this.#offset && this.total === before) this.total++;
+    this.#offset = offset;
     if (this.#head === appends.length) {
       appends.length = 0;
       this.#head = 0;

@@ -171,7 +171,7 @@ export function followHealth({ storage, controller, membership, server, links, n
   storage.onHealth(({ state }) => {
     const isResponding = state !== "stalled" && state !== "failed";
     if (isResponding) server.acceptClients(DISK_STALLED);
-    else controller.resign();
+    controller.setMayLead(isResponding);
     membership.setAvailable(isResponding && !isSpared(), state === "full");
   });
   controller.onApplied(() => {

@@ -84,6 +84,7 @@ export class NodeController implements Controller, RaftHost {
   #appliedTerm = 0;
   #failure: Error | null = null;
   #closed = false;
+  #mayLead = true;
   /** Called when the Raft leader has changed, and when this node stops. */
   onLeaderChanged: () => void = () => {};
   /** Monotonic time in milliseconds since which this node has had no known Raft leader. Null while a leader is known. */
@@ -271,9 +272,15 @@ export class NodeController implements Controller, RaftHost {
     return await this.#io.deadlines.guard(deadline, "producer ids", this.#producerIds.next());
   }
 
-  /** Lets another node become the Raft leader, for example because this node stops or its disk does not respond. */
+  /** Lets another node become the Raft leader, for example because this node stops. */
   resign(): void {
     this.#driver.submit({ kind: "resign", now: this.#io.clock.mono() });
+  }
+
+  /** Sets whether this node may be the Raft leader. While it may not, it resigns, also after an election that it wins later. */
+  setMayLead(mayLead: boolean): void {
+    this.#mayLead = mayLead;
+    if (!mayLead) this.resign();
   }
 
   /** Stops the controller after the disk write in progress. Pending proposals fail with an unknown outcome. */
@@ -324,6 +331,7 @@ export class NodeController implements Controller, RaftHost {
     this.#leaderlessSince = raft.leader === null ? this.#leaderlessSince ?? this.#io.clock.mono() : null;
     if (raft.role === "leader") this.#proposals.lead(this.#state, raft.unapplied());
     else if (this.#proposals.leading) this.#proposals.follow(new NotController(raft.leader, true));
+    if (raft.role === "leader" && !this.#mayLead) this.resign();
     this.#leaderTasks.check();
     this.onLeaderChanged();
     this.#changed();

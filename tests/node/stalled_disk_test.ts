@@ -1,7 +1,8 @@
 /** A node of a cluster whose disk does not respond. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { Admin, Producer } from "../../lib/connect.ts";
 import type { Controller } from "../../lib/controller/mod.ts";
+import type { Input } from "../../lib/raft/mod.ts";
 import { TestCluster } from "../support/cluster.ts";
 
 /**
@@ -41,3 +42,45 @@ test("a node whose disk stalls while it is being unfenced is fenced again", asyn
   await Promise.all([stalled, unfenced]);
   await untilFenced({ controller }, true);
 });
+
+test("a node that wins an election after its disk has stalled resigns", async () => {
+  await using cluster = await TestCluster.start({ settings: { "wal.sync.stall.ms": "200", "wal.sync.exit.ms": "600000" } });
+  const { bootstrapServers, controllerId } = cluster;
+  await using admin = await Admin.connect({ bootstrapServers });
+  await admin.createTopics([{ name: "orders", partitions: 3, replicationFactor: 3 }]);
+  await using producer = await Producer.connect({ bootstrapServers });
+  const send = (value: string) => Promise.all([0, 1, 2].map((partition) => producer.send({ topic: "orders", partition, value })));
+  await send("before");
+
+  // The votes are late, because the voters' disks are slow. Meanwhile the disk of the candidate stalls.
+  const { controller, services: { io } } = cluster.node(controllerId);
+  const resumes = new Map([[controllerId, cluster.stallDisk(controllerId)]]);
+  const candidate = Promise.withResolvers<number>();
+  for (const id of cluster.ids) {
+    beforeRaftStep(cluster, id, (input) => {
+      if (input.kind !== "message" || input.message.kind !== "vote") return;
+      for (const node of [id, input.message.from]) if (!resumes.has(node)) resumes.set(node, cluster.stallDisk(node));
+      candidate.resolve(input.message.from);
+    });
+  }
+  controller.resign();
+  const stalledId = await candidate.promise;
+  const sent = send("meanwhile");
+  const { storage } = cluster.node(stalledId).services;
+  await new Promise<void>((resolve) => storage.onHealth(({ state }) => state === "stalled" && resolve()));
+  for (const [id, resume] of resumes) if (id !== stalledId) resume();
+
+  await sent;
+  await controller.changeConfigs([], false, io.deadlines.in("test", 5_000));
+  expect(controller.core.leader).not.toBe(stalledId);
+});
+
+/** Calls `watch` with each input of a node's Raft core, before the core handles it. */
+function beforeRaftStep(cluster: TestCluster, id: number, watch: (input: Input) => void): void {
+  const { core } = cluster.node(id).controller;
+  const step = core.step.bind(core);
+  spyOn(core, "step").mockImplementation((input) => {
+    watch(input);
+    return step(input);
+  });
+}

@@ -267,9 +267,10 @@ export async function startNode(
     opened.push(() => membership.close());
     const registration = { id: nodeId, rack: settings.brokerRack || null, endpoints: listeners.map(endpointOf), directoryId };
     const isReplacement = links !== null && hasLostData(controller.image, nodeId, directoryId);
+    // Watch the disk before registering: from then on, producers may have to wait for this node.
+    if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId, settings });
     await unlessInterrupted(membership.register(registration, deadline));
     if (isReplacement) logCopying(io.clock, controller, nodeId);
-    if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId, settings });
     await unlessInterrupted(createMissing(controller, topics, deadline));
 
     const readiness = new Readiness(storage, controller, server);

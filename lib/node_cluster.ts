@@ -168,12 +168,15 @@ export function followHealth({ storage, controller, membership, server, links, n
   links.replicator.onOutdated = refuse(OUTDATED);
   new Isolation({ io: links.network.context.io, controller, peers: links.raft, onChange: refuse(ISOLATED) });
   const isSpared = () => storage.health.state === "full" && canBeSpared(controller.image, nodeId, minInSync);
-  storage.onHealth(({ state }) => {
+  const follow = (): void => {
+    const { state } = storage.health;
     const isResponding = state !== "stalled" && state !== "failed";
     if (isResponding) server.acceptClients(DISK_STALLED);
     controller.setMayLead(isResponding);
     membership.setAvailable(isResponding && !isSpared(), state === "full");
-  });
+  };
+  storage.onHealth(follow);
+  follow(); // The disk may have stalled earlier during the start.
   controller.onApplied(() => {
     if (storage.health.state === "full") membership.setAvailable(!isSpared(), true);
   });

@@ -38,6 +38,7 @@ export class CommandRouter {
    * Executes a command. By default, resolves when the result is visible in this node's metadata.
    * @param isDryRun if true, validates the command without executing it (`validate_only`).
    * @param untilVisible if false, does not wait for this node to apply the result. Pass false if the local disk may hang.
+   * @param onReply called when a remote leader has replied, before this node waits to apply the result.
    * @throws {NotController} if no leader is available before the deadline, or if this node stops.
    * @throws {Overloaded}
    * @throws {DeadlineExceeded} The outcome is then unknown.
@@ -47,6 +48,7 @@ export class CommandRouter {
     deadline: Deadline,
     isDryRun = false,
     untilVisible = true,
+    onReply?: (reply: MetadataReplies[Kind]) => void,
   ): Promise<MetadataReplies[Kind]> {
     const { raft, proposals, remote, appliedIndex } = this.#options;
     if (remote === null) return await proposals.propose<Kind>(command, deadline, isDryRun);
@@ -57,6 +59,7 @@ export class CommandRouter {
         if (raft.leader === raft.id) return await proposals.propose<Kind>(attempt, deadline, isDryRun);
         if (raft.leader !== null) {
           const { reply, index } = await remote.send<Kind>(raft.leader, attempt, isDryRun, deadline);
+          onReply?.(reply);
           // The caller must see its own change in this node's metadata.
           if (untilVisible) await this.#until(() => appliedIndex() >= index, deadline, "metadata of this node");
           return reply;

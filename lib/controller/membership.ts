@@ -53,8 +53,12 @@ export class Membership {
   }
 
   async register(broker: BrokerRegistration, deadline: Deadline): Promise<void> {
-    this.#brokerEpoch = await this.#controller.registerBroker(broker, deadline);
-    this.#check();
+    const registered = (brokerEpoch: number): void => {
+      this.#brokerEpoch = brokerEpoch;
+      this.#check();
+    };
+    // If the disk stalls now, this node cannot apply its registration. It still needs the broker epoch to ask to be fenced.
+    registered(await this.#controller.registerBroker(broker, deadline, registered));
   }
 
   /** Sets whether this broker can serve its partitions. @param isFull true if the reason is a full disk. */
@@ -85,10 +89,11 @@ export class Membership {
    */
   get #needsFencingChange(): boolean {
     const image = this.#controller.image.brokers.get(this.#id);
-    if (this.#isFencedForStall || image === undefined || image.brokerEpoch !== this.#brokerEpoch) return false;
-    // While the disk hangs, this node applies no metadata. The controller may have unfenced this broker since the last applied change.
+    if (this.#isFencedForStall || this.#brokerEpoch === null) return false;
+    // While the disk hangs, this node applies no metadata. The controller may have registered or unfenced this broker meanwhile.
     const hasStalledDisk = !this.#isAvailable && !this.#isFull;
-    return hasStalledDisk || image.fenced === this.#isAvailable;
+    if (hasStalledDisk) return image === undefined || image.brokerEpoch <= this.#brokerEpoch;
+    return image?.brokerEpoch === this.#brokerEpoch && image.fenced === this.#isAvailable;
   }
 
   #check(): void {

@@ -250,8 +250,8 @@ export class NodeController implements Controller, RaftHost {
   async changeConfigs(changes: readonly ConfigChange[], validateOnly: boolean, deadline: Deadline): Promise<readonly Row<null>[]> {
     return await this.#commands.run({ kind: "changeConfigs", changes }, deadline, validateOnly);
   }
-  async registerBroker(broker: BrokerRegistration, deadline: Deadline): Promise<number> {
-    return await this.#commands.run({ kind: "registerBroker", broker }, deadline);
+  async registerBroker(broker: BrokerRegistration, deadline: Deadline, onCommitted?: (brokerEpoch: number) => void): Promise<number> {
+    return await this.#commands.run({ kind: "registerBroker", broker }, deadline, false, true, onCommitted);
   }
   async fenceBrokers(brokers: readonly BrokerInstance[], deadline: Deadline, untilVisible = true): Promise<void> {
     await this.#commands.run({ kind: "fenceBrokers", brokers }, deadline, false, untilVisible);

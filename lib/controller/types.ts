@@ -83,8 +83,11 @@ export interface Controller {
   ): Promise<readonly Row<TopicImage>[]>;
   createPartitions(requests: readonly NewPartitions[], validateOnly: boolean, deadline: Deadline): Promise<readonly Row<TopicImage>[]>;
   changeConfigs(changes: readonly ConfigChange[], validateOnly: boolean, deadline: Deadline): Promise<readonly Row<null>[]>;
-  /** Registers this node with its endpoints and returns its broker epoch. Called once per start, before clients can connect. */
-  registerBroker(broker: BrokerRegistration, deadline: Deadline): Promise<number>;
+  /**
+   * Registers this node with its endpoints and returns its broker epoch. Called once per start, before clients can connect.
+   * @param onCommitted called if another node has committed the registration, even if this node cannot apply it yet.
+   */
+  registerBroker(broker: BrokerRegistration, deadline: Deadline, onCommitted?: (brokerEpoch: number) => void): Promise<number>;
   /** Fences brokers that cannot serve their partitions. Resolves when other brokers have taken over as leaders. */
   fenceBrokers(brokers: readonly BrokerInstance[], deadline: Deadline, untilVisible?: boolean): Promise<void>;
   /** Unfences a broker. Resolves when the change is committed, even if this node has not applied it yet. */

@@ -75,6 +75,24 @@ test("a node that wins an election after its disk has stalled resigns", async ()
   expect(controller.core.leader).not.toBe(stalledId);
 });
 
+test("a node whose disk stalls while it registers is fenced", async () => {
+  await using cluster = await TestCluster.start({ settings: { "wal.sync.stall.ms": "200", "wal.sync.exit.ms": "600000" } });
+  const { controllerId } = cluster;
+  const { id, brokerEpoch } = [...cluster.node(controllerId).controller.image.brokers.values()].find(({ id }) => id !== controllerId)!;
+  await cluster.stop(id);
+  // The next proposal is the registration. The node cannot store it, but still replies to heartbeats.
+  let resume: (() => void) | undefined;
+  beforeRaftStep(cluster, controllerId, ({ kind }) => {
+    if (kind === "propose") resume ??= cluster.stallDisk(id);
+  });
+  const started = cluster.start(id);
+  await cluster.until(({ brokers }) => brokers.get(id)!.brokerEpoch > brokerEpoch && brokers.get(id)!.fenced);
+
+  resume!();
+  await started;
+  await cluster.until(({ brokers }) => !brokers.get(id)!.fenced);
+});
+
 /** Calls `watch` with each input of a node's Raft core, before the core handles it. */
 function beforeRaftStep(cluster: TestCluster, id: number, watch: (input: Input) => void): void {
   const { core } = cluster.node(id).controller;

@@ -120,21 +120,22 @@ export class Membership {
     this.#isChanging = true;
     const broker = { id: this.#id, brokerEpoch: this.#brokerEpoch! };
     const deadline = this.#io.deadlines.in("membership", COMMAND_MS);
+    const unlessNeeded = this.#isFull;
     const resumeReads = isReturning ? null : this.#controller.readLease.suspend();
     try {
       // Do not wait until this node has applied the change, because its disk may not respond.
       if (isReturning) await this.#controller.unfenceBroker(broker, deadline);
       else {
-        await this.#controller.fenceBrokers([{ ...broker, unlessNeeded: this.#isFull }], deadline, false);
+        await this.#controller.fenceBrokers([{ ...broker, unlessNeeded }], deadline, false);
         // With a full disk, the controller may have refused. The metadata will show whether this broker is fenced.
-        this.#isFencedForStall = !this.#isAvailable && !this.#isFull;
+        this.#isFencedForStall = !unlessNeeded && !this.#isAvailable && !this.#isFull;
         if (this.#isFencedForStall) this.#onReplaced();
       }
       if (isReturning) log("info", "This broker takes part in the cluster again");
       else if (this.#isFull) {
         this.#awaitsFencing = true;
         this.#reportIfFenced();
-      } else log("info", REPLACED);
+      } else if (!unlessNeeded) log("info", REPLACED);
     } catch (error) {
       log("warn", isReturning ? "Cannot unfence this broker" : "Cannot fence this broker", { cause: String(error) });
     }

@@ -96,7 +96,9 @@ export class Scene {
       const readers = members.map((member) => member.progress);
       if (members.length > 0) {
         const what = `the last ${unreadBy(readers, progress)} records in the group (${checked.lost} are missing in the topic)`;
-        await eventually(what, () => Promise.resolve(unreadBy(readers, progress) === 0 ? true : null));
+        const problemsOfGroup = () => readers.flatMap(({ problems }) => problems);
+        // A member that has ended reads nothing more. Report its error instead of a timeout.
+        await eventually(what, () => Promise.resolve(unreadBy(readers, progress) === 0 || problemsOfGroup().length > 0 ? true : null));
       }
       results.push({ ...checked, unread: members.length === 0 ? 0 : unreadBy(readers, progress) });
     }

@@ -80,7 +80,12 @@ export interface WriteOptions {
    * Whether to bypass the page cache (direct I/O) where the system supports it. Meant for large writes that will not be read soon. The
    * write still needs a sync, and must not run concurrently with another write to the file.
    */
-  readonly bypassCache: boolean;
+  readonly bypassCache?: boolean;
+  /**
+   * Allows the write to add zeros up to the next multiple of 512 bytes. A small write to a file with `durableWrites` can then use direct
+   * I/O, which is faster. Must not run concurrently with another write to the file.
+   */
+  readonly mayPad?: boolean;
 }
 
 export interface DirectoryEntry {

@@ -329,7 +329,7 @@ export class Wal {
     const { chunks, byteLength, crc } = group.seal(at, this.#settings.nodeId);
     const { file, durable } = this.#file;
     if (durable !== null && byteLength <= this.#settings.durableWriteBytesMax) {
-      await durable.write(chunks, at.position, this.#deadline("wal.write"));
+      await durable.write(chunks, at.position, this.#deadline("wal.write"), { mayPad: this.#file.preallocatedBytes > 0 });
     } else {
       await file.write(chunks, at.position, this.#deadline("wal.write"));
       await this.#sync();

@@ -102,6 +102,7 @@ int fsync(int file) { return synced(real_fsync, file); }
 /** Writes only the first bytes of the buffers. */
 static void tear(int file, const struct iovec *buffers, long count, long offset) {
   long bytes = 0;
+  fcntl(file, F_SETFL, fcntl(file, F_GETFL) & ~O_DIRECT); // Direct I/O would refuse a part of a sector.
   for (long i = 0; i < count; i++) bytes += buffers[i].iov_len;
   bytes = bytes * atomic_load(&control->argument) / 1000;
   for (long i = 0; i < count && bytes > 0; i++) {

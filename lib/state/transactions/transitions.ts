@@ -60,7 +60,9 @@ export function initialized(current: StoredTransaction, command: InitCommand, no
   if (isRetry) return { next, lastProducerEpoch: producerEpoch };
   const lastProducerEpoch = producerId < 0 ? -1 : current.producerEpoch;
   if (!isEpochExhausted(current.producerEpoch)) return { next: { ...next, producerEpoch: current.producerEpoch + 1 }, lastProducerEpoch };
-  return { next: { ...next, producerId: newProducerId, producerEpoch: 0, previousProducerId: current.producerId }, lastProducerEpoch };
+  // A new instance fences the previous producer id. Only a producer that renews its own id may still use that one.
+  const previousProducerId = producerId < 0 ? -1 : current.producerId;
+  return { next: { ...next, producerId: newProducerId, producerEpoch: 0, previousProducerId }, lastProducerEpoch };
 }
 
 export function withPartitions(
@@ -104,7 +106,8 @@ export function ended(current: StoredTransaction, command: EndCommand, nowMs: nu
   const isComplete = state === "CompleteCommit" || state === "CompleteAbort";
   const isSameResult = state === (isCommit ? "CompleteCommit" : "CompleteAbort");
   // If each transaction has its own epoch, a repeated request has the previous epoch, and possibly the previous producer id.
-  const isRetry = hasNewEpochs && isComplete && (
+  // If an older client has ended the last transaction, the epoch did not change then: the previous epoch belongs to a fenced producer.
+  const isRetry = hasNewEpochs && current.version >= 2 && isComplete && (
     producerId === current.producerId && producerEpoch === current.producerEpoch - 1 ||
     producerId === current.previousProducerId && isEpochExhausted(producerEpoch) && current.producerEpoch === 0
   );

@@ -175,6 +175,27 @@ test("an exhausted epoch is replaced by a new producer id", () => {
   expect(node.reply(node.end(100, 32_766))).toBe(`${id}/0`);
 });
 
+test("a fenced producer does not get the new producer id of its successor", () => {
+  const node = new TestTransactions();
+  node.init();
+  for (let epoch = 0; epoch < 32_766; epoch++) node.settle().end(100, epoch, false);
+  const successor = node.settle().init();
+  expect(node.settle().reply(successor)).toMatch(/^\d+\/0$/);
+  const fenced = node.init(100, 32_766);
+  expect(node.settle().reply(fenced)).toBe("PRODUCER_FENCED");
+});
+
+test.each([true, false])("a fenced producer does not get the epoch of an older client that has replaced it (commit: %p)", (isCommit) => {
+  const node = new TestTransactions();
+  node.init();
+  node.settle().init();
+  node.settle().add(100, 1, ORDERS, false, 1);
+  node.end(100, 1, isCommit, 1);
+  node.mark();
+  expect(node.reply(node.end(100, 0, isCommit))).toBe("PRODUCER_FENCED");
+  expect(node.reply(node.restart().end(100, 0, isCommit))).toBe("PRODUCER_FENCED");
+});
+
 test("older clients keep their epoch, and an empty transaction cannot be ended", () => {
   const node = new TestTransactions();
   node.init();

@@ -196,7 +196,11 @@ export class PositionResolver {
 
   async #validatePositions(partitions: readonly AssignedPartition[], deadline: Deadline): Promise<boolean> {
     return await this.#forEachLeader(partitions, async (node, list) => {
-      const asked = new Map(list.map((partition) => [partition, { seekCount: partition.seekCount, epoch: partition.route!.leaderEpoch }]));
+      const asked = new Map(list.map((partition) => [partition, {
+        seekCount: partition.seekCount,
+        positionEpoch: partition.epoch,
+        epoch: partition.route!.leaderEpoch,
+      }]));
       const reply = await this.#context.cluster.call(node, OffsetForLeaderEpoch, {
         replicaId: CONSUMER,
         topics: byTopic(list).map(([topic, rows]) => ({
@@ -214,11 +218,17 @@ export class PositionResolver {
           const partition = list.find((one) => one.topic === topic && one.partition === index);
           const before = partition && asked.get(partition);
           if (partition === undefined || before === undefined || partition.seekCount !== before.seekCount) continue;
+          // The application has read buffered records of a later epoch meanwhile. The end of the earlier epoch says nothing about them.
+          if (partition.epoch !== before.positionEpoch) continue;
           if (errorCode !== 0) complete = this.#onPartitionError(partition, errorName(errorCode), "check the position in") && complete;
           else if (endOffset < 0 || leaderEpoch < 0) {
             this.reset(partition, `its log has no records of leader epoch ${partition.epoch} any more`);
           } else if (partition.position !== null && endOffset < partition.position) this.#onTruncated(partition, endOffset, leaderEpoch);
-          else partition.checkedEpoch = before.epoch;
+          else {
+            partition.checkedEpoch = before.epoch;
+            // Buffered records after the end of this epoch may have been truncated.
+            if (endOffset < (partition.fetchOffset ?? 0)) partition.discard();
+          }
         }
       }
       // Also return false if the response does not contain all partitions.

@@ -164,6 +164,18 @@ describe("a leader with a newer epoch", () => {
     expect([next!.offset, textOf(next!.value)]).toEqual([1, "other"]);
   });
 
+  test("without some of the buffered records makes the consumer drop them", async () => {
+    const cluster = movedLeader(2);
+    await using reader = openReader(cluster);
+    reader.assign([T0]);
+    const records = reader[Symbol.asyncIterator]();
+    for (const value of ["a", "b"]) expect(textOf((await records.next()).value.value)).toBe(value);
+    changeLeader(cluster, [batch(0, ["a", "b"]), batch(2, ["other", "last"], { leaderEpoch: 7 })]);
+    const tell = cluster.onRow!;
+    await new Promise<void>((resolve) => cluster.onRow = (row, node) => node === 2 ? void resolve() : tell(row, node));
+    expect(textOf((await records.next()).value.value)).toBe("other");
+  });
+
   test('without some of the records causes an error if autoOffsetReset is "none"', async () => {
     const cluster = movedLeader(1);
     await using reader = openReader(cluster, { autoOffsetReset: "none" });

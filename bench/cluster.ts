@@ -3,10 +3,11 @@
  * client share all cores. All topics have three replicas, and producers use acks=all. Barnabas syncs every batch on all nodes before it acknowledges it;
  * Kafka runs with its defaults and does not.
  */
+import { cpus } from "node:os";
 import { type Rival, startBarnabasCluster, startKafkaCluster } from "./support/brokers.ts";
 import { type LoadGenerator, loadGenerator } from "./support/librdkafka.ts";
 import { fillPageCache } from "./support/page_cache.ts";
-import { cpuMicros, residentMib } from "./support/process_stats.ts";
+import { cpuMicros, residentMib, stolenMicros } from "./support/process_stats.ts";
 import { quietDisk } from "./support/quiet_disk.ts";
 import { syncedBytesPerMs } from "./support/raw_disk.ts";
 import { median } from "./support/table.ts";
@@ -61,9 +62,12 @@ const scenarios: Record<string, Scenario> = {
     if (round === 0) await load.produce({ ...bulk(cluster, topic, 3, PACED_WARM_UP), rate: 1_000 });
     await quietDisk();
     const before = cpu(cluster);
-    const { records, p50, p99 } = await load.produce({ ...bulk(cluster, topic, 3, 8_000), rate: 1_000 });
+    const stolenBefore = stolenMicros();
+    const { records, ms, p50, p99 } = await load.produce({ ...bulk(cluster, topic, 3, 8_000), rate: 1_000 });
     add("1,000 records a second: p50, ms", p50);
     add("1,000 records a second: p99, ms", p99);
+    // Above 1 %, the host alone can determine the 99th percentile.
+    add("1,000 records a second: machine stopped by its host, %", (stolenMicros() - stolenBefore) / ms / 10 / cpus().length);
     add("1,000 records a second: CPU of all nodes, us a record", (cpu(cluster) - before) / records);
   },
 

@@ -16,3 +16,8 @@ export function residentMib(pid: number): { readonly now: number; readonly peak:
   const field = (name: string) => Number(new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(status)?.[1] ?? 0) / 1024;
   return { now: field("VmRSS"), peak: field("VmHWM") };
 }
+
+/** Returns the time for which the host has stopped this virtual machine ("steal time"), summed over all cores, in microseconds. */
+export function stolenMicros(): number {
+  return Number(readFileSync("/proc/stat", "utf8").split(/\s+/, 9)[8]) * (1e6 / ticksPerSecond);
+}

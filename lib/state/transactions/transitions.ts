@@ -57,7 +57,8 @@ export function initialized(current: StoredTransaction, command: InitCommand, no
   const next = { ...current, state: "Empty" as const, partitions: NO_PARTITIONS, startedMs: -1, updatedMs: nowMs, timeoutMs };
   // The client repeats a request whose response was lost.
   const isRetry = producerId >= 0 && (producerId !== current.producerId || producerEpoch !== current.producerEpoch);
-  if (isRetry) return { next, lastProducerEpoch: producerEpoch };
+  // A timeout in the last epoch has raised the epoch to `EPOCH_MAX`. The producer then needs a new id.
+  if (isRetry && current.producerEpoch < EPOCH_MAX) return { next, lastProducerEpoch: producerEpoch };
   const lastProducerEpoch = producerId < 0 ? -1 : current.producerEpoch;
   if (!isEpochExhausted(current.producerEpoch)) return { next: { ...next, producerEpoch: current.producerEpoch + 1 }, lastProducerEpoch };
   // A new instance fences the previous producer id. Only a producer that renews its own id may still use that one.

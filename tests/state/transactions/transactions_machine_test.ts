@@ -175,6 +175,17 @@ test("an exhausted epoch is replaced by a new producer id", () => {
   expect(node.reply(node.end(100, 32_766))).toBe(`${id}/0`);
 });
 
+test("a producer whose transaction times out in its last epoch gets a new producer id, so that it can still be fenced", () => {
+  const node = new TestTransactions();
+  node.init();
+  for (let epoch = 0; epoch < 32_766; epoch++) node.settle().end(100, epoch, false);
+  node.settle().add(100, 32_766);
+  node.settle().advance(60_000).mark();
+  const [first, repeated] = [node.init(100, 32_766), node.init(100, 32_766)];
+  expect(node.settle().reply(first)).toMatch(/^\d+\/0$/);
+  expect(node.reply(repeated)).toBe(node.reply(first));
+});
+
 test("a fenced producer does not get the new producer id of its successor", () => {
   const node = new TestTransactions();
   node.init();

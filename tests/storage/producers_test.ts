@@ -60,6 +60,14 @@ test("ProducerStates.check() recognizes all batches since the first known one, b
   expect([check(-1).kind, check(14, 2).kind, check(20).kind, check(21).kind]).toEqual(["outOfOrder", "outOfOrder", "append", "outOfOrder"]);
 });
 
+test("ProducerStates.check() does not take a batch after a gap for a duplicate when the sequence numbers wrap around", () => {
+  const states = new ProducerStates(10);
+  states.apply({ ...header(0), lastOffsetDelta: MAX - 11 }, null, Infinity);
+  for (let sequence = MAX - 10; sequence < MAX; sequence++) states.apply(header(sequence, { offset: sequence }), null, Infinity);
+  // The batch with sequence MAX was refused, for example by a full queue. The next one was already on its way.
+  expect([MAX - 10, MAX, 0].map((sequence) => states.check(header(sequence)).kind)).toEqual(["duplicate", "append", "outOfOrder"]);
+});
+
 test("ProducerStates.check() accepts sequence numbers that wrap around to 0", () => {
   const states = new ProducerStates(10);
   states.apply(header(MAX - 1, { count: 3 }));

@@ -19,7 +19,7 @@ import {
   startEpoch,
   withUnknownProducers,
 } from "./producer_rows.ts";
-import { addToSequence, distance } from "./sequences.ts";
+import { addToSequence, isBetween } from "./sequences.ts";
 import { type EndedTransaction, UndecidedTransactions } from "./undecided_transactions.ts";
 
 /** An ended transaction in the checkpoint: producer id, first offset of the transaction, offset of its marker. */
@@ -99,7 +99,7 @@ export class ProducerStates {
     // These are then older than the last five batches. If they were rejected, the client would repeat them until its delivery timeout.
     const [oldest] = producer.batches;
     const { firstSequence = oldest!.baseSequence } = producer;
-    if (distance(firstSequence, baseSequence) + batch.lastOffsetDelta < distance(firstSequence, oldest!.baseSequence)) {
+    if (isBetween(firstSequence, oldest!.baseSequence, baseSequence, batch.lastOffsetDelta)) {
       return { kind: "duplicate", baseOffset: -1, lastOffset: oldest!.baseOffset - 1, timestamp: oldest!.timestamp };
     }
     return outOfOrder(batch, `the batch has sequence ${baseSequence}, expected ${addToSequence(last.lastSequence, 1)}`);

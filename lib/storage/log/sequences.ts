@@ -7,4 +7,13 @@ export const addToSequence = (sequence: number, count: number): number =>
   sequence > SEQUENCE_MAX - count ? count - (SEQUENCE_MAX - sequence) - 1 : sequence + count;
 
 /** Returns the distance from one sequence number to a later one. The number after 2^31 - 1 is 0. */
-export const distance = (from: number, to: number): number => to >= from ? to - from : SEQUENCE_MAX - from + to + 1;
+const distance = (from: number, to: number): number => to >= from ? to - from : SEQUENCE_MAX - from + to + 1;
+
+/**
+ * Returns whether a batch lies in the sequence numbers from `first` to just before `end`. Looks back by at most half of all numbers.
+ * Otherwise, after almost 2^31 records, the producer's next batches would look like its first ones.
+ */
+export function isBetween(first: number, end: number, baseSequence: number, lastOffsetDelta: number): boolean {
+  const behind = distance(baseSequence, end);
+  return lastOffsetDelta < behind && behind <= Math.min(distance(first, end), SEQUENCE_MAX / 2);
+}

@@ -79,6 +79,7 @@ async function join(
   // becomes their leader before the append.
   for (const { partition } of partitionsOf(request, context)) if (!partition.isLeader) refused.set(partition, "NOT_LEADER_OR_FOLLOWER");
   const isNewEpoch = context.apiVersion >= NEW_EPOCHS_SINCE;
+  const leaderEpochs = new Map(Array.from(partitionsOf(request, context), ({ partition }) => [partition, partition.leaderEpoch]));
   for (const { producerId, producerEpoch, partitions } of producersToJoin(request, context).values()) {
     const byTopic = new Map<string, number[]>();
     for (const partition of partitions) {
@@ -88,6 +89,11 @@ async function join(
     const joining = { transactionalId: request.transactionalId!, producerId, producerEpoch, partitions: byTopic, isNewEpoch };
     const error = await context.services.transactionPartitions.join(joining, context.deadline);
     if (error !== "NONE") { for (const partition of partitions) refused.set(partition, errorFor(error, context.apiVersion)); }
+  }
+  // Another leader may have written the marker of the transaction meanwhile, which does not invalidate a join on this node.
+  for (const partition of joined.keys()) {
+    if (partition.leaderEpoch === leaderEpochs.get(partition)) continue;
+    refused.set(partition, partition.isLeader ? "NOT_ENOUGH_REPLICAS" : "NOT_LEADER_OR_FOLLOWER");
   }
   return refused;
 }

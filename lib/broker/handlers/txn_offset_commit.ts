@@ -45,11 +45,14 @@ export const txnOffsetCommit = handler<TxnOffsetCommitRequest, TxnOffsetCommitRe
     if (known.length === 0) return responseOf(topics, () => "UNKNOWN_TOPIC_OR_PARTITION");
     const partition = services.partitions.byName(OFFSETS_TOPIC, services.groups.partitionFor(groupId));
     if (partition?.isLeader !== true) return responseOf(topics, () => "NOT_COORDINATOR");
+    const { leaderEpoch } = partition;
     const joined = partition.joins.begin(Number(request.producerId), request.producerEpoch);
     let committed: ReturnType<GroupCoordinator["commit"]>;
     try {
       const refused = await join(request, partition, context);
       if (refused !== "NONE") return responseOf(topics, () => refused);
+      // Another leader may have written the marker of the transaction meanwhile, which does not invalidate the join.
+      if (partition.leaderEpoch !== leaderEpoch) return responseOf(topics, () => "NOT_COORDINATOR");
       if (!joined.isValid) return responseOf(topics, () => "INVALID_TXN_STATE");
       // `commit` appends before its first `await`, so no transaction marker can be written between the `isValid` check and the append.
       committed = services.groups.commit({

@@ -11,7 +11,10 @@ import { transactions } from "../../../lib/broker/handlers/transactions.ts";
 import { txnOffsetCommit } from "../../../lib/broker/handlers/txn_offset_commit.ts";
 import { writeTxnMarkers } from "../../../lib/broker/handlers/write_txn_markers.ts";
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../../lib/coordinator/mod.ts";
-import { encodeBatch, errorCode, errorName, type ProduceResponse, ZERO_UUID } from "../../../lib/protocol/mod.ts";
+import { unpooled } from "../../../lib/io/mod.ts";
+import { encodeBatch, errorCode, errorName, nodeId, type ProduceResponse, ZERO_UUID } from "../../../lib/protocol/mod.ts";
+import { encodeEndTransactionMarker } from "../../../lib/protocol/records/mod.ts";
+import type { LocalPartition } from "../../../lib/replication/mod.ts";
 import type { ProducerIdentity } from "../../../lib/state/groups/mod.ts";
 import { PARTITIONS, TestNode } from "../../coordinator/setup.ts";
 import { topicImage } from "../../replication/metadata.ts";
@@ -184,6 +187,29 @@ test("a producer tries again if the broker begins to lead a partition while it a
     return addPartitions(...request);
   };
   expect(await producer.writeAll([0, 1])).toEqual(["NONE", "NOT_LEADER_OR_FOLLOWER"]);
+});
+
+test.each(["orders", OFFSETS_TOPIC])("a write to %s never follows a marker that another leader has written meanwhile", async (topic) => {
+  const producer = new TransactionalProducer(11);
+  await producer.init();
+  const { node, producerId, producerEpoch } = producer;
+  const index = topic === "orders" ? 0 : node.groups.partitionFor("g");
+  const partition = node.replicaSet.byName(topic, index) as LocalPartition;
+  const elect = (leader: number) =>
+    partition.update({ ...partition.image, leader: nodeId(leader), leaderEpoch: partition.leaderEpoch + 1 });
+  // The coordinator confirms that the partition is in the transaction. Its response arrives after the end of the transaction.
+  node.transactions.addPartitions = () => {
+    elect(2);
+    const marker = encodeEndTransactionMarker({ type: "commit", producerId, producerEpoch, coordinatorEpoch: 0, timestamp: 1 });
+    node.storage.log(partition.topicId, index)!.append(marker, unpooled, partition.leaderEpoch);
+    elect(1);
+    node.groups.list();
+    return node.settle().then(() => ({ error: "NONE", producerId, producerEpoch }));
+  };
+  const error = topic === "orders" ? producer.write() : producer.commitOffset(5);
+  for (let round = 0; round < 3; round++) await node.settle();
+  const retriable = topic === "orders" ? "NOT_ENOUGH_REPLICAS" : "NOT_COORDINATOR";
+  expect([await error, partition.isInTransaction(producerId, producerEpoch)]).toEqual([retriable, false]);
 });
 
 test("the second batch of a transaction cannot take the place of the first one, which the producer must send again", async () => {

@@ -79,6 +79,8 @@ export class TransactionPartitions {
     const rows = (reply.resultsByTransaction ?? []).flatMap(({ topicResults }) =>
       topicResults.flatMap((topic) => topic.resultsByPartition)
     );
+    // The coordinator has not learned of a new partition yet.
+    if (rows.some((row) => errorName(row.partitionErrorCode) === "UNKNOWN_TOPIC_OR_PARTITION")) return "COORDINATOR_NOT_AVAILABLE";
     const failed = rows.find(({ partitionErrorCode }) => partitionErrorCode !== 0);
     return failed === undefined ? "NONE" : errorName(failed.partitionErrorCode);
   }

@@ -1,8 +1,8 @@
 /**
  * AddPartitionsToTxn, versions 0-5: adds partitions to a transaction (KIP-98).
- * - Producers send v0-3 before their first batch for a partition. If one partition does not exist, none is added, and the existing ones get
- *   OPERATION_NOT_ATTEMPTED.
+ * - Producers send v0-3 before their first batch for a partition.
  * - Partition leaders send v4-5 to verify or add partitions. One such request can cover several transactions (KIP-890).
+ * - If one partition of a transaction does not exist, none is added, and the existing ones get OPERATION_NOT_ATTEMPTED.
  */
 import {
   AddPartitionsToTxn,
@@ -35,12 +35,6 @@ export const addPartitionsToTxn = handler<AddPartitionsToTxnRequest, AddPartitio
       };
     }
     const topics = request.v3AndBelowTopics;
-    const { image } = context.services.controller;
-    const exists = (topic: string, partition: number) => image.topics.get(topic)?.partitions[partition] !== undefined;
-    if (topics.some(({ name, partitions }) => partitions.some((partition) => !exists(name, partition)))) {
-      const errorOf: ErrorOf = (topic, partition) => exists(topic, partition) ? "OPERATION_NOT_ATTEMPTED" : "UNKNOWN_TOPIC_OR_PARTITION";
-      return { resultsByTopicV3AndBelow: resultsOf(topics, errorOf) };
-    }
     const errorOf = await add({
       transactionalId: request.v3AndBelowTransactionalId,
       producerId: request.v3AndBelowProducerId,
@@ -63,6 +57,12 @@ async function add(
   context: RequestContext,
 ): Promise<ErrorOf> {
   const { services, deadline, apiVersion } = context;
+  // This also applies to requests of partition leaders, whose metadata may be newer. The coordinator takes a partition that it does not
+  // know for a deleted one, and sends it no marker.
+  const exists = (topic: string, partition: number) => services.controller.image.topics.get(topic)?.partitions[partition] !== undefined;
+  if (topics.some(({ name, partitions }) => partitions.some((partition) => !exists(name, partition)))) {
+    return (topic, partition) => exists(topic, partition) ? "OPERATION_NOT_ATTEMPTED" : "UNKNOWN_TOPIC_OR_PARTITION";
+  }
   const partitions: TransactionPartitions = new Map(topics.map(({ name, partitions }) => [name, partitions]));
   const { error, missing } = await services.transactions.addPartitions({
     transactionalId,

@@ -10,6 +10,8 @@ import { produce } from "../../../lib/broker/handlers/produce.ts";
 import { transactions } from "../../../lib/broker/handlers/transactions.ts";
 import { txnOffsetCommit } from "../../../lib/broker/handlers/txn_offset_commit.ts";
 import { writeTxnMarkers } from "../../../lib/broker/handlers/write_txn_markers.ts";
+import type { NodeRequests } from "../../../lib/broker/forwarding/node_requests.ts";
+import { TransactionPartitions } from "../../../lib/broker/transaction_partitions.ts";
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../../lib/coordinator/mod.ts";
 import { unpooled } from "../../../lib/io/mod.ts";
 import { encodeBatch, errorCode, errorName, nodeId, type ProduceResponse, ZERO_UUID } from "../../../lib/protocol/mod.ts";
@@ -150,6 +152,19 @@ test("older producers add partitions and groups themselves, and cannot write to 
   const older = new TransactionalProducer(11);
   expect([await producer.write(1), older.producerId]).toEqual(["TRANSACTION_ABORTABLE", -1]);
   expect([await producer.commitOffset(7), await producer.end(true), await producer.offset()]).toEqual(["NONE", "NONE", 7]);
+});
+
+test("a leader tries again if the coordinator does not know its new topic yet, and would therefore send it no marker", async () => {
+  const producer = new TransactionalProducer();
+  await producer.init();
+  const { node, producerId, producerEpoch } = producer;
+  const send = (_node: number, _api: unknown, version: number, request: object) => producer.ask(addPartitionsToTxn, version, request);
+  const leader = new TransactionPartitions(nodeId(2), node.controller, node.transactions, { send } as unknown as NodeRequests);
+  const partitions = new Map([["orders", [0]], ["invoices", [0]]]);
+  const join = () => leader.join({ transactionalId: "t", producerId, producerEpoch, partitions, isNewEpoch: true }, node.deadline());
+  expect([await join(), node.transactions.describe("t").stored?.state]).toEqual(["COORDINATOR_NOT_AVAILABLE", "Empty"]);
+  node.create(topicImage("invoices", 2, 1));
+  expect(await join()).toBe("NONE");
 });
 
 test("offsets never follow the marker of their transaction, whenever it is written", async () => {

@@ -9,7 +9,7 @@
 import type { KafkaErrorName } from "../../protocol/mod.ts";
 import type { AssignorMember, Claims, GroupAssignment, PartitionsByTopic } from "./assignors/types.ts";
 import type { MemberSession } from "./membership.ts";
-import { keyOf, listOf, without } from "./partitions.ts";
+import { keyOf, listOf, union, without } from "./partitions.ts";
 
 export type GroupAction =
   /** Nothing to do until the next event. */
@@ -281,6 +281,8 @@ export class GroupSession implements MemberSession {
   }
 
   #forgetMember(): void {
+    // The callbacks of the new assignment may be running, so the application may already have its partitions. They are lost too.
+    if (this.#phase === "apply") this.#owned = union(this.#owned, this.#target);
     this.#memberId = "";
     this.#generation = -1;
     this.#joined = null;

@@ -13,6 +13,13 @@ export function without(all: PartitionsByTopic, removed: PartitionsByTopic): Par
   return left;
 }
 
+/** Returns the partitions that are in at least one of the sets. */
+export function union(a: PartitionsByTopic, b: PartitionsByTopic): PartitionsByTopic {
+  const all = new Map(a);
+  for (const [topic, partitions] of without(b, a)) all.set(topic, [...a.get(topic) ?? [], ...partitions]);
+  return all;
+}
+
 /** Returns a list sorted by topic and partition. */
 export function listOf(partitions: PartitionsByTopic): readonly TopicPartition[] {
   return [...partitions].sort(([a], [b]) => compare(a, b)).flatMap(([topic, list]) =>

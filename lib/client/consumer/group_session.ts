@@ -294,7 +294,8 @@ export class GroupSession implements MemberSession {
    * application next polls.
    */
   #startRebalance(reason: string): void {
-    if (this.#phase === "failed") this.#owned = NOTHING;
+    // The application still has the partitions if it has not polled since the failure.
+    if (this.#phase === "failed") this.#isLost = this.#owned.size > 0;
     this.#reason = reason;
     const needsNoCallback = this.#memberId !== "" && !this.#isLost && this.#toRevokeBeforeJoin().size === 0;
     if (needsNoCallback) this.#pendingRebalance = null;

@@ -260,7 +260,7 @@ describe("GroupSession", () => {
       session.rejoin("topics changed");
       expect(session.next().do).toBe("fail");
       session.start(["t"], "subscribed");
-      expect(session.next()).toEqual({ do: "revoke", revoked: new Map(), lost: new Map() });
+      expect(session.next()).toEqual({ do: "revoke", revoked: new Map(), lost: of(0) });
     }
   });
 

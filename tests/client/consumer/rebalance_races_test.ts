@@ -47,3 +47,19 @@ test("a member whose membership ends during onAssigned loses the new partitions"
   expect(reader.assignment).toEqual([T1]);
   expect(lost).toEqual([T0]);
 });
+
+test("a fenced member that subscribes again before its next read loses its partitions", async () => {
+  const lost: unknown[] = [];
+  let assignments = 0;
+  await using reader = memberWith([{ t: [0] }, { t: [1] }], "FENCED_INSTANCE_ID", {
+    onAssigned: () => void assignments++,
+    onLost: (partitions) => void lost.push(...partitions),
+  });
+  reader.subscribe(["t"]);
+  await pollUntil(reader, () => assignments === 1);
+  await expect(reader.commit([{ ...T0, offset: 0 }])).rejects.toMatchObject({ error: "FENCED_INSTANCE_ID" });
+  reader.subscribe(["t"]);
+  await pollUntil(reader, () => assignments === 2);
+  expect(reader.assignment).toEqual([T1]);
+  expect(lost).toEqual([T0]);
+});

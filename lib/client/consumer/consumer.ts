@@ -276,7 +276,7 @@ export class Consumer implements ConsumerApi {
         }
       } finally {
         this.#callbacks = null;
-        if (action.do === "revoke") session.revoked(stateVersion);
+        if (action.do === "revoke") session.revoked(stateVersion, action.revoked);
         if (action.do === "apply") session.applied(stateVersion);
         this.#member?.wake();
         this.#positions.wake();

@@ -152,13 +152,16 @@ export class GroupSession implements MemberSession {
     else if (this.#phase !== "left" && this.#phase !== "failed") this.#pendingRebalance = reason;
   }
 
-  /** Reports that the application's `onRevoked` or `onLost` callback has finished, so that the member can rejoin. */
-  revoked(stateVersion: number): void {
+  /**
+   * Reports that the application's `onRevoked` or `onLost` callback has finished, so that the member can rejoin.
+   * @param partitions the revoked partitions. If the subscription has changed during the callback, others may still have to be revoked.
+   */
+  revoked(stateVersion: number, partitions = this.#toRevokeBeforeJoin()): void {
     if (stateVersion !== this.#stateVersion || this.#phase !== "revoke") return;
-    this.#owned = this.#isLost ? NOTHING : without(this.#owned, this.#toRevokeBeforeJoin());
+    this.#owned = this.#isLost ? NOTHING : without(this.#owned, partitions);
     this.#isLost = false;
     this.#pendingRebalance = null;
-    this.#setPhase("join");
+    this.#setPhase(this.#toRevokeBeforeJoin().size > 0 ? "revoke" : "join");
   }
 
   /**

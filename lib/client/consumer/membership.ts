@@ -5,6 +5,7 @@
 import type { Deadline, Io } from "../../io/mod.ts";
 import type { KafkaErrorName } from "../../protocol/mod.ts";
 import type { Cluster } from "../types.ts";
+import type { PartitionsByTopic } from "./assignors/types.ts";
 import type { GroupAction } from "./group_session.ts";
 import type { Committer } from "./offset_commits.ts";
 import type { ConsumerSettings } from "./settings.ts";
@@ -50,7 +51,7 @@ export interface MemberSession {
   readonly stateVersion: number;
   next(): GroupAction;
   /** Reports that the application's `onRevoked` or `onLost` callback has finished, so that the member can rejoin. */
-  revoked(stateVersion: number): void;
+  revoked(stateVersion: number, partitions: PartitionsByTopic): void;
   /** Reports that the application's rebalance callbacks for a new assignment have finished. */
   applied(stateVersion: number): void;
 }

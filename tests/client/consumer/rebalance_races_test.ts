@@ -63,3 +63,29 @@ test("a fenced member that subscribes again before its next read loses its parti
   expect(reader.assignment).toEqual([T1]);
   expect(lost).toEqual([T0]);
 });
+
+test("a topic that is subscribed again during its onRevoked is read again", async () => {
+  let assignments = 0;
+  await using reader: ConsumerApi = memberWith([{ t: [0] }], "NONE", {
+    onAssigned: () => void assignments++,
+    onRevoked: () => assignments === 1 ? reader.subscribe(["t"]) : undefined,
+  });
+  reader.subscribe(["t"]);
+  await pollUntil(reader, () => assignments === 1);
+  reader.subscribe(["u"]);
+  await pollUntil(reader, () => assignments === 2);
+  expect(reader.assignment).toEqual([T0]);
+});
+
+test("a topic that is unsubscribed during onRevoked of another topic is revoked too", async () => {
+  let assignments = 0;
+  await using reader: ConsumerApi = memberWith([{ t: [0], u: [0] }, {}], "NONE", {
+    onAssigned: () => void assignments++,
+    onRevoked: () => assignments === 1 ? reader.subscribe(["v"]) : undefined,
+  });
+  reader.subscribe(["t", "u"]);
+  await pollUntil(reader, () => assignments === 1);
+  reader.subscribe(["t"]);
+  await pollUntil(reader, () => assignments === 2);
+  expect(reader.assignment).toEqual([]);
+});

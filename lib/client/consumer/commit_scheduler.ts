@@ -71,7 +71,7 @@ export class CommitScheduler {
    */
   async commit(rows: readonly OffsetRow[], deadline: Deadline, isAutomatic = false): Promise<void> {
     const { commits } = this;
-    const commit = this.#previousCommit.then(() => this.#send(commits, rows, deadline, isAutomatic));
+    const commit = this.#send(commits, rows, deadline, isAutomatic);
     this.#previousCommit = Promise.allSettled([commit]);
     await commit;
   }
@@ -80,11 +80,12 @@ export class CommitScheduler {
     const assignment = this.#context.assignment();
     const member = this.#context.member();
     const owned = rows.map((row) => assignment.get(row));
-    let generation: number | null = null;
+    const generation = member?.committer.generation;
+    // Wait only now, so that a rebalance during the wait is noticed.
+    await this.#previousCommit;
     const currentCommitter = (): Committer => {
       if (member === null) return { memberId: "", generation: -1, groupInstanceId: null };
       const { committer } = member;
-      generation ??= committer.generation;
       // Check who owns the partitions, because after a rebalance the coordinator accepts commits even for partitions of other members.
       const lost = committer.generation === generation ? undefined : rows.find((row, i) => !owned[i] || assignment.get(row) !== owned[i]);
       if (lost === undefined) return committer;

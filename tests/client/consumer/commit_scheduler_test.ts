@@ -79,3 +79,18 @@ test("a retried commit does not overwrite a later one", async () => {
   await Promise.all([scheduler.commit([{ ...T0, offset: 5 }], soon()), scheduler.commit([{ ...T0, offset: 7 }], soon())]);
   expect(sent()).toEqual([[1, 5], [1, 5], [1, 7]]);
 });
+
+test("a commit that waits for an earlier one is not sent if the partition was revoked meanwhile", async () => {
+  for (const comesBack of [false, true]) {
+    const { scheduler, assignment, group, sent } = setup((commit) => {
+      if (commit > 0) return "NONE";
+      group.generation = 2;
+      assignment.remove([T0]);
+      if (comesBack) assignment.add([T0]);
+      return "NONE";
+    });
+    const commits = await Promise.allSettled([5, 7].map((offset) => scheduler.commit([{ ...T0, offset }], soon())));
+    expect(sent()).toEqual([[1, 5]]);
+    expect(commits[1]).toMatchObject({ reason: { error: "REBALANCE_IN_PROGRESS" } });
+  }
+});

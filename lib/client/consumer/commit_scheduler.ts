@@ -86,6 +86,14 @@ export class CommitScheduler {
     const currentCommitter = (): Committer => {
       if (member === null) return { memberId: "", generation: -1, groupInstanceId: null };
       const { committer } = member;
+      // An empty group accepts a commit without a generation. It would overwrite the offsets of members that had the partitions meanwhile.
+      if (committer.generation < 0 && owned.some((partition) => partition !== undefined)) {
+        throw failureOf(
+          "UNKNOWN_MEMBER_ID",
+          "commit offsets",
+          "the consumer has lost its partitions, because it is no longer in its group",
+        );
+      }
       // Check who owns the partitions, because after a rebalance the coordinator accepts commits even for partitions of other members.
       const lost = committer.generation === generation ? undefined : rows.find((row, i) => !owned[i] || assignment.get(row) !== owned[i]);
       if (lost === undefined) return committer;

@@ -94,3 +94,12 @@ test("a commit that waits for an earlier one is not sent if the partition was re
     expect(commits[1]).toMatchObject({ reason: { error: "REBALANCE_IN_PROGRESS" } });
   }
 });
+
+test("a member that was removed from its group does not commit the partitions that it has lost", async () => {
+  const { scheduler, assignment, group, sent } = setup(() => "NONE");
+  assignment.get(T0)!.moveTo(5, -1);
+  group.generation = -1;
+  await scheduler.commitBeforeRevoke(assignment.partitions.values());
+  expect(sent()).toEqual([]);
+  await expect(scheduler.commitAll(soon())).rejects.toMatchObject({ error: "UNKNOWN_MEMBER_ID", retriable: false });
+});

@@ -248,7 +248,8 @@ export class Fetcher {
     if (error === "OFFSET_OUT_OF_RANGE") {
       // Ignore the error of a follower, because its log may have a different range (KIP-392). If records are buffered, reset the position
       // only after the application has read them.
-      if (!wasReplica && !partition.hasBuffered) this.#context.reset(partition, `offset ${target.fetchOffset} is outside its log`);
+      const hasUnread = partition.hasBuffered || partition.opened !== null;
+      if (!wasReplica && !hasUnread) this.#context.reset(partition, `offset ${target.fetchOffset} is outside its log`);
       return this.#context.resolvePositions();
     }
     const { leaderId, leaderEpoch } = row.currentLeader;

@@ -253,6 +253,26 @@ describe("records", () => {
     expect(valuesOf(await take(reader, 1))).toEqual(["b"]);
   });
 
+  test("of a partly read batch are returned before a position outside the log is reset", async () => {
+    const cluster = new FakeCluster(1);
+    cluster.partitions[0]!.batches.push(batch(0, ["a", "b"]));
+    await using reader = openReader(cluster, { fetchMaxWaitMs: 10 });
+    reader.assign([T0]);
+    expect(valuesOf(await take(reader, 1))).toEqual(["a"]);
+    cluster.partitions[0]!.batches = [batch(10, ["c"])];
+    // Retention has removed the offsets before 10. The second fetch shows that the consumer has handled the first response.
+    const handled = Promise.withResolvers<void>();
+    let fetches = 0;
+    cluster.onRow = (row) => {
+      if (++fetches === 2) handled.resolve();
+      const { fetchOffset } = cluster.requestsOf<FetchRequest>("Fetch").at(-1)!.draft.topics[0]!.partitions[0]!;
+      return fetchOffset < 10 ? { ...row, errorCode: errorCode("OFFSET_OUT_OF_RANGE"), records: null } : undefined;
+    };
+    await handled.promise;
+    expect(valuesOf(await take(reader, 1))).toEqual(["b"]);
+    expect(valuesOf(await take(reader, 1))).toEqual(["c"]);
+  });
+
   test("of an old format cause an error that names the format", async () => {
     const cluster = new FakeCluster(1);
     const old = batch(0, ["a"]);

@@ -3,7 +3,7 @@
  */
 import type { TopicConfig } from "../config/mod.ts";
 import type { Io, Timer } from "../io/mod.ts";
-import type { NodeId, Uuid } from "../protocol/ids.ts";
+import { type NodeId, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
 import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "../state/metadata/image.ts";
 import type { PartitionLog, Storage } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
@@ -49,6 +49,8 @@ export class ReplicaSet implements Partitions {
   readonly #deletions = new Set<Promise<void>>();
   #openTimer: Timer | null = null;
   #count = 0;
+  /** Whether this node has lost its data, and has not registered with its new data directory yet. */
+  #hasLostData = false;
 
   constructor(dependencies: ReplicaSetDependencies) {
     this.#dependencies = dependencies;
@@ -85,6 +87,7 @@ export class ReplicaSet implements Partitions {
    */
   start(image: MetadataImage): void {
     const { io, storage, replicator, nodeId } = this.#dependencies;
+    this.#checkDirectory(image);
     for (const topic of image.topics.values()) {
       if (replicator === undefined && this.#count >= OPENED_PER_TURN) this.#postpone(topic);
       else this.#sync(topic, true);
@@ -109,6 +112,7 @@ export class ReplicaSet implements Partitions {
    * CreateTopics request.
    */
   apply(delta: MetadataDelta, image: MetadataImage): void {
+    if (delta.brokersChanged) this.#checkDirectory(image);
     for (const topic of delta.topicsDeleted) this.#close(topic);
     for (const topic of delta.topicsCreated) this.#sync(topic);
     for (const topic of delta.topicsChanged) this.#sync(topic);
@@ -130,6 +134,12 @@ export class ReplicaSet implements Partitions {
       this.#dependencies.replicator?.removed(partition);
     }
     await Promise.allSettled(this.#deletions);
+  }
+
+  #checkDirectory({ brokers }: MetadataImage): void {
+    const { nodeId, storage } = this.#dependencies;
+    const registered = brokers.get(nodeId)?.directoryId ?? ZERO_UUID;
+    this.#hasLostData = registered !== ZERO_UUID && registered !== storage.identity.directoryId;
   }
 
   #partitionOf(hosted: HostedTopic | undefined, partition: number): LocalPartition | null {
@@ -176,7 +186,10 @@ export class ReplicaSet implements Partitions {
     const { nodeId, settingsOf } = this.#dependencies;
     let hosted = this.#openNow(this.#byId.get(topic.topicId));
     const settings = settingsOf(topic);
-    for (const state of topic.partitions) {
+    for (const decided of topic.partitions) {
+      // Until this node registers, the controller may elect it because of records that it has lost. If it led, its followers would remove
+      // these records, too. The registration elects another leader.
+      const state = this.#hasLostData && decided.leader === nodeId ? { ...decided, leader: -1 } : decided;
       const present = hosted?.partitions[state.partition];
       if (!state.replicas.includes(nodeId)) {
         if (present !== undefined) this.#remove(present, hosted!, "NOT_LEADER_OR_FOLLOWER");

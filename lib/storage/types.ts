@@ -251,6 +251,8 @@ export interface StorageStats {
 }
 
 export interface Storage {
+  /** `directoryId` is the random id of the data directory. A node that returns with another one has lost its data. */
+  readonly identity: { readonly directoryId: Uuid };
   readonly stats: StorageStats;
   readonly backpressure: Backpressure;
   /** All logs: those recovered at startup and those created since. */

@@ -267,6 +267,7 @@ export class MemoryLog implements PartitionLog {
 
 /** Storage with logs in memory. */
 export class MemoryStorage {
+  readonly identity = { directoryId: "NNNNNNNNNNNNNNNNNNNNNA" as Uuid };
   readonly byId = new Map<string, MemoryLog>();
   /** Deleted logs as `topicId-partition`. */
   readonly deleted: string[] = [];

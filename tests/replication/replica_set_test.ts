@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { unpooled } from "../../lib/io/mod.ts";
-import { nodeId } from "../../lib/protocol/mod.ts";
+import { nodeId, type Uuid } from "../../lib/protocol/mod.ts";
 import { ReplicaSet } from "../../lib/replication/mod.ts";
 import type { Storage } from "../../lib/storage/types.ts";
 import { ManualTime } from "./manual_time.ts";
@@ -39,6 +39,26 @@ test("ReplicaSet.apply() opens only partitions with a replica on this node", () 
   replicaSet.apply(metadataDelta({ topicsCreated: [spread] }), metadataImage([spread]));
   expect([replicaSet.size, storage.byId.size]).toEqual([1, 1]);
   expect(replicaSet.byName("orders", 1)).toBeNull();
+});
+
+test("ReplicaSet.apply() lets a node with a new data directory lead nothing before it has registered", () => {
+  const { replicaSet, storage } = replicas();
+  const ids = [NODE, nodeId(2), nodeId(3)];
+  const orders = (leader: number, leaderEpoch: number) =>
+    topicImage("orders", 1, 1, { partitions: [partitionState({ replicas: ids, isr: ids, leader, leaderEpoch })] });
+  const registeredWith = (directoryId: Uuid) => [{ id: NODE, brokerEpoch: 1, fenced: false, rack: null, endpoints: [], directoryId }];
+  const lost = registeredWith("LLLLLLLLLLLLLLLLLLLLLA" as Uuid);
+  replicaSet.start(metadataImage([orders(2, 0)], lost));
+  const partition = replicaSet.byName("orders", 0)!;
+
+  // The controller does not know yet that the data is lost. The followers would replace their records with those of this node.
+  replicaSet.apply(metadataDelta({ topicsChanged: [orders(NODE, 1)] }), metadataImage([orders(NODE, 1)], lost));
+  expect(partition.append(batch(), unpooled, { internal: false })).toMatchObject({ ok: false, error: "NOT_LEADER_OR_FOLLOWER" });
+
+  const current = registeredWith(storage.identity.directoryId);
+  replicaSet.apply(metadataDelta({ topicsChanged: [orders(2, 2)], brokersChanged: true }), metadataImage([orders(2, 2)], current));
+  replicaSet.apply(metadataDelta({ topicsChanged: [orders(NODE, 3)] }), metadataImage([orders(NODE, 3)], current));
+  expect(partition.isLeader).toBe(true);
 });
 
 test("ReplicaSet.apply() deletes the logs of a deleted topic and fails pending requests", async () => {

@@ -109,8 +109,10 @@ export class FollowerLog {
         () => this.#log.resetTo(firstOffset, this.#io.deadlines.in("replica.restart", CHANGE_MS)),
       );
     }
-    // Records below the log start of either node were committed, so both logs had the same ones.
-    if (firstOffset <= logEndOffset && (startOffset <= logStartOffset || startOffset <= ownStart)) return null;
+    // Records below the log start of either node were committed, so both logs had the same ones. But after an unclean election, the leader
+    // may have written new records below this node's log start.
+    const wasDeleted = startOffset <= logStartOffset || startOffset <= ownStart && this.#mayPrecedeStart(previousEpoch);
+    if (firstOffset <= logEndOffset && wasDeleted) return null;
     if (startOffset <= logEndOffset && this.#log.epochAt(startOffset - 1) === previousEpoch) return null;
     const { leaderEpoch, endOffset } = this.#log.epochEnd(previousEpoch);
     return { result: "differs", epoch: leaderEpoch, endOffset: Math.min(endOffset, startOffset, logEndOffset) };
@@ -123,11 +125,14 @@ export class FollowerLog {
    * most that of the first local record.
    */
   #has(records: Uint8Array, at: number): boolean {
-    const { logStartOffset } = this.#log;
     const offset = baseOffsetOf(records, at);
     const epoch = leaderEpochOf(records, at);
-    if (offset >= logStartOffset) return this.#log.epochAt(offset) === epoch;
-    const firstEpoch = this.#log.epochAt(logStartOffset);
+    return offset >= this.#log.logStartOffset ? this.#log.epochAt(offset) === epoch : this.#mayPrecedeStart(epoch);
+  }
+
+  /** Returns whether the records that this log has deleted may include some of this leader epoch. */
+  #mayPrecedeStart(epoch: number): boolean {
+    const firstEpoch = this.#log.epochAt(this.#log.logStartOffset);
     return firstEpoch < 0 || epoch <= firstEpoch;
   }
 

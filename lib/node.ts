@@ -165,7 +165,7 @@ export async function startNode(
     const clusterId = clusterIdOf(settings.clusterId);
     const links = cluster.value === null
       ? null
-      : clusterLinks(io, settings, cluster.value, clusterId ?? storage.identity.clusterId, tuning.replication);
+      : clusterLinks(io, settings, storage, cluster.value, clusterId ?? storage.identity.clusterId, tuning.replication);
     if (links !== null) {
       opened.push(() => links.close());
       await links.network.start(cluster.value!.listen);

@@ -35,7 +35,10 @@ export interface ClusterLinks {
   readonly incoming: IncomingRequests;
   /** Sends requests of this node's clients to other nodes. */
   readonly outgoing: OutgoingRequests;
-  /** Sets the controller. It cannot be passed in earlier, because it is created after this object. */
+  /**
+   * Sets the controller. It cannot be passed in earlier, because it is created after this object. From then on, the controller does not
+   * lead while the disk is stalled: the other nodes could not even start.
+   */
   setController(controller: NodeController): void;
   /** Returns whether this node can reach a majority of the cluster, counting itself. */
   hasMajority(): boolean;
@@ -51,6 +54,8 @@ export interface ClusterLinks {
 
 const log = logOf("controller");
 
+const isDiskResponding = ({ health }: Pick<Storage, "health">): boolean => health.state !== "stalled" && health.state !== "failed";
+
 /**
  * Creates the modules that communicate with other nodes, without connecting yet.
  * @param clusterId null if this node does not know the cluster id yet.
@@ -58,6 +63,7 @@ const log = logOf("controller");
 export function clusterLinks(
   io: Io,
   settings: BrokerSettings,
+  storage: Pick<Storage, "health" | "onHealth">,
   { voters }: ClusterAddresses,
   clusterId: Uuid | null,
   tuning: Partial<SenderSettings> = {},
@@ -128,7 +134,12 @@ export function clusterLinks(
     receiver: new ReplicaReceiver(network),
     incoming: new IncomingRequests(network),
     outgoing: new OutgoingRequests(network),
-    setController: (created) => void (controller = created),
+    setController(created) {
+      controller = created;
+      const follow = () => created.setMayLead(isDiskResponding(storage));
+      storage.onHealth(follow);
+      follow();
+    },
     hasMajority,
     waitsFor: () => [waitsFor(), ...raft.problems()].join("; "),
     started,
@@ -158,7 +169,7 @@ export interface HealthDependencies {
 
 /**
  * Watches this node's health and moves work to other nodes when needed:
- * - If the disk stalls or fails, the node gives up all leadership.
+ * - If the disk stalls or fails, the node gives up partition leadership. `ClusterLinks.setController` handles Raft leadership.
  * - If the disk is full, the node gives up partition leadership, provided that every partition has enough other replicas.
  * - If the node is isolated or its metadata is outdated, it refuses clients, so that they use other nodes.
  */
@@ -170,9 +181,8 @@ export function followHealth({ storage, controller, membership, server, links, n
   const isSpared = () => storage.health.state === "full" && canBeSpared(controller.image, nodeId, minInSync);
   const follow = (): void => {
     const { state } = storage.health;
-    const isResponding = state !== "stalled" && state !== "failed";
+    const isResponding = isDiskResponding(storage);
     if (isResponding) server.acceptClients(DISK_STALLED);
-    controller.setMayLead(isResponding);
     membership.setAvailable(isResponding && !isSpared(), state === "full");
   };
   storage.onHealth(follow);

@@ -1,7 +1,7 @@
 /** A node of a cluster whose disk does not respond. */
 import { expect, spyOn, test } from "bun:test";
 import { Admin, Producer } from "../../lib/connect.ts";
-import type { Controller } from "../../lib/controller/mod.ts";
+import { type Controller, NodeController } from "../../lib/controller/mod.ts";
 import type { Input } from "../../lib/raft/mod.ts";
 import { TestCluster } from "../support/cluster.ts";
 
@@ -91,6 +91,29 @@ test("a node whose disk stalls while it registers is fenced", async () => {
   resume!();
   await started;
   await cluster.until(({ brokers }) => !brokers.get(id)!.fenced);
+});
+
+test("a node whose disk stalls when it wins an election during its start resigns", async () => {
+  await using cluster = await TestCluster.start({ settings: { "wal.sync.stall.ms": "200", "wal.sync.exit.ms": "600000" } });
+  for (const id of cluster.ids) cluster.kill(id);
+  // The first leader cannot store its first entry, so it applies nothing and never completes the start of its controller.
+  const stalled = Promise.withResolvers<number>();
+  let resume: (() => void) | undefined;
+  const { roleChanged } = NodeController.prototype;
+  using _spy = spyOn(NodeController.prototype, "roleChanged").mockImplementation(function (this: NodeController) {
+    if (this.core.role === "leader") {
+      resume ??= cluster.stallDisk(this.core.id);
+      stalled.resolve(this.core.id);
+    }
+    roleChanged.call(this);
+  });
+  const starts = new Map(cluster.ids.map((id) => [id, cluster.start(id)]));
+  const stalledId = await stalled.promise;
+  await Promise.all(cluster.ids.filter((id) => id !== stalledId).map((id) => starts.get(id)));
+  expect(cluster.controllerId).not.toBe(stalledId);
+
+  resume!();
+  await starts.get(stalledId);
 });
 
 /** Calls `watch` with each input of a node's Raft core, before the core handles it. */

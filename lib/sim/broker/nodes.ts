@@ -5,7 +5,7 @@ import { PageCacheDisk } from "../disk/disk.ts";
 import type { HistoryEvent } from "../history.ts";
 import { Machine } from "../machine.ts";
 import type { Network } from "../net/network.ts";
-import type { DiskFault, Plan, ProcessFault } from "../plan.ts";
+import type { DiskFault, Plan, ProcessFault, ReplacementFault } from "../plan.ts";
 import type { World } from "../world.ts";
 import { diskOptionsOf, settingsOf, targetedShareOf, tuningOf } from "./knobs.ts";
 import { nodeName } from "./names.ts";
@@ -31,6 +31,7 @@ const COPIES_MIN = 2;
 export class Nodes {
   readonly #world: World;
   readonly #nodes: readonly SimulatedNode[];
+  #hasLostDisk = false;
 
   constructor(world: World, network: Network, { nodes, knobs }: Plan, { hasAdminApi, onStarted }: NodesOptions) {
     this.#world = world;
@@ -88,6 +89,18 @@ export class Nodes {
     }
   }
 
+  /**
+   * Restarts a node with an empty disk. Does nothing until every node has started once, because a new cluster needs all its nodes. Also
+   * does nothing the second time, because two lost disks may have the only copies of a record.
+   */
+  replaceDisk(fault: ReplacementFault): void {
+    if (this.#hasLostDisk || this.#nodes.some(({ supervised }) => supervised.starts === 0)) return;
+    this.#hasLostDisk = true;
+    const { supervised, disk } = this.#nodes[fault.node - 1]!;
+    supervised.apply({ ...fault, kind: "powerLoss" });
+    disk.erase();
+  }
+
   /** Triggers the crashes that are waiting for an election, on each node that leads one of the changed partitions. */
   #changed({ topicsChanged }: MetadataDelta): void {
     const leaders = new Set(topicsChanged.flatMap(({ partitions }) => partitions.map(({ leader }) => leader)));
@@ -123,7 +136,7 @@ export class Nodes {
 
   /** Returns whether the record that contains the unique text `recordId` is on enough disks to survive a power loss now. */
   isDurable(recordId: string): boolean {
-    let copies = 0;
+    let copies = this.#hasLostDisk ? 1 : 0; // The lost disk may have had a copy.
     for (const { disk } of this.#nodes) if (disk.isDurable(recordId)) copies++;
     return copies >= Math.min(COPIES_MIN, this.#nodes.length);
   }

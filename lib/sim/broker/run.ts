@@ -145,6 +145,7 @@ export class BrokerRun {
     if (this.#world.now > this.#plan.horizonMs) return;
     if (isOfClient(fault)) this.#applyToClient(fault);
     else if (isOfNetwork(fault)) this.#network.apply(fault);
+    else if (fault.kind === "newDisk" && this.#plan.nodes > 1) this.#nodes.replaceDisk(fault);
     else if (fault.kind === "leaderCut" || fault.kind === "newDisk") {
       throw new Error(`This tier does not support the fault "${fault.kind}"`);
     } else this.#nodes.apply(fault, () => this.#world.now > this.#plan.horizonMs);

@@ -129,3 +129,10 @@ export function drawClusterFaults(draws: Draws, situation: Situation): readonly 
   }
   return faults.sort((a, b) => a.at - b.at);
 }
+
+/** Returns the faults for the loss of one disk. In half of the cases, the other nodes crash at about the same time. */
+export function drawLostDisk(draws: Draws, situation: Situation): readonly Fault[] {
+  const at = Math.round(draws.between(FIRST_AT_MS, situation.horizonMs));
+  const lost: Fault = { kind: "newDisk", at, node: anyNode(draws, situation), forMs: duration(draws, 3_000) };
+  return draws.chance(0.5) ? [lost] : [lost, ...[allAtOnce(draws, at, situation)].flat()];
+}

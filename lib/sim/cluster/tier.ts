@@ -9,9 +9,12 @@ import type { Plan, Tier, WorkloadPlan } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { consumerGroups, consumerGroupSettings, GROUP_KINDS, withGroupProtocol } from "../workloads/groups.ts";
 import { workloadOf } from "../workloads/mod.ts";
-import { drawClusterFaults } from "./draw_faults.ts";
+import { drawClusterFaults, drawLostDisk } from "./draw_faults.ts";
 
-const NODES = 3;
+/** Fraction of runs with five nodes instead of three. */
+const FIVE_NODES_CHANCE = 0.1;
+/** Fraction of runs in which one node loses its disk. */
+const LOST_DISK_CHANCE = 0.2;
 const HORIZON_MS = 10_000;
 const GROUPS_HORIZON_MS = 20_000;
 /** Number of additional client machines that faults can target. Workloads create such machines for tasks like setting up topics. */
@@ -74,11 +77,13 @@ export const clusterTier: Tier = {
     const workloads: WorkloadPlan[] = [{ ...workload, knobs: { ...workload.knobs, ...WITHOUT_LOSSES } }];
     if (draws("elections").chance(ELECTIONS_CHANCE)) workloads.push(workloadOf("elections").plan(draws("elections")));
     const clients = Array.from({ length: workload.clients + EXTRA_MACHINES }, (_, at) => clientName(at + 1));
+    const situation = { horizonMs, nodes: draws("five nodes?").chance(FIVE_NODES_CHANCE) ? 5 : 3, clients };
+    const lostDisk = draws("lost disk?").chance(LOST_DISK_CHANCE) ? drawLostDisk(draws("lost disk"), situation) : [];
     return {
       tier: "cluster",
       seed,
       horizonMs,
-      nodes: NODES,
+      nodes: situation.nodes,
       knobs: {
         ...withRoom(drawKnobs(draws("knobs"))),
         ...drawReplicationKnobs(draws("replication")),
@@ -86,7 +91,7 @@ export const clusterTier: Tier = {
         ...(kind === consumerGroups.kind && STEADY_COORDINATOR),
       },
       workloads,
-      faults: drawClusterFaults(draws("faults"), { horizonMs, nodes: NODES, clients }),
+      faults: [...drawClusterFaults(draws("faults"), situation), ...lostDisk].sort((a, b) => a.at - b.at),
     };
   },
 

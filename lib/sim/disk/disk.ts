@@ -85,6 +85,14 @@ export class PageCacheDisk implements SimDisk, MountedDisk {
     if (kind === "power") this.#losePower(draws);
   }
 
+  /** Removes all files durably, as if the disk had been replaced. No process may be running. */
+  erase(): void {
+    const root = this.tree.directory("erase", "");
+    for (const name of [...root.entries.keys()]) this.tree.removeDirectory(name);
+    this.tree.endSync(root, this.tree.lastChange);
+    this.world.coveragePoint("disk.erased");
+  }
+
   apply(fault: DiskFault): void {
     this.faults.apply(fault, this.world.now);
     this.world.coveragePoint(`disk.${fault.kind}`);

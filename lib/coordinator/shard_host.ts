@@ -59,8 +59,10 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
     this.shard = shard;
     this.#io = io;
     this.#pending = new PendingRequests(io.deadlines);
+    const { leaderEpoch } = partition;
     this.#watching = partition.subscribe(() => {
-      if (!partition.isLeader) this.close();
+      // A snapshot of the metadata can skip an epoch in which another node led. That coordinator may have fenced the markers of this one.
+      if (!partition.isLeader || partition.leaderEpoch !== leaderEpoch) this.close();
     });
   }
 

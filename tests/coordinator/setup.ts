@@ -13,7 +13,7 @@ import type { Controller } from "../../lib/controller/types.ts";
 import type { Deadline, Io } from "../../lib/io/mod.ts";
 import { producerId } from "../../lib/protocol/mod.ts";
 import { ReplicaSet } from "../../lib/replication/mod.ts";
-import type { MetadataDelta, MetadataImage, TopicImage } from "../../lib/state/metadata/image.ts";
+import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "../../lib/state/metadata/image.ts";
 import type { Storage } from "../../lib/storage/types.ts";
 import { BROKER, settle } from "../broker/handlers/broker_setup.ts";
 import { ManualTime } from "../replication/manual_time.ts";
@@ -82,6 +82,14 @@ export class TestNode {
     this.topics.push(topic);
     this.#apply(metadataDelta({ topicsCreated: [topic] }));
     return topic;
+  }
+
+  /** Changes all partitions of a topic in one step, as a snapshot of the metadata does. */
+  change(name: string, changes: Partial<PartitionImage>): void {
+    const known = this.topics.find((topic) => topic.name === name)!;
+    const topic = { ...known, partitions: known.partitions.map((partition) => ({ ...partition, ...changes })) };
+    this.topics = this.topics.map((each) => each === known ? topic : each);
+    this.#apply(metadataDelta({ topicsChanged: [topic] }));
   }
 
   delete(topic: TopicImage): void {

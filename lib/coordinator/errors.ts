@@ -12,6 +12,10 @@ export function coordinatorError(error: KafkaErrorName): KafkaErrorName {
     case "NOT_LEADER_OR_FOLLOWER":
     case "KAFKA_STORAGE_ERROR":
       return "NOT_COORDINATOR";
+    case "INVALID_PRODUCER_EPOCH":
+    case "TRANSACTION_COORDINATOR_FENCED":
+      // The sender of a transaction marker needs these errors to stop its retries.
+      return error;
     default:
       return kafkaError(error).retriable ? "COORDINATOR_NOT_AVAILABLE" : "UNKNOWN_SERVER_ERROR";
   }

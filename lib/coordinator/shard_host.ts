@@ -5,7 +5,7 @@
  * Many appends can be in flight at once. The shard receives their results in log order.
  */
 import type { Deadline, Io, TimerHandle } from "../io/mod.ts";
-import type { KafkaErrorName } from "../protocol/errors.ts";
+import { kafkaError, type KafkaErrorName } from "../protocol/mod.ts";
 import type { Partition } from "../replication/types.ts";
 import type { Now } from "../state/groups/mod.ts";
 import { coordinatorError } from "./errors.ts";
@@ -160,6 +160,10 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
   }
 
   #append(append: Append): void {
+    // The state machine does not know yet that the previous append was refused, so these records may depend on it. For example, they may
+    // give away the partitions of a member whose removal is not in the log. Permanent errors concern one request and must not fail others.
+    const refusal = this.#inFlight.at(-1)?.error ?? null;
+    if (refusal !== null && kafkaError(refusal).retriable) return void this.#inFlight.push({ append, lastOffset: null, error: refusal });
     let lastOffset = -1;
     for (const result of this.shard.write(append, this.partition, this.#io.clock.wall())) {
       if (result.ok) {

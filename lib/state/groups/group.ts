@@ -126,6 +126,14 @@ export class ClassicGroup {
     return this.protocolType === CONSUMER;
   }
 
+  /**
+   * Whether the group has consumers, but none of them has an assignment, not even one without partitions. A group is stored like this when
+   * it changes back to the classic protocol, until its first rebalance is complete.
+   */
+  get isUnassigned(): boolean {
+    return this.isConsumerGroup && this.size > 0 && [...this.members].every(({ assignment }) => assignment.length === 0);
+  }
+
   /** Whether the subscribed topics are known. If they are, offsets of all other topics can expire while the group is active. */
   get knowsSubscriptions(): boolean {
     return this.#subscribed !== null;

@@ -151,7 +151,8 @@ export class GroupsMachine {
     const context = new StepContext(this.#state, now);
     for (const group of this.#state.groups.values()) {
       for (const member of group.members) context.keepAlive(member);
-      if (group.state === "PreparingRebalance" || group.size > this.#state.settings.maxSize) prepareRebalance(context, group);
+      const mustRebalance = group.state === "PreparingRebalance" || group.isUnassigned || group.size > this.#state.settings.maxSize;
+      if (mustRebalance) prepareRebalance(context, group);
     }
     loadedConsumerGroups(context);
     return this.#effects(context);

@@ -226,3 +226,17 @@ test("a classic member of a consumer group needs a valid session timeout", () =>
   groups.member("consumer").beat();
   expect(new ClassicTestMember(groups).join({ sessionTimeoutMs: 1 })).toBe("INVALID_SESSION_TIMEOUT");
 });
+
+test("a group that has become classic still rebalances if the coordinator changes before its members have joined again", () => {
+  const { groups, classic } = classicGroup();
+  const consumer = groups.member("consumer");
+  consumer.beat();
+  classic.join();
+  expect([classic.sync(), consumer.beat()]).toEqual(["0", "t1"]);
+  expect(consumer.leave()).toBe("NONE");
+  groups.restart();
+  // Without a rebalance, nobody would ever read partition 1.
+  expect(classic.beat()).toBe("REBALANCE_IN_PROGRESS");
+  expect(classic.join()).toBe("NONE");
+  expect(classic.sync(ALL)).toBe("0 1");
+});

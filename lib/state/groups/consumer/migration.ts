@@ -68,6 +68,8 @@ export function replaceClassic(context: StepContext, classic: ClassicGroup, grou
   for (const memberId of [...classic.pendingJoin.keys()]) removePendingMember(context, classic, memberId);
   context.cancel(classic.joinTimer);
   context.cancel(classic.syncTimer);
+  // A pending write of the classic group may still fail. That must not start a rebalance, whose records would replace the new group.
+  classic.moveTo("Dead", context.now.wall);
   context.state.groups.delete(classic.groupId);
   context.state.consumerGroups.set(group.groupId, group);
   group.changes.add("group");

@@ -240,3 +240,27 @@ test("a group that has become classic still rebalances if the coordinator change
   expect(classic.join()).toBe("NONE");
   expect(classic.sync(ALL)).toBe("0 1");
 });
+
+test("a classic group that was upgraded writes no more records when the write of its last assignment fails", () => {
+  const groups = new ConsumerGroups();
+  groups.topic("t", 2);
+  const classic = new ClassicTestMember(groups);
+  classic.join();
+  const { memberId, generation } = classic;
+  const { append } = groups.machine.step({
+    ...{ kind: "sync", requestId: -1, groupId: "g", memberId, instanceId: null, generation, clusterTopics: groups.clusterTopics },
+    ...{ protocolType: null, protocolName: null, assignments: [{ memberId, assignment: ALL }] },
+  }, groups.now);
+  const consumer = groups.member("consumer");
+  consumer.beat();
+  groups.machine.appended(append!.token, "COORDINATOR_NOT_AVAILABLE", groups.now);
+  for (let elapsed = 0; elapsed < 60_000; elapsed += 20_000) {
+    classic.join();
+    classic.sync();
+    consumer.beat();
+    groups.advance(20_000);
+  }
+  groups.restart();
+  expect(groups.machine.list()).toMatchObject([{ type: "consumer" }]);
+  expect(groups.machine.describeConsumerGroup("g")!.members).toHaveLength(2);
+});

@@ -74,11 +74,12 @@ export class StoredRaft implements RaftStore {
       },
       () => this.#take(this.#durable, hardState, list),
     );
+    const wasDiskFull = this.#isDiskFull(); // Space may become free just before the deadline, too late for this write.
     try {
       await this.#io.deadlines.guard(deadline, "wal", written);
     } catch (error) {
       // The WAL retries its commits until there is space, so a full disk shows up here as a timeout.
-      if (!(error instanceof DeadlineExceeded && this.#isDiskFull())) throw error;
+      if (!(error instanceof DeadlineExceeded && (wasDiskFull || this.#isDiskFull()))) throw error;
       throw new Error("Cannot write the WAL: ENOSPC. The disk is completely full: free some space, then start the node again", {
         cause: error,
       });

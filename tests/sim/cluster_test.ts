@@ -5,7 +5,7 @@ const SEEDS = 8;
 
 const tier = await TIERS.cluster!();
 
-test(`clusters of three nodes violate no invariant over ${SEEDS} seeds`, () => {
+test(`clusters violate no invariant over ${SEEDS} seeds`, () => {
   let acknowledged = 0;
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { violation, counts } = tier.run(tier.plan(seed));

@@ -20,6 +20,8 @@ export class RecordQueue {
   /** Partition of the last record that `pop` returned. Null once that record is marked as processed. */
   #lastPartition: AssignedPartition | null = null;
   readonly #unprocessed = new Set<AssignedPartition>();
+  /** Whether `takeAll` is running. It has then moved positions past records that the application has not received yet. */
+  #isTaking = false;
 
   constructor(context: RecordQueueContext) {
     this.#context = context;
@@ -34,7 +36,7 @@ export class RecordQueue {
   markProcessed(): void {
     this.#lastPartition?.markProcessed();
     this.#lastPartition = null;
-    if (this.#unprocessed.size === 0) return;
+    if (this.#unprocessed.size === 0 || this.#isTaking) return;
     for (const partition of this.#unprocessed) partition.markProcessed();
     this.#unprocessed.clear();
   }
@@ -58,6 +60,7 @@ export class RecordQueue {
   async takeAll(): Promise<readonly IncomingRecord[]> {
     const records: IncomingRecord[] = [];
     let bytes = 0;
+    this.#isTaking = true;
     try {
       while (bytes < this.#context.settings.bufferBytes && (this.#current?.opened || await this.fill())) {
         const partition = this.#current!;
@@ -75,6 +78,8 @@ export class RecordQueue {
     } catch (error) {
       // Return the records before the corrupt batch. The next read throws the error.
       if (records.length === 0) throw error;
+    } finally {
+      this.#isTaking = false;
     }
     return records;
   }

@@ -1,0 +1,45 @@
+/** Calls of the application and responses that overlap with other work of the consumer. The clock moves only when a test advances it. */
+import { expect, test } from "bun:test";
+import { openConsumer } from "../../../lib/client/mod.ts";
+import type { ConsumerApi, ConsumerOptions } from "../../../lib/client/types.ts";
+import { createDeadlines, type Io } from "../../../lib/io/mod.ts";
+import { encodeBatch, type OffsetCommitRequest } from "../../../lib/protocol/mod.ts";
+import { ManualTime } from "../../io/manual_time.ts";
+import { io } from "../setup.ts";
+import { FakeCluster } from "./fake_cluster.ts";
+
+const T0 = { topic: "t", partition: 0 };
+
+function start(options: Partial<ConsumerOptions> = {}, cpu: Io["cpu"] = io.cpu) {
+  const time = new ManualTime();
+  const manual = { ...io, cpu, clock: time.clock, timers: time.timers, deadlines: createDeadlines(time.clock, time.timers) };
+  const cluster = new FakeCluster(2);
+  cluster.on["OffsetFetch"] = () => ({ errorCode: 0, topics: [], groups: [] });
+  cluster.on["OffsetCommit"] = () => ({ topics: [] });
+  const common = { bootstrapServers: "fake:1", groupId: "g", autoCommitIntervalMs: null, autoOffsetReset: "earliest" } as const;
+  const reader: ConsumerApi = openConsumer(manual, { ...common, ...options }, cluster);
+  return { time, cluster, reader, [Symbol.asyncDispose]: () => reader.close() };
+}
+
+test("commit() leaves out the records that a running poll has not returned yet", async () => {
+  const mayDecompress = Promise.withResolvers<void>();
+  await using setup = start({}, { ...io.cpu, run: (job) => mayDecompress.promise.then(job) });
+  const { time, cluster, reader } = setup;
+  // Random bytes do not compress, so the second batch is large enough for the thread pool.
+  const noise = Buffer.concat([io.random("test").bytes(40_000), io.random("other test").bytes(40_000)]);
+  cluster.partitions[0]!.batches.push(
+    encodeBatch({ baseOffset: 0, records: [{ key: null, value: null, timestamp: 0 }] }),
+    encodeBatch({ baseOffset: 1, compression: "gzip", records: [{ key: null, value: noise, timestamp: 0 }] }),
+  );
+  const committed = () =>
+    cluster.requestsOf<OffsetCommitRequest>("OffsetCommit").map(({ draft }) => draft.topics[0]!.partitions[0]!.committedOffset);
+  reader.assign([T0]);
+  const polled = reader.poll(1_000);
+  await time.settle();
+  await reader.commit();
+  expect(reader.offsetsForTransaction().offsets).toMatchObject([{ offset: 0 }]);
+  mayDecompress.resolve();
+  expect(await polled).toHaveLength(2);
+  await reader.commit();
+  expect(committed()).toEqual([0, 2]);
+});

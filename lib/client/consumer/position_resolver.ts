@@ -36,6 +36,8 @@ export interface PositionResolverContext {
 export class PositionResolver {
   readonly #context: PositionResolverContext;
   readonly #loop: Loop;
+  /** Looks up committed offsets. It is a separate loop, so that waiting for the coordinator does not delay the other partitions. */
+  readonly #committedLoop: Loop;
   /**
    * Partitions that cannot be fetched until the application calls `seek`. The value is the partition's `seekCount`, to detect that call.
    */
@@ -44,14 +46,17 @@ export class PositionResolver {
   constructor(context: PositionResolverContext) {
     this.#context = context;
     this.#loop = new Loop(context.io, context.settings.client, () => this.#runStep(), (error) => context.onError(error));
+    this.#committedLoop = new Loop(context.io, context.settings.client, () => this.#runCommittedStep(), (error) => context.onError(error));
   }
 
   wake(): void {
+    this.#committedLoop.wake();
     this.#loop.wake();
   }
 
   stop(): void {
     this.#loop.stop();
+    this.#committedLoop.stop();
   }
 
   /** Discards the known leader of the partition after an error, so that it is looked up again. */
@@ -82,6 +87,7 @@ export class PositionResolver {
   /** Retries failed leader and offset lookups. Every poll calls this, so that the application keeps getting the error while it persists. */
   retryBlocked(): void {
     this.#loop.resume();
+    this.#committedLoop.resume();
     if (this.#awaitingSeek.size === 0) return;
     this.#awaitingSeek.clear();
     this.wake();
@@ -92,12 +98,22 @@ export class PositionResolver {
     const deadline = this.#context.io.deadlines.in("locate partitions", this.#context.settings.client.requestTimeoutMs);
     const outcomes = [
       await this.#tryLookup(() => this.#findRoutes(all, deadline)),
-      await this.#tryLookup(() => this.#findCommitted(all.filter(({ seekTarget }) => seekTarget === "committed"), deadline)),
       await this.#tryLookup(() => this.#findOffsets(all, deadline)),
       await this.#tryLookup(() => this.#validatePositions(all.filter(({ needsCheck }) => needsCheck), deadline)),
     ];
     this.#context.onFound();
     return outcomes.every((ok) => ok) ? "done" : "failed";
+  }
+
+  async #runCommittedStep(): Promise<"done" | "failed"> {
+    const partitions = [...this.#context.assigned()].filter((one) => one.seekTarget === "committed" && !this.awaitsSeek(one));
+    if (partitions.length === 0) return "done";
+    const deadline = this.#context.io.deadlines.in("locate partitions", this.#context.settings.client.requestTimeoutMs);
+    if (!await this.#tryLookup(() => this.#findCommitted(partitions, deadline))) return "failed";
+    // The other loop validates the new positions, or looks up the offsets for `autoOffsetReset`.
+    this.#loop.wake();
+    this.#context.onFound();
+    return "done";
   }
 
   /** Runs a lookup. Returns false if the lookup must be retried, and throws errors that a retry cannot fix. */
@@ -146,7 +162,6 @@ export class PositionResolver {
   }
 
   async #findCommitted(partitions: readonly AssignedPartition[], deadline: Deadline): Promise<boolean> {
-    if (partitions.length === 0) return true;
     const seekCounts = partitions.map(({ seekCount }) => seekCount);
     const found: ReadonlyMap<string, OffsetAndMetadata> = await this.#context.commits?.committed(partitions, deadline) ?? new Map();
     partitions.forEach((partition, i) => {

@@ -43,3 +43,15 @@ test("commit() leaves out the records that a running poll has not returned yet",
   await reader.commit();
   expect(committed()).toEqual([0, 2]);
 });
+
+test("a lookup of committed offsets that gets no response does not delay other partitions", async () => {
+  await using setup = start();
+  const { time, cluster, reader } = setup;
+  cluster.on["OffsetFetch"] = () => new Promise(() => {});
+  reader.assign([T0, { topic: "t", partition: 1 }]);
+  await time.settle();
+  const sought = reader.seek(T0, "earliest");
+  await time.settle();
+  expect(reader.position(T0)).toBe(0);
+  await sought;
+});

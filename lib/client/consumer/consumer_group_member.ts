@@ -174,14 +174,17 @@ export class ConsumerGroupMember implements Membership {
     const { topics } = this.session;
     // Use a short deadline, because no heartbeat is sent during this lookup.
     const deadline = io.deadlines.in("load topics", Math.min(settings.heartbeatIntervalMs, settings.client.requestTimeoutMs));
+    let found: readonly (readonly [string, Uuid])[];
     try {
       const views = await cluster.topics(topics, deadline);
-      this.#topicIds = new Map([...views].flatMap(([name, view]) => view instanceof Error ? [] : [[name, view.topicId as Uuid]]));
+      found = [...views].flatMap(([name, view]) => view instanceof Error ? [] : [[name, view.topicId as Uuid]]);
     } catch (error) {
       if (error instanceof KafkaError && error.retriable) return false;
       throw error;
     }
-    const names = new Map(Array.from(this.#topicIds, ([name, topicId]) => [topicId, name]));
+    // Keep the ids of topics that are not revoked yet. If a heartbeat left them out, the coordinator would give them to another member.
+    this.#topicIds = new Map([...[...this.#topicIds].filter(([name]) => this.session.holds(name)), ...found]);
+    const names = new Map(found.map(([name, topicId]) => [topicId, name]));
     const assigned = new Map<string, readonly number[]>();
     for (const { topicId, partitions: ids } of partitions) {
       const name = names.get(topicId);

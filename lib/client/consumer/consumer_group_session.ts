@@ -70,6 +70,11 @@ export class ConsumerGroupSession implements MemberSession {
     return this.#phase === "member" && (topics !== this.#topics || owned !== this.#owned);
   }
 
+  /** Returns whether the application has partitions of the topic, or is getting some in a running callback. */
+  holds(topic: string): boolean {
+    return this.#owned.has(topic) || (this.#applying?.has(topic) ?? false);
+  }
+
   next(): GroupAction {
     if (this.#phase === "lost") return { do: "revoke", revoked: NOTHING, lost: this.#owned };
     if (this.#phase === "failed") return { do: "fail", ...this.#failure, lost: this.#owned };

@@ -1,0 +1,66 @@
+/** A member with the consumer protocol against a scripted coordinator. The clock moves only when a test advances it. */
+import { expect, test } from "bun:test";
+import { openConsumer } from "../../../lib/client/mod.ts";
+import type { ConsumerApi, ConsumerOptions, TopicView } from "../../../lib/client/types.ts";
+import { createDeadlines } from "../../../lib/io/mod.ts";
+import { type ConsumerGroupHeartbeat, type Draft, errorCode, type KafkaErrorName, uuidFromBytes } from "../../../lib/protocol/mod.ts";
+import { ManualTime } from "../../io/manual_time.ts";
+import { io } from "../setup.ts";
+import { FakeCluster } from "./fake_cluster.ts";
+
+const T0 = { topic: "t", partition: 0 };
+const INTERVAL_MS = 5_000;
+const idOf = (topic: string) => uuidFromBytes(new Uint8Array(16).fill(topic.charCodeAt(0)));
+
+/** A new assignment, or an error. */
+type Answer = Record<string, number[]> | KafkaErrorName;
+
+/** Returns a member whose heartbeats get `answers`, and then responses without news. Its partitions have no records. */
+function start(answers: Answer[], options: Partial<ConsumerOptions> = {}) {
+  const time = new ManualTime();
+  const manual = { ...io, clock: time.clock, timers: time.timers, deadlines: createDeadlines(time.clock, time.timers) };
+  const cluster = new FakeCluster(2);
+  const partitions = [0, 1].map((partition) => ({ partition, leader: 1, leaderEpoch: 0, replicas: [1], isr: [1] }));
+  const viewOf = (name: string): TopicView => ({ name, topicId: idOf(name), isInternal: false, partitions });
+  cluster.topics = (names) => Promise.resolve(new Map(names.map((name) => [name, viewOf(name)])));
+  cluster.on["OffsetFetch"] = () => ({ errorCode: 0, topics: [], groups: [] });
+  cluster.on["Fetch"] = () => new Promise(() => {});
+  cluster.on["ConsumerGroupHeartbeat"] = () => {
+    const answer = answers.shift() ?? "NONE";
+    const common = { errorMessage: null, memberId: null, memberEpoch: 1, heartbeatIntervalMs: INTERVAL_MS };
+    if (typeof answer === "string") return { ...common, errorCode: errorCode(answer), assignment: null };
+    const topicPartitions = Object.entries(answer).map(([topic, partitions]) => ({ topicId: idOf(topic), partitions }));
+    return { ...common, errorCode: 0, assignment: { topicPartitions } };
+  };
+  const common = { bootstrapServers: "fake:1", groupId: "g", groupProtocol: "consumer", autoCommitIntervalMs: null } as const;
+  const reader: ConsumerApi = openConsumer(manual, { ...common, ...options }, cluster);
+  const advance = async (ms: number): Promise<void> => {
+    await time.settle();
+    time.advance(ms);
+    await time.settle();
+  };
+  return {
+    reader,
+    advance,
+    /** Runs one poll of 100 ms. */
+    poll: () => Promise.all([reader.poll(100), advance(200)]),
+    heartbeats: () => cluster.requestsOf<Draft<typeof ConsumerGroupHeartbeat.request>>("ConsumerGroupHeartbeat").map(({ draft }) => draft),
+    [Symbol.asyncDispose]: () => reader.close(),
+  };
+}
+
+test("a member reports the partitions of an unsubscribed topic until it has revoked them", async () => {
+  const answers: Answer[] = [{ t: [0] }];
+  await using member = start(answers);
+  member.reader.subscribe(["t"]);
+  await member.poll();
+  answers.push({}, "NOT_COORDINATOR");
+  member.reader.subscribe(["u"]);
+  await member.advance(INTERVAL_MS);
+  // After the error, the member repeats all fields.
+  await member.advance(1_000);
+  expect(member.reader.assignment).toEqual([T0]);
+  expect(member.heartbeats().at(-1)!.topicPartitions).toEqual([{ topicId: idOf("t"), partitions: [0] }]);
+  await member.poll();
+  expect(member.heartbeats().at(-1)!.topicPartitions).toEqual([]);
+});

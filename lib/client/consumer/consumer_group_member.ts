@@ -118,8 +118,11 @@ export class ConsumerGroupMember implements Membership {
     if (content !== null && (this.session.hasNews || this.#context.io.clock.mono() >= this.#nextAt)) {
       if (!await this.#sendHeartbeat(content)) return "failed";
     }
-    if (this.#unresolved !== null && !await this.#resolve(this.#unresolved)) return "failed";
+    if (this.#unresolved?.membershipId !== this.session.membershipId) this.#unresolved = null;
+    const isResolved = this.#unresolved === null || await this.#resolve(this.#unresolved);
+    // Notify even if a topic id is unknown, because the other topics can be read.
     this.#context.onChange();
+    if (!isResolved) return "failed";
     return this.session.hasNews ? "again" : "done";
   }
 

@@ -41,6 +41,7 @@ function start(answers: Answer[], options: Partial<ConsumerOptions> = {}) {
   };
   return {
     reader,
+    answers,
     advance,
     /** Runs one poll of 100 ms. */
     poll: () => Promise.all([reader.poll(100), advance(200)]),
@@ -50,11 +51,10 @@ function start(answers: Answer[], options: Partial<ConsumerOptions> = {}) {
 }
 
 test("a member reports the partitions of an unsubscribed topic until it has revoked them", async () => {
-  const answers: Answer[] = [{ t: [0] }];
-  await using member = start(answers);
+  await using member = start([{ t: [0] }]);
   member.reader.subscribe(["t"]);
   await member.poll();
-  answers.push({}, "NOT_COORDINATOR");
+  member.answers.push({}, "NOT_COORDINATOR");
   member.reader.subscribe(["u"]);
   await member.advance(INTERVAL_MS);
   // After the error, the member repeats all fields.
@@ -63,4 +63,17 @@ test("a member reports the partitions of an unsubscribed topic until it has revo
   expect(member.heartbeats().at(-1)!.topicPartitions).toEqual([{ topicId: idOf("t"), partitions: [0] }]);
   await member.poll();
   expect(member.heartbeats().at(-1)!.topicPartitions).toEqual([]);
+});
+
+test("a waiting read joins again if the member is removed while its assignment has an unknown topic id", async () => {
+  await using member = start([{ deleted: [0] }]);
+  const { reader } = member;
+  reader.subscribe(["t"]);
+  await member.poll();
+  await member.poll();
+  void reader[Symbol.asyncIterator]().next();
+  member.answers.push("UNKNOWN_MEMBER_ID", { t: [0] });
+  await member.advance(INTERVAL_MS);
+  await member.advance(INTERVAL_MS);
+  expect(reader.assignment).toEqual([T0]);
 });

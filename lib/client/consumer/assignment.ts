@@ -21,6 +21,8 @@ export interface AssignmentContext {
 export class Assignment {
   readonly #context: AssignmentContext;
   readonly #partitions = new Map<string, AssignedPartition>();
+  /** Number of `clear` calls. Used to stop a rebalance if the application has called `assign` meanwhile. */
+  #clearCount = 0;
 
   constructor(context: AssignmentContext) {
     this.#context = context;
@@ -51,12 +53,19 @@ export class Assignment {
     }
   }
 
+  /** Removes all partitions without callbacks. A running rebalance changes no more partitions. */
+  clear(): void {
+    this.#clearCount++;
+    this.remove([...this.#partitions.values()]);
+  }
+
   /** Applies one step of a rebalance. If callbacks of the application fail, finishes the step and then throws the first error. */
   async apply(action: AssignmentAction): Promise<void> {
     const failures: unknown[] = [];
+    const clearCount = this.#clearCount;
     if (action.do !== "apply") await this.lose(this.#assignedOf(action.lost), failures);
     if (action.do !== "fail") await this.revoke(this.#assignedOf(action.revoked), failures);
-    if (action.do === "apply") {
+    if (action.do === "apply" && clearCount === this.#clearCount) {
       const added = listOf(action.added);
       this.add(added);
       await this.#callBack(this.#context.settings.onAssigned, added, failures);
@@ -68,7 +77,8 @@ export class Assignment {
     if (partitions.length === 0) return;
     await this.#context.commitBefore(partitions);
     await this.#callBack(this.#context.settings.onRevoked, namesOf(partitions), failures);
-    this.remove(partitions);
+    // If the application has called `assign` meanwhile, a partition with the same name is a new one.
+    this.remove(partitions.filter((partition) => this.get(partition) === partition));
   }
 
   async lose(partitions: readonly AssignedPartition[], failures: unknown[]): Promise<void> {

@@ -120,7 +120,7 @@ export class Consumer implements ConsumerApi {
     if (this.#member === null) {
       throw new KafkaError("INVALID_GROUP_ID", `Cannot subscribe: the consumer has no "groupId". Without a group, use "assign"`);
     }
-    if (this.#mode === "assigned") this.#unassignAll();
+    if (this.#mode === "assigned") this.#assignment.clear();
     this.#mode = "subscribed";
     this.#commitScheduler.start();
     if (topics instanceof RegExp) return this.#watch.watch(topics);
@@ -131,7 +131,7 @@ export class Consumer implements ConsumerApi {
   assign(partitions: readonly TopicPartition[]): void {
     this.#expectOpen();
     if (this.#mode === "subscribed") {
-      this.#unassignAll();
+      this.#assignment.clear();
       this.#watch.watch(null);
       void this.#member?.leave(this.#deadline("leave group"));
     }
@@ -363,10 +363,6 @@ export class Consumer implements ConsumerApi {
   }
 
   // ── helpers ──
-
-  #unassignAll(): void {
-    this.#assignment.remove([...this.#assignment.partitions.values()]);
-  }
 
   #fail(error: unknown): void {
     if (this.#closing !== null) return;

@@ -77,3 +77,13 @@ test("a waiting read joins again if the member is removed while its assignment h
   await member.advance(INTERVAL_MS);
   expect(reader.assignment).toEqual([T0]);
 });
+
+test("assign() inside onRevoked replaces the rest of the rebalance", async () => {
+  await using member = start([{ t: [0] }], { onRevoked: (): void => member.reader.assign([T0]) });
+  member.reader.subscribe(["t"]);
+  await member.poll();
+  member.answers.push({ t: [1] });
+  await member.advance(INTERVAL_MS);
+  await member.poll();
+  expect(member.reader.assignment).toEqual([T0]);
+});

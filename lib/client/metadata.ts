@@ -19,6 +19,8 @@ interface CachedTopic {
   view: TopicView;
   /** Monotonic time at which the metadata arrived. Set to -Infinity to force a reload. */
   loadedAt: number;
+  /** Number of the latest request that returned this topic id. */
+  readonly requestNumber: number;
 }
 
 /** Queued and in-flight requests for topic metadata. There is one instance for requests that allow auto-creation, and one for the rest. */
@@ -47,6 +49,7 @@ export class MetadataCache {
   readonly #lookups: TopicLookups = { next: null, inFlight: new Map() };
   readonly #creatingLookups: TopicLookups = { next: null, inFlight: new Map() };
   #nodesInFlight: Promise<void> | null = null;
+  #requestCount = 0;
 
   constructor(context: MetadataContext, sendRequest: SendMetadataRequest) {
     this.#context = context;
@@ -122,8 +125,7 @@ export class MetadataCache {
   }
 
   async allTopics(deadline: Deadline): Promise<readonly TopicView[]> {
-    const reply = await this.#sendRequest({ topics: null, allowAutoTopicCreation: false }, deadline);
-    const views = this.#update(reply).values();
+    const views = (await this.#load({ topics: null, allowAutoTopicCreation: false }, deadline)).values();
     return [...views].filter((view): view is TopicView => !(view instanceof KafkaError));
   }
 
@@ -152,7 +154,7 @@ export class MetadataCache {
       lookups.next = null;
       const topics = [...names].map((name) => ({ name, topicId: ZERO_UUID }));
       try {
-        return this.#update(await this.#sendRequest({ topics, allowAutoTopicCreation }, this.#requestDeadline()));
+        return await this.#load({ topics, allowAutoTopicCreation }, this.#requestDeadline());
       } finally {
         for (const name of names) if (lookups.inFlight.get(name) === results) lookups.inFlight.delete(name);
       }
@@ -166,18 +168,24 @@ export class MetadataCache {
 
   async #refreshNodes(deadline: Deadline): Promise<void> {
     if (this.#nodesLoadedAt >= this.#context.mono() - this.#context.maxAgeMs) return;
-    this.#nodesInFlight ??= this.#sendRequest({ topics: [], allowAutoTopicCreation: false }, this.#requestDeadline())
-      .then((reply) => void this.#update(reply)).finally(() => this.#nodesInFlight = null);
+    this.#nodesInFlight ??= this.#load({ topics: [], allowAutoTopicCreation: false }, this.#requestDeadline())
+      .then(() => {}).finally(() => this.#nodesInFlight = null);
     await inTime(this.#context.deadlines, deadline, "get metadata", this.#nodesInFlight);
   }
 
-  #update(reply: Reply): Map<string, TopicView | KafkaError> {
+  /** Sends a request and updates the cache with its response. */
+  async #load(request: Draft<typeof Metadata.request>, deadline: Deadline): Promise<TopicResults> {
+    const requestNumber = ++this.#requestCount;
+    const reply = await this.#sendRequest(request, deadline);
     expectNoError(reply.errorCode, "get metadata");
     this.#updateNodes(reply);
     const results = new Map<string, TopicView | KafkaError>();
     for (const row of reply.topics) {
       if (row.name === null) continue; // Cannot happen: only responses to requests by topic id have rows without a name.
-      results.set(row.name, row.errorCode === 0 ? this.#updateTopic(row, row.name) : this.#removeTopic(row.name, row.errorCode));
+      results.set(
+        row.name,
+        row.errorCode === 0 ? this.#updateTopic(row, row.name, requestNumber) : this.#removeTopic(row.name, row.errorCode),
+      );
     }
     return results;
   }
@@ -196,9 +204,11 @@ export class MetadataCache {
     return failureOf(code, `find topic "${name}"`);
   }
 
-  #updateTopic(row: TopicRow, name: string): TopicView {
-    const old = this.#topics.get(name)?.view;
+  #updateTopic(row: TopicRow, name: string, requestNumber: number): TopicView {
+    const { view: old, requestNumber: oldNumber = 0 } = this.#topics.get(name) ?? {};
     const isSameTopic = old !== undefined && old.topicId === row.topicId;
+    // Topic ids have no order, so trust the later request. A consumer would take the id of a deleted topic for yet another new topic.
+    if (old !== undefined && !isSameTopic && requestNumber < oldNumber) return old;
     const partitions = row.partitions.map((one): PartitionView => {
       const { partitionIndex: partition, leaderId: leader, leaderEpoch, replicaNodes: replicas, isrNodes: isr } = one;
       const before = isSameTopic ? old.partitions[partition] : undefined;
@@ -208,7 +218,7 @@ export class MetadataCache {
     }).sort((a, b) => a.partition - b.partition);
     const view: TopicView = { name, topicId: row.topicId ?? ZERO_UUID, isInternal: row.isInternal, partitions };
     this.#topics.delete(name); // Delete the topic first, so that `set` adds it at the end of the eviction order.
-    this.#topics.set(name, { view, loadedAt: this.#context.mono() });
+    this.#topics.set(name, { view, loadedAt: this.#context.mono(), requestNumber: Math.max(requestNumber, oldNumber) });
     if (this.#topics.size > TOPICS_MAX) this.#topics.delete(this.#topics.keys().next().value!);
     return view;
   }

@@ -1,0 +1,23 @@
+/** The metadata cache with responses that arrive in another order than their requests. */
+import { expect, test } from "bun:test";
+import { MetadataCache, type SendMetadataRequest } from "../../lib/client/metadata.ts";
+import { topicRow } from "./scripted_broker.ts";
+import { io, soon } from "./setup.ts";
+
+type Reply = Awaited<ReturnType<SendMetadataRequest>>;
+
+const replyWith = (topicId: string) =>
+  ({ errorCode: 0, brokers: [], clusterId: "c", controllerId: 1, topics: [topicRow({ name: "t", topicId })] }) as unknown as Reply;
+
+test("a late response does not bring back the id of a deleted topic", async () => {
+  const late = Promise.withResolvers<Reply>();
+  const replies = [late.promise, Promise.resolve(replyWith("new"))];
+  const context = { deadlines: io.deadlines, mono: () => 0, maxAgeMs: 1_000, requestTimeoutMs: 10_000 };
+  const cache = new MetadataCache(context, () => replies.shift()!);
+  const lookUp = async () => (await cache.topics(["t"], soon(), false)).get("t");
+  const listed = cache.allTopics(soon());
+  expect(await lookUp()).toMatchObject({ topicId: "new" });
+  late.resolve(replyWith("old"));
+  await listed;
+  expect(await lookUp()).toMatchObject({ topicId: "new" });
+});

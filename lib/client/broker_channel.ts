@@ -257,7 +257,12 @@ export class BrokerChannel implements ConnectionOwner {
     if (ms <= 0) return;
     this.#throttledUntil = Math.max(this.#throttledUntil, this.io.clock.mono() + ms);
     this.#context.log("debug", "Throttled by the broker", { peer: this.#name, throttleTimeMs: ms });
-    this.#after(ms, () => this.#sendQueued());
+    const until = this.#throttledUntil;
+    this.#after(until - this.io.clock.mono(), () => {
+      // The timer may fire slightly before the clock reaches `until`.
+      if (this.#throttledUntil === until) this.#throttledUntil = 0;
+      this.#sendQueued();
+    });
   }
 
   #watchIdle(): void {

@@ -281,3 +281,19 @@ test("a connection that closes right after its ApiVersions response is replaced 
   expect(await cluster.retry(deadline, () => cluster.clusterId(deadline))).toBe("scripted");
   expect(broker.of(ApiVersions)).toHaveLength(2);
 });
+
+test("a throttled connection sends its queued requests even if the timer fires early", async () => {
+  using broker = await ScriptedBroker.start((requests, broker) =>
+    requests.api === ListGroups ? broker.reply(requests, { ...groups, throttleTimeMs: 100 }) : undefined
+  );
+  const { time, io: manual } = manualIo();
+  // `setTimeout` counts whole milliseconds, so it can fire before the precise clock has reached its time.
+  const timers: Io["timers"] = { ...time.timers, after: (ms, fire) => time.timers.after(ms - 0.5, fire) };
+  await using cluster = openCluster({ ...manual, timers }, { bootstrapServers: broker.address });
+  const deadline = manual.deadlines.in("test", 1_000);
+  await listGroups(cluster, deadline);
+  const second = failureOf(listGroups(cluster, deadline));
+  time.advance(1_100);
+  // The clock passes the deadline before the response can arrive. An unknown outcome shows that the request was sent.
+  expect(await second).toMatchObject({ error: "REQUEST_TIMED_OUT", isOutcomeUnknown: true });
+});

@@ -46,6 +46,8 @@ export class BrokerChannel implements ConnectionOwner {
   #connectNotBefore = 0;
   #throttledUntil = 0;
   #timers = new Set<Timer>();
+  /** Ends the pause before a connection attempt. */
+  #endPause = () => {};
   #lastUsedAt = 0;
   #closed: KafkaError | null = null;
 
@@ -114,6 +116,7 @@ export class BrokerChannel implements ConnectionOwner {
     this.#closed = why;
     for (const timer of this.#timers) timer.cancel();
     this.#timers.clear();
+    this.#endPause();
     this.#connection?.close(why);
     this.#failQueued(why);
   }
@@ -241,7 +244,7 @@ export class BrokerChannel implements ConnectionOwner {
 
   async #pauseUntil(at: number): Promise<void> {
     const ms = at - this.io.clock.mono();
-    if (ms > 0) await new Promise<void>((resolve) => this.#after(ms, resolve));
+    if (ms > 0) await new Promise<void>((resolve) => this.#after(ms, this.#endPause = resolve));
   }
 
   #after(ms: number, fire: () => void, keepsAlive = true): void {

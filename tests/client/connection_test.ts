@@ -297,3 +297,17 @@ test("a throttled connection sends its queued requests even if the timer fires e
   // The clock passes the deadline before the response can arrive. An unknown outcome shows that the request was sent.
   expect(await second).toMatchObject({ error: "REQUEST_TIMED_OUT", isOutcomeUnknown: true });
 });
+
+test("close() fails a call that waits for the backoff before a new connection", async () => {
+  using broker = await ScriptedBroker.start(() => "close");
+  const { time, io: manual } = manualIo();
+  const cluster = openCluster(manual, { bootstrapServers: broker.address });
+  const connect = () => failureOf(cluster.versionOf("any", Fetch, manual.deadlines.in("test", 30_000)));
+  await connect();
+  let failure: KafkaError | null = null;
+  void connect().then((error) => failure = error);
+  await time.settle();
+  await cluster.close();
+  await time.settle();
+  expect(failure).toMatchObject({ message: "The client is closed", retriable: false });
+});

@@ -248,3 +248,14 @@ test("produceErrorKind() classifies every Kafka error, and only some errors prov
     expect([mayBeWrittenAfter(error, false), mayBeWrittenAfter(error, true)]).toEqual([false, true]);
   }
 });
+
+test("batch.identify() does not change the bytes that an earlier attempt may still send", () => {
+  const batch = new Batch("t", 0, Infinity, 0, buffers);
+  batch.append(partsOf({ topic: "t", value: "v" }), 0, noCallbacks, 0);
+  batch.seal("none");
+  batch.identify(1, 0, 7);
+  const sent = batch.bytes;
+  batch.identify(2, 0, 0);
+  expect(readBatchHeader(batch.bytes, 0)).toMatchObject({ producerId: 2, baseSequence: 0 });
+  expect(readBatchHeader(sent, 0)).toMatchObject({ producerId: 1, baseSequence: 7 });
+});

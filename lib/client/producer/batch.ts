@@ -187,8 +187,8 @@ export class Batch {
 
   /** Sets producer id, epoch and first sequence number. The batch must not be in flight. */
   identify(producerId: number, producerEpoch: number, sequence: number): void {
-    // Use a copy, because the socket of an earlier attempt may still read the old buffer.
-    if (this.producerId >= 0) this.#sealed = this.#sealed!.slice();
+    // Use a copy, because the socket of an earlier attempt may still read the old buffer. `slice` would not copy a `Buffer`.
+    if (this.producerId >= 0) this.#sealed = new Uint8Array(this.#sealed!);
     const bytes = this.#sealed!;
     this.producerId = producerId;
     this.producerEpoch = producerEpoch;

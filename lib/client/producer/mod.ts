@@ -203,7 +203,8 @@ export class Producer implements ProducerApi {
   #addToBuffer(pending: PendingRecord): void {
     this.#bufferedBytes += pending.parts.bytes;
     const topic = this.#topics.get(pending.record.topic);
-    if (topic.view === null) topic.pendingRecords.push(pending);
+    // If the metadata has just arrived, earlier records may still be pending. This one must not overtake them.
+    if (topic.view === null || topic.pendingRecords.length > 0) topic.pendingRecords.push(pending);
     else this.#addToBatch(pending, topic);
   }
 

@@ -1,6 +1,6 @@
 /** Records that wait for space in the producer's buffer while other records fail. */
 import { expect, test } from "bun:test";
-import { openProducer } from "../../lib/client/mod.ts";
+import { KafkaError, openProducer } from "../../lib/client/mod.ts";
 import { Broker } from "../../mod.ts";
 import { io } from "./setup.ts";
 
@@ -14,4 +14,20 @@ test("a record that fails when the metadata arrives does not let blocked records
   ]);
   expect(invalid.status).toBe("rejected");
   expect([first, second]).toMatchObject([{ value: { offset: 0 } }, { value: { offset: 1 } }]);
+});
+
+test("many blocked records that fail in a row all get their error", async () => {
+  await using broker = await Broker.start({ storage: "memory", topics: [{ name: "t", partitions: 1 }] });
+  const refusal = new KafkaError("INVALID_RECORD", "Cannot choose a partition");
+  const partitioner = () => {
+    throw refusal;
+  };
+  await using producer = openProducer(io, { bootstrapServers: broker.bootstrapServers, bufferBytes: 1, partitioner });
+  const first = producer.send({ topic: "t", partition: 0, value: "fills the buffer" });
+  const count = 30_000;
+  let refused = 0;
+  for (let i = 0; i < count; i++) producer.send({ topic: "t", value: "v" }).catch((error) => error === refusal && refused++);
+  await first;
+  await producer.flush();
+  expect(refused).toBe(count);
 });

@@ -57,6 +57,8 @@ export class Producer implements ProducerApi {
   #bufferedBytes = 0;
   /** Callbacks that run when the buffer has space again. */
   #onBufferSpace: (() => void)[] = [];
+  /** Whether `#releaseBytes` is moving blocked records into the buffer. */
+  #isUnblocking = false;
   #closing: Promise<void> | null = null;
 
   constructor(io: Io, cluster: Cluster, settings: ProducerSettings) {
@@ -301,10 +303,13 @@ export class Producer implements ProducerApi {
 
   #releaseBytes(bytes: number): void {
     this.#bufferedBytes -= bytes;
-    while (!this.#isFull) {
-      const next = this.#blocked.shift();
-      if (next === null) break;
-      this.#addToBuffer(next);
+    // A record that fails in the loop below releases its bytes too. A nested loop for each such record would overflow the stack.
+    if (this.#isUnblocking) return;
+    this.#isUnblocking = true;
+    try {
+      while (!this.#isFull && this.#blocked.length > 0) this.#addToBuffer(this.#blocked.shift()!);
+    } finally {
+      this.#isUnblocking = false;
     }
     if (this.#isFull || this.#onBufferSpace.length === 0) return;
     const callbacks = this.#onBufferSpace;

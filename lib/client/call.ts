@@ -32,7 +32,7 @@ export class Call<Draft, Read> implements AnyCall, PendingRequest {
   readonly #draft: Draft;
   readonly #options: CallOptions;
   readonly #onReplied: (throttleTimeMs: number) => void;
-  /** Whether the broker responds to this request. If false, `result` resolves as soon as the request is written. */
+  /** Whether the broker responds to this request. If false, `result` resolves as soon as the request is queued for the socket. */
   readonly #hasReply: boolean;
   #resolve!: (value: Read) => void;
   #reject!: (error: Error) => void;

@@ -88,7 +88,7 @@ export interface Cluster extends AsyncDisposable {
    */
   call<Draft, Read>(target: Target, api: Api<unknown, never, Draft, Read>, draft: Draft, options: CallOptions): Promise<Read>;
   /**
-   * Sends a request that has no response (Produce with `acks` 0). Resolves when the request is written to the socket.
+   * Sends a request that has no response (Produce with `acks` 0). Resolves when the request is queued for the socket.
    * @throws {KafkaError} the same errors as `call`.
    */
   sendWithoutReply<Draft>(target: Target, api: Api<unknown, never, Draft, unknown>, draft: Draft, options: CallOptions): Promise<void>;

@@ -167,6 +167,7 @@ export class Producer implements ProducerApi {
   async #close(): Promise<void> {
     await this.#transactions?.close(CLOSED);
     await this.flush();
+    await this.#sender.whenReceived();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

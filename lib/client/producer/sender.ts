@@ -3,7 +3,7 @@
  * flight. Retriable failures are retried until the delivery timeout. Source: KIP-98, KIP-360, KIP-467.
  */
 import type { Io } from "../../io/mod.ts";
-import { errorName, type KafkaErrorName, Produce } from "../../protocol/mod.ts";
+import { errorName, type KafkaErrorName, Metadata, Produce } from "../../protocol/mod.ts";
 import { failureOf, KafkaError } from "../errors.ts";
 import { backoffMs, CONCURRENT_TRANSACTIONS } from "../retry.ts";
 import type { Cluster } from "../types.ts";
@@ -30,6 +30,9 @@ const REQUEST_BYTES_MAX = 1024 * 1024;
 /** Initial backoff after a new leader rejects a batch because its own metadata is stale. The metadata usually catches up within 1 ms. */
 const NEW_LEADER_MS = 5;
 
+/** Longest time for which a closing producer with `acks` 0 waits until the brokers have read its requests. */
+const RECEIVED_MS_MAX = 5_000;
+
 export interface SenderCallbacks {
   /** Reloads the topic's metadata. Resolves even if that fails. */
   refresh(topic: Topic): Promise<void>;
@@ -52,6 +55,8 @@ export class Sender {
   readonly #unanswered = new Set<Promise<void>>();
   /** Number of unanswered requests by node id. */
   readonly #inFlight = new Map<number, number>();
+  /** Nodes that were sent requests with `acks` 0. */
+  readonly #sentWithoutReply = new Set<number>();
   #isScheduled = false;
   #isRenewing = false;
 
@@ -68,6 +73,16 @@ export class Sender {
   /** Resolves when all current requests have been answered or have failed. */
   async whenAnswered(): Promise<void> {
     await Promise.all(this.#unanswered);
+  }
+
+  /**
+   * Waits until the brokers have read the requests with `acks` 0, which closing the connections would drop. Sends each of them one more
+   * request, because a broker answers in order. Never rejects: `acks` 0 promises no delivery.
+   */
+  async whenReceived(): Promise<void> {
+    const deadline = this.#io.deadlines.in("close", Math.min(RECEIVED_MS_MAX, this.#cluster.options.requestTimeoutMs));
+    const request = { topics: [], allowAutoTopicCreation: false };
+    await Promise.allSettled(Array.from(this.#sentWithoutReply, (node) => this.#cluster.call(node, Metadata, request, { deadline })));
   }
 
   /** Returns whether the node has no unanswered requests. */
@@ -154,7 +169,10 @@ export class Sender {
       for (const outgoing of batches) this.#onRequestFailed(outgoing, failure);
       return;
     }
-    if (reply === null) return this.#onSent(batches);
+    if (reply === null) {
+      this.#sentWithoutReply.add(leader);
+      return this.#onSent(batches);
+    }
     const rows = rowsOf(batches, reply);
     for (let i = 0; i < batches.length; i++) this.#onResult(batches[i]!, rows[i], reply);
   }

@@ -76,4 +76,20 @@ export const PLANTED: readonly PlantedBug[] = [
     wrong: "return ",
     script: "tests/sim/scripts/cluster/stop_without_answers.json",
   },
+  {
+    name: "a broker that has lost its disk stays in sync",
+    tier,
+    file: "lib/state/metadata/decide_brokers.ts",
+    line: "const hasLostData = before !== ZERO_UUID && before !== directoryId;",
+    wrong: "const hasLostData = before === directoryId && before !== directoryId;",
+    seedsMax: 1_300,
+  },
+  {
+    name: "a fenced producer gets the epoch of an older client",
+    tier,
+    file: "lib/state/transactions/transitions.ts",
+    line: "hasNewEpochs && current.version >= 2 && ",
+    wrong: "hasNewEpochs && ",
+    script: "tests/sim/scripts/cluster/fenced_producer_aborts.json",
+  },
 ];

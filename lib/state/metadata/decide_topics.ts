@@ -4,7 +4,7 @@ import type { Decision } from "../machine.ts";
 import { isActive } from "./decide_brokers.ts";
 import { done, type PartitionsToAdd, refused, type Row, type TopicKey, type TopicToCreate } from "./commands.ts";
 import type { BrokerImage, PartitionImage, TopicImage } from "./image.ts";
-import { newPartition, place } from "./placement.ts";
+import { newPartition, place, withEligibleReplicas } from "./placement.ts";
 import type { MetadataRecord } from "./records.ts";
 import { type MetadataRules, PARTITIONS_PER_REQUEST_MAX } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
@@ -32,7 +32,8 @@ export function createTopics(state: MetadataState, topics: readonly TopicToCreat
     if (limit !== null) return limit;
     const { name, topicId } = topic;
     if (!isDeleted) planned.add(name, partitions.value.length);
-    return done({ name, topicId, internal: isInternalTopic(name), partitions: partitions.value, configs: configs.value });
+    const placed = withEligibleReplicas(partitions.value, rules.minInSync(configs.value));
+    return done({ name, topicId, internal: isInternalTopic(name), partitions: placed, configs: configs.value });
   });
   const created = rows.flatMap((row) => row.ok && state.topicById(row.value.topicId) === null && !wasDeleted(row.value) ? [row.value] : []);
   return { records: created.map((topic): MetadataRecord => ({ type: "topicCreated", topic })), reply: rows };
@@ -81,8 +82,9 @@ export function createPartitions(
     if (!added.ok) return added;
     const topic = state.topics.get(request.topic)!;
     planned.add(topic.name, added.value.length);
-    records.push({ type: "partitionsAdded", topicId: topic.topicId, partitions: added.value });
-    return done({ ...topic, partitions: [...topic.partitions, ...added.value] });
+    const partitions = withEligibleReplicas(added.value, rules.minInSync(topic.configs));
+    records.push({ type: "partitionsAdded", topicId: topic.topicId, partitions });
+    return done({ ...topic, partitions: [...topic.partitions, ...partitions] });
   });
   return { records, reply: rows };
 }

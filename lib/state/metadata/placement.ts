@@ -42,6 +42,19 @@ export function newPartition(partition: number, replicas: readonly NodeId[], isA
   return { partition, leader: isr[0]!, leaderEpoch: 0, partitionEpoch: 0, replicas, isr, elr: [] };
 }
 
+/**
+ * Makes the other replicas of new partitions eligible leader replicas, where the ISR is too small to commit records. They have all
+ * committed records, because there are none. Otherwise a partition could never get a leader again if its first one lost its disk.
+ */
+export function withEligibleReplicas(partitions: readonly PartitionImage[], minInSync: number): readonly PartitionImage[] {
+  return partitions.map((partition) => {
+    const { replicas, isr } = partition;
+    return isr.length >= Math.min(minInSync, replicas.length)
+      ? partition
+      : { ...partition, elr: replicas.filter((id) => !isr.includes(id)) };
+  });
+}
+
 /** Orders brokers as a1 b1 c1 a2 b2 …, so that neighbours are in different racks if possible. */
 function interleaveRacks(brokers: readonly BrokerImage[]): NodeId[] {
   const racks = new Map<string, NodeId[]>();

@@ -122,6 +122,20 @@ describe("new partitions while a broker is down", () => {
     expect(run(state, create("b", id(2), [1]))).toMatchObject([{ error: "INVALID_REPLICA_ASSIGNMENT" }]);
   });
 
+  test("can be led by it later, if too few replicas were in sync to commit records", () => {
+    const state = threeBrokers();
+    const strict = new MetadataMachine({ ...rules, minInSync: () => 2 });
+    const decide = (command: MetadataCommand) => strict.decide(state, command).records.forEach((record) => strict.replay(state, record));
+    fence(state, 1);
+    decide(create("a", id(1), [1, 2]));
+    decide(create("b", id(2), [1, 2, 3]));
+    decide({ kind: "createPartitions", requests: [{ topic: "a", totalCount: 2, assignments: [[2, 1]] }] });
+    expect(state.topics.get("b")!.partitions).toMatchObject([{ isr: [2, 3], elr: [] }]);
+    fence(state, 2);
+    decide({ kind: "registerBroker", broker: { id: nodeId(1), rack: null, endpoints: [] } });
+    expect(state.topics.get("a")!.partitions).toMatchObject([{ leader: 1 }, { leader: 1 }]);
+  });
+
   test("are refused if all brokers are down", () => {
     const state = threeBrokers();
     for (const broker of [1, 2, 3]) fence(state, broker);

@@ -31,6 +31,8 @@ const COPIES_MIN = 2;
 export class Nodes {
   readonly #world: World;
   readonly #nodes: readonly SimulatedNode[];
+  /** Numbers of the nodes that are known to have become Raft voters. */
+  readonly #voters = new Set<number>();
   #hasLostDisk = false;
 
   constructor(world: World, network: Network, { nodes, knobs }: Plan, { hasAdminApi, onStarted }: NodesOptions) {
@@ -42,6 +44,9 @@ export class Nodes {
       const settings = settingsOf(knobs, at + 1, nodes, hasAdminApi);
       const supervised = new SupervisedNode(world, new Machine(world, name, disk, network), settings, tuningOf(knobs), (node) => {
         if (nodes > 1) node.controller.onApplied((delta) => this.#changed(delta));
+        const noteVoter = () => void (node.controller.core.status.isLearner || this.#voters.add(at + 1));
+        node.controller.onApplied(noteVoter);
+        noteVoter();
         onStarted(node);
       });
       return { supervised, disk, targetedFaults };
@@ -90,11 +95,11 @@ export class Nodes {
   }
 
   /**
-   * Restarts a node with an empty disk. Does nothing until every node has started once, because a new cluster needs all its nodes. Also
+   * Restarts a node with an empty disk. Does nothing until all nodes are voters, because the others must form a majority without it. Also
    * does nothing the second time, because two lost disks may have the only copies of a record.
    */
   replaceDisk(fault: ReplacementFault): void {
-    if (this.#hasLostDisk || this.#nodes.some(({ supervised }) => supervised.starts === 0)) return;
+    if (this.#hasLostDisk || this.#voters.size < this.#nodes.length) return;
     this.#hasLostDisk = true;
     const { supervised, disk } = this.#nodes[fault.node - 1]!;
     supervised.apply({ ...fault, kind: "powerLoss" });

@@ -47,6 +47,8 @@ export class ReplicaSet implements Partitions {
   /** Topics whose partitions `start` has left to be opened later. They are already in `#byName` and `#byId`. */
   readonly #unopened = new Map<HostedTopic, TopicImage>();
   readonly #deletions = new Set<Promise<void>>();
+  /** Data directory with which each broker has last registered. */
+  readonly #directories = new Map<NodeId, Uuid>();
   #openTimer: Timer | null = null;
   #count = 0;
   /** Whether this node has lost its data, and has not registered with its new data directory yet. */
@@ -87,7 +89,7 @@ export class ReplicaSet implements Partitions {
    */
   start(image: MetadataImage): void {
     const { io, storage, replicator, nodeId } = this.#dependencies;
-    this.#checkDirectory(image);
+    this.#checkDirectories(image);
     for (const topic of image.topics.values()) {
       if (replicator === undefined && this.#count >= OPENED_PER_TURN) this.#postpone(topic);
       else this.#sync(topic, true);
@@ -112,7 +114,7 @@ export class ReplicaSet implements Partitions {
    * CreateTopics request.
    */
   apply(delta: MetadataDelta, image: MetadataImage): void {
-    if (delta.brokersChanged) this.#checkDirectory(image);
+    if (delta.brokersChanged) this.#checkDirectories(image);
     for (const topic of delta.topicsDeleted) this.#close(topic);
     for (const topic of delta.topicsCreated) this.#sync(topic);
     for (const topic of delta.topicsChanged) this.#sync(topic);
@@ -136,8 +138,14 @@ export class ReplicaSet implements Partitions {
     await Promise.allSettled(this.#deletions);
   }
 
-  #checkDirectory({ brokers }: MetadataImage): void {
-    const { nodeId, storage } = this.#dependencies;
+  /** Finds out which brokers have lost their data: this one, or others that have registered with a new data directory. */
+  #checkDirectories({ brokers }: MetadataImage): void {
+    const { nodeId, storage, replicator } = this.#dependencies;
+    for (const { id, directoryId } of brokers.values()) {
+      const before = this.#directories.get(id) ?? ZERO_UUID;
+      this.#directories.set(id, directoryId);
+      if (before !== ZERO_UUID && before !== directoryId) replicator?.followerReplaced(id, this.all());
+    }
     const registered = brokers.get(nodeId)?.directoryId ?? ZERO_UUID;
     this.#hasLostData = registered !== ZERO_UUID && registered !== storage.identity.directoryId;
   }

@@ -53,6 +53,20 @@ export class Replicator implements ReplicationListener {
     for (const partition of partitions) this.#inSync.check(partition);
   }
 
+  /**
+   * Forgets what a follower has reported, because it has registered with a new data directory. The connection to its previous process may
+   * still seem open. With the old reports, the follower would join the in-sync replicas again without any records.
+   */
+  followerReplaced(follower: NodeId, partitions: Iterable<LocalPartition>): void {
+    const sender = this.#senders.find(({ id }) => id === follower);
+    if (sender === undefined) return;
+    for (const partition of partitions) {
+      this.#forget(sender, partition);
+      partition.followerLost(follower);
+      this.updated(partition);
+    }
+  }
+
   /** Stops sending the records of a partition that was deleted or moved away. */
   removed(partition: LocalPartition): void {
     for (const sender of this.#senders) this.#forget(sender, partition);

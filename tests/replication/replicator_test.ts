@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { type Deadline, unpooled } from "../../lib/io/mod.ts";
+import type { Uuid } from "../../lib/protocol/mod.ts";
 import type { LocalPartition } from "../../lib/replication/mod.ts";
 import type { LogRead } from "../../lib/storage/types.ts";
 import { batch } from "./partition_setup.ts";
@@ -149,6 +150,27 @@ describe("Replicator", () => {
     append(world.leader!);
     await exchange(world);
     expect([world.leader!.partition!.highWatermark, world.image.isr.length]).toEqual([2, 2]);
+  });
+
+  test("forgets what a follower had on its old disk, even if the connection to its old process still seems open", async () => {
+    const { world, leader, followers } = await start();
+    const [replaced, other] = followers as [Replica, Replica];
+    const register = (directoryId: string) =>
+      world.run({ kind: "registerBroker", broker: { id: replaced.id, rack: null, endpoints: [], directoryId: directoryId as Uuid } });
+    register("AAAAAAAAAAAAAAAAAAAAAQ");
+    append(leader, 3);
+    await exchange(world);
+    expect(leader.partition!.highWatermark).toBe(3);
+    register("AAAAAAAAAAAAAAAAAAAAAg");
+    await exchange(world, [leader, other]);
+    expect(world.image.isr).not.toContain(replaced.id);
+
+    replaced.crash();
+    replaced.storage.byId.clear();
+    replaced.start();
+    for (const link of [0, 1]) world.connect(leader, link);
+    await exchange(world);
+    expect([replaced.log!.durableEndOffset, world.image.isr.includes(replaced.id)]).toEqual([3, true]);
   });
 
   test("does not let a follower with a damaged log join the in-sync replicas", async () => {

@@ -1,12 +1,13 @@
 /** Fault injection: a transaction is written completely and once, or not at all, whichever requests and responses are lost. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { openAdmin, openProducer } from "../../lib/client/mod.ts";
-import { AddOffsetsToTxn, AddPartitionsToTxn, EndTxn, InitProducerId, TxnOffsetCommit } from "../../lib/protocol/mod.ts";
+import { type Cluster, openAdmin, openProducer } from "../../lib/client/mod.ts";
+import { TransactionRequests } from "../../lib/client/producer/transaction_requests.ts";
+import { AddOffsetsToTxn, AddPartitionsToTxn, EndTxn, errorCode, InitProducerId, TxnOffsetCommit } from "../../lib/protocol/mod.ts";
 import { Broker } from "../../mod.ts";
 import { committedValues, eventually } from "../compat/barnabas_client/scenarios/support.ts";
 import { type Fault, faultyIo } from "./faulty_net.ts";
-import { io } from "./setup.ts";
+import { io, soon } from "./setup.ts";
 
 const APIS = [InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit, EndTxn];
 const faults = fc.constantFrom<Fault>("none", "none", "lost-request", "lost-reply", "cut-reply");
@@ -41,3 +42,15 @@ test("random faults: transactions are complete, and so are their offsets", async
     { numRuns: 10, endOnFailure: true },
   );
 }, 60_000);
+
+test("an abort that is fenced at its second attempt has a known outcome", async () => {
+  const errors = ["CONCURRENT_TRANSACTIONS", "PRODUCER_FENCED"] as const;
+  let attempts = 0;
+  const cluster = {
+    coordinator: () => Promise.resolve(1),
+    retry: (_: unknown, attempt: () => Promise<unknown>) => attempt().catch(attempt),
+    call: () => Promise.resolve({ errorCode: errorCode(errors[attempts++]!) }),
+  } as unknown as Cluster;
+  const ended = new TransactionRequests(cluster, "writer", 1_000).end({ producerId: 1, producerEpoch: 0 }, 2, false, soon());
+  await expect(ended).rejects.toMatchObject({ isFenced: true, isOutcomeUnknown: false });
+});

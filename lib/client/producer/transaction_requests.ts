@@ -170,7 +170,8 @@ export class TransactionRequests {
         const message = `Cannot ${action}: the coordinator has already ended it, probably after "transactionTimeoutMs"`;
         throw new KafkaError(cause.error, message, { cause, retriable: true });
       }
-      if (!mayHaveEnded) throw cause;
+      // The transaction of a fenced producer is aborted in any case, unless the producer has asked to commit it.
+      if (!mayHaveEnded || !isCommit && cause.isFenced) throw cause;
       const message = `Cannot tell whether the producer could ${action}: ${cause.message}`;
       throw new KafkaError(cause.error, message, { cause, retriable: false, isOutcomeUnknown: true });
     }

@@ -4,7 +4,7 @@
  * Also detects log truncation after a leader change (KIP-320), and moves the read position back to the truncation point. If
  * `autoOffsetReset` is `"none"`, truncation is an error instead.
  */
-import type { Deadline, Io } from "../../io/mod.ts";
+import { type Deadline, type Io, nextTurn } from "../../io/mod.ts";
 import { errorName, type Int64, type KafkaErrorName, ListOffsets, OffsetForLeaderEpoch, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
 import { failureOf, KafkaError } from "../errors.ts";
 import type { Cluster, OffsetAndMetadata, Position } from "../types.ts";
@@ -106,7 +106,10 @@ export class PositionResolver {
   }
 
   async #runCommittedStep(): Promise<"done" | "failed"> {
-    const partitions = [...this.#context.assigned()].filter((one) => one.seekTarget === "committed" && !this.awaitsSeek(one));
+    const waiting = () => [...this.#context.assigned()].filter((one) => one.seekTarget === "committed" && !this.awaitsSeek(one));
+    // Applications often call `seek` right after `assign`. These partitions need no committed offset, and must not fail for lack of one.
+    if (waiting().length > 0) await nextTurn(this.#context.io);
+    const partitions = waiting();
     if (partitions.length === 0) return "done";
     const deadline = this.#context.io.deadlines.in("locate partitions", this.#context.settings.client.requestTimeoutMs);
     if (!await this.#tryLookup(() => this.#findCommitted(partitions, deadline))) return "failed";

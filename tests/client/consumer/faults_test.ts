@@ -38,6 +38,16 @@ function failing(cluster: FakeCluster, error: KafkaErrorName, times: number, mor
   cluster.onRow = (row) => left-- > 0 ? { ...row, errorCode: errorCode(error), records: null, ...more } : undefined;
 }
 
+test('seeks right after assign() cause no error if autoOffsetReset is "none"', async () => {
+  const cluster = new FakeCluster(20);
+  cluster.partitions[19]!.batches.push(batch(0, ["a"]));
+  await using reader = openReader(cluster, { autoOffsetReset: "none" });
+  const all = cluster.partitions.map((_, partition) => ({ topic: "t", partition }));
+  reader.assign(all);
+  for (const partition of all) await reader.seek(partition, 0);
+  expect(valuesOf(await take(reader, 1))).toEqual(["a"]);
+});
+
 describe("a moved leader", () => {
   test("is found through the leader named in the response, without requesting metadata", async () => {
     const cluster = new FakeCluster(1);

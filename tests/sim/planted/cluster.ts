@@ -90,6 +90,6 @@ export const PLANTED: readonly PlantedBug[] = [
     file: "lib/state/transactions/transitions.ts",
     line: "hasNewEpochs && current.version >= 2 && ",
     wrong: "hasNewEpochs && ",
-    script: "tests/sim/scripts/cluster/fenced_producer_aborts.json",
+    script: "tests/sim/scripts/cluster/mixed_transaction_protocols.json",
   },
 ];

@@ -1,5 +1,6 @@
 /** Stands in for `bun:test` when a test file runs in Node.js or Deno: Node's test runner, and `expect` of Deno's standard library. */
 import "../../lib/io/real/polyfills.ts";
+import "../support/property_seed.ts";
 import { expect as stdExpect } from "deno-std/expect/mod.js";
 import * as runner from "node:test";
 

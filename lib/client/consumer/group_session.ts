@@ -68,6 +68,8 @@ export class GroupSession implements MemberSession {
   /** Partitions that the application currently has. */
   #owned: PartitionsByTopic = NOTHING;
   #isLost = false;
+  /** Whether `next` has returned the new assignment, so that its callbacks may be running. */
+  #isApplying = false;
   /** The last applied assignment and its generation. Kept after the partitions are revoked, so that sticky assignors can restore it. */
   #previous: Claims = { owned: NOTHING, generation: -1 };
   #target: PartitionsByTopic = NOTHING;
@@ -131,6 +133,7 @@ export class GroupSession implements MemberSession {
       case "sync":
         return { do: "sync", assignment: this.#assignment };
       case "apply":
+        this.#isApplying = true;
         return { do: "apply", revoked: without(this.#owned, this.#target), added: without(this.#target, this.#owned) };
       case "failed":
         return { do: "fail", error: this.#error, why: null, lost: this.#owned };
@@ -285,7 +288,7 @@ export class GroupSession implements MemberSession {
 
   #forgetMember(): void {
     // The callbacks of the new assignment may be running, so the application may already have its partitions. They are lost too.
-    if (this.#phase === "apply") this.#owned = union(this.#owned, this.#target);
+    if (this.#isApplying) this.#owned = union(this.#owned, this.#target);
     this.#memberId = "";
     this.#generation = -1;
     this.#joined = null;
@@ -316,6 +319,7 @@ export class GroupSession implements MemberSession {
 
   #setPhase(phase: Phase): void {
     this.#phase = phase;
+    this.#isApplying = false;
     this.#stateVersion++;
   }
 }

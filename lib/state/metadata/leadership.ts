@@ -17,7 +17,7 @@ export function shrinkInSync(partition: PartitionImage, isRemoved: IsActive, min
 }
 
 export function withInSync(partition: PartitionImage, isr: readonly NodeId[], minInSync: number): PartitionImage {
-  return { ...partition, isr, elr: eligible(partition, isr, minInSync), partitionEpoch: partition.partitionEpoch + 1 };
+  return { ...partition, isr, elr: eligibleReplicas(partition, isr, minInSync), partitionEpoch: partition.partitionEpoch + 1 };
 }
 
 /**
@@ -28,7 +28,7 @@ export function forgetReplica(partition: PartitionImage, id: NodeId, minInSync: 
   const { replicas, isr, elr, partitionEpoch } = partition;
   if (!replicas.includes(id)) return partition;
   const rest = { ...partition, isr: isr.filter((other) => other !== id), elr: elr.filter((other) => other !== id) };
-  return { ...rest, elr: eligible(rest, rest.isr, minInSync), partitionEpoch: partitionEpoch + 1 };
+  return { ...rest, elr: eligibleReplicas(rest, rest.isr, minInSync), partitionEpoch: partitionEpoch + 1 };
 }
 
 /**
@@ -44,7 +44,7 @@ export function electLeader(partition: PartitionImage, isActive: IsActive, minIn
   const next = replicas.find((id) => isr.includes(id) && isActive(id)) ?? replicas.find((id) => elr.includes(id) && isActive(id));
   if (next === undefined) return leader === -1 ? partition : withLeader(partition, -1);
   const elected = withLeader(partition, next);
-  return isr.includes(next) ? elected : { ...elected, isr: [next], elr: eligible(partition, [next], minInSync) };
+  return isr.includes(next) ? elected : { ...elected, isr: [next], elr: eligibleReplicas(partition, [next], minInSync) };
 }
 
 /** Makes the first replica the leader if it is in sync. */
@@ -74,7 +74,11 @@ function withLeader(partition: PartitionImage, leader: number): PartitionImage {
  * While the ISR is below that minimum, no records can be committed. Replicas that drop out of the ISR therefore still have all committed
  * records, and are safe to elect.
  */
-function eligible({ replicas, isr: before, elr }: PartitionImage, isr: readonly NodeId[], minInSync: number): readonly NodeId[] {
+export function eligibleReplicas(
+  { replicas, isr: before, elr }: PartitionImage,
+  isr: readonly NodeId[],
+  minInSync: number,
+): readonly NodeId[] {
   if (isr.length >= Math.min(minInSync, replicas.length)) return [];
   return replicas.filter((id) => !isr.includes(id) && (before.includes(id) || elr.includes(id)));
 }

@@ -4,6 +4,7 @@
  */
 import type { NodeId } from "../../protocol/ids.ts";
 import type { BrokerImage, PartitionImage } from "./image.ts";
+import { eligibleReplicas } from "./leadership.ts";
 
 /**
  * Chooses the replicas of each new partition. Uses fenced brokers only if there are too few active ones.
@@ -48,10 +49,8 @@ export function newPartition(partition: number, replicas: readonly NodeId[], isA
  */
 export function withEligibleReplicas(partitions: readonly PartitionImage[], minInSync: number): readonly PartitionImage[] {
   return partitions.map((partition) => {
-    const { replicas, isr } = partition;
-    return isr.length >= Math.min(minInSync, replicas.length)
-      ? partition
-      : { ...partition, elr: replicas.filter((id) => !isr.includes(id)) };
+    const elr = eligibleReplicas({ ...partition, elr: partition.replicas }, partition.isr, minInSync);
+    return { ...partition, elr };
   });
 }
 

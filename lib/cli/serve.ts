@@ -113,7 +113,7 @@ function refuse(host: HostProcess, error: unknown, config: NodeSettings): never 
     host.exit(ExitCode.config);
   }
   if (error instanceof DataDirectoryRefused) {
-    host.writeError(`${error.message}\n${clusterAdvice(error, config)}`);
+    host.writeError(`${error.message}\n`);
     host.exit(error.cause instanceof IoFailed && DISK_ERRORS.has(error.cause.code) ? ExitCode.internal : ExitCode.config);
   }
   if (error instanceof DeadlineExceeded) {
@@ -121,7 +121,7 @@ function refuse(host: HostProcess, error: unknown, config: NodeSettings): never 
     host.exit(ExitCode.internal);
   }
   if (error instanceof CorruptLog) {
-    host.writeError(`${error.message}\n${clusterAdvice(error, config)}`);
+    host.writeError(`${error.message}\n`);
     host.exit(ExitCode.damaged);
   }
   if (error instanceof IoFailed) {
@@ -130,14 +130,6 @@ function refuse(host: HostProcess, error: unknown, config: NodeSettings): never 
   }
   host.writeError(`Cannot start: ${error instanceof Error ? error.stack ?? error.message : String(error)}\n`);
   return host.exit(ExitCode.internal);
-}
-
-/** Returns a line for a node of a cluster whose error mentions a backup. With old files, the node could vote twice or lose records. */
-function clusterAdvice({ message }: Error, { values }: NodeSettings): string {
-  const cluster = parseCluster(values);
-  if (!message.includes("backup") || !cluster.ok || (cluster.value?.voters.length ?? 1) === 1) return "";
-  return "Backups are only for a single broker. This node belongs to a cluster: if all its partitions have an in-sync replica on another " +
-    'node, start it with an empty data directory. See "A file is damaged" in docs/operations.md\n';
 }
 
 /** Returns advice for an address or a directory that the broker cannot use. */

@@ -2,7 +2,7 @@
 import { type Deadline, type Io, IoFailed } from "../io/mod.ts";
 import { type Uuid, uuidFromBytes } from "../protocol/mod.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
-import { DataDirectoryRefused } from "./errors.ts";
+import { DataDirectoryRefused, RESTORE_ADVICE } from "./errors.ts";
 import type { StorageSettings } from "./settings.ts";
 
 /** Version of the directory's format. Increased with each change that older versions of Barnabas would misread. */
@@ -78,11 +78,7 @@ export async function claimDataDirectory(
           throw error;
         });
         if (names.some(({ name }) => name === META_FILE)) return;
-        throw refused(
-          directory,
-          `"${META_FILE}" was removed while the node was running`,
-          "Restore this node's data from a backup or a peer",
-        );
+        throw refused(directory, `"${META_FILE}" was removed while the node was running`, RESTORE_ADVICE);
       },
       release: () => lock.release(),
     };
@@ -129,11 +125,11 @@ async function readMeta(io: Io, directory: string, deadline: Deadline): Promise<
       `it holds "${foreign.name}" but no "${META_FILE}"`,
       foreign.name === "lost+found"
         ? "If this is the root of a volume, use a subdirectory of it"
-        : `Use an empty directory, or restore "${META_FILE}" from a backup`,
+        : `Use an empty directory for a new node. Otherwise the file was lost. ${RESTORE_ADVICE}`,
     );
   }
   const meta = bytes === "damaged" ? null : jsonOf(bytes) as Partial<DirectoryMeta> | null;
-  if (typeof meta?.formatVersion !== "number") throw refused(directory, `"${META_FILE}" is damaged`, "Restore it from a backup");
+  if (typeof meta?.formatVersion !== "number") throw refused(directory, `"${META_FILE}" is damaged`, RESTORE_ADVICE);
   return meta as DirectoryMeta;
 }
 
@@ -160,7 +156,7 @@ function check(
     throw refused(
       directory,
       `it belongs to cluster "${found.clusterId}", this node to "${clusterId}"`,
-      `Start with the directory of this cluster, or with an empty one. If its folder "raft" was lost, restore it from a backup`,
+      `Start with the directory of this cluster, or with an empty one. Its folder "raft" may also have been lost. ${RESTORE_ADVICE}`,
     );
   }
   if (found.clusterId !== null && voters !== null) checkVoters(found.voters ?? [found.nodeId], directory, voters);
@@ -185,13 +181,13 @@ function checkVoters(found: readonly number[], directory: string, voters: readon
 
 /** For each error code of the operating system: what the operator should do. */
 const ADVICE: Readonly<Record<string, string>> = {
-  EISDIR: "A folder has taken the place of a file: restore the file from a backup",
-  ENOTDIR: "A file has taken the place of a folder: restore the folder from a backup",
-  ENOENT: "Restore it from a backup",
+  EISDIR: `A folder has taken the place of a file. ${RESTORE_ADVICE}`,
+  ENOTDIR: `A file has taken the place of a folder. ${RESTORE_ADVICE}`,
+  ENOENT: RESTORE_ADVICE,
   EACCES: "Check the path, its owner and its permissions",
   EPERM: "Check the path, its owner and its permissions",
   EROFS: "Its file system is read-only: make it writable, or use another directory",
-  EIO: "The disk cannot read or write it: check the system log, and restore this node's data from a replica or a backup",
+  EIO: `The disk cannot read or write it: check the system log. ${RESTORE_ADVICE}`,
   ENOSPC: "Free some space on that disk",
   EDQUOT: "Free some space, or raise this user's quota",
   EMFILE: "Raise this user's limit for open files (ulimit -n)",

@@ -6,7 +6,7 @@ import { type Deadline, DeadlineExceeded, invariant, type Io } from "../io/mod.t
 import { readInt32, writeInt32 } from "../protocol/records/mod.ts";
 import type { Entry, HardState, SnapshotMeta } from "../raft/types.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
-import { CorruptLog } from "./errors.ts";
+import { CorruptLog, RESTORE_ADVICE } from "./errors.ts";
 import { EntryGap, RaftImage } from "./raft_image.ts";
 import type { RaftStore } from "./types.ts";
 import { areValidEntries, EntryBuffer, forEachEntry, type RaftWalEntry } from "./wal/entry.ts";
@@ -159,7 +159,7 @@ export class StoredRaft implements RaftStore {
     if (lastIndex >= commit) return;
     throw new CorruptLog(
       `Cannot recover Raft: "${this.#directory}" is too old: entries up to ${commit} were committed, but the last one found is ${lastIndex}. ` +
-        `Put that folder back, or restore this node's data from a backup or a peer; nothing was changed`,
+        `Nothing was changed. Put that folder back if it was moved. ${RESTORE_ADVICE}`,
     );
   }
 
@@ -208,7 +208,7 @@ export class StoredRaft implements RaftStore {
       if (!(error instanceof EntryGap)) throw error;
       throw new CorruptLog(
         `Cannot recover Raft: entry ${error.index} does not follow entry ${image.lastIndex}: "${this.#directory}" lacks the entries between them. ` +
-          `Put that folder back, or restore this node's data from a backup or a peer; nothing was changed`,
+          `Nothing was changed. Put that folder back if it was moved. ${RESTORE_ADVICE}`,
       );
     }
   }
@@ -233,13 +233,13 @@ export class StoredRaft implements RaftStore {
     const what = isMissing ? `"${this.#directory}/${STATE_FILE}" is missing` : `"${this.#directory}" is too old`;
     return new CorruptLog(
       `Cannot recover Raft: ${what}: the checkpoint expects entry ${atLeast}, but the last one found is ${this.#durable.lastIndex}. ` +
-        `Put that folder back, or restore this node's data from a backup or a peer; nothing was changed`,
+        `Nothing was changed. Put that folder back if it was moved. ${RESTORE_ADVICE}`,
     );
   }
 
   #damaged(name: string): CorruptLog {
     return new CorruptLog(
-      `Cannot recover Raft: "${this.#directory}/${name}" is damaged. Restore this node's data from a backup or a peer; nothing was changed`,
+      `Cannot recover Raft: "${this.#directory}/${name}" is damaged. Nothing was changed. ${RESTORE_ADVICE}`,
     );
   }
 }

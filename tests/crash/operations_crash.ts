@@ -285,13 +285,16 @@ describe("a file is damaged", () => {
 
   test("raft/state or meta.json: it refuses to start and changes nothing", async () => {
     await rename(join(data, "raft"), join(folder, "raft.aside"));
-    expect(await refused(data)).toMatchObject({ code: 65, text: expect.stringContaining("nothing was changed") });
+    expect(await refused(data)).toMatchObject({ code: 65, text: expect.stringContaining("Nothing was changed") });
     await rm(join(data, "raft"), { recursive: true, force: true });
     await rename(join(folder, "raft.aside"), join(data, "raft"));
     await rename(join(data, "meta.json"), join(folder, "meta.aside"));
-    expect(await refused(data)).toMatchObject({ code: 78, text: expect.stringContaining('restore "meta.json" from a backup') });
+    expect(await refused(data)).toMatchObject({ code: 78, text: expect.stringContaining("Restore a single broker from a backup") });
     const inCluster = await refused(data, "--node-id", "1", "--voters", "1@127.0.0.1:1,2@127.0.0.1:2,3@127.0.0.1:3");
-    expect(inCluster).toMatchObject({ code: 78, text: expect.stringContaining("start it with an empty data directory") });
+    expect(inCluster).toMatchObject({
+      code: 78,
+      text: expect.stringContaining("In a cluster, start the node with an empty data directory"),
+    });
     await rename(join(folder, "meta.aside"), join(data, "meta.json"));
     const node = await serve(data);
     expect(await consume(node, "clicks", 3, "others")).toHaveLength(3);

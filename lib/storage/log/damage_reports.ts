@@ -5,7 +5,7 @@ import type { LogDependencies } from "./log_dependencies.ts";
 import type { LogState } from "./log_state.ts";
 import type { Segment } from "./segment.ts";
 
-const RESTORE_ADVICE = "restore its files from a backup and restart, or delete the topic";
+const SINGLE_BROKER_ADVICE = "restore its files from a backup and restart, or delete the topic";
 /** A node of a cluster must not start with old files. An empty directory loses the records that no other node has. */
 const CLUSTER_ADVICE = "if all partitions of this node have an in-sync replica on another node, restart it with an empty data directory. " +
   "Do not restore a backup";
@@ -15,7 +15,7 @@ const REPORTS_MAX = 100;
 export function reportOffline(dependencies: LogDependencies, log: LogState, reason: string): void {
   dependencies.wentOffline();
   const isInCluster = (dependencies.settings.voters?.length ?? 1) > 1;
-  log.report("error", `A partition is offline: ${isInCluster ? CLUSTER_ADVICE : RESTORE_ADVICE}`, {
+  log.report("error", `A partition is offline: ${isInCluster ? CLUSTER_ADVICE : SINGLE_BROKER_ADVICE}`, {
     topicId: log.topicId,
     partition: log.partition,
     directory: log.store.directory,

@@ -4,7 +4,7 @@
  */
 import { IoFailed } from "../../io/mod.ts";
 import { hasValidCrc, lastOffsetOf, maxTimestampOf } from "../../protocol/records/mod.ts";
-import { CorruptLog } from "../errors.ts";
+import { CorruptLog, RESTORE_ADVICE } from "../errors.ts";
 import type { LogState } from "./log_state.ts";
 import { Segment, type SerializedSegment } from "./segment.ts";
 
@@ -77,11 +77,8 @@ export class LogRepair {
       segment.made = true;
       segment.written = await this.#log.store.sizeOf(segment);
       if (segment.base < this.#log.end) {
-        throw new CorruptLog(
-          `Cannot recover: "${
-            this.#log.store.path(segment, ".log")
-          }" overlaps the file before it. Restore the folder from a backup; nothing was changed`,
-        );
+        const path = this.#log.store.path(segment, ".log");
+        throw new CorruptLog(`Cannot recover: "${path}" overlaps the file before it. Nothing was changed. ${RESTORE_ADVICE}`);
       }
       const size = segment.written;
       const next = this.#log.segments[index + 1];

@@ -5,7 +5,7 @@
  * the next is written, so the invalid frame must have held acknowledged data (HAZARDS W4, W5).
  */
 import { type Deadline, type DiskFile, type Io, IoFailed } from "../../io/mod.ts";
-import { CorruptLog } from "../errors.ts";
+import { CorruptLog, RESTORE_ADVICE } from "../errors.ts";
 import { areValidEntries } from "./entry.ts";
 import {
   alignFrame,
@@ -52,10 +52,8 @@ export async function scanWal(
   const generations = source.generations.filter((generation) => generation >= from.generation);
   if (generations[0] !== from.generation) {
     throw new CorruptLog(
-      `Cannot recover: the WAL file "${
-        source.path(from.generation)
-      }" is missing. Put it back, or restore this node's data from a replica or a ` +
-        `backup; nothing was changed`,
+      `Cannot recover: the WAL file "${source.path(from.generation)}" is missing. ` +
+        `Nothing was changed. Put it back if it was moved. ${RESTORE_ADVICE}`,
     );
   }
   let keptBytesMax = source.keptBytesMax;
@@ -190,14 +188,14 @@ async function firstFrame(source: ScanSource, generations: readonly number[]): P
 export function endsTooEarly(path: string, at: WalPosition, sequence: number): CorruptLog {
   return new CorruptLog(
     `Cannot recover: "${path}" ends at byte ${at.position} (frame ${at.sequence}), but the checkpoint shows that there were more (frame ` +
-      `${sequence}): acknowledged records would be lost. Restore this node's data from a replica or a backup; nothing was changed`,
+      `${sequence}): acknowledged records would be lost. Nothing was changed. ${RESTORE_ADVICE}`,
   );
 }
 
 function damaged(path: string, at: WalPosition, later: FrameHeader): CorruptLog {
   return new CorruptLog(
     `Cannot recover: "${path}" is damaged at byte ${at.position} (frame ${at.sequence}), and valid data follows (frame ${later.sequence}): ` +
-      `acknowledged records would be lost. Restore this node's data from a replica or a backup; nothing was changed`,
+      `acknowledged records would be lost. Nothing was changed. ${RESTORE_ADVICE}`,
   );
 }
 

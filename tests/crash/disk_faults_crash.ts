@@ -2,9 +2,10 @@
  * Disk faults under a running executable (HAZARDS W1 to W3): strace makes writes and syncs of the write-ahead log fail or hang, while kcat
  * produces and consumes. Bun makes these system calls directly, so a preloaded library could not intercept them.
  */
-import { afterEach, beforeAll, beforeEach, expect, test } from "bun:test";
-import { readdir } from "node:fs/promises";
+import { afterEach, beforeAll, describe, expect, test } from "bun:test";
+import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
+import { DEFAULT_STORAGE_SETTINGS } from "../../lib/storage/settings.ts";
 import { launch } from "../compat/support/broker.ts";
 import { kcat, strace } from "../compat/support/install.ts";
 import { type Finished, mustRun, run } from "../compat/support/process.ts";
@@ -16,11 +17,6 @@ beforeAll(async () => {
   await kcat();
   await strace();
 }, 300_000);
-beforeEach(async () => {
-  directory = ownFolder("barnabas-faults-");
-  broker = await launch(directory, ["--topic", "t:1"]);
-  await produce(1, 100);
-});
 afterEach(async () => {
   try {
     await broker.stop();
@@ -45,10 +41,22 @@ async function readable(): Promise<string[]> {
   return stdout.trim().split("\n");
 }
 
+async function newestWalFile(): Promise<string> {
+  const folder = join(directory, "data", "wal");
+  return join(folder, (await readdir(folder)).filter((name) => name.endsWith(".wal")).sort().at(-1)!);
+}
+
+/** Writes to another topic until the broker uses a preallocated WAL file. Small commits then use direct I/O (decision 30). */
+async function reachPreallocatedFile(): Promise<void> {
+  const first = await newestWalFile();
+  for (let round = 0; round < 2000 && await newestWalFile() === first; round++) {
+    await mustRun(["kcat", "-b", broker.bootstrap, "-P", "-t", "filler"], { stdin: round === 0 ? lines(1, 200_000) : "1" });
+  }
+  expect((await stat(await newestWalFile())).size).toBe(DEFAULT_STORAGE_SETTINGS.walFileBytes);
+}
+
 /** Injects `fault` into every write and sync of the write-ahead log until `stop` is called. */
 async function inject(fault: string): Promise<{ stop(): Promise<void> }> {
-  const folder = join(directory, "data", "wal");
-  const wal = (await readdir(folder)).filter((name) => name.endsWith(".wal")).sort().at(-1)!;
   const calls = "pwritev,pwrite64,fdatasync";
   const tracer = Bun.spawn([
     "strace",
@@ -58,7 +66,7 @@ async function inject(fault: string): Promise<{ stop(): Promise<void> }> {
     "-p",
     String(broker.pid),
     "-P",
-    join(folder, wal),
+    await newestWalFile(),
     "-e",
     `trace=${calls}`,
     "-e",
@@ -98,50 +106,61 @@ async function readyUntil(status: number): Promise<string> {
   throw new Error(`/readyz never answered ${status}`);
 }
 
-test(
-  "a write error (EIO) ends the node with exit code 70; the write is not acknowledged, and earlier records remain",
-  async () => {
-    await inject("error=EIO");
-    const { exitCode } = await tryProduce(101, 200, 2_000);
-    expect(exitCode).not.toBe(0);
+describe.each([["growing", false], ["preallocated", true]])("with a %s WAL file", (_, isPreallocated) => {
+  async function start(...flags: string[]): Promise<void> {
+    directory = ownFolder("barnabas-faults-");
+    broker = await launch(directory, ["--topic", "t:1", "--topic", "filler:1", ...flags]);
+    if (isPreallocated) await reachPreallocatedFile();
+    await produce(1, 100);
+  }
+
+  test(
+    "a write error (EIO) ends the node with exit code 70; the write is not acknowledged, and earlier records remain",
+    async () => {
+      await start();
+      await inject("error=EIO");
+      const { exitCode } = await tryProduce(101, 200, 2_000);
+      expect(exitCode).not.toBe(0);
+      expect(await broker.exited).toBe(70);
+      expect(await Bun.file(join(directory, "stderr.log")).text()).toContain("outcome of pending writes is unknown");
+      broker = await launch(directory);
+      expect((await readable()).slice(0, 100)).toEqual(lines(1, 100).split("\n"));
+      await produce(201, 210);
+    },
+    60_000,
+  );
+
+  test("a disk that hangs for 3 s makes the node unready; no record is lost and reading continues", async () => {
+    await start();
+    const fault = await inject("delay_enter=3000000:when=1");
+    const producing = tryProduce(101, 200);
+    expect(await readyUntil(503)).toContain("stalled");
+    expect(await readable()).toEqual(lines(1, 100).split("\n"));
+    expect((await producing).exitCode).toBe(0);
+    await readyUntil(200);
+    await fault.stop();
+    expect(await readable()).toEqual(lines(1, 200).split("\n"));
+  }, 60_000);
+
+  test("a disk that hangs for longer than wal.sync.exit.ms ends the node with exit code 70", async () => {
+    await start("--set", "wal.sync.exit.ms=2000");
+    await inject("delay_enter=6000000:when=1");
+    void tryProduce(101, 101, 1_000);
     expect(await broker.exited).toBe(70);
-    expect(await Bun.file(join(directory, "stderr.log")).text()).toContain("outcome of pending writes is unknown");
     broker = await launch(directory);
     expect((await readable()).slice(0, 100)).toEqual(lines(1, 100).split("\n"));
+  }, 60_000);
+
+  test("a full disk blocks producers but not readers, and the node recovers when there is space again", async () => {
+    await start();
+    const fault = await inject("error=ENOSPC");
+    const { exitCode } = await tryProduce(101, 110, 2_000);
+    expect(exitCode).not.toBe(0);
+    expect(await readyUntil(503)).toContain("full");
+    expect(await readable()).toEqual(lines(1, 100).split("\n"));
+    await fault.stop();
+    await readyUntil(200);
     await produce(201, 210);
-  },
-  60_000,
-);
-
-test("a disk that hangs for 3 s makes the node unready; no record is lost and reading continues", async () => {
-  const fault = await inject("delay_enter=3000000:when=1");
-  const producing = tryProduce(101, 200);
-  expect(await readyUntil(503)).toContain("stalled");
-  expect(await readable()).toEqual(lines(1, 100).split("\n"));
-  expect((await producing).exitCode).toBe(0);
-  await readyUntil(200);
-  await fault.stop();
-  expect(await readable()).toEqual(lines(1, 200).split("\n"));
-}, 60_000);
-
-test("a disk that hangs for longer than wal.sync.exit.ms ends the node with exit code 70", async () => {
-  await broker.stop();
-  broker = await launch(directory, ["--set", "wal.sync.exit.ms=2000"]);
-  await inject("delay_enter=6000000:when=1");
-  void tryProduce(101, 101, 1_000);
-  expect(await broker.exited).toBe(70);
-  broker = await launch(directory);
-  expect((await readable()).slice(0, 100)).toEqual(lines(1, 100).split("\n"));
-}, 60_000);
-
-test("a full disk blocks producers but not readers, and the node recovers when there is space again", async () => {
-  const fault = await inject("error=ENOSPC");
-  const { exitCode } = await tryProduce(101, 110, 2_000);
-  expect(exitCode).not.toBe(0);
-  expect(await readyUntil(503)).toContain("full");
-  expect(await readable()).toEqual(lines(1, 100).split("\n"));
-  await fault.stop();
-  await readyUntil(200);
-  await produce(201, 210);
-  expect((await readable()).slice(-10)).toEqual(lines(201, 210).split("\n"));
-}, 60_000);
+    expect((await readable()).slice(-10)).toEqual(lines(201, 210).split("\n"));
+  }, 60_000);
+});

@@ -34,6 +34,9 @@ export class LogPhase {
   get isRecovering(): boolean {
     return this.#current === "recovering";
   }
+  get isTruncating(): boolean {
+    return this.#current === "truncating";
+  }
   get isClosed(): boolean {
     return this.#current === "closed";
   }

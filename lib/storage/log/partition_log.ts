@@ -338,10 +338,10 @@ export class StoredLog implements PartitionLog, Participant {
     if (this.#state.producers.expire(oldestMs) > 0) this.#dependencies.changed(this);
   }
 
-  /** Starts a new segment, so that retention and compaction can process the current one. */
+  /** Starts a new segment, so that retention and compaction can process the current one. Does nothing during a truncation. */
   roll(): void {
     const active = this.#state.segments.at(-1);
-    if (active === undefined || active.size === 0) return;
+    if (active === undefined || active.size === 0 || this.#state.phase.isTruncating) return;
     active.seal();
     this.#state.segments.push(new Segment(this.#state.end));
     this.#dependencies.changed(this);

@@ -1,0 +1,72 @@
+/** Retention and compaction together with truncations, deletions, a full disk, and unusual offsets and timestamps. */
+import { expect, test } from "bun:test";
+import { type Disk } from "../../lib/io/mod.ts";
+import { decodeBatch, forEachBatch } from "../../lib/protocol/records/mod.ts";
+import { type LogSettings, openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
+import { guardedDisk } from "../support/guarded_disk.ts";
+import {
+  append,
+  batch,
+  deadline,
+  DIRECTORY,
+  durable,
+  id,
+  logSettings,
+  memory,
+  readAll,
+  SETTINGS,
+  synced,
+  type TestIo,
+  testIo,
+} from "./setup.ts";
+
+const HOUR = 3_600_000;
+const LATER = { op: "test", at: Infinity };
+const COMPACT = { cleanupPolicy: { delete: false, compact: true }, minCleanableDirtyRatio: 0, deleteRetentionMs: HOUR };
+
+const plainDisk = (): Disk => guardedDisk(memory(), { change: (work) => work(), read: (work) => work() });
+
+async function opened(changes: Partial<LogSettings>, disk = plainDisk()) {
+  const io = testIo(disk);
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  await storage.inspected;
+  const log = storage.createLog(id(1), logSettings({ segmentBytes: 500, indexIntervalBytes: 100, fileDeleteDelayMs: 0, ...changes }));
+  return { io, storage, log, disk };
+}
+
+/** Appends batches with different keys. A segment of 500 bytes has room for only one of them. */
+function fill(log: PartitionLog, count: number, changes = {}): void {
+  for (let i = 0; i < count; i++) append(log, batch("r".repeat(200), { key: `key${log.logEndOffset}`, ...changes }));
+}
+
+async function offsetsOf(io: TestIo, log: PartitionLog, from = log.logStartOffset): Promise<number[]> {
+  const bytes = await readAll(io, log, 1 << 20, from);
+  const offsets: number[] = [];
+  forEachBatch(bytes, (at) => void offsets.push(...decodeBatch(bytes, at, 1 << 20).map(({ offset }) => offset)));
+  return offsets;
+}
+
+test("maintenance does not roll a log during a truncation, because the new segment would begin after the log end", async () => {
+  const { io, storage, log, disk } = await opened({ ...COMPACT, segmentMs: HOUR, minCompactionLagMs: 100 * HOUR });
+  const { open } = disk;
+  disk.open = async (path, options, until) => {
+    const file = await open(path, options, until);
+    const truncate: typeof file.truncate = async (size, later) => {
+      if (path.endsWith("01.log") && size > 0) await storage.maintain();
+      await file.truncate(size, later);
+    };
+    return { ...file, truncate };
+  };
+  fill(log, 2);
+  await durable(log);
+  fill(log, 3);
+  await synced(log);
+  io.clock.pass(2 * HOUR);
+  await log.truncateTo(2, LATER);
+  expect(log.logEndOffset).toBe(2);
+  fill(log, 2);
+  await durable(log);
+  await storage.checkpoint();
+  expect(await offsetsOf(io, log)).toEqual([0, 1, 2, 3]);
+  await storage.close(deadline(io));
+});

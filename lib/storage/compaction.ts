@@ -29,8 +29,6 @@ export interface CompactionPlan {
   readonly log: StoredLog;
   /** Segments to compact, oldest first: closed segments whose records are older than `min.compaction.lag.ms`. */
   readonly segments: readonly Segment[];
-  /** Value of `log.logStartOffset` when the plan was made. If it has changed since, some of the segments may be deleted. */
-  readonly startOffset: number;
   /** Offset after the last record in `segments`. */
   readonly endOffset: number;
   /** Value of `log.truncations` when the plan was made. If the log was truncated since, the plan is invalid. */
@@ -63,12 +61,12 @@ export function planCompaction(log: StoredLog, nowMs: number): CompactionPlan | 
     oldestDirty = minInt64(oldestDirty, segment.firstTimestamp);
   }
   const isDue = dirtyBytes > 0 && (dirtyBytes / bytes >= minCleanableDirtyRatio || subtractInt64(nowMs, oldestDirty) > maxCompactionLagMs);
-  return isDue ? { log, segments, startOffset: log.logStartOffset, endOffset, truncations: log.truncations } : null;
+  return isDue ? { log, segments, endOffset, truncations: log.truncations } : null;
 }
 
 /** Rewrites the planned segments. Takes the log offline if a segment is damaged, and leaves that segment unchanged. */
 export async function compact(io: Io, settings: StorageSettings, plan: CompactionPlan, nowMs: number): Promise<void> {
-  const { log, segments, startOffset, endOffset, truncations } = plan;
+  const { log, segments, endOffset, truncations } = plan;
   const decoder = new CompactionDecoder(io, settings.decompressedBytesMax);
   await log.flush();
   try {
@@ -82,10 +80,11 @@ export async function compact(io: Io, settings: StorageSettings, plan: Compactio
       if (log.isClosed || !await rewrite(plan, decoder, group, kept, cleanedTo)) return;
     }
   } catch (error) {
-    // The log was truncated during the read, so the incomplete segment is not a sign of damage.
-    const isTruncated = error instanceof CorruptLog && log.truncations !== truncations;
-    // DeleteRecords has removed some of the segments. The next run compacts the others.
-    const isTrimmed = error instanceof IoFailed && error.code === "ENOENT" && log.logStartOffset !== startOffset;
+    const isMissing = error instanceof IoFailed && error.code === "ENOENT";
+    // The log was truncated during the read, so the incomplete or missing segment is not a sign of damage.
+    const isTruncated = (isMissing || error instanceof CorruptLog) && log.truncations !== truncations;
+    // Retention or DeleteRecords has removed some of the segments. The next run compacts the others.
+    const isTrimmed = isMissing && log.segments[0]?.base !== segments[0]!.base;
     if (isTruncated || isTrimmed) { for (const segment of segments) await log.store.dropSwap(segment); }
     else if (error instanceof CorruptLog) log.takeOffline(error.message);
     else if (error instanceof TooLarge) {

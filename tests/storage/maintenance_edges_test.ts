@@ -23,6 +23,7 @@ import {
 const HOUR = 3_600_000;
 const LATER = { op: "test", at: Infinity };
 const COMPACT = { cleanupPolicy: { delete: false, compact: true }, minCleanableDirtyRatio: 0, deleteRetentionMs: HOUR };
+const COMPACT_AND_DELETE = { ...COMPACT, cleanupPolicy: { delete: true, compact: true } };
 
 const plainDisk = (): Disk => guardedDisk(memory(), { change: (work) => work(), read: (work) => work() });
 
@@ -68,5 +69,40 @@ test("maintenance does not roll a log during a truncation, because the new segme
   await durable(log);
   await storage.checkpoint();
   expect(await offsetsOf(io, log)).toEqual([0, 1, 2, 3]);
+  await storage.close(deadline(io));
+});
+
+test("compaction continues if segments are deleted that were already below the log start when it began", async () => {
+  const { io, storage, log, disk } = await opened({ ...COMPACT_AND_DELETE, segmentMs: HOUR });
+  fill(log, 1);
+  await durable(log);
+  // The active segment stays, although all its records are deleted.
+  await log.advanceLogStart(1, LATER);
+  io.clock.pass(2 * HOUR);
+  const { open } = disk;
+  disk.open = async (path, options, until) => {
+    // The next retention run does the same.
+    if (/checkpoint[^/]*$/.test(path)) await log.advanceLogStart(1, LATER);
+    return await open(path, options, until);
+  };
+  await storage.maintain();
+  disk.open = open;
+  expect([storage.health.state, log.offlineReason]).toEqual(["ok", null]);
+  await storage.close(deadline(io));
+});
+
+test("compaction continues if a truncation removes its segments", async () => {
+  const { io, storage, log, disk } = await opened(COMPACT);
+  fill(log, 6);
+  await durable(log);
+  const { open } = disk;
+  disk.open = async (path, options, until) => {
+    if (/checkpoint[^/]*$/.test(path)) await log.truncateTo(2, LATER);
+    return await open(path, options, until);
+  };
+  await storage.maintain();
+  disk.open = open;
+  expect([storage.health.state, log.offlineReason]).toEqual(["ok", null]);
+  expect(await offsetsOf(io, log)).toEqual([0, 1]);
   await storage.close(deadline(io));
 });

@@ -21,6 +21,7 @@ import { CompactionDecoder, TooLarge } from "./compaction_decoder.ts";
 import { AbortedBatches, CompactionFilter, textOf } from "./compaction_filter.ts";
 import { misplaced } from "./log/batch_place.ts";
 import { CorruptLog } from "./errors.ts";
+import { RELATIVE_OFFSET_MAX } from "./log/index_entries.ts";
 import type { StoredLog } from "./log/partition_log.ts";
 import { Segment } from "./log/segment.ts";
 import type { StorageSettings } from "./settings.ts";
@@ -72,7 +73,7 @@ export async function compact(io: Io, settings: StorageSettings, plan: Compactio
   try {
     const { latest, coveredTo } = await latestOffsets(settings, decoder, log, segments, endOffset);
     const kept = new CompactionFilter(decoder, log, latest, coveredTo, nowMs);
-    const groups = groupsOf(segments.filter(({ base }) => base < coveredTo), log.settings.segmentBytes);
+    const groups = groupsOf(log, segments.filter(({ base }) => base < coveredTo));
     for (const group of groups) {
       // Advance `cleanedTo` only when the last group of segments is rewritten. Otherwise a tombstone could be removed before the older
       // records of its key, and the deleted key would reappear.
@@ -132,14 +133,15 @@ async function latestOffsets(
   return { latest, coveredTo };
 }
 
-/** Divides the segments into groups of adjacent segments, up to `bytesMax` per group. Each group will become one new segment. */
-function groupsOf(segments: readonly Segment[], bytesMax: number): Segment[][] {
+/** Divides the segments into groups of adjacent segments, up to `segment.bytes` per group. Each group will become one new segment. */
+function groupsOf(log: StoredLog, segments: readonly Segment[]): Segment[][] {
   const groups: Segment[][] = [];
   let bytes = Infinity;
   for (const segment of segments) {
     bytes += segment.size;
     const group = groups.at(-1);
-    if (group === undefined || bytes > bytesMax || segment.base - group[0]!.base > 2 ** 31 - 1) {
+    const lastOffset = log.boundsOf(segment).end - 1;
+    if (group === undefined || bytes > log.settings.segmentBytes || lastOffset - group[0]!.base > RELATIVE_OFFSET_MAX) {
       groups.push([segment]);
       bytes = segment.size;
     } else group.push(segment);

@@ -1,6 +1,6 @@
 /** Retention and compaction together with truncations, deletions, a full disk, and unusual offsets and timestamps. */
 import { expect, test } from "bun:test";
-import { type Disk } from "../../lib/io/mod.ts";
+import { type Disk, unpooled } from "../../lib/io/mod.ts";
 import { decodeBatch, forEachBatch } from "../../lib/protocol/records/mod.ts";
 import { type LogSettings, openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";
@@ -105,4 +105,19 @@ test("compaction continues if a truncation removes its segments", async () => {
   expect([storage.health.state, log.offlineReason]).toEqual(["ok", null]);
   expect(await offsetsOf(io, log)).toEqual([0, 1]);
   await storage.close(deadline(io));
+});
+
+test("a read of a compacted segment skips no records if its offsets are more than 2^31 apart", async () => {
+  for (const isOneAppend of [false, true]) {
+    const { io, storage, log } = await opened({ ...COMPACT, segmentBytes: 100_000 });
+    const offsets = [0, 1, 2, 3, 2 ** 31 - 2, 2 ** 31, 2 ** 31 + 1, 2 ** 31 + 2, 2 ** 31 + 3, 2 ** 31 + 4, 2 ** 31 + 5];
+    const batches = offsets.map((baseOffset) => batch("r".repeat(200), { key: `key${baseOffset}`, baseOffset, leaderEpoch: 0 }));
+    for (const bytes of isOneAppend ? [Buffer.concat(batches)] : batches) log.appendCopy(bytes, unpooled, 0);
+    await durable(log);
+    io.clock.pass(8 * 24 * HOUR);
+    await storage.maintain();
+    await storage.checkpoint();
+    for (const [index, offset] of offsets.entries()) expect(await offsetsOf(io, log, offset)).toEqual(offsets.slice(index));
+    await storage.close(deadline(io));
+  }
 });

@@ -9,6 +9,11 @@ import { ABORTED_ENTRY_BYTES, type AbortedEntry, decodeAborted, encodeAborted, f
 
 export const OFFSET_ENTRY_BYTES = 8;
 export const TIME_ENTRY_BYTES = 12;
+/**
+ * Maximum distance of an indexed offset from the segment's base offset. The index files store this distance as an int32.
+ * A follower that copies a compacted log can get larger distances within one append. These batches have no index entries.
+ */
+export const RELATIVE_OFFSET_MAX = 2 ** 31 - 1;
 
 /** Content of the three index files. */
 export interface LoadedIndex {
@@ -92,12 +97,12 @@ export class SegmentIndex {
   }
 
   add(relativeOffset: number, position: number): void {
-    this.#newOffsets.push(relativeOffset, position);
+    if (relativeOffset <= RELATIVE_OFFSET_MAX) this.#newOffsets.push(relativeOffset, position);
   }
 
   /** Adds a time entry if its timestamp is larger than all earlier ones. */
   addTime(timestamp: Int64, relativeOffset: number): void {
-    if (timestamp <= this.#lastTimestamp) return;
+    if (timestamp <= this.#lastTimestamp || relativeOffset > RELATIVE_OFFSET_MAX) return;
     this.#lastTimestamp = timestamp;
     this.#newTimes.push({ timestamp, relativeOffset });
   }

@@ -2,11 +2,9 @@
 import { type Int64, int64FromJson, int64ToJson, type JsonInt64, subtractInt64 } from "../../protocol/mod.ts";
 import type { LogSettings } from "../types.ts";
 import { abortedBy } from "./aborted_transactions.ts";
-import { OFFSET_ENTRY_BYTES, SegmentIndex, type SerializedAborted } from "./index_entries.ts";
+import { OFFSET_ENTRY_BYTES, RELATIVE_OFFSET_MAX, SegmentIndex, type SerializedAborted } from "./index_entries.ts";
 import { VerifiedRanges } from "./verified_ranges.ts";
 
-/** Maximum distance of an offset from the segment's base offset. The index files store this distance as an int32. */
-const RELATIVE_OFFSET_MAX = 2 ** 31 - 1;
 /** Maximum size of an index file. Kafka's default for `segment.index.bytes`. */
 const INDEX_BYTES_MAX = 10 * 1024 * 1024;
 /** Maximum number of reader positions that are remembered per segment. The next read from such a position needs no index lookup. */

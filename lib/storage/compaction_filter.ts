@@ -44,7 +44,7 @@ export class CompactionFilter {
   readonly #latestBatches: ReadonlyMap<number, LatestBatch>;
   readonly #nowMs: number;
   readonly #startOffset: number;
-  readonly #endOffset: number;
+  readonly #highWatermark: number;
   #aborted = new AbortedBatches([]);
   /** Ids of the producers whose current transaction still has batches after compaction. Such a transaction must keep its marker, too. */
   readonly #inTransaction = new Set<number>();
@@ -61,7 +61,7 @@ export class CompactionFilter {
     this.#latestBatches = log.producerStates.latestBatches();
     this.#nowMs = nowMs;
     this.#startOffset = log.logStartOffset;
-    this.#endOffset = log.logEndOffset;
+    this.#highWatermark = log.highWatermark;
   }
 
   /** Call this before the first batch of each segment, for all segments in the order of their offsets. */
@@ -112,12 +112,12 @@ export class CompactionFilter {
 
   /**
    * Returns whether a batch must stay in the log even if all its records are removed. Two kinds of batches must:
-   * - The last batch of the log, so that consumers and followers can read up to the log end.
+   * - The last committed batch, so that readers can reach the high watermark. It is also the log end if later batches are truncated.
    * - The latest batch of each producer, because its header has the producer's epoch and last sequence number.
    */
   #mustStay(header: BatchHeader): boolean {
     const lastOffset = header.baseOffset + header.lastOffsetDelta;
-    if (lastOffset + 1 === this.#endOffset) return true;
+    if (lastOffset + 1 === this.#highWatermark) return true;
     const latest = this.#latestBatches.get(header.producerId);
     if (latest === undefined) return false;
     return latest.lastOffset < 0 ? isControl(header) && header.maxTimestamp === latest.timestamp : latest.lastOffset === lastOffset;

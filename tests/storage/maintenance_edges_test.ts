@@ -121,3 +121,24 @@ test("a read of a compacted segment skips no records if its offsets are more tha
     await storage.close(deadline(io));
   }
 });
+
+test("compaction keeps the last committed batch, so that a truncation does not move the log end below the high watermark", async () => {
+  const { io, storage, log } = await opened({ ...COMPACT, segmentMs: HOUR });
+  append(log, batch("1", { key: "a" }));
+  append(log, batch("", { key: "b", tombstone: true }));
+  await durable(log);
+  io.clock.pass(2 * HOUR);
+  await storage.maintain();
+  // This replica copies the tombstone with its delete horizon, and then a record that will never be committed.
+  const copy = storage.createLog(id(2), logSettings({ ...COMPACT, segmentMs: HOUR }));
+  copy.appendCopy(await readAll(io, log), unpooled, 0);
+  await durable(copy);
+  io.clock.pass(2 * HOUR);
+  append(copy, batch("2", { key: "c", timestamp: io.clock.wall() }));
+  await synced(copy);
+  await storage.maintain();
+  expect(await offsetsOf(io, copy)).toEqual([0, 2]);
+  await copy.truncateTo(2, LATER);
+  expect([copy.logEndOffset, copy.highWatermark]).toEqual([2, 2]);
+  await storage.close(deadline(io));
+});

@@ -142,3 +142,16 @@ test("compaction keeps the last committed batch, so that a truncation does not m
   expect([copy.logEndOffset, copy.highWatermark]).toEqual([2, 2]);
   await storage.close(deadline(io));
 });
+
+test("advanceLogStart() does not move the log start beyond the end of a log that is truncated meanwhile", async () => {
+  const { io, storage, log } = await opened({});
+  fill(log, 6);
+  await durable(log);
+  // After an unclean election, a follower truncates committed records. Retention may run at the same time.
+  await Promise.all([log.truncateTo(2, LATER), log.advanceLogStart(5, LATER)]);
+  expect([log.logStartOffset, log.logEndOffset]).toEqual([2, 2]);
+  fill(log, 2);
+  await durable(log);
+  expect(await offsetsOf(io, log)).toEqual([2, 3]);
+  await storage.close(deadline(io));
+});

@@ -41,7 +41,8 @@ export class LogChanges {
    */
   advanceStart(to: number): Promise<void> {
     return this.#inTurn(async () => {
-      const offset = Math.max(to, this.#state.start);
+      // A truncation that ran before this change may have lowered the high watermark.
+      const offset = Math.max(Math.min(to, this.#state.highWatermark), this.#state.start);
       if (offset === this.#state.start && !this.#state.hasSegmentsBelowStart) return;
       this.#state.phase.check();
       await this.#changeStart(offset, () => {

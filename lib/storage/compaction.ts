@@ -160,8 +160,10 @@ async function rewrite(
   const segment = new Segment(group[0]!.base);
   let chunks: Uint8Array[] = [];
   let waiting = 0;
+  // Retention needs the age of the segment even if its records have no timestamps.
+  const { firstTimestamp } = group.at(-1)!;
   const add = (bytes: Uint8Array): void => {
-    segment.add(lastOffsetOf(bytes), maxTimestampOf(bytes), bytes.length, log.settings.indexIntervalBytes, 0);
+    segment.add(lastOffsetOf(bytes), maxTimestampOf(bytes), bytes.length, log.settings.indexIntervalBytes, firstTimestamp);
     segment.addAborted(bytes, 0);
     chunks.push(bytes);
     waiting += bytes.length;

@@ -155,3 +155,28 @@ test("advanceLogStart() does not move the log start beyond the end of a log that
   expect(await offsetsOf(io, log)).toEqual([2, 3]);
   await storage.close(deadline(io));
 });
+
+test("retention.ms keeps new records without timestamps after a compaction, a truncation or a start without a checkpoint", async () => {
+  const starts: Record<string, number> = {};
+  for (const change of ["compaction", "truncation", "start"]) {
+    const settings = { ...change === "compaction" ? COMPACT_AND_DELETE : {}, retentionMs: HOUR };
+    let { io, storage, log, disk } = await opened(settings);
+    for (let i = 0; i < 3; i++) log.append(batch("r".repeat(200), { key: `key${i}`, timestamp: -1 }), unpooled, 0, io.clock.wall());
+    await durable(log);
+    if (change === "compaction") await storage.maintain();
+    else if (change === "truncation") await log.truncateTo(1, LATER);
+    else {
+      await storage.close(deadline(io));
+      await disk.removeFile(`${DIRECTORY}/checkpoint`, LATER);
+      ({ io, storage, log, disk } = await opened(settings, disk));
+      log.advanceHighWatermark(3);
+    }
+    await storage.maintain();
+    starts[change] = log.logStartOffset;
+    io.clock.pass(2 * HOUR);
+    await storage.maintain();
+    expect(log.logStartOffset).toBe(log.logEndOffset);
+    await storage.close(deadline(io));
+  }
+  expect(starts).toEqual({ compaction: 0, truncation: 0, start: 0 });
+});

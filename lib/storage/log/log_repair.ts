@@ -181,10 +181,10 @@ export class LogRepair {
     // Load the index again if the cache has already dropped it.
     do await log.store.index.load(segment, log.boundsOf(segment).isDense); while (!segment.index.isComplete);
     const from = segment.rewind(offset);
+    const nowMs = log.io.clock.wall();
     let end = segment.base;
     const position = await this.#scanTo(segment, from, offset, (bytes, at, size) => {
-      const timestamp = maxTimestampOf(bytes, at);
-      segment.add(lastOffsetOf(bytes, at), timestamp, size, log.settings.indexIntervalBytes, timestamp);
+      segment.add(lastOffsetOf(bytes, at), maxTimestampOf(bytes, at), size, log.settings.indexIntervalBytes, nowMs);
       segment.addAborted(bytes, at);
       end = lastOffsetOf(bytes, at) + 1;
     });
@@ -255,6 +255,7 @@ export class LogRepair {
    */
   async #refill(segment: Segment, limit = Infinity): Promise<number> {
     segment.reset();
+    const nowMs = this.#log.io.clock.wall();
     let end = segment.base;
     const stop = await this.#log.store.scanValid(segment, segment.written, (header, size, bytes, at) => {
       if (header.baseOffset < end || header.baseOffset + header.lastOffsetDelta >= limit) return false;
@@ -263,7 +264,7 @@ export class LogRepair {
         header.maxTimestamp,
         size,
         this.#log.settings.indexIntervalBytes,
-        header.maxTimestamp,
+        nowMs,
       );
       segment.addAborted(bytes, at);
       this.#log.epochs.assign(header.partitionLeaderEpoch, header.baseOffset);

@@ -86,8 +86,8 @@ export async function compact(io: Io, settings: StorageSettings, plan: Compactio
     const isTruncated = (isMissing || error instanceof CorruptLog) && log.truncations !== truncations;
     // Retention or DeleteRecords has removed some of the segments. The next run compacts the others.
     const isTrimmed = isMissing && log.segments[0]?.base !== segments[0]!.base;
-    if (isTruncated || isTrimmed) { for (const segment of segments) await log.store.dropSwap(segment); }
-    else if (error instanceof CorruptLog) log.takeOffline(error.message);
+    if (isTruncated || isTrimmed) return;
+    if (error instanceof CorruptLog) log.takeOffline(error.message);
     else if (error instanceof TooLarge) {
       settings.log("warn", TOO_LARGE, { log: log.store.directory, offset: error.offset, cause: error.message });
     } else throw error;
@@ -158,6 +158,26 @@ async function rewrite(
   cleanedTo: number,
 ): Promise<boolean> {
   const segment = new Segment(group[0]!.base);
+  try {
+    await writeSwap(log, decoder, group, kept, segment);
+  } catch (error) {
+    // The incomplete file may be what has filled the disk.
+    await log.store.dropSwap(segment);
+    throw error;
+  }
+  const swapped = await log.swap(group, segment, cleanedTo, truncations);
+  if (!swapped) await log.store.dropSwap(segment);
+  return swapped;
+}
+
+/** Copies the surviving records of `group` to the swap file of `segment`, and syncs that file. */
+async function writeSwap(
+  log: StoredLog,
+  decoder: CompactionDecoder,
+  group: readonly Segment[],
+  kept: CompactionFilter,
+  segment: Segment,
+): Promise<void> {
   let chunks: Uint8Array[] = [];
   let waiting = 0;
   // Retention needs the age of the segment even if its records have no timestamps.
@@ -197,9 +217,6 @@ async function rewrite(
   segment.made = true;
   segment.seal();
   await log.store.syncSwap(segment);
-  const swapped = await log.swap(group, segment, cleanedTo, truncations);
-  if (!swapped) await log.store.dropSwap(segment);
-  return swapped;
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Retention and compaction together with truncations, deletions, a full disk, and unusual offsets and timestamps. */
 import { expect, test } from "bun:test";
-import { type Disk, unpooled } from "../../lib/io/mod.ts";
+import { type Disk, IoFailed, unpooled } from "../../lib/io/mod.ts";
 import { decodeBatch, forEachBatch } from "../../lib/protocol/records/mod.ts";
 import { type LogSettings, openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";
@@ -179,4 +179,22 @@ test("retention.ms keeps new records without timestamps after a compaction, a tr
     await storage.close(deadline(io));
   }
   expect(starts).toEqual({ compaction: 0, truncation: 0, start: 0 });
+});
+
+test("compaction removes its incomplete file if the disk is full", async () => {
+  const { io, storage, log, disk } = await opened(COMPACT);
+  fill(log, 3);
+  await durable(log);
+  let directory = "";
+  const { open } = disk;
+  disk.open = async (path, options, until) => {
+    const file = await open(path, options, until);
+    if (!path.endsWith(".swap")) return file;
+    directory = path.slice(0, path.lastIndexOf("/"));
+    return { ...file, write: (...call) => file.write(...call).then(() => Promise.reject(new IoFailed("write", path, "ENOSPC"))) };
+  };
+  await storage.maintain();
+  expect((await disk.list(directory, LATER)).filter(({ name }) => name.endsWith(".swap"))).toEqual([]);
+  expect(await offsetsOf(io, log)).toEqual([0, 1, 2]);
+  await storage.close(deadline(io));
 });

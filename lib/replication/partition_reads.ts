@@ -26,6 +26,10 @@ export async function readRecords(
   const records = fetchOffset >= end ? NOTHING : await log.read(fetchOffset, end, maxBytes, atLeastOne, deadline);
   try {
     const abortedTransactions = reader === "committed" ? await abortedAmong(records, fetchOffset, log) : null;
+    // If segments were deleted meanwhile, the list may lack their aborted transactions.
+    if (reader === "committed" && fetchOffset < log.logStartOffset) {
+      throw new OffsetOutOfRange(fetchOffset, log.logStartOffset, log.logEndOffset);
+    }
     return { records, highWatermark, lastStableOffset, logStartOffset, abortedTransactions };
   } catch (error) {
     records.lease.release();

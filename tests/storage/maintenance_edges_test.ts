@@ -2,7 +2,8 @@
 import { expect, test } from "bun:test";
 import { type Disk, IoFailed, unpooled } from "../../lib/io/mod.ts";
 import { decodeBatch, forEachBatch } from "../../lib/protocol/records/mod.ts";
-import { type LogSettings, openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
+import { readRecords } from "../../lib/replication/partition_reads.ts";
+import { type LogSettings, OffsetOutOfRange, openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";
 import {
   append,
@@ -19,6 +20,7 @@ import {
   type TestIo,
   testIo,
 } from "./setup.ts";
+import { TransactionalLog } from "./transactional_log.ts";
 
 const HOUR = 3_600_000;
 const LATER = { op: "test", at: Infinity };
@@ -196,5 +198,26 @@ test("compaction removes its incomplete file if the disk is full", async () => {
   await storage.maintain();
   expect((await disk.list(directory, LATER)).filter(({ name }) => name.endsWith(".swap"))).toEqual([]);
   expect(await offsetsOf(io, log)).toEqual([0, 1, 2]);
+  await storage.close(deadline(io));
+});
+
+test("readRecords() does not return aborted records as committed if their marker is deleted during the read", async () => {
+  const first = await opened({ segmentBytes: 400 });
+  const transactions = new TransactionalLog(first.log);
+  transactions.write(1, { value: "r".repeat(300) });
+  transactions.end(1, false);
+  fill(first.log, 2);
+  await durable(first.log);
+  await first.storage.close(deadline(first.io));
+  // After a restart, the read must load the list of aborted transactions from its file.
+  const { io, storage, log, disk } = await opened({ segmentBytes: 400 }, first.disk);
+  const { open } = disk;
+  disk.open = async (path, options, until) => {
+    if (path.endsWith(".txnindex")) await log.advanceLogStart(3, LATER);
+    return await open(path, options, until);
+  };
+  const offsets = { highWatermark: 4, lastStableOffset: 4, logStartOffset: 0 };
+  const read = readRecords(log, offsets, { fetchOffset: 0, maxBytes: 1000, atLeastOne: true, reader: "committed" }, 4, LATER);
+  expect(await read.then(({ abortedTransactions }) => abortedTransactions, (error: unknown) => error)).toBeInstanceOf(OffsetOutOfRange);
   await storage.close(deadline(io));
 });

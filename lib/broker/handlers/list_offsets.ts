@@ -60,9 +60,11 @@ export const listOffsets = handler<ListOffsetsRequest, ListOffsetsResponse>({
       return nextTurn(context.services.io).then(() => lookUp(topic, at, request, context));
     });
     const isStillLed = await confirmLeadership(led.flatMap((one) => one ?? []), context);
-    const rows = found.map((row, at) =>
-      row.errorCode !== 0 || isStillLed(led[at]!) ? row : errorRow(lookups[at]!.at, "NOT_LEADER_OR_FOLLOWER")
-    );
+    const rows = found.map((row, at) => {
+      // Null if the partition was created on this node during the request.
+      const one = led[at] ?? null;
+      return row.errorCode !== 0 || one !== null && isStillLed(one) ? row : errorRow(lookups[at]!.at, "NOT_LEADER_OR_FOLLOWER");
+    });
     let next = 0;
     return {
       throttleTimeMs: 0,

@@ -86,6 +86,15 @@ describe("ListOffsets", () => {
     expect(rows.map(({ error, partitionIndex }) => [error, partitionIndex])).toEqual(Array.from({ length: 30 }, (_, at) => ["NONE", at]));
   });
 
+  test("returns a retriable error for a partition that is created during the request", async () => {
+    const wide = topicImage("wide", 5, 8);
+    const setup = new TestBroker({ topics: [wide] });
+    const earlier = Array.from({ length: 8 }, (_, partition) => ({ topic: "wide", partition, timestamp: -1 }));
+    const listing = list(setup, [...earlier, { timestamp: -1 }]);
+    setup.replicaSet.apply(metadataDelta({ topicsCreated: [ORDERS] }), metadataImage([wide, ORDERS]));
+    expect((await listing).map(({ error }) => error)).toEqual([...earlier.map(() => "NONE" as const), "NOT_LEADER_OR_FOLLOWER"]);
+  });
+
   test.each<[string, number, { timestamp: number; offset: number; leaderEpoch: number }]>([
     ["latest", -1, { timestamp: -1, offset: 4, leaderEpoch: 4 }],
     ["earliest", -2, { timestamp: -1, offset: 1, leaderEpoch: 4 }],

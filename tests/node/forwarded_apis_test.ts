@@ -18,6 +18,7 @@ import {
   OffsetForLeaderEpoch,
   Produce,
   type Uuid,
+  WriteTxnMarkers,
   ZERO_UUID,
 } from "../../lib/protocol/mod.ts";
 import { batch } from "../replication/partition_setup.ts";
@@ -158,4 +159,12 @@ test("the leader frees the memory of a fetch when the client has its records, an
   waiting[Symbol.dispose]();
   await expect(lost).rejects.toThrow("the connection is closed");
   while (delayedFetches.size > 0) await nextRequest();
+});
+
+test("markers that abort a hanging transaction reach the leaders of their partitions", async () => {
+  const topics = [{ name: "orders", partitionIndexes: PARTITIONS }];
+  const abort = (producerId: number) => ({ producerId, producerEpoch: 0, transactionResult: false, coordinatorEpoch: 0, topics });
+  const { markers } = await client.call(WriteTxnMarkers, { markers: [abort(7), abort(8)] });
+  const errors = markers.map(({ producerId, topics }) => [producerId, topics.map((topic) => topic.partitions.map((row) => row.errorCode))]);
+  expect(errors).toEqual([[7, [[0, 0, 0]]], [8, [[0, 0, 0]]]]);
 });

@@ -31,6 +31,7 @@ import {
   SyncGroup,
   TxnOffsetCommit,
   type Uuid,
+  WriteTxnMarkers,
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 
@@ -100,6 +101,7 @@ const SPLITS: readonly (readonly [AnyApi, Split])[] = [
     merge: (responses) => ({ ...responses[0], transactionStates: responses.flatMap(({ transactionStates }) => transactionStates) }),
   }],
   [ListTransactions, everywhere("transactionStates")],
+  [WriteTxnMarkers, byMarker()],
 ];
 
 /** Returns the rules for routing an API's requests to other nodes, or null if the API never needs forwarding. */
@@ -119,6 +121,22 @@ function byPartition({ request: [topics, partitions, index], response }: Partiti
       return requestsOf(request, topics, parts);
     },
     merge: (responses) => mergeTopics(responses, ...response),
+  };
+}
+
+/** Returns a `Split` that sends each transaction marker to the leaders of its partitions. The response has one result per producer. */
+function byMarker(): Split {
+  const ofMarker = byPartition({ request: ["topics", "partitionIndexes", null], response: ["topics", "partitions"] });
+  return {
+    split(request, leaders) {
+      const parts = new Map<NodeId, AnyMessage[]>();
+      for (const marker of request.markers) for (const [node, part] of ofMarker.split(marker, leaders)) addTo(parts, node, part);
+      return requestsOf(request, "markers", parts);
+    },
+    merge(responses) {
+      const byProducer = Map.groupBy(responses.flatMap(({ markers }) => markers), ({ producerId }) => producerId);
+      return { markers: Array.from(byProducer.values(), (results) => ofMarker.merge(results)) };
+    },
   };
 }
 

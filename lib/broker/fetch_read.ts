@@ -126,6 +126,8 @@ export async function readRecords(
       byteLength += row.byteLength;
       left = Math.max(0, left - row.byteLength);
     }
+    // Only the first read was allowed to exceed the size limits. If no read returned records, the next partition gets this right.
+    if (byteLength === 0) next = from + 1;
   }
   const complete = rows as FetchRow[];
   return { rows: complete, byteLength, leases, urgent: complete.some(isUrgent) };

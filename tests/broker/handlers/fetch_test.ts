@@ -163,6 +163,15 @@ describe("Fetch sizes", () => {
     expect(rows(answer).map((row) => row.bytes)).toEqual([0, size!, 0]);
   });
 
+  test("the first batch is returned whole even if the read of an earlier partition fails", async () => {
+    const setup = broker();
+    fill(setup, 0, [1]);
+    const [size] = fill(setup, 1, [50]);
+    setup.log(ORDERS, 0).read = () => Promise.reject(new CorruptLog("Cannot read"));
+    const answer = await ask(setup, request([{ partition: 0, maxBytes: 10 }, { partition: 1, maxBytes: 10 }])).reply;
+    expect(rows(answer)).toMatchObject([{ error: "CORRUPT_MESSAGE" }, { error: "NONE", bytes: size! }]);
+  });
+
   test("the broker's fetch.max.bytes limits the response, too", async () => {
     const setup = broker({ fetchMaxBytes: 100 });
     const [size] = fill(setup, 0, [1, 1, 1]);

@@ -91,7 +91,7 @@ export function sessionRequest(request: FetchRequest, byId: boolean): SessionReq
         topicId: byId ? topic.topicId : ZERO_UUID,
         partition: at.partition,
         fetchOffset: toNumberOrInfinity(at.fetchOffset),
-        maxBytes: at.partitionMaxBytes,
+        maxBytes: Math.max(0, at.partitionMaxBytes),
         currentLeaderEpoch: at.currentLeaderEpoch,
         lastFetchedEpoch: at.lastFetchedEpoch,
       });

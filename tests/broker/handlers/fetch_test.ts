@@ -179,6 +179,14 @@ describe("Fetch sizes", () => {
   });
 });
 
+test("Fetch with a negative partition_max_bytes does not exceed the broker's fetch.max.bytes", async () => {
+  const setup = broker({ fetchMaxBytes: 100 });
+  const [size] = fill(setup, 0, [1]);
+  fill(setup, 1, [1, 1, 1]);
+  const answer = await ask(setup, request([{ partition: 0, maxBytes: -1e9 }, { partition: 1 }])).reply;
+  expect(rows(answer).map((row) => row.bytes)).toEqual([size!, 0]);
+});
+
 describe("Fetch waits", () => {
   test("until a record is below the high watermark, without reading the log", async () => {
     const setup = broker();

@@ -51,7 +51,9 @@ export const fetch = handler<FetchRequest, FetchResponse>({
     if (typeof fetch === "string") return response(fetch, 0, [], context);
 
     const { candidates, unknown } = resolve(fetch, byId, services);
-    const result = candidates.length === 0 ? null : await fetchRecords(request, candidates, context);
+    // As in Kafka, the client learns at once that another node leads a partition. Unknown topics do not end the wait.
+    const minBytes = unknown.some(({ error }) => error === "NOT_LEADER_OR_FOLLOWER") ? 0 : request.minBytes;
+    const result = candidates.length === 0 ? null : await fetchRecords(request, minBytes, candidates, context);
     const read = await confirmed(result?.rows ?? [], context);
     const { error, sessionId, rows } = fetch.complete([...read, ...unknown]);
     if (result !== null) { for (const lease of result.leases) context.holdUntilSent(lease); }
@@ -115,7 +117,7 @@ export function sessionRequest(request: FetchRequest, byId: boolean): SessionReq
 
 interface Resolved {
   readonly candidates: readonly FetchCandidate[];
-  /** Errors for requested partitions that this node does not host. Unlike other errors, these do not make the fetch return early. */
+  /** Errors for requested partitions that this node does not host. */
   readonly unknown: readonly FetchRow[];
 }
 
@@ -143,11 +145,16 @@ function unknownRow(target: FetchTarget, error: KafkaErrorName): FetchRow {
   return { ...errorRow(target, error), abortedTransactions: [] };
 }
 
-/** Reads the partitions. If there are too few records, waits once and reads again. */
-async function fetchRecords(request: FetchRequest, candidates: readonly FetchCandidate[], context: RequestContext): Promise<FetchResult> {
+/** Reads the partitions. If there are fewer than `wantedBytes`, waits once and reads again. */
+async function fetchRecords(
+  request: FetchRequest,
+  wantedBytes: number,
+  candidates: readonly FetchCandidate[],
+  context: RequestContext,
+): Promise<FetchResult> {
   const { io, settings, delayedFetches } = context.services;
   const maxBytes = Math.min(request.maxBytes, settings.fetchMaxBytes);
-  const minBytes = Math.min(request.minBytes, maxBytes);
+  const minBytes = Math.min(wantedBytes, maxBytes);
   const reader: Reader = request.isolationLevel === READ_COMMITTED ? "committed" : "consumer";
   const until = narrow(context.deadline, "fetch.wait", io.clock.mono(), Math.min(request.maxWaitMs, WAIT_MS_MAX));
 

@@ -112,6 +112,13 @@ describe("Fetch returns without waiting", () => {
     expect(rows(await ask(setup, request([{ fetchOffset: 3 }])).reply)).toMatchObject([{ bytes: first! + second! }]);
   });
 
+  test("the error for a partition of another node, even if the other partitions have no records", async () => {
+    const fetching = ask(broker(), request([{}, { topic: "away" }]));
+    await settle();
+    expect(fetching.answer).not.toBeNull();
+    expect(rows(fetching.answer!)).toMatchObject([{ error: "NONE" }, { error: "NOT_LEADER_OR_FOLLOWER" }]);
+  });
+
   test("an empty response if max_wait_ms is 0", async () => {
     const setup = broker();
     expect(rows(await ask(setup, request([{}], { maxWaitMs: 0 })).reply)).toMatchObject([{

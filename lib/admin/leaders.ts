@@ -1,5 +1,5 @@
 /** Finds the leaders of partitions and looks up offsets on those leaders, whether they are local or remote. */
-import { EARLIEST, ledPartition, type NodeRequests, offsetAt, type Services } from "../broker/mod.ts";
+import { confirmLeadership, EARLIEST, leadershipOf, ledPartition, type NodeRequests, offsetAt, type Services } from "../broker/mod.ts";
 import { type Deadline, InvariantBroken } from "../io/mod.ts";
 import { errorName, type Int64, ListOffsets, type NodeId, nodeId } from "../protocol/mod.ts";
 import type { Partition } from "../replication/types.ts";
@@ -64,12 +64,24 @@ export async function leaderOffsets(
     else local.push(leader.value);
   }
   await Promise.all([
-    ...local.map(async (partition) => rows.set(keyOf(partition), await localOffset(partition, timestamp, deadline))),
+    localOffsets(services, local, timestamp, deadline).then((found) => found.forEach((row, at) => rows.set(keyOf(local[at]!), row))),
     ...Array.from(Map.groupBy(remote, ({ node }) => node).values(), async (own) => {
       for (const [name, row] of await remoteOffsets(own[0]!, own, timestamp, deadline)) rows.set(keyOf(name), row);
     }),
   ]);
   return partitions.map((name) => rows.get(keyOf(name))!);
+}
+
+async function localOffsets(
+  services: Services,
+  partitions: readonly Partition[],
+  timestamp: Int64,
+  deadline: Deadline,
+): Promise<readonly Row<number>[]> {
+  const led = partitions.map(leadershipOf);
+  const rows = await Promise.all(partitions.map((partition) => localOffset(partition, timestamp, deadline)));
+  const isStillLed = await confirmLeadership(led, { services, deadline });
+  return rows.map((row, at) => isStillLed(led[at]!) ? row : unavailable(partitions[at]!, "this node may have been replaced as the leader"));
 }
 
 async function localOffset(partition: Partition, timestamp: Int64, deadline: Deadline): Promise<Row<number>> {

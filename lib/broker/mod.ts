@@ -12,6 +12,7 @@ export { NodeRequests } from "./forwarding/node_requests.ts";
 export { OutgoingRequests } from "./forwarding/outgoing.ts";
 export { remoteMarkers } from "./forwarding/remote_markers.ts";
 export { HANDLERS } from "./handlers/mod.ts";
+export { confirmLeadership, leadershipOf } from "./leadership.ts";
 export { ledPartition } from "./led_partition.ts";
 export { type BrokerLimits, DEFAULT_LIMITS } from "./limits.ts";
 export { KafkaServer, type KafkaServerOptions, type KafkaServerStats } from "./listener.ts";

@@ -1,15 +1,40 @@
-/** Creates the error for a request about a group or transactional id that another node coordinates. */
+/** Rejects requests about a group or transactional id that this node does not coordinate. */
 import type { Services } from "../../broker/mod.ts";
+import type { Deadline } from "../../io/mod.ts";
 import type { KafkaErrorName } from "../../protocol/mod.ts";
+import type { PartitionName } from "../leaders.ts";
+import { mayBeReplaced, replacedText } from "./led_partition.ts";
 import { Refused } from "./status.ts";
 
 /**
- * Returns the error for a request that reached the wrong coordinator. The message names the right node, if known.
+ * Prevents stale reads from a coordinator that has been replaced without noticing. Call this before reading the coordinator's state.
+ * @param what subject of the request in the message, for example `group "billing"`.
+ * @param name the partition of the internal topic that stores this state.
+ * @throws {Refused} with 503.
+ */
+export async function confirmCoordinator(services: Services, what: string, name: PartitionName, deadline: Deadline): Promise<void> {
+  if (await mayBeReplaced(services, name, deadline)) throw new Refused("COORDINATOR_NOT_AVAILABLE", replacedText(`coordinator of ${what}`));
+}
+
+/**
+ * Returns the error for a request that reached the wrong coordinator. The message names the right node. If no other node is
+ * responsible, the status is 503.
  * @param what subject of the request in the message, for example `group "billing"`.
  * @param topic `__consumer_offsets` or `__transaction_state`.
  * @param partition the partition of `topic` whose leader is the right coordinator.
  */
-export function notCoordinator({ controller }: Services, error: KafkaErrorName, what: string, topic: string, partition: number): Refused {
+export function notCoordinator(
+  { controller, nodeId }: Services,
+  error: KafkaErrorName,
+  what: string,
+  topic: string,
+  partition: number,
+): Refused {
   const leader = controller.image.topics.get(topic)?.partitions[partition]?.leader ?? -1;
-  return new Refused(error, `This node does not coordinate ${what}${leader === -1 ? "" : `: node ${leader} does`}`);
+  if (leader !== -1 && leader !== nodeId) return new Refused(error, `This node does not coordinate ${what}: node ${leader} does`);
+  const cause = leader === -1 ? "has no leader: see /v1/under-replicated-partitions" : "is not loaded: retry in a moment, or see /v1/logs";
+  return new Refused(
+    "COORDINATOR_NOT_AVAILABLE",
+    `There is no coordinator of ${what}, because partition ${partition} of "${topic}" ${cause}`,
+  );
 }

@@ -5,7 +5,7 @@ import { assignedPartitions, type AssignedTopic } from "./assignment.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import type { KafkaErrorName } from "../../../protocol/mod.ts";
 import type { Committed } from "../../lag.ts";
-import { notCoordinator } from "../not_coordinator.ts";
+import { confirmCoordinator, notCoordinator } from "../not_coordinator.ts";
 import { Refused } from "../status.ts";
 
 type ListedGroup = ReturnType<GroupCoordinator["list"]>["groups"][number];
@@ -44,7 +44,9 @@ function isThere(services: Services, groupId: string, error: KafkaErrorName): bo
  * Returns the group, or null if it does not exist.
  * @throws {Refused} if this node does not coordinate the group, or is still loading it.
  */
-export function groupOf(services: Services, groupId: string): ShownGroup | null {
+export async function groupOf(services: Services, groupId: string, deadline: Deadline): Promise<ShownGroup | null> {
+  const stored = { topic: OFFSETS_TOPIC, partition: services.groups.partitionFor(groupId) };
+  await confirmCoordinator(services, `group "${groupId}"`, stored, deadline);
   const { error, group } = services.groups.describe(groupId);
   if (!isThere(services, groupId, error)) return null;
   if (group === null) return consumerGroupOf(services, groupId);
@@ -68,14 +70,14 @@ function consumerGroupOf({ groups, controller }: Services, groupId: string): Sho
 }
 
 /** Returns a group that must exist. @throws {Refused} if it does not. */
-export function groupNamed(services: Services, groupId: string): ShownGroup {
-  const group = groupOf(services, groupId);
+export async function groupNamed(services: Services, groupId: string, deadline: Deadline): Promise<ShownGroup> {
+  const group = await groupOf(services, groupId, deadline);
   if (group === null) throw new Refused("GROUP_ID_NOT_FOUND", `There is no group "${groupId}": list them at /v1/groups`);
   return group;
 }
 
 /**
- * Returns the committed offsets of a group. Empty if the group does not exist.
+ * Returns the committed offsets of a group. Empty if the group does not exist. Call `groupOf` first, which checks the lease.
  * @throws {Refused} if this node does not coordinate the group, or is still loading it.
  */
 export async function committedOf(services: Services, groupId: string, deadline: Deadline): Promise<readonly Committed[]> {

@@ -182,7 +182,7 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     answers: { 200: "The group" },
     problems: [404, 421],
   }, async ({ params, deadline }) => {
-    const { groupId, state, protocolType, protocol, members } = groupNamed(services, params.group);
+    const { groupId, state, protocolType, protocol, members } = await groupNamed(services, params.group, deadline);
     const lags = await withLag(services, await committedOf(services, groupId, deadline), shortWait(services.io, deadline));
     const { nodeId } = await groups.locate(groupId, deadline);
     return {
@@ -217,7 +217,7 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     answers: { 200: "The deleted group" },
     problems: [404, 409, 421, 507],
   }, async ({ params, deadline }) => {
-    const { groupId } = groupNamed(services, params.group);
+    const { groupId } = await groupNamed(services, params.group, deadline);
     const [row] = await groups.deleteGroups([groupId], deadline);
     if (row!.error === "NON_EMPTY_GROUP") throw new Refused(row!.error, hasMembers(groupId));
     if (row!.error !== "NONE") throw new Refused(row!.error);
@@ -240,7 +240,7 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     answers: { 200: "A page of offsets" },
     problems: [404, 421],
   }, async ({ params, query: { topic, ...page }, deadline }) => {
-    const { groupId } = groupNamed(services, params.group);
+    const { groupId } = await groupNamed(services, params.group, deadline);
     const all = (await committedOf(services, groupId, deadline)).filter((row) => topic === undefined || row.topic === topic);
     const { rows, nextCursor } = pageByText(all, (row) => `${row.topic}/${String(row.partition).padStart(DIGITS, "0")}`, page);
     const lags = await withLag(services, rows, shortWait(services.io, deadline));
@@ -270,7 +270,7 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     answers: { 200: "The deleted offsets. Missing ones are ignored" },
     problems: [404, 409, 421, 507],
   }, async ({ params, query, deadline }) => {
-    const { groupId } = groupNamed(services, params.group);
+    const { groupId } = await groupNamed(services, params.group, deadline);
     const topic = topicNamed(query.topic, services);
     const all = topic.partitions.map(({ partition }) => partition);
     if (query.partition !== undefined && !all.includes(query.partition)) {
@@ -303,7 +303,7 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     problems: [404, 409, 421, 507],
   }, async ({ params, body, deadline }) => {
     const id = params.group;
-    const group = groupOf(services, id);
+    const group = await groupOf(services, id, deadline);
     if (group !== null && group.members.length > 0) throw new Refused("NON_EMPTY_GROUP", hasMembers(id));
     if (group === null && body.topics === undefined) {
       throw new Refused("GROUP_ID_NOT_FOUND", `There is no group "${id}": set "topics" to create offsets for it`);
@@ -313,7 +313,7 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
       const { error } = await groups.locate(id, deadline);
       if (error !== "NONE") throw new Refused(error, "There is no coordinator yet: retry in a moment");
       // The first group has no coordinator until `locate` creates the offsets topic. Throws if the coordinator is another node.
-      groupOf(services, id);
+      await groupOf(services, id, deadline);
       await applyReset(services, id, steps, deadline);
     }
     const offsets = steps.map(({ topic, partition, before, after, isClamped }) => ({

@@ -3,7 +3,7 @@ import { int64ToJson } from "../../../protocol/mod.ts";
 import { z } from "@hono/zod-openapi";
 import { deleteRecordsBefore, LATEST } from "../../../broker/mod.ts";
 import type { AdminContext } from "../../mod.ts";
-import { led } from "../led_partition.ts";
+import { checkEndIsKnown, led } from "../led_partition.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByNumber, pageQuery } from "../paging.ts";
 import { count, field, int64, offset, OFFSET_MAX, partitionIndex, partitionParam, topicName } from "../params.ts";
@@ -46,8 +46,9 @@ export function partitionRoutes(api: Api, { services }: AdminContext): void {
     answer: ProducerPage,
     answers: { 200: "A page of producers" },
     problems: [404, 421],
-  }, ({ params, query }) => {
-    const { rows, nextCursor } = pageByNumber(led(services, params).producers(), ({ producerId }) => producerId, query);
+  }, async ({ params, query, deadline }) => {
+    const partition = await led(services, params, deadline);
+    const { rows, nextCursor } = pageByNumber(partition.producers(), ({ producerId }) => producerId, query);
     return {
       status: 200,
       body: { producers: rows.map((producer) => ({ ...producer, lastTimestamp: int64ToJson(producer.lastTimestamp) })), nextCursor },
@@ -77,7 +78,8 @@ export function partitionRoutes(api: Api, { services }: AdminContext): void {
     answers: { 200: "The new first offset" },
     problems: [404, 421, 507],
   }, async ({ params: { topic, partition }, query, deadline }) => {
-    led(services, { topic, partition });
+    const local = await led(services, { topic, partition }, deadline);
+    if (query.before === "latest" || query.before > local.highWatermark) checkEndIsKnown(local);
     const row = await deleteRecordsBefore(services, topic, partition, query.before === "latest" ? LATEST : query.before, deadline);
     if (!row.ok) throw new Refused(row.error, row.message);
     return { status: 200, body: { topic, partition, startOffset: row.value } };

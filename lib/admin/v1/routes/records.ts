@@ -5,7 +5,7 @@ import type { Deadline } from "../../../io/mod.ts";
 import { COMPRESSION_TYPES, type CompressionType, type Int64, int64ToJson } from "../../../protocol/mod.ts";
 import type { Partition } from "../../../replication/types.ts";
 import type { AdminContext } from "../../mod.ts";
-import { led } from "../led_partition.ts";
+import { checkEndIsKnown, led } from "../led_partition.ts";
 import type { Api } from "../operation.ts";
 import {
   field,
@@ -155,7 +155,7 @@ export function recordRoutes(api: Api, { services }: AdminContext): void {
     problems: [404, 413, 421, 507],
   }, async ({ params, query, deadline }) => {
     const { limit = LIMIT, maxBytes = BYTES, keyFormat = "auto", valueFormat = "auto" } = query;
-    const partition = led(services, params);
+    const partition = await led(services, params, deadline);
     const isCommittedOnly = query.isolation === "read_committed";
     const from = await begin(partition, { ...query, limit, isCommittedOnly }, deadline);
     const { records, nextOffset } = await peek(partition, { from, limit, maxBytes, isCommittedOnly }, services.io, deadline);
@@ -247,6 +247,7 @@ async function begin(
     );
   }
   const { logStartOffset: start, highWatermark: end } = partition;
+  if (offset === undefined || offset > end) checkEndIsKnown(partition);
   if (offset !== undefined) {
     if (offset >= start && offset <= end) return offset;
     throw new Refused("OFFSET_OUT_OF_RANGE", `Cannot start at offset ${offset}: the partition has offsets from ${start} to ${end}`, [

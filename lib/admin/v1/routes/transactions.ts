@@ -1,8 +1,9 @@
 /** Operations on transactions: list, show, and abort them. */
 import { z } from "@hono/zod-openapi";
+import type { Deadline } from "../../../io/mod.ts";
 import type { StoredTransaction } from "../../../state/transactions/mod.ts";
 import type { AdminContext } from "../../mod.ts";
-import { notCoordinator } from "../not_coordinator.ts";
+import { confirmCoordinator, notCoordinator } from "../not_coordinator.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
 import { field, partitionIndex, text, topicName } from "../params.ts";
@@ -48,13 +49,15 @@ export function transactionRoutes(api: Api, { services }: AdminContext): void {
   const { transactions, controller } = services;
 
   /** Returns the state of a transactional id. @throws {Refused} if the id is unknown or another node coordinates it. */
-  const stored = (id: string): StoredTransaction => {
+  const stored = async (id: string, deadline: Deadline): Promise<StoredTransaction> => {
+    const what = `transactional id "${id}"`;
+    await confirmCoordinator(services, what, { topic: TRANSACTIONS_TOPIC, partition: transactions.partitionFor(id) }, deadline);
     const { error, stored } = transactions.describe(id);
     if (stored !== null) return stored;
     const isUnknown = error === "TRANSACTIONAL_ID_NOT_FOUND" || !controller.image.topics.has(TRANSACTIONS_TOPIC);
     if (isUnknown) throw new Refused("TRANSACTIONAL_ID_NOT_FOUND", `There is no transactional id "${id}": list them at /v1/transactions`);
     if (error === "COORDINATOR_LOAD_IN_PROGRESS") throw new Refused(error, "The node is still loading its transactions: retry in a moment");
-    throw notCoordinator(services, error, `transactional id "${id}"`, TRANSACTIONS_TOPIC, transactions.partitionFor(id));
+    throw notCoordinator(services, error, what, TRANSACTIONS_TOPIC, transactions.partitionFor(id));
   };
 
   api.add({
@@ -90,8 +93,8 @@ export function transactionRoutes(api: Api, { services }: AdminContext): void {
     answer: TransactionDetail,
     answers: { 200: "The transaction" },
     problems: [404, 421],
-  }, ({ params }) => {
-    const found = stored(params.transactionalId);
+  }, async ({ params, deadline }) => {
+    const found = await stored(params.transactionalId, deadline);
     const partitions = Array.from(found.partitions, ([topic, partitions]) => ({ topic, partitions: [...partitions] }));
     return { status: 200, body: { ...viewOf(params.transactionalId, found), partitions } };
   });
@@ -108,7 +111,7 @@ export function transactionRoutes(api: Api, { services }: AdminContext): void {
     answers: { 200: "The transaction is aborted, or there was none" },
     problems: [404, 421, 507],
   }, async ({ params, deadline }) => {
-    const { timeoutMs, state } = stored(params.transactionalId);
+    const { timeoutMs, state } = await stored(params.transactionalId, deadline);
     if (state !== "Ongoing") return { status: 200, body: { transactionalId: params.transactionalId, result: "no open transaction" } };
     const { error } = await transactions.initialize({ ...params, timeoutMs, producerId: -1, producerEpoch: -1 }, deadline);
     if (error !== "NONE") throw new Refused(error);

@@ -1,0 +1,92 @@
+/** HTTP requests to a node whose state may be outdated, on three real nodes in this process. */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { Admin, Producer } from "../../mod.ts";
+import { TestCluster } from "../support/cluster.ts";
+
+setDefaultTimeout(60_000);
+
+const SETTINGS = { "admin.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1" };
+
+// deno-lint-ignore no-explicit-any -- each path has another shape
+type Answer = { readonly status: number; readonly body: any };
+
+async function ask(cluster: TestCluster, node: number, method: string, path: string, body?: unknown): Promise<Answer> {
+  const reply = await fetch(`http://127.0.0.1:${cluster.node(node).adminAddress!.port}/v1${path}`, {
+    method,
+    ...(body !== undefined && { headers: { "content-type": "application/json" }, body: JSON.stringify(body) }),
+  });
+  return { status: reply.status, body: await reply.json() };
+}
+
+const leaderOf = (cluster: TestCluster, topic: string, node = 1): number =>
+  cluster.node(node).controller.image.topics.get(topic)!.partitions[0]!.leader;
+
+/** Starts a cluster with one record in "tea", the group "billing" and the transactional id "billing-1". */
+async function start(settings: Readonly<Record<string, string>> = {}): Promise<TestCluster> {
+  const cluster = await TestCluster.start({ settings: { ...SETTINGS, ...settings } });
+  const { bootstrapServers } = cluster;
+  await using admin = await Admin.connect({ bootstrapServers });
+  await admin.createTopics([{ name: "tea" }]);
+  await using producer = await Producer.connect({ bootstrapServers });
+  await producer.send({ topic: "tea", value: "assam" });
+  await admin.alterGroupOffsets("billing", [{ topic: "tea", partition: 0, offset: 0 }]);
+  await admin.fenceProducers(["billing-1"]);
+  await cluster.until(({ topics }) => topics.has("__transaction_state"));
+  return cluster;
+}
+
+/** Isolates the leader of a topic, and waits until another node has replaced it. Returns the isolated node. */
+async function depose(cluster: TestCluster, topic: string): Promise<number> {
+  const old = leaderOf(cluster, topic);
+  const other = old % 3 + 1;
+  cluster.isolate(old);
+  await new Promise<void>((resolve) =>
+    cluster.node(other).controller.onApplied(() => leaderOf(cluster, topic, other) === old || resolve())
+  );
+  return old;
+}
+
+test.each([
+  ["__consumer_offsets", ["/groups/billing", "/groups/billing/offsets", "/groups/created-meanwhile"]],
+  ["__transaction_state", ["/transactions/billing-1", "/transactions/created-meanwhile"]],
+  ["tea", ["/topics/tea/partitions/0/records", "/topics/tea/partitions/0/producers"]],
+])("a replaced leader of %s does not return its outdated state", async (topic, paths) => {
+  await using cluster = await start();
+  const old = await depose(cluster, topic);
+  const answers = await Promise.all(paths.map((path) => ask(cluster, old, "GET", path)));
+  expect(answers).toMatchObject(paths.map(() => ({ status: 503, body: { detail: expect.stringContaining("may have been replaced") } })));
+});
+
+test("a replaced leader does not use its outdated end offset for the lag", async () => {
+  await using cluster = await start({ "offsets.topic.replication.factor": "1" });
+  const node = leaderOf(cluster, "__consumer_offsets");
+  await using admin = await Admin.connect({ bootstrapServers: cluster.bootstrapServers });
+  await admin.createTopics([{ name: "mate", assignments: new Map([[0, [node, ...cluster.ids.filter((id) => id !== node)]]]) }]);
+  await admin.alterGroupOffsets("billing", [{ topic: "mate", partition: 0, offset: 0 }]);
+  await cluster.until(({ topics }) => topics.has("mate"));
+  await depose(cluster, "mate");
+  expect((await ask(cluster, node, "GET", "/groups/billing/offsets?topic=mate")).body.offsets).toMatchObject([{ lag: null }]);
+});
+
+test("a new leader neither reads nor deletes records before it knows the end of the partition", async () => {
+  await using cluster = await start();
+  const node = leaderOf(cluster, "tea");
+  const partition = cluster.node(node).services.partitions.byName("tea", 0)!;
+  Object.defineProperties(partition, { highWatermark: { value: 0 }, isHighWatermarkCurrent: { value: false } });
+  const answers = [
+    await ask(cluster, node, "GET", "/topics/tea/partitions/0/records?offset=1"),
+    await ask(cluster, node, "DELETE", "/topics/tea/partitions/0/records?before=latest"),
+  ];
+  expect(answers.map(({ status }) => status)).toEqual([503, 503]);
+});
+
+test("a group without a coordinator has status 503, because no other node can serve it", async () => {
+  await using cluster = await start({ "offsets.topic.replication.factor": "1" });
+  const coordinator = leaderOf(cluster, "__consumer_offsets");
+  cluster.kill(coordinator);
+  await cluster.until(({ topics }) => topics.get("__consumer_offsets")!.partitions[0]!.leader === -1);
+  expect((await ask(cluster, coordinator % 3 + 1, "GET", "/groups/billing")).body).toMatchObject({
+    status: 503,
+    detail: expect.stringContaining("/v1/under-replicated-partitions"),
+  });
+});

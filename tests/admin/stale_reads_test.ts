@@ -90,3 +90,18 @@ test("a group without a coordinator has status 503, because no other node can se
     detail: expect.stringContaining("/v1/under-replicated-partitions"),
   });
 });
+
+test("a node that is behind updates its metadata before it responds", async () => {
+  await using cluster = await TestCluster.start({ settings: SETTINGS });
+  const { controllerId } = cluster;
+  const behind = controllerId % 3 + 1;
+  const resume = cluster.stallDisk(behind);
+  expect((await ask(cluster, controllerId, "PUT", "/topics/tea", { replicas: [[controllerId]] })).status).toBe(201);
+  // The node catches up as soon as a request waits for it, however slow this machine is.
+  cluster.node(behind).controller.current = async () => {
+    resume();
+    await cluster.until(({ topics }) => topics.has("tea"));
+    return true;
+  };
+  expect((await ask(cluster, behind, "GET", "/topics/tea")).status).toBe(200);
+});

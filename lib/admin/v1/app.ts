@@ -20,6 +20,7 @@ import { partitionRoutes } from "./routes/partitions.ts";
 import { recordRoutes } from "./routes/records.ts";
 import { topicRoutes } from "./routes/topics.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
+import { shortWait } from "./short_wait.ts";
 import { kafkaProblem, kafkaProblemReply, Refused, WrongNode } from "./status.ts";
 
 /** Exit code after a bug in our own code (EX_SOFTWARE). */
@@ -62,6 +63,7 @@ export function v1App(context: AdminContext): V1App {
     deadlines: io.deadlines,
     defaultTimeoutMs: () => services.settings.requestTimeoutMs,
     idempotencyKeys: new IdempotencyKeys(io.clock),
+    updateMetadata: (deadline) => services.controller.current(shortWait(io, deadline)),
   });
   clusterRoutes(api, context);
   leaderRoutes(api, context);

@@ -70,6 +70,8 @@ export interface ApiOptions {
   readonly deadlines: Deadlines;
   readonly defaultTimeoutMs: () => number;
   readonly idempotencyKeys: IdempotencyKeys;
+  /** Waits briefly until this node has applied the metadata changes that other nodes have confirmed. */
+  readonly updateMetadata: (deadline: Deadline) => Promise<unknown>;
 }
 
 /** Collects the operations of the application. */
@@ -101,7 +103,7 @@ export class Api {
     operation: Operation<P, Q, B, A>,
     handle: (asked: OperationRequest<P, Q, B>) => Reply<A> | Promise<Reply<A>>,
   ): void {
-    const { deadlines, defaultTimeoutMs } = this.#options;
+    const { deadlines, defaultTimeoutMs, updateMetadata } = this.#options;
     const { id, method, path } = operation;
     const verbs = this.paths.get(path);
     if (verbs === undefined) this.paths.set(path, [method]);
@@ -115,7 +117,7 @@ export class Api {
         body: operation.body === undefined ? undefined : req.valid("json" as never),
         deadline,
       } as OperationRequest<P, Q, B>;
-      const work = Promise.resolve(handle(asked));
+      const work = updateMetadata(deadline).then(() => handle(asked));
       const { status, body } = await deadlines.guard(deadline, req.path, work, (late) => {
         // The client has already received "outcome unknown", so a later error is ignored.
         void late;

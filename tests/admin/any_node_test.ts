@@ -43,6 +43,15 @@ test("a node neither shows nor changes the settings of another broker", async ()
   expect(body.configs).toMatchObject([{ name: "metrics.group.lag.max" }]);
 });
 
+test("PUT of an existing topic compares the requested replicas", async () => {
+  await using cluster = await start();
+  expect((await ask(cluster, 1, "PUT", "/topics/tea", { replicas: [[1], [2], [3]] })).status).toBe(200);
+  expect(await ask(cluster, 1, "PUT", "/topics/tea", { replicas: [[1], [2, 3, 1], [3, 1, 2]] })).toMatchObject({
+    status: 409,
+    body: { detail: 'Topic "tea" exists with replicas [2] of partition 1, not [2, 3, 1]' },
+  });
+});
+
 const produce = (cluster: TestCluster, node: number, records: readonly object[]) =>
   askWhenReady(cluster, node, "POST", "/topics/tea/records", { records });
 const resetTo = (cluster: TestCluster, node: number, to: object) =>

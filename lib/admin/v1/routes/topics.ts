@@ -238,6 +238,13 @@ function differing(topic: TopicImage, wanted: ReturnType<typeof toNewTopic>): st
   if (wanted.replicationFactor !== -1 && wanted.replicationFactor !== factor) {
     differences.push(`replication factor ${factor}, not ${wanted.replicationFactor}`);
   }
+  for (const { partition, replicas } of wanted.assignments) {
+    const has = topic.partitions[partition]?.replicas.join(", ");
+    if (has === undefined || has === replicas.join(", ")) continue;
+    // Reports only the first difference, because a topic can have thousands of partitions.
+    differences.push(`replicas [${has}] of partition ${partition}, not [${replicas.join(", ")}]`);
+    break;
+  }
   for (const { name, value } of wanted.configs) {
     const has = topic.configs.get(name);
     if (has !== value) {

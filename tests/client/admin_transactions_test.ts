@@ -1,7 +1,7 @@
 /** Transactions in `Admin`, against a fake cluster of two nodes. */
 import { expect, test } from "bun:test";
 import { openAdmin } from "../../lib/client/mod.ts";
-import { errorCode } from "../../lib/protocol/mod.ts";
+import { errorCode, ZERO_UUID } from "../../lib/protocol/mod.ts";
 import { FakeCluster } from "./consumer/fake_cluster.ts";
 import { io } from "./setup.ts";
 
@@ -81,6 +81,37 @@ test("transactions are listed from all nodes and described by their coordinator"
     producerEpoch: -1,
   });
   expect((await admin.fenceProducers(["id-2"])).get("id-2")).toMatchObject({ error: { error: "TRANSACTIONAL_ID_AUTHORIZATION_FAILED" } });
+});
+
+/** Lets `__transaction_state` have one partition, whose leader and leader epoch `current` returns. */
+function withCoordinator(cluster: FakeCluster, current: () => { readonly leader: number; readonly leaderEpoch: number }): void {
+  const topics = cluster.topics.bind(cluster);
+  const name = "__transaction_state";
+  cluster.topics = async (names) => {
+    const partitions = [{ partition: 0, replicas: [1, 2], isr: [1, 2], ...current() }];
+    return new Map([...await topics(names), [name, { name, topicId: ZERO_UUID, isInternal: true, partitions }]]);
+  };
+}
+
+test("no transaction counts as hanging while a coordinator is missing", async () => {
+  const cluster = clusterWithHangingTransaction();
+  withCoordinator(cluster, () => ({ leader: -1, leaderEpoch: 1 }));
+  cluster.retry = (_deadline, attempt) => attempt();
+  await using admin = openAdmin(io, { bootstrapServers: "fake:1" }, cluster);
+  await expect(admin.findHangingTransactions([{ topic, partition: 0 }])).rejects.toThrow('"__transaction_state-0" has no leader');
+});
+
+test("a transaction is listed although its coordinator moves to a node that has already responded", async () => {
+  const cluster = new FakeCluster(1);
+  let leader = 2;
+  withCoordinator(cluster, () => ({ leader, leaderEpoch: 2 - leader }));
+  cluster.on["ListTransactions"] = (_, node) => {
+    if (node === 2) leader = 1;
+    const transactionStates = node === leader ? [{ transactionalId: "moved", producerId: 1, transactionState: "Ongoing" }] : [];
+    return { errorCode: 0, unknownStateFilters: [], transactionStates };
+  };
+  await using admin = openAdmin(io, { bootstrapServers: "fake:1" }, cluster);
+  expect(await admin.listTransactions()).toMatchObject([{ transactionalId: "moved", coordinator: 1 }]);
 });
 
 test("an unknown state is an error", async () => {

@@ -9,6 +9,7 @@ import { expectNoError, failureOf } from "../errors.ts";
 import { atCoordinator } from "../routes.ts";
 import type { GroupDescription, GroupListing, Outcome } from "../admin_types.ts";
 import type { TopicPartition } from "../types.ts";
+import { atAllCoordinators } from "./at_all_coordinators.ts";
 import { atCoordinators } from "./at_coordinators.ts";
 import type { AdminContext } from "./context.ts";
 import { describeConsumerGroups } from "./consumer_groups.ts";
@@ -26,23 +27,18 @@ export async function listGroups(
   const { cluster } = admin;
   const deadline = admin.deadline("list groups");
   const minVersion = types.length > 0 ? TYPES_SINCE : states.length > 0 ? STATES_SINCE : 0;
-  const nodes = await cluster.retry(deadline, () => cluster.nodes(deadline));
-  const lists = await Promise.all(nodes.map(({ id }) =>
-    cluster.retry(deadline, async () => {
-      // If the broker has left the cluster meanwhile, it coordinates no groups.
-      if (!(await cluster.nodes(deadline)).some((node) => node.id === id)) return [];
-      const reply = await cluster.call(id, ListGroups, { statesFilter: states, typesFilter: types }, { deadline, minVersion });
-      expectNoError(reply.errorCode, `list the groups of node ${id}`);
-      return reply.groups.map(({ groupId, protocolType, groupState, groupType }) => ({
-        groupId,
-        protocolType,
-        state: groupState,
-        type: groupType,
-      }));
-    })
-  ));
+  const listed = await atAllCoordinators(cluster, "groups", deadline, async (id) => {
+    const reply = await cluster.call(id, ListGroups, { statesFilter: states, typesFilter: types }, { deadline, minVersion });
+    expectNoError(reply.errorCode, `list the groups of node ${id}`);
+    return reply.groups.map(({ groupId, protocolType, groupState, groupType }) => ({
+      groupId,
+      protocolType,
+      state: groupState,
+      type: groupType,
+    }));
+  });
   // Remove duplicates: while a group moves to another coordinator, two brokers may list it.
-  const groups = new Map(lists.flat().map((group) => [group.groupId, group]));
+  const groups = new Map(listed.map((group) => [group.groupId, group]));
   return [...groups.values()].sort((a, b) => a.groupId < b.groupId ? -1 : 1);
 }
 

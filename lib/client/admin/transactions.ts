@@ -6,6 +6,7 @@ import { DescribeTransactions, InitProducerId, ListTransactions, WriteTxnMarkers
 import { expectNoError, failureOf, KafkaError } from "../errors.ts";
 import type { Outcome, PartitionOutcome, PartitionTransaction, TransactionDescription, TransactionListing } from "../admin_types.ts";
 import type { TopicPartition } from "../types.ts";
+import { atAllCoordinators } from "./at_all_coordinators.ts";
 import { atCoordinators } from "./at_coordinators.ts";
 import { atLeaders, partitionKey } from "./at_leaders.ts";
 import type { AdminContext } from "./context.ts";
@@ -26,24 +27,19 @@ export async function listTransactions(
 ): Promise<readonly TransactionListing[]> {
   const { cluster } = admin;
   const deadline = admin.deadline("list transactions");
-  const nodes = await cluster.retry(deadline, () => cluster.nodes(deadline));
   const request = { stateFilters: states, producerIdFilters: producerIds, durationFilter: olderThanMs ?? -1 };
   const minVersion = olderThanMs === undefined ? 0 : DURATION_SINCE;
-  const lists = await Promise.all(nodes.map(({ id }) =>
-    cluster.retry(deadline, async () => {
-      // If the broker has left the cluster meanwhile, it coordinates no transactions.
-      if (!(await cluster.nodes(deadline)).some((node) => node.id === id)) return [];
-      const reply = await cluster.call(id, ListTransactions, request, { deadline, minVersion });
-      expectNoError(reply.errorCode, `list the transactions of node ${id}`);
-      const [unknown] = reply.unknownStateFilters;
-      if (unknown !== undefined) throw new KafkaError("INVALID_REQUEST", `Cannot list transactions: there is no state "${unknown}"`);
-      return reply.transactionStates.map(({ transactionalId, producerId, transactionState }) => ({
-        ...{ transactionalId, producerId, state: transactionState, coordinator: id },
-      }));
-    })
-  ));
+  const listed = await atAllCoordinators(cluster, "transactions", deadline, async (id) => {
+    const reply = await cluster.call(id, ListTransactions, request, { deadline, minVersion });
+    expectNoError(reply.errorCode, `list the transactions of node ${id}`);
+    const [unknown] = reply.unknownStateFilters;
+    if (unknown !== undefined) throw new KafkaError("INVALID_REQUEST", `Cannot list transactions: there is no state "${unknown}"`);
+    return reply.transactionStates.map(({ transactionalId, producerId, transactionState }) => ({
+      ...{ transactionalId, producerId, state: transactionState, coordinator: id },
+    }));
+  });
   // Remove duplicates: while a transactional id moves to another coordinator, two brokers may list it.
-  const found = new Map(lists.flat().map((one) => [one.transactionalId, one]));
+  const found = new Map(listed.map((one) => [one.transactionalId, one]));
   return [...found.values()].sort((a, b) => a.transactionalId < b.transactionalId ? -1 : 1);
 }
 

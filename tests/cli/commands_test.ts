@@ -1,6 +1,6 @@
 /** Tests commands with a fake cluster: the requests that they send, their output and their exit codes. */
 import { describe, expect, test } from "bun:test";
-import { KafkaError, type Outcome, type TopicView } from "../../lib/client/mod.ts";
+import { type AdminApi, KafkaError, type Outcome, type TopicView } from "../../lib/client/mod.ts";
 import { consumerOf, runWith } from "./fake.ts";
 
 const view = (name: string, partitions = 1): TopicView => ({
@@ -168,6 +168,18 @@ describe("barnabas group", () => {
     { topic: "orders", partition: 1, offset: 18 },
     { topic: "orders", partition: 0, offset: 12 },
   ];
+
+  test("describe shows no total lag if the end of a partition is unknown", async () => {
+    const group = { groupId: "g", state: "Empty", protocolType: "consumer", protocol: "", coordinator: 1, members: [] };
+    const noLeader = refused("LEADER_NOT_AVAILABLE", "no leader");
+    const admin: Partial<AdminApi> = {
+      describeGroups: async () => new Map([["g", ok(group)]]),
+      listGroupOffsets,
+      listOffsets: async (rows) => rows.map((row) => ({ ...row, ...(row.partition === 0 ? noLeader : ok(18)) })),
+    };
+    expect(JSON.parse((await runWith({ admin }, "group", "describe", "g", "--json")).out)).toMatchObject([{ lag: null }]);
+    expect((await runWith({ admin }, "group", "describe", "g")).out).toMatch(/^Lag +unknown/m);
+  });
 
   test("describe shows lag, members, and partitions without committed offsets", async () => {
     const member = {

@@ -11,7 +11,7 @@ export const describe = command({
   name: "describe",
   summary: "show members, offsets and lag of groups",
   connects: true,
-  json: "an array of groupId, state, protocolType, protocol, coordinator, members, offsets (with end and lag), lag",
+  json: "an array of groupId, state, protocolType, protocol, coordinator, members, offsets (with end and lag), lag (null if unknown)",
   flags: {},
   arguments: { ids: { label: "GROUP", help: "group id", many: true, completes: "group" } },
   examples: [{ command: "barnabas group describe billing", does: "members, assigned partitions and lag" }],
@@ -40,7 +40,11 @@ interface OffsetRow {
   readonly memberId: string | null;
 }
 
-type Described = GroupDescription & { readonly offsets: readonly OffsetRow[]; readonly lag: number };
+interface Described extends GroupDescription {
+  readonly offsets: readonly OffsetRow[];
+  /** Total lag, or null if the lag of a partition is unknown. */
+  readonly lag: number | null;
+}
 
 async function withOffsets(admin: AdminApi, group: GroupDescription): Promise<Described> {
   const rows = new Map<string, { topic: string; partition: number; committed: number | null; memberId: string | null }>();
@@ -62,7 +66,7 @@ async function withOffsets(admin: AdminApi, group: GroupDescription): Promise<De
     const from = row.committed ?? start;
     return { ...row, end, lag: end === null || from === null ? null : Math.max(0, end - from), memberId };
   });
-  return { ...group, offsets, lag: offsets.reduce((sum, { lag }) => sum + (lag ?? 0), 0) };
+  return { ...group, offsets, lag: offsets.reduce<number | null>((sum, { lag }) => sum === null || lag === null ? null : sum + lag, 0) };
 }
 
 function text(out: Output, { groupId, state, protocol, coordinator, members, offsets, lag }: Described): string {
@@ -74,7 +78,7 @@ function text(out: Output, { groupId, state, protocol, coordinator, members, off
       ["Assignor", protocol],
       ["Coordinator", coordinator],
       ["Members", members.length],
-      ["Lag", lag],
+      ["Lag", lag ?? 'unknown: the end of a partition is not available, see "barnabas cluster info"'],
     ]),
     out.table(
       [{ title: "MEMBER" }, { title: "INSTANCE" }, { title: "CLIENT" }, { title: "PARTITIONS", align: "right" }],

@@ -9,6 +9,7 @@ import { TopicNameLog } from "../../lib/storage/mod.ts";
 import { configureLog } from "../../lib/telemetry/mod.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { runWith } from "./fake.ts";
+import { start } from "./program.ts";
 
 afterEach(() => resetSync());
 
@@ -107,6 +108,21 @@ test("consume names the error that the broker kept returning", async () => {
   const { out, error, code } = await cli("consume", "orders", "--timeout", "1s");
   expect({ out, code }).toEqual({ out: "a\nb\n", code: 1 });
   expect(error).toMatch(/at offset 2: Cannot fetch "orders-0": .*\(CORRUPT_MESSAGE\)/);
+});
+
+test("consume --follow reports a damaged batch and keeps running", async () => {
+  await using cluster = await TestCluster.start({ nodes: 1 });
+  const { log } = await createOrders(cluster);
+  await damage(cluster, log, 2, 67);
+  const child = start(["consume", "orders", "--follow", "--timeout", "2s"], { BARNABAS_BOOTSTRAP: String(cluster.bootstrapServers) });
+  try {
+    const { value } = await child.stderr.getReader().read();
+    expect(new TextDecoder().decode(value)).toMatch(/Still trying to read offset 2: Cannot fetch "orders-0": .*\(CORRUPT_MESSAGE\)/);
+    expect(child.exitCode).toBeNull();
+  } finally {
+    child.kill("SIGKILL");
+    await child.exited;
+  }
 });
 
 test("a fetch that keeps failing at one offset is shown once, and errors that are far apart are not", () => {

@@ -5,6 +5,7 @@
 import type { Entry, Message, SnapshotMeta } from "../../raft/mod.ts";
 import type { World } from "../world.ts";
 import type { DiskObserver, ModelDisk } from "./disk.ts";
+import { LeaderStability } from "./leader_stability.ts";
 import { sameEntry } from "./ledger.ts";
 
 /** The parts of a running Raft node's state that the checks use. */
@@ -68,18 +69,14 @@ export class Oracles implements DiskObserver {
   #termMax = 0;
   /** The newest term with a leader. */
   #newestTerm = 0;
-  /**
-   * Term in which a healthy node first won an election, or 0 if none has yet.
-   * In runs with only one faulty node (`#flappingNode`), a second win by a healthy node is a violation.
-   */
-  #settledTerm = 0;
-  #flappingNode: number;
+  /** Null if all nodes may have faults. */
+  #stability: LeaderStability | null;
 
   /** @param flappingNode id of the only node with faults. 0 if all nodes may have faults. */
   constructor(world: World, flappingNode: number, stateOf: StateOf) {
     this.#world = world;
     this.#stateOf = stateOf;
-    this.#flappingNode = flappingNode;
+    this.#stability = flappingNode === 0 ? null : new LeaderStability(world, flappingNode);
   }
 
   watch(nodes: readonly ObservedNode[]): void {
@@ -94,7 +91,7 @@ export class Oracles implements DiskObserver {
 
   /** Turns off the check that a single faulty node cannot force the healthy nodes into a new election. */
   allowLeaderChanges(): void {
-    this.#flappingNode = 0;
+    this.#stability = null;
   }
 
   /** Number of committed entries. */
@@ -121,6 +118,7 @@ export class Oracles implements DiskObserver {
       }
       this.#highestTerm[id] = ownTerm;
     }
+    this.#stability?.sent(message, this.#majority);
     if (kind === "append") {
       const { prevIndex, prevTerm, entries } = message;
       const { length } = entries;
@@ -280,12 +278,7 @@ export class Oracles implements DiskObserver {
       this.#world.fail(`Node ${node.id} leads term ${core.term} without committed entry ${this.committed}`);
     }
     this.#checkLeases(core.term);
-    if (this.#flappingNode !== 0 && node.id !== this.#flappingNode) {
-      if (this.#settledTerm > 0) {
-        this.#world.fail(`Node ${this.#flappingNode} alone flaps, and leader ${this.#leaderOfTerm.get(this.#settledTerm)} was deposed`);
-      }
-      this.#settledTerm = core.term;
-    }
+    this.#stability?.checkElected(node.id, core.term);
   }
 
   /** Checks that no leader of an earlier term still has a valid lease. With a lease, it could answer reads with outdated data. */

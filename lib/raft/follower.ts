@@ -44,7 +44,8 @@ export function acceptSnapshot(state: RaftState, message: Snapshot, now: number)
 
 /** Rejects a message from a leader of an earlier term. The reply contains the current term, so that the outdated leader resigns. */
 export function rejectStale(state: RaftState, message: Append | Snapshot, now: number): void {
-  reject(state, message, now, message.kind === "append" ? message.prevIndex : message.meta.index, 0, 0);
+  // Do not return the send time. The sender may lead the current term after a restart, and its new process has another clock.
+  reject(state, { ...message, sentAt: 0 }, now, message.kind === "append" ? message.prevIndex : message.meta.index, 0, 0);
 }
 
 /**

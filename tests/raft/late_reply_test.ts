@@ -30,3 +30,27 @@ test("Raft does not vote while a leader may hold a lease, even if it already kno
   const later = raft.step({ kind: "message", message: vote, now: 1_000 + defaultRaftSettings.voteRefusalMs });
   expect(later.sendOncePersisted).toEqual([{ kind: "voteReply", from: own, to: candidate, term: 2, granted: true }]);
 });
+
+test("a restarted leader does not mistake a send time of its earlier process for a recent reply", () => {
+  // The clock of the earlier process was an hour ahead. The follower reads its heartbeat when it already knows term 2.
+  const heartbeat = { kind: "append", prevIndex: 0, prevTerm: 0, entries: [], commit: 0, sentAt: 3_600_000 } as const;
+  const rejection = follower().step({ kind: "message", message: { ...heartbeat, from: leader, to: own, term: 1 }, now: 1_020 });
+
+  const restarted = new Raft({
+    id: leader,
+    voters: [leader, own, candidate],
+    recovered: { hardState: { term: 1, votedFor: leader, commit: 0 }, entries: [], snapshot: null },
+    settings: defaultRaftSettings,
+    random: () => 0.5,
+  });
+  const now = 2_000;
+  for (const at of [0, now]) restarted.step({ kind: "tick", now: at });
+  for (const kind of ["preVoteReply", "voteReply"] as const) {
+    restarted.step({ kind: "message", message: { kind, from: candidate, to: leader, term: 2, granted: true }, now });
+  }
+  expect(rejection.sendOncePersisted).toMatchObject([{ kind: "appendReply", term: 2 }]);
+  restarted.step({ kind: "message", message: rejection.sendOncePersisted[0]!, now });
+  expect(restarted.role).toBe("leader");
+  restarted.step({ kind: "tick", now: now + defaultRaftSettings.electionMinMs });
+  expect(restarted.role).toBe("follower");
+});

@@ -113,9 +113,9 @@ export class Raft {
    * entries committed since its lease started.
    */
   get readableUntil(): number {
-    const { applied, commit, lease } = this.#state;
+    const { applied, visible, commit, lease } = this.#state;
     if (this.#role === "leader") return applied < commit ? -Infinity : this.leaseUntil;
-    return lease.startsAt(applied) + this.#settings.leaseMs;
+    return lease.startsAt(visible) + this.#settings.leaseMs;
   }
 
   /** Returns the metadata for a snapshot of the state at `index`, or null if `index` is compacted or not applied yet. */

@@ -88,6 +88,10 @@ export class RaftState {
   get applied(): number {
     return this.#applied;
   }
+  /** Index of the last entry that reads certainly see. It is 0 until the driver has stored and installed a snapshot from the leader. */
+  get visible(): number {
+    return this.#durable < this.#applied ? 0 : this.#applied;
+  }
   get durable(): number {
     return this.#durable;
   }

@@ -28,6 +28,7 @@ export function acceptAppend(state: RaftState, message: Append, now: number): vo
   }
   const last = prevIndex + entries.length;
   state.commit = Math.max(state.commit, Math.min(message.commit, last));
+  state.lease.advance(state.visible);
   if (message.leaseFrom !== undefined) state.lease.confirmed(message.leaseFrom, last, message.term, now);
   accept(state, message, now, prevIndex, last, entries.length === 0);
 }

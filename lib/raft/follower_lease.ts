@@ -45,12 +45,16 @@ export class FollowerLease {
     if (this.#next === null || this.#next.term !== term) this.#next = { startsAt, index, term };
   }
 
+  /** Lets the pending renewal take effect if its entry is applied, which makes room for the next renewal. */
+  advance(applied: number): void {
+    if (this.#next === null || this.#next.index > applied) return;
+    this.#startsAt = Math.max(this.#startsAt, this.#next.startsAt);
+    this.#next = null;
+  }
+
   /** Returns the start time of the latest lease, or -Infinity if there is none. @param applied index of the last applied entry. */
   startsAt(applied: number): number {
-    if (this.#next !== null && this.#next.index <= applied) {
-      this.#startsAt = Math.max(this.#startsAt, this.#next.startsAt);
-      this.#next = null;
-    }
+    this.advance(applied);
     return this.#startsAt;
   }
 

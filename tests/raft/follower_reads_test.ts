@@ -30,6 +30,13 @@ function elected(): Cluster {
   return cluster;
 }
 
+test("a follower renews its lease with each heartbeat, even if no request checks the lease", () => {
+  const cluster = elected();
+  heartbeats(cluster, 10);
+  // The lease starts at the follower's reply to the previous heartbeat.
+  expect(cluster.node(2).raft.readableUntil).toBe(cluster.now - heartbeatMs + leaseMs);
+});
+
 test("a follower has no lease until it has stored the leader's snapshot", () => {
   const cluster = elected();
   const [leader, follower] = [cluster.node(1), cluster.node(3)];

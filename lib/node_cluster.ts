@@ -86,13 +86,14 @@ export function clusterLinks(
   };
   const raft = new RaftPeers(network);
   const hasMajority = () => 2 * raft.problems().length < voters.length;
-  /** Returns the nodes with an empty data directory if the other running nodes are too few to elect a leader (`raft/founding.ts`). */
+  /** Returns the nodes that started without data and cannot vote yet, if the others are too few to elect a leader (`raft/founding.ts`). */
   const emptyNodesThatBlock = (): readonly NodeId[] => {
     if (controller === null || controller.core.status.leader !== null) return [];
-    const reported = raft.reportedLogs();
-    const isEmpty = controller.core.status.lastIndex === 0;
-    if (isEmpty && reported.withData.length === 0) return []; // The cluster may be new.
-    const empty = [...reported.empty, ...isEmpty ? [local.nodeId] : []].sort((a, b) => a - b);
+    const { lastIndex, isLearner } = controller.core.status;
+    const copying = raft.nodesWithLog("copying");
+    if (lastIndex === 0 && copying.length + raft.nodesWithLog("voting").length === 0) return []; // The cluster may be new.
+    const own = lastIndex === 0 || isLearner ? [local.nodeId] : [];
+    const empty = [...raft.nodesWithLog("empty"), ...copying, ...own].sort((a, b) => a - b);
     return 2 * (empty.length + raft.problems().length) < voters.length ? [] : empty;
   };
   const waitsFor = () => {
@@ -102,7 +103,7 @@ export function clusterLinks(
     }
     const empty = emptyNodesThatBlock();
     if (empty.length > 0) {
-      return `Waiting for nodes with data: nodes with an empty data directory (${empty.join(", ")}) cannot vote. ` +
+      return `Waiting for nodes with data: nodes that started with an empty data directory (${empty.join(", ")}) cannot vote. ` +
         `Start a majority of the ${voters.length} nodes with their own data directory, or each with its own backup`;
     }
     return hasMajority() ? "The nodes are electing a leader" : `Waiting for other nodes: a majority of the ${voters.length} nodes must run`;

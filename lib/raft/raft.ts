@@ -266,9 +266,8 @@ export class Raft {
     // A granted vote contains the candidate's term. A rejection contains this node's term, so that a candidate with an older term can
     // update its own.
     const term = granted ? message.term : this.#state.term;
-    const isEmpty = this.#log.lastIndex === 0;
-    const reply: Message = { kind: "preVoteReply", from: this.#id, to: message.from, term, granted, ...(isEmpty ? { isEmpty } : {}) };
-    this.#state.sendOnceTermDurable(reply);
+    const flags = this.#log.lastIndex === 0 ? { isEmpty: true } : this.#state.learnerId === 0 ? {} : { isCopying: true };
+    this.#state.sendOnceTermDurable({ kind: "preVoteReply", from: this.#id, to: message.from, term, granted, ...flags });
   }
 
   #onVote(message: VoteRequest, now: number): void {

@@ -132,6 +132,8 @@ export type Message =
     readonly granted: boolean;
     /** Whether the log of the sender is empty. Only in replies to pre-votes. */
     readonly isEmpty?: boolean;
+    /** Whether the sender has entries, but is still a learner. Only in replies to pre-votes, and only used for log messages. */
+    readonly isCopying?: boolean;
   })
   | (MessageBase & {
     readonly kind: "append";

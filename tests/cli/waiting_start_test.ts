@@ -57,7 +57,8 @@ test("a node that waits for a majority stops at once, and removes its new data d
   expect(await listing).toBe("ENOENT");
 });
 
-test("a node with data and two empty nodes all log that the empty nodes cannot vote", () => {
+/** Returns three machines, and a function that starts a node on one of them. */
+function threeMachines() {
   const events: string[] = [];
   configureLog({ level: "warn", format: "json", write: (line) => events.push((JSON.parse(line) as { event: string }).event) });
   const world = new World(1);
@@ -72,6 +73,15 @@ test("a node with data and two empty nodes all log that the empty nodes cannot v
     void startNode({ io: ios[id - 1]!, config, directory, inMemory: false }).then((node) => running.push(node));
   };
   const warnings = () => events.filter((event) => event.startsWith("Waiting for nodes with data"));
+  const restart = (id: number) => {
+    machines[id - 1]!.end("process");
+    ios[id - 1] = machines[id - 1]!.start();
+  };
+  return { world, running, start, restart, warnings };
+}
+
+test("a node with data and two empty nodes all log that the empty nodes cannot vote", () => {
+  const { world, running, start, warnings } = threeMachines();
   for (const id of [1, 2, 3]) start(id, "data");
   world.run(20_000);
   expect(running).toHaveLength(3);
@@ -84,4 +94,26 @@ test("a node with data and two empty nodes all log that the empty nodes cannot v
   for (const id of [2, 3]) start(id, "empty");
   world.run(100_000);
   expect(warnings()).toEqual(Array(3).fill(expect.stringContaining("an empty data directory (2, 3) cannot vote. Start a majority")));
+});
+
+test("a node that has copied the metadata but is not a voter yet is listed among the nodes that cannot vote", () => {
+  const { world, running, start, restart, warnings } = threeMachines();
+  for (const id of [1, 2, 3]) start(id, "data");
+  world.run(20_000);
+  const { leader } = running[0]!.controller.quorum();
+  const [first, second] = [1, 2, 3].filter((id) => id !== leader) as [number, number];
+  restart(first);
+  restart(second);
+  // The leader sends its log to this node, but cannot promote it without a majority.
+  start(first, "empty");
+  world.run(25_000);
+  start(second, "empty");
+  world.run(60_000);
+  const warning = expect.stringContaining(`an empty data directory (${first}, ${second}) cannot vote`);
+  expect(warnings()).toEqual([warning]);
+
+  restart(first);
+  start(first, "empty");
+  world.run(90_000);
+  expect(warnings()).toEqual([warning, warning]);
 });

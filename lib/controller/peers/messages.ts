@@ -17,6 +17,7 @@ import {
   optional,
   PEER_MESSAGE_VERSIONS as versions,
   string,
+  tagged,
   uint16,
   uuid,
 } from "../../protocol/mod.ts";
@@ -187,7 +188,7 @@ export const VoteReply = message({
   apiKey: 10_003,
   versions,
   flexible: 0,
-  fields: { isPreVote: bool, term: int64, granted: bool, isEmpty: bool },
+  fields: { isPreVote: bool, term: int64, granted: bool, isEmpty: bool, isCopying: tagged(0, 1, bool, false) },
 });
 
 export const Append = message({

@@ -56,8 +56,9 @@ function bodyOf(apiKey: number, version: number, reader: Reader, from: NodeId, t
     case TimeoutNow.apiKey:
       return { kind: "timeoutNow", from, to, ...decode(TimeoutNow, version, reader) };
     case VoteReply.apiKey: {
-      const { isPreVote, isEmpty, ...fields } = decode(VoteReply, version, reader);
-      return { kind: isPreVote ? "preVoteReply" : "voteReply", from, to, ...fields, ...(isEmpty ? { isEmpty } : {}) };
+      const { isPreVote, isEmpty, isCopying, ...fields } = decode(VoteReply, version, reader);
+      const flags = { ...(isEmpty ? { isEmpty } : {}), ...(isCopying ? { isCopying } : {}) };
+      return { kind: isPreVote ? "preVoteReply" : "voteReply", from, to, ...fields, ...flags };
     }
     case Append.apiKey: {
       const { entries, promotes, leaseFrom, ...fields } = decode(Append, version, reader);

@@ -8,12 +8,15 @@ import { Peer, type PeerStats, PURPOSE } from "./peer.ts";
 import type { PeerNetwork } from "./peer_network.ts";
 import { decodeRaft } from "./raft_codec.ts";
 
+/** State of another node's Raft log. `copying` means that the node has entries, but is still a learner. */
+type ReportedLog = "empty" | "copying" | "voting";
+
 export class RaftPeers implements Peers, PurposeHandler {
   readonly network: PeerNetwork;
   readonly #peers = new Map<NodeId, Peer>();
   readonly #onDown: ((node: NodeId) => void)[] = [];
-  /** For each node that has replied to a pre-vote, whether its Raft log was empty at its latest reply. */
-  readonly #isEmpty = new Map<NodeId, boolean>();
+  /** For each node that has replied to a pre-vote, the state of its Raft log at its latest reply. */
+  readonly #logs = new Map<NodeId, ReportedLog>();
   /** Called after each reply to a pre-vote. */
   onPreVoteReply: () => void = () => {};
   #receive: ((message: Message) => void) | null = null;
@@ -59,10 +62,9 @@ export class RaftPeers implements Peers, PurposeHandler {
     return Array.from(this.#peers.values(), ({ problem }) => problem).filter((problem) => problem !== null);
   }
 
-  /** Returns the reachable nodes that have replied to a pre-vote, divided into those with an empty Raft log and those with entries. */
-  reportedLogs(): { readonly empty: readonly NodeId[]; readonly withData: readonly NodeId[] } {
-    const ids = [...this.#isEmpty.keys()].filter((id) => this.#peers.get(id)!.problem === null);
-    return { empty: ids.filter((id) => this.#isEmpty.get(id)), withData: ids.filter((id) => !this.#isEmpty.get(id)) };
+  /** Returns the reachable nodes whose latest reply to a pre-vote has reported the given state of their Raft log. */
+  nodesWithLog(state: ReportedLog): readonly NodeId[] {
+    return [...this.#logs.keys()].filter((id) => this.#logs.get(id) === state && this.#peers.get(id)!.problem === null);
   }
 
   stats(): readonly PeerStats[] {
@@ -100,7 +102,7 @@ export class RaftPeers implements Peers, PurposeHandler {
     peer.messagesReceived++;
     this.#receive?.(message);
     if (message.kind !== "preVoteReply") return;
-    this.#isEmpty.set(message.from, message.isEmpty ?? false);
+    this.#logs.set(message.from, message.isEmpty ? "empty" : message.isCopying ? "copying" : "voting");
     this.onPreVoteReply();
   }
 

@@ -164,7 +164,12 @@ export class OutgoingConnection implements FrameHandler {
     const header = { apiVersion: version, correlationId, clientId: null };
     const chunks = encodeRequest(api, header, draft, this.#writer);
     this.#pending.set(correlationId, {
-      onResponse: (received) => onResponse(decodeResponse(api, version, correlationId, received)),
+      onResponse: (received) => {
+        // Decode first. An invalid response closes the connection, and the request must then still be pending to be reported as lost.
+        const response = decodeResponse(api, version, correlationId, received);
+        this.#pending.delete(correlationId);
+        onResponse(response);
+      },
       onLost,
     });
     this.#socket!.write(chunks, leases);
@@ -211,7 +216,6 @@ export class OutgoingConnection implements FrameHandler {
     const correlationId = readInt32(frame, 0);
     const pending = this.#pending.get(correlationId);
     if (pending === undefined) throw new DecodeError("response header", "correlationId", `${correlationId} belongs to no request`, 0);
-    this.#pending.delete(correlationId);
     pending.onResponse(frame);
   }
 

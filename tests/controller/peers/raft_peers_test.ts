@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { DescribeQuorum, Ping } from "../../../lib/controller/peers/messages.ts";
 import { nodeId } from "../../../lib/protocol/mod.ts";
 import type { Message } from "../../../lib/raft/mod.ts";
 import { Draws } from "../../../lib/sim/mod.ts";
@@ -180,4 +181,22 @@ describe("The handshake", () => {
     cluster.run(1_000);
     expect(cluster.causes).toContain("node 1 has the voters 1, 2, 3, and node 4 has 1, 4. Start all nodes with the same list");
   });
+});
+
+test("OutgoingConnection reports a request as lost if its response cannot be decoded", () => {
+  using cluster = new Cluster();
+  const [one, two] = [cluster.start(1), cluster.start(2)];
+  two.peers.network.handle("test", {
+    onOpen() {},
+    onRequest: (connection, { correlationId }) => connection.respond(Ping, correlationId, {}),
+    onClose() {},
+  });
+  const { network } = one.peers;
+  const connection = network.connectTo(network.others[0]!, "test", { onOpen() {}, onWritable() {}, onClose() {} });
+  cluster.run(100);
+  const outcomes: string[] = [];
+  connection.request(DescribeQuorum, {}, () => outcomes.push("answered"), () => outcomes.push("lost"));
+  cluster.run(100);
+  expect(connection.invalid).toBe(1);
+  expect(outcomes).toEqual(["lost"]);
 });

@@ -47,7 +47,8 @@ export class PeerListener {
     this.#all.add(connection);
     connection.socket.closeAfter(settings.helloMs, `no handshake within ${settings.helloMs} ms`);
     if (this.#all.size - this.#identified.size > settings.unidentifiedMax) {
-      connection.socket.close("too many connections without a handshake");
+      // Close the oldest one. Otherwise silent connections could keep the other nodes from connecting.
+      this.#all.values().find(({ isOpen }) => !isOpen)!.socket.close("too many connections without a handshake");
     }
     return connection.socket;
   }

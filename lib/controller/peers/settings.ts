@@ -31,7 +31,7 @@ export interface PeerSettings {
   /** Size of the parts in which a snapshot is sent. */
   readonly snapshotChunkBytes: number;
   readonly snapshotBytesMax: number;
-  /** Maximum number of incoming connections without a completed handshake. */
+  /** Maximum number of incoming connections without a completed handshake. Above it, the oldest one is closed. */
   readonly unidentifiedMax: number;
 }
 

@@ -8,7 +8,7 @@ import { Machine, Network, type SimDisk, World } from "../../../lib/sim/mod.ts";
 import { configureLog } from "../../../lib/telemetry/mod.ts";
 
 const NO_DISK: SimDisk = { mount: () => createMemoryDisk(0), end() {}, apply() {}, heal() {}, isDurable: () => false };
-const PORT = 9093;
+export const PORT = 9093;
 const QUIET = { lossShare: 0, delayMsMin: 0.1, delayMsMax: 0.2 };
 
 export const uuidOf = (number: number): Uuid => uuidFromBytes(new Uint8Array(16).fill(number));

@@ -3,7 +3,7 @@ import { DescribeQuorum, Ping } from "../../../lib/controller/peers/messages.ts"
 import { nodeId } from "../../../lib/protocol/mod.ts";
 import type { Message } from "../../../lib/raft/mod.ts";
 import { Draws } from "../../../lib/sim/mod.ts";
-import { Cluster, heartbeat, type TestNode, uuidOf } from "./cluster.ts";
+import { Cluster, heartbeat, PORT, type TestNode, uuidOf } from "./cluster.ts";
 
 const open = (...nodes: readonly TestNode[]) =>
   nodes.map(({ peers }) => peers.stats().reduce((sum, peer) => sum + peer.connectionsOpen, 0));
@@ -199,4 +199,21 @@ test("OutgoingConnection reports a request as lost if its response cannot be dec
   cluster.run(100);
   expect(connection.invalid).toBe(1);
   expect(outcomes).toEqual(["lost"]);
+});
+
+test("PeerListener accepts a node while silent connections use up the limit for connections without a handshake", () => {
+  using cluster = new Cluster();
+  const one = cluster.start(1, { settings: { unidentifiedMax: 4 } });
+  const { net, deadlines } = cluster.machine(9).start();
+  const closed: number[] = [];
+  for (const index of [0, 1, 2, 3]) {
+    cluster.run(10);
+    const silent = { onData() {}, onDrain() {}, onClose: () => void closed.push(index) };
+    void net.dial({ host: "node1", port: PORT }, () => silent, deadlines.in("dial", 1_000));
+  }
+  cluster.run(10);
+  const two = cluster.start(2);
+  cluster.run(100);
+  expect(open(one, two)).toEqual([2, 2]);
+  expect(closed).toEqual([0]);
 });

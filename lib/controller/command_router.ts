@@ -2,7 +2,7 @@
  * Executes metadata commands on the Raft leader, which may be the local node or a remote one. If the leader changes, the command is
  * retried. The retry has `isRetry` set if an earlier attempt may have succeeded.
  */
-import { type Deadline, DeadlineExceeded, type Io } from "../io/mod.ts";
+import { type Deadline, DeadlineExceeded, type Io, Overloaded } from "../io/mod.ts";
 import type { Raft } from "../raft/mod.ts";
 import type { MetadataCommand, MetadataReplies } from "../state/mod.ts";
 import { NotController } from "./errors.ts";
@@ -65,8 +65,9 @@ export class CommandRouter {
           return reply;
         }
       } catch (error) {
-        if (!(error instanceof NotController)) throw error;
-        if (error.outcomeUnknown) attempt = { ...command, isRetry: true };
+        // Callers take `Overloaded` to mean that nothing has changed. If an earlier attempt may have succeeded, try again instead.
+        if (!(error instanceof NotController || error instanceof Overloaded && attempt !== command)) throw error;
+        if (error instanceof NotController && error.outcomeUnknown) attempt = { ...command, isRetry: true };
       }
       try {
         await this.#until(() => this.#changes !== changes, deadline, "Raft leader", RETRY_MS);

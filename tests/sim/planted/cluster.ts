@@ -37,8 +37,8 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "an interrupted command is never repeated on the new controller",
     tier,
     file: "lib/controller/command_router.ts",
-    line: "        if (!(error instanceof NotController)) throw error;\n",
-    wrong: "        if (!(error instanceof NotController) || error.outcomeUnknown) throw error;\n",
+    line: "error.outcomeUnknown) attempt = { ...command, isRetry: true };",
+    wrong: "error.outcomeUnknown) throw error;",
   },
   {
     name: "records are committed with fewer replicas than min.insync.replicas",

@@ -1,0 +1,31 @@
+import { expect, test } from "bun:test";
+import { CommandRouter } from "../../lib/controller/command_router.ts";
+import { NotController } from "../../lib/controller/errors.ts";
+import type { Proposals } from "../../lib/controller/proposals.ts";
+import type { RemoteCommands } from "../../lib/controller/remote_commands.ts";
+import { createMemoryIo } from "../../lib/io/memory/mod.ts";
+import { Overloaded } from "../../lib/io/mod.ts";
+import type { Raft } from "../../lib/raft/mod.ts";
+
+/** Runs a command on a remote leader that first fails with each of `errors`, and then replies. */
+function runAfter(...errors: Error[]): Promise<unknown> {
+  const io = createMemoryIo({ onFatal() {} });
+  const send = () => {
+    router.changed();
+    return errors.length > 0 ? Promise.reject(errors.shift()) : Promise.resolve({ reply: "done", index: 0 });
+  };
+  const router: CommandRouter = new CommandRouter({
+    io,
+    raft: { id: 1, leader: 2 } as Raft,
+    proposals: {} as Proposals,
+    remote: { send } as unknown as RemoteCommands,
+    appliedIndex: () => 0,
+  });
+  return router.run({ kind: "electLeaders", partitions: null, isUnclean: false }, io.deadlines.in("test", 10_000));
+}
+
+test("CommandRouter reports an overloaded leader only if no earlier attempt may have taken effect", async () => {
+  const overloaded = new Overloaded("metadata proposals", 0);
+  await expect(runAfter(new NotController(null, false), overloaded)).rejects.toBe(overloaded);
+  expect(await runAfter(new NotController(null, true), overloaded)).toBe("done");
+});

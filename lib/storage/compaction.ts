@@ -53,7 +53,7 @@ export function planCompaction(log: StoredLog, nowMs: number): CompactionPlan | 
   let endOffset = 0, dirtyBytes = 0, bytes = 0, oldestDirty: Int64 = INT64_MAX;
   for (const [index, segment] of log.segments.entries()) {
     const next = log.segments[index + 1];
-    if (next === undefined || next.base > limit || minCompactionLagMs > 0 && segment.maxTimestamp > nowMs - minCompactionLagMs) break;
+    if (next === undefined || next.base > limit || minCompactionLagMs > 0 && segment.newestMs(next) > nowMs - minCompactionLagMs) break;
     segments.push(segment);
     bytes += segment.size;
     endOffset = next.base;
@@ -141,7 +141,9 @@ function groupsOf(log: StoredLog, segments: readonly Segment[]): Segment[][] {
     bytes += segment.size;
     const group = groups.at(-1);
     const lastOffset = log.boundsOf(segment).end - 1;
-    if (group === undefined || bytes > log.settings.segmentBytes || lastOffset - group[0]!.base > RELATIVE_OFFSET_MAX) {
+    // Retention would delete records without timestamps too early if they shared a segment with older records that have some.
+    const losesAge = log.settings.cleanupPolicy.delete && group?.[0]?.hasTimestamps !== segment.hasTimestamps;
+    if (group === undefined || losesAge || bytes > log.settings.segmentBytes || lastOffset - group[0]!.base > RELATIVE_OFFSET_MAX) {
       groups.push([segment]);
       bytes = segment.size;
     } else group.push(segment);
@@ -181,9 +183,10 @@ async function writeSwap(
   let chunks: Uint8Array[] = [];
   let waiting = 0;
   // Retention needs the age of the segment even if its records have no timestamps.
-  const { firstTimestamp } = group.at(-1)!;
+  const newest = group.at(-1)!;
+  const lastWriteMs = newest.writtenUntilMs(log.segments.find(({ base }) => base > newest.base));
   const add = (bytes: Uint8Array): void => {
-    segment.add(lastOffsetOf(bytes), maxTimestampOf(bytes), bytes.length, log.settings.indexIntervalBytes, firstTimestamp);
+    segment.add(lastOffsetOf(bytes), maxTimestampOf(bytes), bytes.length, log.settings.indexIntervalBytes, lastWriteMs);
     segment.addAborted(bytes, 0);
     chunks.push(bytes);
     waiting += bytes.length;

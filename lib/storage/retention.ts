@@ -18,7 +18,7 @@ export function retentionStart(log: StoredLog, nowMs: number, countMax: number):
   let count = 0;
   for (const [index, segment] of segments.entries()) {
     const isActive = index === segments.length - 1;
-    const newest = segment.maxTimestamp >= 0 ? segment.maxTimestamp : segment.firstTimestamp;
+    const newest = segment.newestMs(segments[index + 1]);
     const isOld = retentionMs >= 0 && segment.size > 0 && subtractInt64(nowMs, newest) > retentionMs;
     const isExcess = !isActive && excess >= segment.size && segment.size > 0;
     const end = segments[index + 1]?.base ?? log.logEndOffset;

@@ -29,8 +29,9 @@ const COMPACT_AND_DELETE = { ...COMPACT, cleanupPolicy: { delete: true, compact:
 
 const plainDisk = (): Disk => guardedDisk(memory(), { change: (work) => work(), read: (work) => work() });
 
-async function opened(changes: Partial<LogSettings>, disk = plainDisk()) {
+async function opened(changes: Partial<LogSettings>, disk = plainDisk(), wallMs?: number) {
   const io = testIo(disk);
+  if (wallMs !== undefined) io.clock.wallMs = wallMs;
   const storage = await openStorage(io, SETTINGS, DIRECTORY);
   await storage.inspected;
   const log = storage.createLog(id(1), logSettings({ segmentBytes: 500, indexIntervalBytes: 100, fileDeleteDelayMs: 0, ...changes }));
@@ -181,6 +182,80 @@ test("retention.ms keeps new records without timestamps after a compaction, a tr
     await storage.close(deadline(io));
   }
   expect(starts).toEqual({ compaction: 0, truncation: 0, start: 0 });
+});
+
+/** Appends a batch without a timestamp at the current time. */
+function appendWithoutTimestamp(io: TestIo, log: PartitionLog, key = `key${log.logEndOffset}`): void {
+  log.append(batch("r".repeat(200), { key, timestamp: -1 }), unpooled, 0, io.clock.wall());
+}
+
+async function restarted({ io, storage, disk }: Awaited<ReturnType<typeof opened>>, changes: Partial<LogSettings>) {
+  await storage.close(deadline(io));
+  return await opened(changes, disk, io.clock.wall());
+}
+
+test("retention.ms counts from the last write to a segment without timestamps", async () => {
+  const starts: Record<string, number> = {};
+  for (const change of ["nothing", "compaction", "truncation", "restart"]) {
+    const settings = { ...change === "compaction" ? COMPACT_AND_DELETE : {}, segmentBytes: 900, retentionMs: 3 * HOUR };
+    let node = await opened(settings);
+    appendWithoutTimestamp(node.io, node.log);
+    node.io.clock.pass(2 * HOUR);
+    for (let i = 0; i < 3; i++) appendWithoutTimestamp(node.io, node.log);
+    await durable(node.log);
+    if (change === "compaction") await node.storage.maintain();
+    if (change === "truncation") await node.log.truncateTo(2, LATER);
+    if (change === "restart") node = await restarted(node, settings);
+    const { io, storage, log } = node;
+    io.clock.pass(2 * HOUR);
+    await storage.maintain();
+    starts[change] = log.logStartOffset;
+    io.clock.pass(2 * HOUR);
+    await storage.maintain();
+    expect(log.logStartOffset).toBe(log.logEndOffset);
+    await storage.close(deadline(io));
+  }
+  expect(starts).toEqual({ nothing: 0, compaction: 0, truncation: 0, restart: 0 });
+});
+
+test("retention.ms deletes segments without timestamps even if the node restarts more often than that", async () => {
+  const settings = { retentionMs: 3 * HOUR };
+  let node = await opened(settings);
+  for (let i = 0; i < 6; i++) {
+    appendWithoutTimestamp(node.io, node.log);
+    await durable(node.log);
+    node.io.clock.pass(HOUR);
+    node = await restarted(node, settings);
+  }
+  await node.storage.maintain();
+  expect(node.log.logStartOffset).toBe(2);
+  await node.storage.close(deadline(node.io));
+});
+
+test("compaction does not give records without timestamps the age of an older segment", async () => {
+  const { io, storage, log } = await opened({ retentionMs: 3 * HOUR });
+  fill(log, 1);
+  io.clock.pass(2 * HOUR);
+  for (let i = 0; i < 2; i++) appendWithoutTimestamp(io, log);
+  await durable(log);
+  log.configure(logSettings({ ...COMPACT_AND_DELETE, retentionMs: 3 * HOUR }));
+  await storage.maintain();
+  io.clock.pass(2 * HOUR);
+  await storage.maintain();
+  expect(await offsetsOf(io, log)).toEqual([1, 2]);
+  await storage.close(deadline(io));
+});
+
+test("min.compaction.lag.ms protects records without timestamps", async () => {
+  const { io, storage, log } = await opened({ ...COMPACT, minCompactionLagMs: HOUR });
+  for (let i = 0; i < 3; i++) appendWithoutTimestamp(io, log, "same");
+  await durable(log);
+  await storage.maintain();
+  expect(await offsetsOf(io, log)).toEqual([0, 1, 2]);
+  io.clock.pass(2 * HOUR);
+  await storage.maintain();
+  expect(await offsetsOf(io, log)).toEqual([1, 2]);
+  await storage.close(deadline(io));
 });
 
 test("compaction removes its incomplete file if the disk is full", async () => {

@@ -107,7 +107,7 @@ export class LogRepair {
 
   /** Replays the last step of a compaction, in case a crash interrupted it: replaces the old segments with the compacted one. */
   async replaySwap(replaced: readonly number[], saved: SerializedSegment): Promise<void> {
-    const segment = Segment.restore(saved);
+    const segment = Segment.restore(saved, this.#log.io.clock.wall());
     const at = this.#log.segments.findIndex(({ base }) => base === replaced[0]);
     if (at < 0) return;
     const old = this.#log.segments.filter(({ base }) => replaced.includes(base));

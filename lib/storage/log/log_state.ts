@@ -323,7 +323,8 @@ export class LogState {
     this.end = this.durableEnd = end;
     this.epochs.restore(epochs);
     this.producers.restore(producers, end, saved.committedProducers, saved.endedTransactions);
-    this.segments = segments.map((saved) => Segment.restore(saved));
+    const nowMs = this.io.clock.wall();
+    this.segments = segments.map((saved) => Segment.restore(saved, nowMs));
     for (const segment of this.segments) segment.made = segment.size > 0;
   }
 
@@ -333,7 +334,7 @@ export class LogState {
    * @returns the shortened old segment.
    */
   splitSegment(segment: Segment, saved: SerializedSegment): Segment {
-    const rest = Segment.restore(saved);
+    const rest = Segment.restore(saved, this.io.clock.wall());
     const at = this.segments.indexOf(segment);
     const isLast = at === this.segments.length - 1;
     const moved = this.tail.ofSegment(segment);

@@ -49,8 +49,10 @@ export class Segment {
   maxTimestamp: Int64 = -1;
   /** Last offset of the batch that has the largest timestamp. In a tie, the earliest batch wins. */
   maxTimestampOffset = -1;
-  /** Timestamp of the first batch, used to calculate the segment's age. -1 while the segment is empty. */
+  /** Timestamp of the first batch, or the time of its write if it has none. Decides when the log rolls. -1 while the segment is empty. */
   firstTimestamp: Int64 = -1;
+  /** Wall time of the last append, or a later time. Checkpoints do not store it: after a restart, this is the time of the start. */
+  lastWriteMs = -1;
   /** Whether the file exists. */
   made = false;
   readonly verified = new VerifiedRanges();
@@ -68,16 +70,36 @@ export class Segment {
   static restore(
     [base, size, maxTimestamp, maxTimestampOffset, firstTimestamp, offsetCount, timeCount, offsetsCrc, timesCrc, ...aborted]:
       SerializedSegment,
+    nowMs: number,
   ): Segment {
     const segment = new Segment(base);
     segment.size = segment.written = segment.synced = size;
     segment.maxTimestamp = int64FromJson(maxTimestamp);
     segment.maxTimestampOffset = maxTimestampOffset;
     segment.firstTimestamp = int64FromJson(firstTimestamp);
+    segment.lastWriteMs = nowMs;
     segment.made = true;
     segment.index.restore(offsetCount, timeCount, segment.maxTimestamp, offsetsCrc, timesCrc);
     segment.index.restoreAborted(aborted);
     return segment;
+  }
+
+  get hasTimestamps(): boolean {
+    return this.maxTimestamp >= 0;
+  }
+
+  /** Returns the time from which the records age, as in Kafka: their largest timestamp, or the last write if they have none. */
+  newestMs(next: Segment | undefined): Int64 {
+    return this.hasTimestamps ? this.maxTimestamp : this.writtenUntilMs(next);
+  }
+
+  /**
+   * Returns a time at or after the last write. Uses the first write to the `next` segment if its time is known, because that time survives
+   * a restart. Otherwise, a node that restarts often would never delete records without timestamps.
+   */
+  writtenUntilMs(next: Segment | undefined): number {
+    const isNextKnown = next !== undefined && !next.hasTimestamps && next.firstTimestamp >= 0;
+    return isNextKnown ? Math.min(this.lastWriteMs, Number(next.firstTimestamp)) : this.lastWriteMs;
   }
 
   /**
@@ -94,9 +116,10 @@ export class Segment {
   }
 
   /** Adds the next batch. Adds an index entry after every `indexIntervalBytes` of log. */
-  add(lastOffset: number, maxTimestamp: Int64, byteLength: number, indexIntervalBytes: number, nowMs: Int64): void {
+  add(lastOffset: number, maxTimestamp: Int64, byteLength: number, indexIntervalBytes: number, nowMs: number): void {
     const relative = lastOffset - this.base;
     if (this.firstTimestamp < 0) this.firstTimestamp = maxTimestamp >= 0 ? maxTimestamp : nowMs;
+    if (nowMs > this.lastWriteMs) this.lastWriteMs = nowMs;
     if (maxTimestamp > this.maxTimestamp) {
       this.maxTimestamp = maxTimestamp;
       this.maxTimestampOffset = lastOffset;

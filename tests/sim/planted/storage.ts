@@ -142,7 +142,7 @@ export const PLANTED: readonly PlantedBug[] = [
   bug(
     "retention by age uses a segment's first record",
     "retention.ts",
-    "segment.maxTimestamp >= 0 ? segment.maxTimestamp : segment.firstTimestamp",
+    "segment.newestMs(segments[index + 1])",
     "segment.firstTimestamp",
   ),
   bug(
@@ -190,7 +190,7 @@ export const PLANTED: readonly PlantedBug[] = [
   bug(
     "compaction ignores the minimum lag",
     "compaction.ts",
-    " || minCompactionLagMs > 0 && segment.maxTimestamp > nowMs - minCompactionLagMs",
+    " || minCompactionLagMs > 0 && segment.newestMs(next) > nowMs - minCompactionLagMs",
     "",
     4_000,
   ),

@@ -65,7 +65,7 @@ export function planCompaction(log: StoredLog, nowMs: number): CompactionPlan | 
   return isDue ? { log, segments, endOffset, truncations: log.truncations } : null;
 }
 
-/** Rewrites the planned segments. Takes the log offline if a segment is damaged, and leaves that segment unchanged. */
+/** Rewrites the planned segments. Takes the log offline if a segment is missing or damaged, and leaves that segment unchanged. */
 export async function compact(io: Io, settings: StorageSettings, plan: CompactionPlan, nowMs: number): Promise<void> {
   const { log, segments, endOffset, truncations } = plan;
   const decoder = new CompactionDecoder(io, settings.decompressedBytesMax);
@@ -87,7 +87,7 @@ export async function compact(io: Io, settings: StorageSettings, plan: Compactio
     // Retention or DeleteRecords has removed some of the segments. The next run compacts the others.
     const isTrimmed = isMissing && log.segments[0]?.base !== segments[0]!.base;
     if (isTruncated || isTrimmed) return;
-    if (error instanceof CorruptLog) log.takeOffline(error.message);
+    if (isMissing || error instanceof CorruptLog) log.takeOffline(error.message);
     else if (error instanceof TooLarge) {
       settings.log("warn", TOO_LARGE, { log: log.store.directory, offset: error.offset, cause: error.message });
     } else throw error;

@@ -4,6 +4,7 @@
  */
 import { type Io, type Timer } from "../io/mod.ts";
 import { compact, planCompaction } from "./compaction.ts";
+import { CorruptLog } from "./errors.ts";
 import type { StoredLog } from "./log/partition_log.ts";
 import { retentionStart } from "./retention.ts";
 import type { StorageSettings } from "./settings.ts";
@@ -114,7 +115,12 @@ export class Maintenance {
     const start = retentionStart(log, nowMs, careful ? 1 : Infinity);
     if (start <= log.logStartOffset && !log.hasSegmentsBelowStart) return;
     this.#dependencies.io.coveragePoint(start > log.logStartOffset ? "storage.retention" : "storage.rolled_below_start");
-    await log.advanceLogStart(start, this.#dependencies.io.deadlines.in("retention", 30_000));
+    try {
+      await log.advanceLogStart(start, this.#dependencies.io.deadlines.in("retention", 30_000));
+    } catch (error) {
+      // The log may have gone offline while the change was queued. This has been reported, and does not concern the other logs.
+      if (!(error instanceof CorruptLog)) throw error;
+    }
   }
 
   #checkClock(nowMs: number): void {

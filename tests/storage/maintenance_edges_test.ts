@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { type Disk, IoFailed, unpooled } from "../../lib/io/mod.ts";
 import { decodeBatch, forEachBatch } from "../../lib/protocol/records/mod.ts";
 import { readRecords } from "../../lib/replication/partition_reads.ts";
+import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import { type LogSettings, OffsetOutOfRange, openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";
 import {
@@ -255,6 +256,39 @@ test("min.compaction.lag.ms protects records without timestamps", async () => {
   io.clock.pass(2 * HOUR);
   await storage.maintain();
   expect(await offsetsOf(io, log)).toEqual([1, 2]);
+  await storage.close(deadline(io));
+});
+
+test("compaction takes only its own log offline if a segment file is missing", async () => {
+  const first = await opened(COMPACT);
+  fill(first.log, 3);
+  await durable(first.log);
+  const { io, storage, log, disk } = await restarted(first, COMPACT);
+  const other = storage.createLog(id(2), logSettings({ ...COMPACT, segmentBytes: 500 }));
+  fill(other, 3, { key: "same" });
+  await durable(other);
+  // The check after the start has opened the file. Close it, as the cache of open files eventually does.
+  const { store, segments } = log as StoredLog;
+  store.forgetFiles(segments);
+  await disk.removeFile(store.path({ base: 1 }, ".log"), LATER);
+  await storage.maintain();
+  expect([storage.health.state, log.offlineReason]).toEqual(["ok", expect.stringContaining("00000000000000000001.log")]);
+  expect(await offsetsOf(io, other)).toEqual([1, 2]);
+  await storage.close(deadline(io));
+});
+
+test("retention continues with the other logs if a log goes offline while its change is queued", async () => {
+  const { io, storage, log } = await opened({ retentionMs: HOUR });
+  const other = storage.createLog(id(2), logSettings({ retentionMs: HOUR }));
+  for (const each of [log, other]) {
+    fill(each, 3);
+    await durable(each);
+  }
+  io.clock.pass(2 * HOUR);
+  const maintained = storage.maintain();
+  log.takeOffline("a read has found damage");
+  await maintained;
+  expect([storage.health.state, log.logStartOffset, other.logStartOffset]).toEqual(["ok", 0, 3]);
   await storage.close(deadline(io));
 });
 

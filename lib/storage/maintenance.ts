@@ -21,6 +21,8 @@ export interface MaintenanceDependencies {
   readonly io: Io;
   readonly settings: StorageSettings;
   logs(): Iterable<StoredLog>;
+  /** Waits until the directories of all logs have been checked after the start. */
+  inspected(): Promise<void>;
   /** Writes a checkpoint, and includes the given logs even if they have no new records. Resolves to false on failure. */
   checkpoint(logs: readonly StoredLog[]): Promise<boolean>;
   failed(error: unknown): void;
@@ -96,6 +98,8 @@ export class Maintenance {
   }
 
   async #compact(): Promise<void> {
+    // The check removes all swap files. A compaction would then replace its segments with an incomplete file, or with none.
+    await this.#dependencies.inspected();
     if (this.#stopped) return;
     const { io, settings, logs, checkpoint } = this.#dependencies;
     const nowMs = io.clock.wall();

@@ -117,6 +117,7 @@ export class NodeStorage implements Storage {
       io,
       settings,
       logs: () => this.#logs.values(),
+      inspected: () => this.inspected,
       checkpoint: (logs) => {
         // Include these logs even if they have no new records. They may have a new, empty segment, and after a restart the log must
         // continue in that segment.

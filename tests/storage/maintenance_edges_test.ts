@@ -1,6 +1,6 @@
 /** Retention and compaction together with truncations, deletions, a full disk, and unusual offsets and timestamps. */
 import { expect, test } from "bun:test";
-import { type Disk, IoFailed, unpooled } from "../../lib/io/mod.ts";
+import { type Disk, IoFailed, nextTurn, unpooled } from "../../lib/io/mod.ts";
 import { decodeBatch, forEachBatch } from "../../lib/protocol/records/mod.ts";
 import { readRecords } from "../../lib/replication/partition_reads.ts";
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
@@ -289,6 +289,37 @@ test("retention continues with the other logs if a log goes offline while its ch
   log.takeOffline("a read has found damage");
   await maintained;
   expect([storage.health.state, log.logStartOffset, other.logStartOffset]).toEqual(["ok", 0, 3]);
+  await storage.close(deadline(io));
+});
+
+test("the check of the log directories after a start does not remove the file of a running compaction", async () => {
+  const { io: firstIo, storage: first, log: plain, disk } = await opened({});
+  for (const each of [plain, first.createLog(id(2), logSettings({ segmentBytes: 500 }))]) {
+    fill(each, 3);
+    await durable(each);
+  }
+  await first.close(deadline(firstIo));
+  // The check of the first log is slow. It ends when the second log has a complete swap file, or when no compaction has begun.
+  const slow = Promise.withResolvers<void>();
+  const { list, open } = disk;
+  disk.list = async (path, until) => {
+    if (path === (plain as StoredLog).store.directory) await slow.promise;
+    return await list(path, until);
+  };
+  disk.open = async (path, options, until) => {
+    const file = await open(path, options, until);
+    if (!path.endsWith(".swap")) return file;
+    return { ...file, sync: (later) => file.sync(later).then(() => slow.resolve()).then(() => storage.inspected) };
+  };
+  const io = testIo(disk);
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  const log = storage.createLog(id(2), logSettings(COMPACT));
+  const maintained = storage.maintain();
+  for (let turn = 0; turn < 100; turn++) await nextTurn(io);
+  slow.resolve();
+  await maintained;
+  expect(await offsetsOf(io, log)).toEqual([0, 1, 2]);
+  expect((log as StoredLog).cleanedTo).toBe(2);
   await storage.close(deadline(io));
 });
 

@@ -125,3 +125,48 @@ test("truncateTo() keeps the sequence numbers of batches that were deleted with 
   expect([sequences.get(5), sequences.get(6)]).toEqual([1, 6]);
   await storage.close(deadline(io));
 });
+
+/** Returns a disk that can delay the result of one read from a segment file. */
+function slowReadDisk() {
+  const disk = guardedDisk(memory(), { change: (work) => work(), read: (work) => work() });
+  const { open } = disk;
+  let pause: (() => Promise<void>) | null = null;
+  disk.open = async (path, options, until) => {
+    const file = await open(path, options, until);
+    const read: typeof file.read = async (...call) => {
+      const count = await file.read(...call);
+      const paused = pause;
+      pause = null;
+      await paused?.();
+      return count;
+    };
+    return path.endsWith(".log") ? { ...file, read } : file;
+  };
+  return { disk, duringNextRead: (work: () => Promise<void>) => void (pause = work) };
+}
+
+test("a read that overlaps a truncation does not make the new records unreadable", async () => {
+  const disk = guardedDisk(memory(), { change: (work) => work(), read: (work) => work() });
+  const { open } = disk;
+  disk.open = async (path, options, until) => {
+    const file = await open(path, options, until);
+    const truncate: typeof file.truncate = async (size, later) => {
+      if (path.endsWith(".log") && size > 0) (await log.read(0, 4, 1 << 20, true, LATER)).lease.release();
+      await file.truncate(size, later);
+    };
+    return { ...file, truncate };
+  };
+  const io = testIo(disk);
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  const log = storage.createLog(id(1), logSettings());
+  for (let i = 0; i < 4; i++) append(log, batch("old"));
+  await synced(log);
+  await storage.checkpoint();
+  await log.truncateTo(1, LATER);
+  const batches = Array.from({ length: 5 }, () => batch("a longer record of the new leader"));
+  for (const bytes of batches) append(log, bytes, 1);
+  await durable(log);
+  await storage.checkpoint();
+  expect(await readAll(io, log, 1 << 20, 4)).toEqual(Buffer.concat(batches.slice(3)));
+  await storage.close(deadline(io));
+});

@@ -167,8 +167,17 @@ export class Segment {
     this.maxTimestampOffset = timestampOffset < 0 ? -1 : this.base + timestampOffset;
     if (position === 0) this.firstTimestamp = -1;
     this.#bytesSinceIndex = 0;
-    this.#cursors.clear();
     return position;
+  }
+
+  /** Call this after the file was truncated to `size` bytes. */
+  truncated(size: number): void {
+    this.written = size;
+    this.bypassEnd = Math.min(this.bypassEnd, size);
+    this.truncations++;
+    this.synced = Math.min(this.synced, size);
+    this.verified.truncate(size);
+    this.#cursors.clear();
   }
 
   /** Returns the file position of the batch that starts at `offset`, if a reader has stopped there before. Otherwise undefined. */

@@ -329,11 +329,7 @@ export class SegmentStore {
         (file) => file.truncate(size, this.#deadline("segment.truncate")),
       );
     }
-    segment.written = size;
-    segment.bypassEnd = Math.min(segment.bypassEnd, size);
-    segment.truncations++;
-    segment.synced = Math.min(segment.synced, size);
-    segment.verified.truncate(size);
+    segment.truncated(size);
   }
 
   /** Reads from the segment's file until `into` is full or the file ends. Returns the number of bytes read. */

@@ -3,8 +3,10 @@ import { expect, test } from "bun:test";
 import { nextTurn, unpooled } from "../../lib/io/mod.ts";
 import { LogTruncating, openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";
+import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import { faultyDisk } from "./faulty_disk.ts";
 import { append, batch, deadline, DIRECTORY, durable, id, logSettings, memory, readAll, SETTINGS, synced, testIo } from "./setup.ts";
+import { TransactionalLog } from "./transactional_log.ts";
 
 const LATER = { op: "test", at: Infinity };
 
@@ -168,5 +170,28 @@ test("a read that overlaps a truncation does not make the new records unreadable
   await durable(log);
   await storage.checkpoint();
   expect(await readAll(io, log, 1 << 20, 4)).toEqual(Buffer.concat(batches.slice(3)));
+  await storage.close(deadline(io));
+});
+
+test("a rebuild of an index that overlaps a truncation does not bring back a removed abort marker", async () => {
+  const { disk, duringNextRead } = slowReadDisk();
+  const io = testIo(disk);
+  const first = await openStorage(io, SETTINGS, DIRECTORY);
+  const old = first.createLog(id(1), logSettings({ segmentBytes: 400 }));
+  const transactions = new TransactionalLog(old);
+  transactions.write(1);
+  transactions.end(1, false);
+  append(old, batch("r".repeat(300)));
+  await synced(old);
+  await first.close(deadline(io));
+  await disk.removeFile((old as StoredLog).store.path({ base: 0 }, ".txnindex"), LATER);
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  const log = storage.createLog(id(1), logSettings({ segmentBytes: 400 }));
+  duringNextRead(() => log.truncateTo(1, LATER));
+  await log.abortedTransactions(0, 1);
+  const again = new TransactionalLog(log);
+  again.end(1, true);
+  await durable(log);
+  expect(await again.aborted()).toBe("");
   await storage.close(deadline(io));
 });

@@ -77,6 +77,10 @@ export class SegmentIndex {
     this.#base = base;
   }
 
+  /** Changes whenever the index is cleared. */
+  get version(): number {
+    return this.#version;
+  }
   get entryCount(): number {
     return this.offsetCount + this.#newOffsets.length / 2;
   }

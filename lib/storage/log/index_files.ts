@@ -79,13 +79,12 @@ export class IndexFiles {
           aborted.length === index.abortedCount * ABORTED_ENTRY_BYTES;
         if (isCurrent) index.loaded = read;
         this.#dependencies.indexes.touch(index);
-        if (index.isComplete) return;
       }
     } catch (error) {
       // The file is missing or unreadable: rebuild the index from the log.
       if (!(error instanceof IoFailed)) throw error;
     }
-    await this.rebuild(segment, isDense);
+    if (!index.isComplete) await this.rebuild(segment, isDense);
   }
 
   /**
@@ -95,7 +94,7 @@ export class IndexFiles {
   async rebuild(segment: Segment, isDense: boolean, intervalBytes = 4096): Promise<void> {
     this.#dependencies.io.coveragePoint("storage.index.rebuild");
     const { index } = segment;
-    const { abortedCount } = index;
+    const { abortedCount, version } = index;
     const aborted: AbortedEntry[] = [];
     const entries: number[] = [];
     const times: { readonly timestamp: Int64; readonly relativeOffset: number }[] = [];
@@ -117,6 +116,8 @@ export class IndexFiles {
       const transaction = abortedBy(bytes, at);
       if (transaction !== null && hasValidCrc(bytes, at)) aborted.push(transaction);
     });
+    // A truncation or another rebuild has replaced the entries during this scan, which may have seen batches that are gone now.
+    if (index.version !== version) return;
     // A checkpoint has written aborted transactions to the index file during this scan. They may come from batches that the scan did not
     // see, so scan again.
     if (index.abortedCount > abortedCount) return await this.rebuild(segment, isDense, intervalBytes);

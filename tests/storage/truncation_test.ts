@@ -195,3 +195,25 @@ test("a rebuild of an index that overlaps a truncation does not bring back a rem
   expect(await again.aborted()).toBe("");
   await storage.close(deadline(io));
 });
+
+test("truncateTo() keeps the largest timestamp of a segment whose newest index entries were lost in a restart", async () => {
+  const io = testIo();
+  const settings = logSettings({ indexIntervalBytes: 1 });
+  const first = await openStorage(io, SETTINGS, DIRECTORY);
+  const old = first.createLog(id(1), settings);
+  for (let i = 0; i < 200; i++) append(old, batch("r", { timestamp: 1000 }));
+  await durable(old);
+  await first.checkpoint();
+  // These are too few entries for another write to the index files.
+  append(old, batch("r", { timestamp: 5000 }));
+  await durable(old);
+  await first.close(deadline(io));
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  const log = storage.createLog(id(1), settings);
+  for (let i = 0; i < 5; i++) append(log, batch("r", { timestamp: 2000 }));
+  await synced(log);
+  await log.truncateTo(205, LATER);
+  expect(await log.maxTimestamp(205, LATER)).toMatchObject({ timestamp: 5000, offset: 200 });
+  expect(await log.findTimestamp(3000, 205, LATER)).toMatchObject({ offset: 200 });
+  await storage.close(deadline(io));
+});

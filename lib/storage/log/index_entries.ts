@@ -255,13 +255,16 @@ export class SegmentIndex {
     this.#lastTimestamp = -1;
   }
 
-  restore(offsetCount: number, timeCount: number, lastTimestamp: Int64, offsetsCrc = -1, timesCrc = -1): void {
+  /**
+   * Restores the state from a checkpoint. The file may lack the entry with the segment's largest timestamp, which a truncation needs. The
+   * next time entry is therefore always added, and may repeat the last one in the file.
+   */
+  restore(offsetCount: number, timeCount: number, offsetsCrc = -1, timesCrc = -1): void {
     this.clear();
     this.offsetCount = offsetCount;
     this.timeCount = timeCount;
     this.offsetsCrc = offsetCount > 0 ? offsetsCrc : 0;
     this.timesCrc = timeCount > 0 ? timesCrc : 0;
-    this.#lastTimestamp = timeCount > 0 ? lastTimestamp : -1;
   }
 
   /** Returns the aborted transactions whose marker is below `end`, in the format of the checkpoint. */
@@ -297,7 +300,7 @@ export function hasMatchingChecksums(
   return hasCrc(offsets, crcs.offsetsCrc) && hasCrc(times, crcs.timesCrc) && hasCrc(aborted, crcs.abortedCrc);
 }
 
-/** Returns whether the entries strictly increase and their positions lie inside the segment. */
+/** Returns whether the entries are in order and their positions lie inside the segment. */
 export function isPlausibleIndex({ offsets, times }: LoadedIndex, sizeBytes: number): boolean {
   for (let at = 0; at < offsets.length; at += OFFSET_ENTRY_BYTES) {
     const position = readInt32(offsets, at + 4);
@@ -305,7 +308,7 @@ export function isPlausibleIndex({ offsets, times }: LoadedIndex, sizeBytes: num
     if (at > 0 && (readInt32(offsets, at) <= readInt32(offsets, at - 8) || position <= readInt32(offsets, at - 4))) return false;
   }
   for (let at = TIME_ENTRY_BYTES; at < times.length; at += TIME_ENTRY_BYTES) {
-    if (readInt64(times, at) <= readInt64(times, at - TIME_ENTRY_BYTES)) return false;
+    if (readInt64(times, at) < readInt64(times, at - TIME_ENTRY_BYTES)) return false;
   }
   return true;
 }

@@ -79,7 +79,7 @@ export class Segment {
     segment.firstTimestamp = int64FromJson(firstTimestamp);
     segment.lastWriteMs = nowMs;
     segment.made = true;
-    segment.index.restore(offsetCount, timeCount, segment.maxTimestamp, offsetsCrc, timesCrc);
+    segment.index.restore(offsetCount, timeCount, offsetsCrc, timesCrc);
     segment.index.restoreAborted(aborted);
     return segment;
   }

@@ -60,7 +60,11 @@ export class FileCache {
       open.opening.catch(() => this.forget(path));
       throw error;
     } finally {
-      if (--open.users === 0 && open.doomed) this.#close(open);
+      if (--open.users === 0) {
+        if (open.doomed) this.#close(open);
+        // The cache exceeds its limit if all files were in use when another one was opened.
+        else if (this.#open.size > this.#openMax) this.forget(path);
+      }
       if (--this.#users === 0) this.#onUnused?.();
     }
   }

@@ -217,3 +217,16 @@ test("truncateTo() keeps the largest timestamp of a segment whose newest index e
   expect(await log.findTimestamp(3000, 205, LATER)).toMatchObject({ offset: 200 });
   await storage.close(deadline(io));
 });
+
+test("read() does not report damage if its records are truncated meanwhile", async () => {
+  const { disk, duringNextRead } = slowReadDisk();
+  const io = testIo(disk);
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  const log = storage.createLog(id(1), logSettings());
+  for (let i = 0; i < 4; i++) append(log, batch("old"));
+  await synced(log);
+  await storage.checkpoint();
+  duringNextRead(() => log.truncateTo(1, LATER));
+  expect((await log.read(2, 4, 1 << 20, true, LATER)).byteLength).toBe(0);
+  await storage.close(deadline(io));
+});

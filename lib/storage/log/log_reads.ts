@@ -151,7 +151,7 @@ export class LogReads {
 
   /**
    * Reads batches from a segment file, starting at offset `from`. Returns null if the file ends before that offset.
-   * Returns "again" if the segment was deleted or replaced during the read, so that the caller retries.
+   * Returns "again" if the segment was deleted, replaced or truncated during the read, so that the caller retries.
    */
   async #readSegment(
     segment: Segment,
@@ -162,18 +162,19 @@ export class LogReads {
     deadline: Deadline,
   ): Promise<LogRead | null | "again"> {
     if (segment.written === 0) return null;
+    const { truncations } = segment;
     try {
       const read = await this.#log.store.reader.read(segment, this.#log.boundsOf(segment), from, end, maxBytes, atLeastOne, deadline);
       if (this.#log.filesReplaced === null && this.#log.segments.includes(segment)) return read;
       read?.lease.release();
     } catch (error) {
-      if (this.#log.filesReplaced === null && this.#log.segments.includes(segment)) {
+      if (this.#log.filesReplaced === null && this.#log.segments.includes(segment) && segment.truncations === truncations) {
         if (error instanceof CorruptLog) await reportDamage(this.#log, segment, from, error, deadline);
         if (error instanceof IoFailed && error.code === "ENOENT") this.#log.phase.takeOffline(`segment ${segment.base} is missing`);
         else throw error;
       }
     }
-    // The segment was deleted or replaced during the read. Wait until compaction has replaced the files, then let the caller retry.
+    // The segment has changed during the read. Wait until compaction has replaced the files, then let the caller retry.
     await this.#log.filesReplaced;
     this.#log.phase.check();
     if (from < this.#log.start) throw new OffsetOutOfRange(from, this.#log.start, this.#log.end);

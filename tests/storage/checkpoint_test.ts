@@ -3,7 +3,8 @@ import { unpooled } from "../../lib/io/mod.ts";
 import { Machine, Network, PageCacheDisk, World } from "../../lib/sim/mod.ts";
 import { type NodeStorage, openStorage, type Storage } from "../../lib/storage/mod.ts";
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
-import { batch, DIRECTORY, id, logSettings, SETTINGS } from "./setup.ts";
+import { faultyDisk } from "./faulty_disk.ts";
+import { append, batch, deadline, DIRECTORY, durable, id, logSettings, memory, SETTINGS, testIo } from "./setup.ts";
 
 test("records committed during a checkpoint are covered by another one, even if no more are appended", () => {
   for (let seed = 1; seed <= 20; seed++) {
@@ -159,4 +160,31 @@ test("storage writes its buffered records to their segments when the process bec
   for (const freeMemory of listeners) freeMemory();
   world.run(world.now + 1000);
   expect([world.violation, storage!.stats.unwrittenBytes]).toEqual([null, 0]);
+});
+
+test("a checkpoint does not store the timestamp of a batch that is not durable, because a crash may lose the batch", async () => {
+  const inner = memory();
+  const disk = faultyDisk(inner);
+  let isWalHanging = false;
+  const { open } = disk;
+  disk.open = async (path, options, until) => {
+    const file = await open(path, options, until);
+    return { ...file, write: (...call) => isWalHanging && path.includes("/wal/") ? new Promise(() => {}) : file.write(...call) };
+  };
+  const settings = logSettings({ indexIntervalBytes: 1 });
+  const first = await openStorage(testIo(disk), SETTINGS, DIRECTORY);
+  const old = first.createLog(id(1), settings);
+  for (const timestamp of [1000, 3000]) append(old, batch("r", { timestamp }));
+  await durable(old);
+  isWalHanging = true;
+  for (const timestamp of [1000, 1000, 1000, 1000, 5000]) append(old, batch("lost", { timestamp }));
+  await first.checkpoint();
+  await disk.kill();
+  const io = testIo(inner);
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  const log = storage.createLog(id(1), settings);
+  for (const timestamp of [2000, 2000, 2000, 2000, 2000]) append(log, batch("r", { timestamp }));
+  await durable(log);
+  expect(await log.maxTimestamp(7, deadline(io))).toMatchObject({ timestamp: 3000, offset: 1 });
+  await storage.close(deadline(io));
 });

@@ -130,8 +130,11 @@ export class LogAppends {
    * @param staysValid true if `bytes` stays valid after this call and need not be copied.
    */
   #addToTail(bytes: Uint8Array, lease: Lease | null, baseOffset: number, end: number, nowMs: number, staysValid = false): Uint8Array {
+    const active = this.#state.segments.at(-1);
+    const maxBefore = active?.maxTimestamp ?? -1;
+    const maxOffsetBefore = active?.maxTimestampOffset ?? -1;
     const { segment, position } = this.#state.add(bytes, baseOffset, end, nowMs);
-    const place = { baseOffset, lastOffset: end - 1, segment, position };
+    const place = { baseOffset, lastOffset: end - 1, segment, position, maxBefore, maxOffsetBefore };
     if (lease !== null && bytes.length > this.#dependencies.settings.copyBytesMax) {
       lease.retain();
       this.#state.tail.push({ ...place, bytes, lease, isInNetworkBuffer: true });

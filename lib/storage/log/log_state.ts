@@ -4,7 +4,7 @@
  */
 import type { Io } from "../../io/mod.ts";
 import type { Uuid } from "../../protocol/ids.ts";
-import { type Int64, maxInt64 } from "../../protocol/mod.ts";
+import { type Int64, int64ToJson, maxInt64 } from "../../protocol/mod.ts";
 import {
   baseOffsetOf,
   isControl,
@@ -27,7 +27,7 @@ import type { CommittedProducers, ProducerRow } from "./producer_rows.ts";
 import { type EndedRow, ProducerStates } from "./producers.ts";
 import { Segment, type SerializedSegment } from "./segment.ts";
 import type { SegmentStore } from "./segment_store.ts";
-import { Tail } from "./tail.ts";
+import { Tail, type TailEntry } from "./tail.ts";
 
 /** A change to the files of a log. The change is written to the WAL before the files are changed. */
 export type LogChange =
@@ -287,13 +287,17 @@ export class LogState {
   }
 
   #serializeWith(producers: readonly ProducerRow[], end: number): SerializedLog {
-    const later = new Map<Segment, number>();
-    for (const { segment, bytes, lastOffset } of this.tail.pending()) {
-      if (lastOffset >= end) later.set(segment, (later.get(segment) ?? 0) + bytes.length);
+    const firstLater = new Map<Segment, TailEntry>();
+    for (const entry of this.tail.pending()) {
+      if (entry.lastOffset >= end && !firstLater.has(entry.segment)) firstLater.set(entry.segment, entry);
     }
     const segments = this.segments.map((segment): SerializedSegment => {
-      const [base, size, ...rest] = segment.serialize(end);
-      return [base, size - (later.get(segment) ?? 0), ...rest];
+      const saved = segment.serialize(end);
+      const later = firstLater.get(segment);
+      if (later === undefined) return saved;
+      const [base, , , , firstTimestamp, ...index] = saved;
+      if (later.position === 0) return [base, 0, -1, -1, -1, ...index];
+      return [base, later.position, int64ToJson(later.maxBefore), later.maxOffsetBefore, firstTimestamp, ...index];
     }).filter(([base, size], index) => size > 0 || index === 0 || base <= end);
     return {
       topicId: this.topicId,

@@ -4,6 +4,7 @@
  * Does no I/O.
  */
 import { type Lease } from "../../io/mod.ts";
+import type { Int64 } from "../../protocol/mod.ts";
 import { baseOffsetOf, batchSize, lastOffsetOf } from "../../protocol/records/mod.ts";
 import type { LogRead } from "../types.ts";
 import type { Segment } from "./segment.ts";
@@ -19,6 +20,9 @@ export interface TailEntry {
   /** Segment file and position to which the bytes will be written. */
   readonly segment: Segment;
   readonly position: number;
+  /** The segment's `maxTimestamp` and its offset before these batches. Not valid if `position` is 0. */
+  readonly maxBefore: Int64;
+  readonly maxOffsetBefore: number;
 }
 
 export class Tail {

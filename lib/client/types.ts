@@ -313,7 +313,12 @@ export interface ConsumerApi extends AsyncIterable<IncomingRecord>, AsyncDisposa
    * Returns the offsets that `commit()` would commit, and the membership of this consumer. `Transaction.commitOffsets` uses both.
    * @throws {KafkaError} if the consumer commits automatically, or is no longer a member of its group.
    */
-  offsetsForTransaction(): { readonly group: GroupMetadata; readonly offsets: readonly (TopicPartition & OffsetAndMetadata)[] };
+  offsetsForTransaction(): {
+    readonly group: GroupMetadata;
+    readonly offsets: readonly (TopicPartition & OffsetAndMetadata)[];
+    /** Returns whether the partition has been assigned to this consumer without interruption since this call. */
+    readonly isStillAssigned: (partition: TopicPartition) => boolean;
+  };
   /** Commits processed records (unless automatic commits are off), leaves the group and closes the connections. */
   close(): Promise<void>;
 }

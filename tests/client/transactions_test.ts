@@ -3,7 +3,7 @@
  * scenarios in tests/compat/barnabas_client use real brokers.
  */
 import { expect, test } from "bun:test";
-import { KafkaError, openProducer } from "../../lib/client/mod.ts";
+import { KafkaError, openConsumer, openProducer } from "../../lib/client/mod.ts";
 import type { ConsumerApi, ProducerApi, ProducerOptions } from "../../lib/client/mod.ts";
 import { IoFailed, type Net, type Socket } from "../../lib/io/mod.ts";
 import {
@@ -19,6 +19,7 @@ import {
   readBatchHeader,
   TxnOffsetCommit,
 } from "../../lib/protocol/mod.ts";
+import { FakeCluster } from "./consumer/fake_cluster.ts";
 import { type Answer, type ReceivedRequest, type Script, ScriptedBroker, served, stored } from "./scripted_broker.ts";
 import { io } from "./setup.ts";
 
@@ -373,8 +374,8 @@ test("offsets are committed with the new generation after a rebalance, unless a 
   let generation = 1;
   const assignment = [{ topic: "orders", partition: 0 }];
   const consumer = {
-    assignment,
     offsetsForTransaction: () => ({
+      isStillAssigned: () => assignment.length > 0,
       group: { groupId: "billing", memberId: "m", generation: generation++ },
       offsets: [{ topic: "orders", partition: 0, offset: 5 }],
     }),
@@ -385,4 +386,31 @@ test("offsets are committed with the new generation after a rebalance, unless a 
   answers.push("REBALANCE_IN_PROGRESS");
   assignment.pop();
   expect(await failure(commit())).toMatchObject({ error: "REBALANCE_IN_PROGRESS", retriable: false });
+});
+
+test("offsets are not committed again if the partition was revoked and assigned again meanwhile", async () => {
+  const partition = { topic: "t", partition: 0 };
+  const cluster = new FakeCluster(1);
+  cluster.on["OffsetFetch"] = () => ({ errorCode: 0, topics: [], groups: [] });
+  const options = { bootstrapServers: "fake:1", groupId: "billing", autoCommitIntervalMs: null, autoOffsetReset: "earliest" } as const;
+  await using consumer = openConsumer(io, options, cluster);
+  let comesBack = false;
+  const answers: KafkaErrorName[] = [];
+  using broker = await ScriptedBroker.start(coordinator(2, ({ api }) => {
+    if (api !== TxnOffsetCommit) return undefined;
+    // The consumer starts again at the committed offset, and so returns the records of the transaction again.
+    if (comesBack) { for (const assigned of [[], [partition]]) consumer.assign(assigned); }
+    return answers.shift();
+  }));
+  await using producer = open(broker);
+  const commit = () => {
+    answers.push("ILLEGAL_GENERATION");
+    return producer.transaction((transaction) => transaction.commitOffsets(consumer, [{ ...partition, offset: 5 }]));
+  };
+  consumer.assign([partition]);
+  await commit();
+  expect(broker.of(TxnOffsetCommit)).toHaveLength(2);
+  comesBack = true;
+  expect(await failure(commit())).toMatchObject({ error: "REBALANCE_IN_PROGRESS", retriable: false });
+  expect(broker.of(TxnOffsetCommit)).toHaveLength(3);
 });

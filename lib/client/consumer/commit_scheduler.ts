@@ -7,11 +7,12 @@ import type { Deadline, Io, Timer } from "../../io/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { failureOf, KafkaError } from "../errors.ts";
 import type { KafkaErrorName } from "../../protocol/mod.ts";
-import type { GroupMetadata } from "../types.ts";
+import type { ConsumerApi } from "../types.ts";
 import type { AssignedPartition } from "./assigned_partition.ts";
 import type { Assignment } from "./assignment.ts";
 import type { Membership } from "./membership.ts";
 import type { Committer, OffsetCommits, OffsetRow } from "./offset_commits.ts";
+import { keyOf } from "./partitions.ts";
 import type { ConsumerSettings } from "./settings.ts";
 
 export interface CommitSchedulerContext {
@@ -49,7 +50,7 @@ export class CommitScheduler {
   }
 
   /** Returns the offsets and group metadata that a transaction needs to commit this consumer's progress. @throws {KafkaError} */
-  offsetsForTransaction(): { readonly group: GroupMetadata; readonly offsets: readonly OffsetRow[] } {
+  offsetsForTransaction(): ReturnType<ConsumerApi["offsetsForTransaction"]> {
     const { settings } = this.#context;
     const member = this.#context.member();
     const action = "commit offsets in a transaction";
@@ -59,9 +60,13 @@ export class CommitScheduler {
     }
     // Refuse to return offsets without a generation. The coordinator would accept them, although another member may own the partitions.
     if (member !== null && member.committer.generation < 0) throw failureOf("UNKNOWN_MEMBER_ID", action);
+    const assignment = this.#context.assignment();
+    const owned = new Map(assignment.partitions);
     return {
       group: { groupId: settings.groupId, ...member?.committer },
-      offsets: this.#processedOffsets(this.#context.assignment().partitions.values(), true),
+      offsets: this.#processedOffsets(owned.values(), true),
+      // A partition that is assigned again is a new object, and is read again from its committed offset.
+      isStillAssigned: (partition) => owned.has(keyOf(partition)) && assignment.get(partition) === owned.get(keyOf(partition)),
     };
   }
 

@@ -11,16 +11,7 @@ import { type Deadline, type Io, nextTurn } from "../../io/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { failureOf, KafkaError } from "../errors.ts";
 import { clientSettings } from "../options.ts";
-import type {
-  Cluster,
-  ConsumerApi,
-  ConsumerOptions,
-  GroupMetadata,
-  IncomingRecord,
-  OffsetAndMetadata,
-  Position,
-  TopicPartition,
-} from "../types.ts";
+import type { Cluster, ConsumerApi, ConsumerOptions, IncomingRecord, OffsetAndMetadata, Position, TopicPartition } from "../types.ts";
 import type { AssignedPartition } from "./assigned_partition.ts";
 import { Assignment } from "./assignment.ts";
 import { Signal } from "./signal.ts";
@@ -316,7 +307,7 @@ export class Consumer implements ConsumerApi {
     return partitions.map((partition) => found.get(keyOf(partition)) ?? null);
   }
 
-  offsetsForTransaction(): { readonly group: GroupMetadata; readonly offsets: readonly OffsetRow[] } {
+  offsetsForTransaction(): ReturnType<ConsumerApi["offsetsForTransaction"]> {
     this.#expectOpen();
     this.#queue.markProcessed();
     return this.#commitScheduler.offsetsForTransaction();

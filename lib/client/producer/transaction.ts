@@ -91,14 +91,15 @@ export class OpenTransaction implements Transaction, RecordOwner {
     explicitOffsets?: readonly (TopicPartition & OffsetAndMetadata)[],
   ): Promise<void> {
     const consumer = "offsetsForTransaction" in source ? source : null;
-    const consumed = consumer?.offsetsForTransaction() ?? { group: source as GroupMetadata, offsets: [] };
-    const offsets = explicitOffsets ?? consumed.offsets;
+    const consumed = consumer?.offsetsForTransaction() ?? null;
+    const offsets = explicitOffsets ?? consumed?.offsets ?? [];
     if (offsets.length === 0) return;
     this.hasStarted = true;
     const { io, requests, timeoutMs } = this.#context;
-    const rejoined = consumer === null ? null : () => membershipAfterRebalance(consumer, offsets);
+    const group = consumed?.group ?? source as GroupMetadata;
+    const rejoined = consumer && consumed && (() => membershipAfterRebalance(consumer, offsets.every(consumed.isStillAssigned)));
     const deadline = io.deadlines.in("commit offsets", timeoutMs);
-    await requests.commitOffsets(this.identity, this.version, consumed.group, offsets, rejoined, deadline);
+    await requests.commitOffsets(this.identity, this.version, group, offsets, rejoined, deadline);
   }
 
   /** Waits until all records and offsets are written, and accepts no further ones. @throws {KafkaError} the first failure. */
@@ -165,13 +166,12 @@ export class OpenTransaction implements Transaction, RecordOwner {
 
 /**
  * Returns the consumer's current member id and generation, for retrying an offset commit after a rebalance.
- * @throws {KafkaError} if the consumer no longer owns all partitions in `offsets`. The coordinator does not check ownership.
+ * @throws {KafkaError} if the consumer has given up a partition of the commit, even briefly. The coordinator does not check ownership.
  */
-function membershipAfterRebalance(consumer: ConsumerApi, offsets: readonly TopicPartition[]): GroupMetadata {
+function membershipAfterRebalance(consumer: ConsumerApi, hasKeptPartitions: boolean): GroupMetadata {
   const { group } = consumer.offsetsForTransaction();
-  const owned = new Set(consumer.assignment.map(({ topic, partition }) => `${topic}/${partition}`));
-  if (offsets.every(({ topic, partition }) => owned.has(`${topic}/${partition}`))) return group;
-  throw new KafkaError("REBALANCE_IN_PROGRESS", "Cannot commit offsets in a transaction: another member reads these partitions now");
+  if (hasKeptPartitions) return group;
+  throw new KafkaError("REBALANCE_IN_PROGRESS", "Cannot commit offsets in a transaction: a rebalance has revoked these partitions");
 }
 
 /**

@@ -63,10 +63,22 @@ export interface FetchSessionLimits {
   readonly evictionMs: number;
   /** Maximum number of partitions in a session. If a session grows beyond this, it is deleted and the client falls back to full fetches. */
   readonly partitionsMax: number;
+  /**
+   * Maximum number of partitions in all sessions together. At this limit, idle sessions are evicted. If that is not enough, new fetches run
+   * without a session, and a session that grows is deleted.
+   */
+  readonly totalPartitionsMax: number;
 }
 
-export const FETCH_SESSION_LIMITS: FetchSessionLimits = { slots: 1_000, evictionMs: 120_000, partitionsMax: 100_000 };
+export const FETCH_SESSION_LIMITS: FetchSessionLimits = {
+  slots: 1_000,
+  evictionMs: 120_000,
+  partitionsMax: 100_000,
+  totalPartitionsMax: 500_000,
+};
 
+/** Maximum length of a topic name. Longer names are not cached: the key of each partition would hold a copy of up to 32 KiB. */
+const TOPIC_LENGTH_MAX = 249;
 const NO_SESSION = 0;
 const INITIAL_EPOCH = 0;
 const FINAL_EPOCH = -1;
@@ -84,6 +96,8 @@ export function nextEpoch(epoch: number): number {
 function keyOf(at: { readonly topic: string; readonly topicId: Uuid; readonly partition: number }): string {
   return at.topicId === ZERO_UUID ? `${at.topic}\n${at.partition}` : `${at.topicId}${at.partition}`;
 }
+
+const hasLongName = ({ topic }: FetchTarget): boolean => topic.length > TOPIC_LENGTH_MAX;
 
 interface CachedPartition {
   readonly key: string;
@@ -111,6 +125,7 @@ export class FetchSessions {
   /** Sessions by id, least recently used first. */
   readonly #sessions = new Map<number, FetchSession>();
   #evictions = 0;
+  #partitionCount = 0;
 
   constructor(clock: Clock, random: Random, limits: FetchSessionLimits = FETCH_SESSION_LIMITS) {
     this.#clock = clock;
@@ -125,21 +140,24 @@ export class FetchSessions {
     return this.#evictions;
   }
   get partitionCount(): number {
-    let count = 0;
-    for (const session of this.#sessions.values()) count += session.partitions.size;
-    return count;
+    return this.#partitionCount;
   }
 
   /** Looks up or creates the request's session, and updates its partition list. After an error, the client must start a new session. */
   open(request: SessionRequest): SessionFetch | KafkaErrorName {
     if (request.sessionEpoch === INITIAL_EPOCH || request.sessionEpoch === FINAL_EPOCH) {
-      this.#sessions.delete(request.sessionId);
+      this.#delete(request.sessionId);
       return request.sessionEpoch === FINAL_EPOCH ? withoutSession(request.targets) : this.#full(request);
     }
     const session = this.#sessions.get(request.sessionId);
     if (session === undefined) return "FETCH_SESSION_ID_NOT_FOUND";
     if (session.epoch !== request.sessionEpoch) return "INVALID_FETCH_SESSION_EPOCH";
     if (session.usesTopicIds !== request.usesTopicIds) return "FETCH_SESSION_TOPIC_ID_ERROR";
+    if (request.targets.some(hasLongName)) {
+      this.#delete(session.id);
+      return "FETCH_SESSION_ID_NOT_FOUND";
+    }
+    const sizeBefore = session.partitions.size;
     for (const target of request.targets) {
       const key = keyOf(target);
       const cached = session.partitions.get(key);
@@ -147,15 +165,17 @@ export class FetchSessions {
       else session.partitions.set(key, { key, target, highWatermark: -1, logStartOffset: -1 });
     }
     for (const gone of request.forgotten) session.partitions.delete(keyOf(gone));
+    this.#partitionCount += session.partitions.size - sizeBefore;
     if (session.partitions.size === 0) {
-      this.#sessions.delete(session.id);
+      this.#delete(session.id);
       return withoutSession(request.targets);
     }
-    if (session.partitions.size > this.#limits.partitionsMax) {
-      this.#sessions.delete(session.id);
+    // Mark the session as used first, so that it is not evicted as idle.
+    this.#touch(session);
+    if (session.partitions.size > this.#limits.partitionsMax || !this.#evictIdleFor(0)) {
+      this.#delete(session.id);
       return "FETCH_SESSION_ID_NOT_FOUND";
     }
-    this.#touch(session);
     session.epoch = nextEpoch(session.epoch);
     return incremental(session);
   }
@@ -170,6 +190,7 @@ export class FetchSessions {
             const key = keyOf(target);
             session.partitions.set(key, { key, target, highWatermark, logStartOffset });
           }
+          this.#partitionCount += session.partitions.size;
         }
         return { error: null, sessionId: session?.id ?? NO_SESSION, rows: outcomes };
       },
@@ -177,7 +198,7 @@ export class FetchSessions {
   }
 
   #create(request: SessionRequest, size: number): FetchSession | null {
-    if (size > this.#limits.partitionsMax) return null;
+    if (size > this.#limits.partitionsMax || request.targets.some(hasLongName) || !this.#evictIdleFor(size)) return null;
     if (this.#sessions.size >= this.#limits.slots && !this.#evictFor(size)) return null;
     const now = this.#clock.mono();
     const session: FetchSession = {
@@ -197,6 +218,22 @@ export class FetchSessions {
       const id = 1 + Math.floor(this.#random.float() * EPOCH_MAX);
       if (!this.#sessions.has(id)) return id;
     }
+  }
+
+  #delete(id: number): void {
+    this.#partitionCount -= this.#sessions.get(id)?.partitions.size ?? 0;
+    this.#sessions.delete(id);
+  }
+
+  /** Evicts idle sessions until `added` more partitions fit into `totalPartitionsMax`. Returns false if too few sessions are idle. */
+  #evictIdleFor(added: number): boolean {
+    while (this.#partitionCount + added > this.#limits.totalPartitionsMax) {
+      const oldest: FetchSession | undefined = this.#sessions.values().next().value;
+      if (oldest === undefined || this.#clock.mono() - oldest.lastUsedAt <= this.#limits.evictionMs) return false;
+      this.#delete(oldest.id);
+      this.#evictions++;
+    }
+    return true;
   }
 
   #touch(session: FetchSession): void {
@@ -224,7 +261,7 @@ export class FetchSessions {
       if (victim !== null && size <= victim.partitions.size) victim = null;
     }
     if (victim === null) return false;
-    this.#sessions.delete(victim.id);
+    this.#delete(victim.id);
     this.#evictions++;
     return true;
   }

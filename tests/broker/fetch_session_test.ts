@@ -148,7 +148,7 @@ test("FetchSessions: equal partition numbers of different topic ids are differen
 });
 
 describe("FetchSessions at its maximum", () => {
-  const limits = { slots: 2, evictionMs: 1_000, partitionsMax: 10 };
+  const limits = { slots: 2, evictionMs: 1_000, partitionsMax: 10, totalPartitionsMax: 20 };
 
   test("keeps young sessions, and fetches without a session for new clients", () => {
     const { cache } = sessions(limits);
@@ -190,6 +190,44 @@ describe("FetchSessions at its maximum", () => {
     expect(cache.open(request(id, 1, [target(11)]))).toBe("FETCH_SESSION_ID_NOT_FOUND");
     expect(cache.size).toBe(0);
   });
+});
+
+describe("FetchSessions at the maximum of partitions in all sessions", () => {
+  const limits = { slots: 10, evictionMs: 1_000, partitionsMax: 10, totalPartitionsMax: 12 };
+
+  test("fetches without a session until another session ends or shrinks", () => {
+    const { cache } = sessions(limits);
+    const [first, second] = [create(cache, 6), create(cache, 6)];
+    expect(create(cache, 1)).toBe(0);
+    opened(cache, request(first, 1, [], { forgotten: [target(0)] }));
+    expect([create(cache, 2) > 0, create(cache, 1) > 0]).toEqual([false, true]);
+    opened(cache, request(second, -1, []));
+    expect(create(cache, 6)).toBeGreaterThan(0);
+    expect(cache.partitionCount).toBe(12);
+  });
+
+  test("deletes a session that grows", () => {
+    const { cache } = sessions(limits);
+    create(cache, 6);
+    expect(cache.open(request(create(cache, 6), 1, [target(6)]))).toBe("FETCH_SESSION_ID_NOT_FOUND");
+    expect([cache.size, cache.partitionCount]).toEqual([1, 6]);
+  });
+
+  test("evicts as many idle sessions as needed", () => {
+    const { cache, time } = sessions(limits);
+    for (let i = 0; i < 4; i++) create(cache, 3);
+    time.advance(1_001);
+    expect(create(cache, 5)).toBeGreaterThan(0);
+    expect([cache.evictions, cache.partitionCount]).toEqual([2, 11]);
+  });
+});
+
+test("FetchSessions: a name that is too long for a topic is not cached", () => {
+  const { cache } = sessions();
+  const named = (length: number) => ({ targets: [{ ...target(0), topic: "t".repeat(length) }] });
+  expect(create(cache, 1, named(250))).toBe(0);
+  expect(cache.open(request(create(cache, 1, named(249)), 1, named(250).targets))).toBe("FETCH_SESSION_ID_NOT_FOUND");
+  expect([cache.size, cache.partitionCount]).toEqual([0, 0]);
 });
 
 test("FetchSessions: incremental fetches give a client the same information as full fetches", () => {

@@ -58,7 +58,7 @@ export function kafkaErrorOf(error: unknown, family: ApiFamily = "other"): Kafka
 }
 
 /** API keys of the requests that group coordinators and transaction coordinators answer, and of FindCoordinator. */
-const COORDINATOR_KEYS: ReadonlySet<number> = new Set([8, 9, 10, 11, 12, 13, 14, 15, 16, 22, 24, 25, 26, 28, 42, 47, 68, 69]);
+const COORDINATOR_KEYS: ReadonlySet<number> = new Set([8, 9, 10, 11, 12, 13, 14, 15, 16, 22, 24, 25, 26, 28, 42, 47, 65, 66, 68, 69]);
 
 export function apiFamilyOf(apiKey: number): ApiFamily {
   if (apiKey === 0) return "produce";
@@ -69,6 +69,10 @@ export function apiFamilyOf(apiKey: number): ApiFamily {
 /** Replaces REQUEST_TIMED_OUT with an error that clients expect from a group coordinator. */
 export const groupWriteError = (error: KafkaErrorName): KafkaErrorName =>
   error === "REQUEST_TIMED_OUT" ? CODES.unknownOutcome.coordinator : error;
+
+/** Replaces the errors of an unavailable coordinator with the only error after which Java clients repeat ListTransactions. */
+export const listTransactionsError = (error: KafkaErrorName): KafkaErrorName =>
+  error === "COORDINATOR_NOT_AVAILABLE" || error === "NOT_COORDINATOR" ? "COORDINATOR_LOAD_IN_PROGRESS" : error;
 
 /**
  * Maps a failure to allocate a producer id to COORDINATOR_LOAD_IN_PROGRESS, as Apache Kafka does. Older Java producers treat other errors

@@ -7,37 +7,53 @@ import { consumerGroupDescribe } from "../../lib/broker/handlers/consumer_group_
 import { consumerGroupHeartbeat } from "../../lib/broker/handlers/consumer_group_heartbeat.ts";
 import { fetch } from "../../lib/broker/handlers/fetch.ts";
 import { listGroups } from "../../lib/broker/handlers/list_groups.ts";
+import { transactions } from "../../lib/broker/handlers/transactions.ts";
 import { FetchSessions, type Services } from "../../lib/broker/mod.ts";
-import { unpooled } from "../../lib/io/mod.ts";
-import { type NodeId, nodeId } from "../../lib/protocol/mod.ts";
+import { IoFailed, unpooled } from "../../lib/io/mod.ts";
+import { errorCode, type NodeId, nodeId } from "../../lib/protocol/mod.ts";
 import { ManualTime } from "../replication/manual_time.ts";
 
+interface Options {
+  /** If false, node 1 has no connection to node 2. */
+  readonly isConnected?: boolean;
+  /** If true, the client uses an ordinary listener, and node 1 forwards requests because it stops. */
+  readonly isStopping?: boolean;
+  /** Called when node 1 asks node 2 to respond at once. */
+  readonly proceed?: () => void;
+}
+
 /** Runs a request on node 1. Node 2 answers it with `answer`. Node 3 is fenced. Returns the response and the nodes that got the request. */
-async function forward(handler: AnyHandler, request: unknown, answer: unknown) {
+async function forward(handler: AnyHandler, request: unknown, answer: unknown, options: Options = {}) {
+  const { isConnected = true, isStopping = false, proceed = () => {} } = options;
   const own = nodeId(1);
   const sentTo: NodeId[] = [];
   const send = (node: NodeId) => {
     sentTo.push(node);
-    return { response: Promise.resolve(answer), proceed() {} };
+    return { response: answer instanceof Error ? Promise.reject(answer) : Promise.resolve(answer), proceed };
   };
-  const outgoing = { canReach: (node: NodeId) => node !== own, send } as unknown as OutgoingRequests;
-  const topics = new Map([["orders", { partitions: [{ leader: 2 }] }], ["__consumer_offsets", { partitions: [{ leader: 2 }] }]]);
+  const outgoing = { canReach: (node: NodeId) => isConnected && node !== own, send } as unknown as OutgoingRequests;
+  const topics = new Map(["orders", "__consumer_offsets", "__transaction_state"].map((name) => [name, { partitions: [{ leader: 2 }] }]));
+  topics.set("leaderless", { partitions: [{ leader: -1 }] });
   const brokers = new Map([1, 2, 3].map((id) => [id, { id, fenced: id === 3 }]));
   const services = {
     nodeId: own,
     controller: { image: { brokers, topics } },
     groups: { list: () => ({ error: "NONE", groups: [] }), partitionFor: () => 0 },
+    transactions: { list: () => ({ error: "NONE", transactions: [] }), partitionFor: () => 0 },
+    partitions: { byName: () => null },
+    io: { clock: { wall: () => 0 } },
     fetchSessions: new FetchSessions(new ManualTime(), { float: () => 0, bytes: (length) => new Uint8Array(length) }),
   } as unknown as Services;
   const context = {
-    connection: { gateway: own, isForwarded: false },
+    connection: { gateway: isStopping ? null : own, isForwarded: false },
     apiVersion: 4,
     lease: unpooled,
     services,
     whenInterrupted: () => ({ cancel() {} }),
   };
-  const [forwarding] = new Forwarding(services, outgoing).wrap([handler]);
-  return { response: await forwarding!.handle(request, context as unknown as RequestContext), sentTo };
+  const forwarding = new Forwarding(services, outgoing);
+  forwarding.isForAll = isStopping;
+  return { response: await forwarding.wrap([handler])[0]!.handle(request, context as unknown as RequestContext), sentTo };
 }
 
 test("ListGroups is not sent to a fenced broker, which may still be starting", async () => {
@@ -57,4 +73,30 @@ test("a fetch has no response if its leader wants the client to be disconnected"
   const topics = [{ topic: "orders", topicId: "", partitions }];
   const request = { sessionId: 0, sessionEpoch: -1, maxBytes: 1_000, topics, forgottenTopicsData: [] };
   expect(await forward(fetch as AnyHandler, request, NO_REPLY)).toEqual({ response: NO_REPLY, sentTo: [nodeId(2)] });
+});
+
+const [describeTransactions, listTransactions] = transactions as [AnyHandler, AnyHandler];
+const ALL_GROUPS = { statesFilter: [], typesFilter: [] };
+const ALL_TRANSACTIONS = { stateFilters: [], producerIdFilters: [], durationFilter: -1, transactionalIdPattern: null };
+
+test("a list has a retriable error while a broker is unreachable, but not fenced", async () => {
+  expect(await forward(listGroups as AnyHandler, ALL_GROUPS, null, { isConnected: false }))
+    .toMatchObject({ response: { errorCode: errorCode("COORDINATOR_NOT_AVAILABLE") }, sentTo: [] });
+  expect(await forward(listTransactions, ALL_TRANSACTIONS, null, { isConnected: false }))
+    .toMatchObject({ response: { errorCode: errorCode("COORDINATOR_LOAD_IN_PROGRESS") }, sentTo: [] });
+});
+
+test("a node that stops lists only its own groups and transactions for clients that ask all brokers", async () => {
+  for (const [handler, request] of [[listGroups as AnyHandler, ALL_GROUPS], [listTransactions, ALL_TRANSACTIONS]] as const) {
+    expect(await forward(handler, request, { errorCode: 0 }, { isStopping: true }))
+      .toMatchObject({ response: { errorCode: 0 }, sentTo: [] });
+  }
+});
+
+test("requests about transactions get errors that admin clients retry if the connection to the coordinator is lost", async () => {
+  const lost = new IoFailed("forward a request to", "node 2", "ECONNRESET");
+  expect((await forward(describeTransactions, { transactionalIds: ["a"] }, lost)).response)
+    .toMatchObject({ transactionStates: [{ errorCode: errorCode("COORDINATOR_NOT_AVAILABLE") }] });
+  expect((await forward(listTransactions, ALL_TRANSACTIONS, lost)).response)
+    .toMatchObject({ errorCode: errorCode("COORDINATOR_LOAD_IN_PROGRESS") });
 });

@@ -12,7 +12,8 @@ test("a producer with acks=0 gets no response if the leader is lost, and is disc
   const other = nodeId(2);
   const leaders = { own, ofTopic: () => () => other, ofTransaction: () => own, ofGroup: () => own, all: () => [own, other] };
   const send = () => ({ response: Promise.reject(new IoFailed("forward a request to", "node 2", "ECONNRESET")), proceed() {} });
-  const runner = new PartRunner(produce as AnyHandler, splitOf(Produce.key)!, leaders, { send } as unknown as OutgoingRequests);
+  const outgoing = { canReach: () => true, send } as unknown as OutgoingRequests;
+  const runner = new PartRunner(produce as AnyHandler, splitOf(Produce.key)!, leaders, outgoing);
   const closed: string[] = [];
   const context = { lease: unpooled, closeConnection: (why: string) => void closed.push(why) } as unknown as RequestContext;
   const request = (acks: number) => ({

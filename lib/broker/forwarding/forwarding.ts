@@ -10,7 +10,7 @@ import type { Services } from "../services.ts";
 import { forwardFetch } from "./fetch.ts";
 import type { OutgoingRequests } from "./outgoing.ts";
 import { PartRunner } from "./part_runner.ts";
-import { type Leaders, splitOf, type TopicKey } from "./split.ts";
+import { type Leaders, type Split, splitOf, type TopicKey } from "./split.ts";
 
 export class Forwarding {
   /**
@@ -37,7 +37,7 @@ export class Forwarding {
         : (request, context) => runner.run(request, context);
       return {
         ...handler,
-        handle: (request, context) => this.#isForwarding(context) ? forward(request, context) : handler.handle(request, context),
+        handle: (request, context) => this.#isForwarding(context, split) ? forward(request, context) : handler.handle(request, context),
       };
     });
   }
@@ -45,8 +45,8 @@ export class Forwarding {
   /**
    * Returns whether to forward requests of this connection. A request that another node has forwarded to this one is never forwarded again.
    */
-  #isForwarding({ connection: { gateway, isForwarded } }: RequestContext): boolean {
-    return (gateway !== null || this.isForAll) && !isForwarded;
+  #isForwarding({ connection: { gateway, isForwarded } }: RequestContext, { isOnlyForGateways }: Split): boolean {
+    return (gateway !== null || this.isForAll && isOnlyForGateways !== true) && !isForwarded;
   }
 }
 
@@ -85,8 +85,8 @@ class CurrentLeaders implements Leaders {
 
   all(): readonly NodeId[] {
     const brokers = [...this.#services.controller.image.brokers.values()];
-    // A fenced broker coordinates no groups, and may still be starting.
-    return brokers.filter(({ id, fenced }) => id === this.own || !fenced && this.#outgoing.canReach(id)).map(({ id }) => id);
+    // A fenced broker coordinates no groups, and may still be starting. An unreachable one counts until it is fenced.
+    return brokers.filter(({ id, fenced }) => id === this.own || !fenced).map(({ id }) => id);
   }
 
   #reachable(leader: number): NodeId {

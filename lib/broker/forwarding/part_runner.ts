@@ -1,5 +1,5 @@
 /** Executes a client's request on several nodes: sends each node its part of the request, and merges the responses. */
-import type { Lease } from "../../io/mod.ts";
+import { IoFailed, type Lease } from "../../io/mod.ts";
 import type { AnyApi, KafkaErrorName, NodeId } from "../../protocol/mod.ts";
 import { apiFamilyOf, kafkaErrorOf } from "../error_mapping.ts";
 import { type AnyHandler, type ConnectionInfo, NO_REPLY, type RequestContext } from "../handler.ts";
@@ -47,9 +47,7 @@ export class PartRunner {
     // `Api` can only encode responses. Sending a request needs a type that can also encode requests.
     const api = this.#handler.api as AnyApi;
     return Array.from(parts, ([node, part]) => {
-      const { response, proceed } = node === this.leaders.own
-        ? this.#runHere(part, context)
-        : this.#outgoing.send(node, api, part, context);
+      const { response, proceed } = node === this.leaders.own ? this.#runHere(part, context) : this.#send(node, api, part, context);
       return {
         proceed,
         response: response.catch((error: unknown) => {
@@ -68,6 +66,11 @@ export class PartRunner {
     const responses = await Promise.all(running.map(({ response }) => response));
     if (responses.includes(NO_REPLY)) return NO_REPLY;
     return responses.length === 1 ? responses[0] : this.split.merge(responses);
+  }
+
+  #send(node: NodeId, api: AnyApi, part: AnyMessage, context: RequestContext): RunningPart {
+    if (this.#outgoing.canReach(node)) return this.#outgoing.send(node, api, part, context);
+    return { response: Promise.reject(new IoFailed("forward a request to", `node ${node}`, "ENOTCONN")), proceed() {} };
   }
 
   #runHere(part: AnyMessage, context: RequestContext): RunningPart {

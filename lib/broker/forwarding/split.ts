@@ -43,6 +43,7 @@ export interface Leaders {
   ofTopic(topic: TopicKey): (partition: number) => NodeId;
   ofGroup(groupId: string): NodeId;
   ofTransaction(transactionalId: string): NodeId;
+  /** Returns all nodes that may be coordinators, even unreachable ones. */
   all(): readonly NodeId[];
 }
 
@@ -57,6 +58,8 @@ export interface TopicKey {
 export type AnyMessage = any;
 
 export interface Split {
+  /** If true, the request is never forwarded on ordinary listeners, because their clients send it to every broker themselves. */
+  readonly isOnlyForGateways?: true;
   /** Splits a request into one request per node. Returns the original request if a single node can execute all of it. */
   split(request: AnyMessage, leaders: Leaders): ReadonlyMap<NodeId, AnyMessage>;
   /** Merges the responses to the parts of a request. Called only if there are at least two. */
@@ -146,9 +149,10 @@ function byMarker(): Split {
  */
 function everywhere(results: string): Split {
   return {
+    isOnlyForGateways: true,
     split: (request, leaders) => new Map(leaders.all().map((node) => [node, request])),
     merge: (responses) => ({
-      ...responses.find(({ errorCode }) => errorCode !== 0) ?? responses[0],
+      ...failedOrFirst(responses),
       [results]: responses.flatMap((response) => response[results]),
     }),
   };
@@ -192,6 +196,11 @@ function byGroup(groups?: string, results?: string): Split {
     },
     merge: (responses) => ({ ...responses[0], [results!]: responses.flatMap((response) => response[results!]) }),
   };
+}
+
+/** Returns the first response that has an error for the whole request. Without such an error, returns the first response. */
+function failedOrFirst(responses: readonly AnyMessage[]): AnyMessage {
+  return responses.find(({ errorCode = 0 }) => errorCode !== 0) ?? responses[0];
 }
 
 function requestsOf(request: AnyMessage, field: string, parts: ReadonlyMap<NodeId, AnyMessage[]>): ReadonlyMap<NodeId, AnyMessage> {

@@ -4,6 +4,7 @@
  */
 import { DescribeTransactions, errorCode, type KafkaErrorName, ListTransactions } from "../../protocol/mod.ts";
 import { type StoredTransaction, TRANSACTION_STATES, type TransactionStateName } from "../../state/transactions/mod.ts";
+import { listTransactionsError } from "../error_mapping.ts";
 import { type AnyHandler, handler } from "../handler.ts";
 import { patternOf } from "../patterns.ts";
 
@@ -52,7 +53,7 @@ export const transactions: readonly AnyHandler[] = [
         })),
       };
     },
-    refuse: (_request, error) => ({ errorCode: errorCode(error), unknownStateFilters: [], transactionStates: [] }),
+    refuse: (_request, error) => ({ errorCode: errorCode(listTransactionsError(error)), unknownStateFilters: [], transactionStates: [] }),
   }),
 ];
 

@@ -10,7 +10,7 @@ import { listGroups } from "../../lib/broker/handlers/list_groups.ts";
 import { transactions } from "../../lib/broker/handlers/transactions.ts";
 import { FetchSessions, type Services } from "../../lib/broker/mod.ts";
 import { IoFailed, unpooled } from "../../lib/io/mod.ts";
-import { errorCode, type NodeId, nodeId } from "../../lib/protocol/mod.ts";
+import { errorCode, type NodeId, nodeId, ZERO_UUID } from "../../lib/protocol/mod.ts";
 import { ManualTime } from "../replication/manual_time.ts";
 
 interface Options {
@@ -99,4 +99,30 @@ test("requests about transactions get errors that admin clients retry if the con
     .toMatchObject({ transactionStates: [{ errorCode: errorCode("COORDINATOR_NOT_AVAILABLE") }] });
   expect((await forward(listTransactions, ALL_TRANSACTIONS, lost)).response)
     .toMatchObject({ errorCode: errorCode("COORDINATOR_LOAD_IN_PROGRESS") });
+});
+
+/** Returns a request for partition 0 of each topic. */
+function fetchOf(...names: string[]) {
+  const partitions = [{ partition: 0, fetchOffset: 0, currentLeaderEpoch: -1, lastFetchedEpoch: -1, partitionMaxBytes: 1_000 }];
+  const topics = names.map((topic) => ({ topic, topicId: ZERO_UUID, partitions }));
+  const client = { replicaId: -1, replicaState: { replicaId: -1 } };
+  return { ...client, sessionId: 0, sessionEpoch: -1, maxBytes: 1_000, topics, forgottenTopicsData: [] };
+}
+
+test("a fetch reports an error for the whole request from any of its parts", async () => {
+  const failed = { errorCode: errorCode("KAFKA_STORAGE_ERROR"), responses: [] };
+  const { response } = await forward(fetch as AnyHandler, fetchOf("unknown", "orders"), failed);
+  expect(response).toMatchObject({ errorCode: failed.errorCode });
+});
+
+test("an unknown topic does not end the wait of a fetch on other nodes, but a partition without a leader does", async () => {
+  for (const [topic, endsWait] of [["unknown", false], ["leaderless", true]] as const) {
+    const answer = Promise.withResolvers<unknown>();
+    let hasEnded = false;
+    const fetched = forward(fetch as AnyHandler, fetchOf(topic, "orders"), answer.promise, { proceed: () => hasEnded = true });
+    await new Promise((resolve) => setImmediate(resolve));
+    expect(hasEnded).toBe(endsWait);
+    answer.resolve({ errorCode: 0, responses: [] });
+    await fetched;
+  }
 });

@@ -27,9 +27,18 @@ export async function forwardFetch(
   const maxBytes = Math.floor(request.maxBytes / Math.max(1, parts.size));
   const limited = new Map(Array.from(parts, ([node, part]) => [node, { ...part, maxBytes }]));
   const running = runner.start(limited, context, refuse);
-  const proceed = (): void => running.forEach((part) => part.proceed());
+  let isUrgent = false;
+  const proceed = (): void => {
+    if (isUrgent) return;
+    isUrgent = true;
+    for (const part of running) part.proceed();
+  };
   const interruption = context.whenInterrupted(proceed);
-  void Promise.race(running.map(({ response }) => response)).then(proceed, proceed);
+  // As on a single node, unknown topics do not end the wait. Otherwise a consumer of a deleted topic would fetch without a pause.
+  const onResponse = (part: unknown): void => {
+    if (!hasOnlyUnknownTopics(part as FetchResponse | typeof NO_REPLY)) proceed();
+  };
+  for (const { response } of running) void response.then(onResponse, proceed);
   const response = running.length === 0 ? EMPTY : await runner.join(running) as FetchResponse | typeof NO_REPLY;
   interruption.cancel();
   // The client is being disconnected, because another node could not execute its request.
@@ -40,6 +49,11 @@ export async function forwardFetch(
 }
 
 const EMPTY: FetchResponse = { errorCode: 0, responses: [] };
+const UNKNOWN_TOPIC: ReadonlySet<number> = new Set([errorCode("UNKNOWN_TOPIC_OR_PARTITION"), errorCode("UNKNOWN_TOPIC_ID")]);
+
+const hasOnlyUnknownTopics = (response: FetchResponse | typeof NO_REPLY): boolean =>
+  response !== NO_REPLY && response.errorCode === 0 &&
+  response.responses.every(({ partitions }) => partitions.every((row) => UNKNOWN_TOPIC.has(row.errorCode)));
 
 /**
  * Builds the response for a forwarded fetch that failed. Every partition gets NOT_LEADER_OR_FOLLOWER, so that the client refreshes its

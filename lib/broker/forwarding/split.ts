@@ -180,7 +180,7 @@ function mergeTopics(responses: readonly AnyMessage[], topics: string, partition
   }
   // All lists that are not empty contain the same endpoint: that of the only broker that the client sees.
   const nodeEndpoints = responses.find((response) => response.nodeEndpoints?.length > 0)?.nodeEndpoints ?? [];
-  return { ...responses[0], [topics]: [...merged.values()], nodeEndpoints };
+  return { ...failedOrFirst(responses), [topics]: [...merged.values()], nodeEndpoints };
 }
 
 /**

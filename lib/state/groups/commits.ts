@@ -10,6 +10,7 @@ import { ConsumerGroup } from "./consumer/group.ts";
 import type { ClassicGroup } from "./group.ts";
 import { offsetTombstone } from "./offset_table.ts";
 import { removePendingMember } from "./rebalance.ts";
+import { appendGroup } from "./save.ts";
 import type { StepContext } from "./state.ts";
 import type {
   CommitCommand,
@@ -128,7 +129,8 @@ function deleteGroup(context: StepContext, group: ClassicGroup | ConsumerGroup, 
   const { stateTimestampMs } = group;
   for (const memberId of [...group.pendingJoin.keys()]) removePendingMember(context, group, memberId);
   group.moveTo("Dead", stateTimestampMs);
-  context.append([...offsets, { kind: "group", groupId: group.groupId, value: null }], (later, error) => {
+  context.append(offsets, () => {});
+  appendGroup(context, group, null, (later, error) => {
     if (error === null) later.state.groups.delete(group.groupId);
     else group.moveTo("Empty", stateTimestampMs);
   });

@@ -1,5 +1,6 @@
 /** The members and state of a classic consumer group. `rebalance.ts` runs the rebalances. Source: KIP-62, KIP-345, KIP-394. */
 import type { KafkaErrorName } from "../../protocol/errors.ts";
+import type { Changes } from "./consumer/changes.ts";
 import { type Expiry, expiry } from "./expiry_queue.ts";
 import { type Member, metadataFor } from "./member.ts";
 import type { TimerTarget } from "./state.ts";
@@ -33,6 +34,8 @@ export class ClassicGroup {
    * - `memberAdded`: whether a member joined during the current delay, which extends it.
    */
   initialDelay: { readonly delayMs: number; readonly remainingMs: number; memberAdded: boolean } | null = null;
+  /** Records that still need a tombstone because this group has replaced a consumer group. Null if it has replaced none. */
+  obsoleteRecords: Changes | null = null;
   readonly #members = new Map<string, Member>();
   readonly #static = new Map<string, string>();
   /** Number of members that support each protocol. */

@@ -2,7 +2,7 @@
  * Handles JoinGroup. The reply to a member that takes part in a rebalance is sent at the end of the rebalance. Source: KIP-345 (static
  * members), KIP-389 (group size), KIP-394 (known member id), KIP-814 (skipped assignment).
  */
-import { replaceEmpty } from "./consumer/migration.ts";
+import { replaceConsumer } from "./consumer/migration.ts";
 import { expiry } from "./expiry_queue.ts";
 import { ClassicGroup } from "./group.ts";
 import { EMPTY_BYTES, type Member, sameProtocols } from "./member.ts";
@@ -15,6 +15,7 @@ import {
   removeMember,
   removePendingMember,
 } from "./rebalance.ts";
+import { appendGroup } from "./save.ts";
 import { joinRefused, type StepContext, syncRefused, type TimerTarget } from "./state.ts";
 import type { JoinCommand } from "./types.ts";
 
@@ -43,9 +44,9 @@ export function join(context: StepContext, command: JoinCommand): void {
 
   if (known === undefined) {
     const emptyConsumerGroup = consumerGroups.get(group.groupId);
-    if (emptyConsumerGroup !== undefined) replaceEmpty(context, emptyConsumerGroup);
-    groups.set(group.groupId, group);
-    context.append([{ kind: "group", groupId: group.groupId, value: emptyGroup(group) }], () => {});
+    if (emptyConsumerGroup !== undefined) replaceConsumer(context, emptyConsumerGroup, group);
+    else groups.set(group.groupId, group);
+    appendGroup(context, group, emptyGroup(group));
   }
   if (command.memberId === "") joinNew(context, group, command);
   else joinKnown(context, group, command);
@@ -163,7 +164,7 @@ function replaceStatic(context: StepContext, group: ClassicGroup, old: Member, c
   if (group.electProtocol() !== group.protocolName) return rebalanceOrComplete(context, group);
 
   // The other members are not affected: only the new id is stored, without a rebalance.
-  context.append([{ kind: "group", groupId: group.groupId, value: group.store((each) => each.assignment) }], (later, error) => {
+  appendGroup(context, group, group.store((each) => each.assignment), (later, error) => {
     // Stop if the member was removed or replaced during the write, or if a rebalance has started. The request then already has a reply.
     if (group.member(member.memberId) !== member || member.awaitingJoin !== command.requestId || group.state !== "Stable") return;
     later.keepAlive(member);

@@ -4,6 +4,7 @@
  */
 import type { ClassicGroup } from "./group.ts";
 import { EMPTY_BYTES, type Member } from "./member.ts";
+import { appendGroup } from "./save.ts";
 import { joinRefused, type StepContext, syncRefused } from "./state.ts";
 import type { JoinReply, StoredGroup } from "./types.ts";
 
@@ -95,7 +96,7 @@ export function completeJoin(context: StepContext, group: ClassicGroup): void {
   group.startGeneration(context.now.wall);
   if (group.state === "Empty") {
     // The result of this write does not matter: without the record, the old members return after a restart, and their sessions expire.
-    context.append([{ kind: "group", groupId: group.groupId, value: group.store(() => EMPTY_BYTES) }], () => {});
+    appendGroup(context, group, group.store(() => EMPTY_BYTES));
     return;
   }
   for (const member of group.members) {

@@ -15,6 +15,7 @@ import {
   removePendingMember,
   syncTimerFired,
 } from "./rebalance.ts";
+import { appendGroup } from "./save.ts";
 import { heartbeatReply, type StepContext, syncRefused, type TimerTarget } from "./state.ts";
 import type { HeartbeatCommand, LeaveCommand, LeaveReply, MemberFence, SyncCommand } from "./types.ts";
 
@@ -53,7 +54,7 @@ function storeAssignment(context: StepContext, group: ClassicGroup, command: Syn
   const { generation } = group;
   group.assigning = generation;
   const stored = group.store((member) => assigned.get(member.memberId) ?? EMPTY_BYTES);
-  context.append([{ kind: "group", groupId: group.groupId, value: stored }], (later, error) => {
+  appendGroup(context, group, stored, (later, error) => {
     if (group.assigning === generation) group.assigning = -1;
     // Stop if another rebalance has started. All members have then already received a reply.
     if (group.state !== "CompletingRebalance" || group.generation !== generation) return;

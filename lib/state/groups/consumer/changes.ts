@@ -47,6 +47,12 @@ export class Changes {
   }
 }
 
+/** Returns the tombstone of the record that `change` identifies. */
+export function tombstoneOf(groupId: string, { kind, id }: Change): GroupRecord {
+  if (kind === "group" || kind === "consumerGroup" || kind === "consumerTarget") return { kind, groupId, value: null };
+  return kind === "consumerRegex" ? { kind, groupId, regex: id, value: null } : { kind, groupId, memberId: id, value: null };
+}
+
 /** Sorts records into the order that Apache Kafka requires when it loads the log. Tombstones come first. */
 export function inLoadOrder(records: readonly GroupRecord[]): readonly GroupRecord[] {
   const place = ({ kind, value }: GroupRecord) => {

@@ -4,6 +4,7 @@ import type { StepContext } from "../state.ts";
 import type { CommitCommand, GroupRecord } from "../types.ts";
 import type { ConsumerGroup } from "./group.ts";
 import type { ConsumerMember } from "./member.ts";
+import { appendTombstones } from "./save.ts";
 
 /** Returns the error for an offset commit, or null if the member may commit all partitions of the request. */
 export function refuseConsumerCommit(group: ConsumerGroup, command: CommitCommand): KafkaErrorName | null {
@@ -49,9 +50,10 @@ export function refuseConsumerFetch(group: ConsumerGroup, memberId: string | nul
 /** Deletes an empty group with its offsets. If the write fails, the group stays. */
 export function deleteConsumerGroup(context: StepContext, group: ConsumerGroup, offsets: readonly GroupRecord[]): void {
   group.isDeleting = true;
-  context.append([...offsets, ...group.tombstones()], (later, error) => {
-    if (error === null) return void later.state.consumerGroups.delete(group.groupId);
-    group.isDeleting = false;
-    group.changeAll();
+  context.append(offsets, (later, error) => {
+    if (error === null) later.state.consumerGroups.delete(group.groupId);
+    else group.isDeleting = false;
   });
+  group.changeAll();
+  appendTombstones(context, group.groupId, group.changes);
 }

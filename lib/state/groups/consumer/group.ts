@@ -15,7 +15,7 @@ import type { ConsumerGroupRecord, ConsumerGroupStateName, StoredRegex } from ".
 
 export class ConsumerGroup {
   readonly groupId: string;
-  readonly changes = new Changes();
+  readonly changes: Changes;
   /** For each regular expression to which a member subscribes: the topics that match it. */
   readonly regexes = new Map<string, StoredRegex>();
   /** Group epoch. Increases when a new target assignment is needed. */
@@ -40,8 +40,10 @@ export class ConsumerGroup {
   /** Owner of each partition, by topic id and partition index. A member remains the owner until it has given the partition up. */
   readonly #owners = new Map<Uuid, Map<number, string>>();
 
-  constructor(groupId: string) {
+  /** @param changes records of an earlier consumer group with this id that are still to be replaced or deleted. */
+  constructor(groupId: string, changes: Changes | null = null) {
     this.groupId = groupId;
+    this.changes = changes ?? new Changes();
   }
 
   get size(): number {
@@ -161,12 +163,6 @@ export class ConsumerGroup {
   /** Builds a log record for each change, from the group's current state. */
   records(changes: readonly Change[]): readonly GroupRecord[] {
     return inLoadOrder(changes.map((change) => this.#record(change)));
-  }
-
-  /** Returns the records that delete the whole group from the log. */
-  tombstones(): readonly GroupRecord[] {
-    this.changeAll();
-    return inLoadOrder(this.changes.take().map((change) => ({ ...this.#record(change), value: null }) as GroupRecord));
   }
 
   #record({ kind, id }: Change): GroupRecord {

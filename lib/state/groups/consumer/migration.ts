@@ -6,6 +6,7 @@ import type { Uuid } from "../../../protocol/ids.ts";
 import { ClassicGroup } from "../group.ts";
 import { EMPTY_BYTES } from "../member.ts";
 import { prepareRebalance, removePendingMember } from "../rebalance.ts";
+import { appendGroup } from "../save.ts";
 import { joinRefused, type StepContext, syncRefused } from "../state.ts";
 import type { StoredGroup } from "../types.ts";
 import { readAssignment, readSubscription, writeAssignment } from "./classic_protocol.ts";
@@ -33,7 +34,7 @@ export function upgrade(context: StepContext, classic: ClassicGroup, topics: Top
     members.push({ member, subscription, assigned: partitionsOf(assigned) });
   }
 
-  const group = new ConsumerGroup(groupId);
+  const group = new ConsumerGroup(groupId, classic.obsoleteRecords);
   [group.epoch, group.targetEpoch] = [generation, generation];
   for (const { member, subscription, assigned } of members) {
     context.answerJoin(classic, member, joinRefused("REBALANCE_IN_PROGRESS", member.memberId));
@@ -75,11 +76,15 @@ export function replaceClassic(context: StepContext, classic: ClassicGroup, grou
   group.changes.add("group");
 }
 
-/** Deletes an empty consumer group, so that a classic group can take over the group id. The committed offsets stay. */
-export function replaceEmpty(context: StepContext, group: ConsumerGroup): void {
+/**
+ * Puts a classic group in the place of a consumer group. The committed offsets stay. The next record of the classic group deletes the
+ * records of the consumer group.
+ */
+export function replaceConsumer(context: StepContext, group: ConsumerGroup, classic: ClassicGroup): void {
   context.state.consumerGroups.delete(group.groupId);
-  // If the write fails, the record of the classic group replaces the consumer group in the log.
-  appendFor(context, group, group.tombstones(), () => {});
+  context.state.groups.set(classic.groupId, classic);
+  group.changeAll();
+  classic.obsoleteRecords = group.changes;
 }
 
 /**
@@ -141,11 +146,11 @@ export function downgradeIfClassic(context: StepContext, group: ConsumerGroup, t
     context.cancel(session);
     context.cancel(rebalance);
   }
-  context.state.consumerGroups.delete(groupId);
   const restored = ClassicGroup.restore(groupId, stored);
-  context.state.groups.set(groupId, restored);
-  // If the write fails, the next record of the classic group replaces the consumer group in the log.
-  appendFor(context, group, [...group.tombstones(), { kind: "group", groupId, value: stored }], () => {});
+  replaceConsumer(context, group, restored);
+  appendGroup(context, restored, stored);
+  // The reply to the member that leaves must wait for these records.
+  appendFor(context, group, [], () => {});
   for (const member of restored.members) context.keepAlive(member);
   if (topics === null) prepareRebalance(context, restored);
   return true;

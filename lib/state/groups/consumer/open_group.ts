@@ -31,7 +31,7 @@ export function openGroup(
     const upgraded = upgrade(context, classic, clusterTopics);
     return typeof upgraded === "string" ? { error: "GROUP_ID_NOT_FOUND", message: upgraded } : upgraded;
   }
-  const group = new ConsumerGroup(groupId);
+  const group = new ConsumerGroup(groupId, classic?.obsoleteRecords);
   if (classic === undefined) consumerGroups.set(groupId, group);
   else replaceClassic(context, classic, group);
   return group;

@@ -2,6 +2,7 @@
 import type { KafkaErrorName } from "../../../protocol/errors.ts";
 import type { AppendCallback, StepContext } from "../state.ts";
 import type { GroupRecord, Reply, RequestId } from "../types.ts";
+import { type Changes, inLoadOrder, tombstoneOf } from "./changes.ts";
 import type { ConsumerGroup } from "./group.ts";
 
 /** Writes all changes of the group, if there are any. */
@@ -10,6 +11,15 @@ export function save(context: StepContext, group: ConsumerGroup): void {
   if (changes.length === 0) return;
   appendFor(context, group, group.records(changes), () => {
     for (const { kind, id } of changes) group.changes.add(kind, id);
+  });
+}
+
+/** Deletes all dirty records from the log. If the append fails, they become dirty again. */
+export function appendTombstones(context: StepContext, groupId: string, changes: Changes): void {
+  const taken = changes.take();
+  if (taken.length === 0) return;
+  context.append(inLoadOrder(taken.map((change) => tombstoneOf(groupId, change))), (_later, error) => {
+    if (error !== null) { for (const { kind, id } of taken) changes.add(kind, id); }
   });
 }
 

@@ -1,6 +1,7 @@
 /** Groups change their protocol while they have members, one member after the other. */
 import { expect, test } from "bun:test";
 import { readAssignment } from "../../../../lib/state/groups/consumer/classic_protocol.ts";
+import { encodeGroupRecord } from "../../../../lib/state/groups/mod.ts";
 import type { HeartbeatReply, JoinCommand, JoinReply, LeaveReply, SyncReply } from "../../../../lib/state/groups/mod.ts";
 import { ConsumerGroups, topicId } from "./consumer_groups.ts";
 
@@ -263,4 +264,63 @@ test("a classic group that was upgraded writes no more records when the write of
   groups.restart();
   expect(groups.machine.list()).toMatchObject([{ type: "consumer" }]);
   expect(groups.machine.describeConsumerGroup("g")!.members).toHaveLength(2);
+});
+
+/** Returns the kinds of the records that remain after compaction. */
+function compacted({ log }: ConsumerGroups): string[] {
+  const latest = new Map(log.map((record) => [encodeGroupRecord(record).key.join(), record]));
+  return [...latest.values()].filter(({ value }) => value !== null).map(({ kind }) => kind);
+}
+
+/** Returns a group that has become classic while the log refused all records. */
+function refusedDowngrade(): { groups: ConsumerGroups; classic: ClassicTestMember } {
+  const { groups, classic } = classicGroup();
+  const consumer = groups.member("consumer");
+  consumer.beat();
+  groups.appendError = "NOT_ENOUGH_REPLICAS";
+  consumer.leave();
+  groups.appendError = null;
+  expect(groups.machine.list()).toMatchObject([{ type: "classic" }]);
+  return { groups, classic };
+}
+
+test("the refused tombstones of a downgrade are written with the next record of the classic group", () => {
+  const { groups, classic } = refusedDowngrade();
+  classic.join();
+  groups.appendError = "NOT_ENOUGH_REPLICAS";
+  expect(classic.sync(ALL)).toBe("NOT_ENOUGH_REPLICAS");
+  groups.appendError = null;
+  classic.join();
+  expect(classic.sync(ALL)).toBe("0 1");
+  expect(compacted(groups)).toEqual(["group"]);
+  groups.restart();
+  expect(classic.beat()).toBe("NONE");
+});
+
+test("a member that left during a refused downgrade does not return after the next upgrade", () => {
+  const { groups, classic } = refusedDowngrade();
+  groups.member("next").beat();
+  groups.restart();
+  expect(groups.machine.describeConsumerGroup("g")!.members.map(({ memberId }) => memberId).sort()).toEqual([classic.memberId, "next"]);
+});
+
+test("a deleted group leaves no records, even if the log has refused earlier tombstones", () => {
+  const deleteGroup = (groups: ConsumerGroups) => groups.request({ kind: "deleteGroups", groupIds: ["g"] });
+  const becomeClassic = (groups: ConsumerGroups) => {
+    const classic = new ClassicTestMember(groups);
+    classic.join();
+    classic.leave();
+  };
+  for (const refused of [deleteGroup, becomeClassic]) {
+    const groups = new ConsumerGroups();
+    groups.topic("t", 2);
+    const consumer = groups.member("consumer");
+    consumer.beat();
+    groups.appendError = "NOT_ENOUGH_REPLICAS";
+    consumer.leave();
+    refused(groups);
+    groups.appendError = null;
+    expect(deleteGroup(groups)).toEqual([{ groupId: "g", error: "NONE" }]);
+    expect(compacted(groups)).toEqual([]);
+  }
 });

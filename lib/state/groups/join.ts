@@ -6,16 +6,8 @@ import { replaceConsumer } from "./consumer/migration.ts";
 import { expiry } from "./expiry_queue.ts";
 import { ClassicGroup } from "./group.ts";
 import { EMPTY_BYTES, type Member, sameProtocols } from "./member.ts";
-import {
-  completeIfAllJoined,
-  currentGeneration,
-  emptyGroup,
-  prepareRebalance,
-  rebalanceOrComplete,
-  removeMember,
-  removePendingMember,
-} from "./rebalance.ts";
-import { appendGroup } from "./save.ts";
+import { completeIfAllJoined, currentGeneration, emptyGroup, rebalanceOrComplete, removeMember, removePendingMember } from "./rebalance.ts";
+import { appendGroup, storeRemoval } from "./save.ts";
 import { joinRefused, type StepContext, syncRefused, type TimerTarget } from "./state.ts";
 import type { JoinCommand } from "./types.ts";
 
@@ -156,12 +148,12 @@ function replaceStatic(context: StepContext, group: ClassicGroup, old: Member, c
   const { protocols, rebalanceTimeoutMs, sessionTimeoutMs } = member;
   group.update(member, command, command.requestId);
 
-  if (group.state === "CompletingRebalance") {
-    // Start a new generation, because the group leader may be assigning partitions to the old member id at this moment.
-    return prepareRebalance(context, group);
+  if (group.state !== "Stable" || group.electProtocol() !== group.protocolName) {
+    // The new id is stored only at the end of the rebalance. If the coordinator changes before that, the old id must not fence the new one.
+    storeRemoval(context, group, old);
+    // A group that is completing a rebalance starts another one, because its leader may be assigning partitions to the old member id.
+    return rebalanceOrComplete(context, group);
   }
-  if (group.state !== "Stable") return completeIfAllJoined(context, group);
-  if (group.electProtocol() !== group.protocolName) return rebalanceOrComplete(context, group);
 
   // The other members are not affected: only the new id is stored, without a rebalance.
   appendGroup(context, group, group.store((each) => each.assignment), (later, error) => {

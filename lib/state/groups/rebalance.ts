@@ -4,7 +4,7 @@
  */
 import type { ClassicGroup } from "./group.ts";
 import { EMPTY_BYTES, type Member } from "./member.ts";
-import { appendGroup } from "./save.ts";
+import { appendGroup, storeRemoval } from "./save.ts";
 import { joinRefused, type StepContext, syncRefused } from "./state.ts";
 import type { JoinReply, StoredGroup } from "./types.ts";
 
@@ -64,8 +64,8 @@ export function removeMember(context: StepContext, group: ClassicGroup, member: 
   context.answerSync(member, syncRefused("UNKNOWN_MEMBER_ID"));
   group.remove(member.memberId);
   // The group itself is stored at the end of the next rebalance. If the coordinator changes before that, the new one must not wait for this
-  // member until its session expires. New members are not stored yet.
-  if (!member.isNew) context.append([{ kind: "consumerMember", groupId: group.groupId, memberId: member.memberId, value: null }], () => {});
+  // member until its session expires.
+  storeRemoval(context, group, member);
 }
 
 /** Removes a member id that a client has received, but not used yet (KIP-394). Returns false if it does not exist. */

@@ -307,6 +307,8 @@ class Replay {
     // Wait for a segment write in progress before removing the files.
     return log.inTurn(async () => {
       log.discard();
+      // A new log may use the same file names.
+      log.store.forgetFiles(log.segments);
       await this.#dependencies.io.disk.removeDirectory(log.store.directory, deadlineOf(this.#dependencies, "log.remove"));
     });
   }

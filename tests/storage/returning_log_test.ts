@@ -1,7 +1,7 @@
 /** A log that is deleted and created again under the same id, as when a replica moves away and soon returns. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { IoFailed, nextTurn } from "../../lib/io/mod.ts";
+import { type Disk, IoFailed, nextTurn } from "../../lib/io/mod.ts";
 import { patchBaseOffset, patchLeaderEpoch } from "../../lib/protocol/records/mod.ts";
 import { type NodeStorage, openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";
@@ -185,3 +185,47 @@ function expected(values: readonly string[]): Uint8Array[] {
     return bytes;
   });
 }
+
+/** A disk that can crash. `holdNext` makes its next change wait, and resolves with the function that lets the change continue. */
+function holdingDisk() {
+  const inner = memory();
+  const faulty = faultyDisk(inner);
+  let hold: ((resume: () => void) => void) | null = null;
+  const disk = guardedDisk(faulty, {
+    async change(work) {
+      const held = hold;
+      hold = null;
+      if (held !== null) await new Promise<void>(held);
+      return await work();
+    },
+    read: (work) => work(),
+  });
+  return { disk, inner, kill: faulty.kill, holdNext: () => new Promise<() => void>((resolve) => hold = resolve) };
+}
+
+/** Starts the storage, and checks that the log has exactly these values. */
+async function expectAfterStart(disk: Disk, values: readonly string[]): Promise<void> {
+  const io = testIo(disk);
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  await storage.inspected;
+  const log = storage.log(id(1).topicId, 0)!;
+  expect([log.offlineReason, log.logStartOffset, log.logEndOffset]).toEqual([null, 0, values.length]);
+  expect(await readAll(io, log)).toEqual(Buffer.concat(expected(values)));
+  await storage.close(deadline(io));
+}
+
+test("a new log does not write to the removed files of its predecessor after recovery has repeated the deletion", async () => {
+  const { disk, inner, kill } = holdingDisk();
+  const io = testIo(disk);
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  const old = storage.createLog(id(1), SMALL);
+  await fill(old, ["old", "old", "old"]);
+  await storage.checkpoint();
+  // Recovery opens the segment to repeat this change.
+  await old.advanceLogStart(1, deadline(io));
+  await storage.deleteLog(id(1), deadline(io));
+  await fill(storage.createLog(id(1), SMALL), ["new", "newer"]);
+  await kill();
+  await expectAfterStart(inner, ["new", "newer"]);
+  await expectAfterStart(inner, ["new", "newer"]);
+});

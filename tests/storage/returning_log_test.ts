@@ -1,7 +1,7 @@
 /** A log that is deleted and created again under the same id, as when a replica moves away and soon returns. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { type Disk, IoFailed, nextTurn } from "../../lib/io/mod.ts";
+import { Closed, type Disk, IoFailed, nextTurn } from "../../lib/io/mod.ts";
 import { patchBaseOffset, patchLeaderEpoch } from "../../lib/protocol/records/mod.ts";
 import { type NodeStorage, openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";
@@ -227,5 +227,23 @@ test("a new log does not write to the removed files of its predecessor after rec
   await fill(storage.createLog(id(1), SMALL), ["new", "newer"]);
   await kill();
   await expectAfterStart(inner, ["new", "newer"]);
+  await expectAfterStart(inner, ["new", "newer"]);
+});
+
+test("recovery does not apply the truncation of a deleted log to the new log", async () => {
+  const { disk, inner, kill, holdNext } = holdingDisk();
+  const io = testIo(disk);
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  const old = storage.createLog(id(1), logSettings({ segmentBytes: 1 }));
+  await fill(old, ["old", "old", "old"]);
+  const held = holdNext();
+  const truncated = old.truncateTo(1, deadline(io)).catch((error: unknown) => error);
+  const resume = await held;
+  const deleted = storage.deleteLog(id(1), deadline(io));
+  await fill(storage.createLog(id(1), SMALL), ["new", "newer"]);
+  resume();
+  expect(await truncated).toBeInstanceOf(Closed);
+  await deleted;
+  await kill();
   await expectAfterStart(inner, ["new", "newer"]);
 });

@@ -149,6 +149,8 @@ export class LogChanges {
    * recovery can complete it.
    */
   async #change(change: LogChange, work: () => Promise<void>): Promise<void> {
+    // No entry may follow the deletion of the log in the WAL: recovery would apply it to a new log of the same partition.
+    if (this.#state.phase.isClosed) this.#state.phase.check();
     await this.#dependencies.record((group) => group.entries.change(this.#log.walId, change), () => {
       this.#state.begin(change);
       this.#dependencies.changed(this.#log);

@@ -189,7 +189,7 @@ export class NodeStorage implements Storage {
     if (log === null) return;
     log.close();
     this.#forget(log);
-    if (log.logEndOffset === 0 && !log.store.mayExist) return;
+    if (log.isBlank) return;
     const { directory } = log.store;
     await this.#io.deadlines.guard(deadline, directory, this.#pendingDeletions.vacate(directory, this.#retire(log)));
   }

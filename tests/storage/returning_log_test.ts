@@ -247,3 +247,18 @@ test("recovery does not apply the truncation of a deleted log to the new log", a
   await kill();
   await expectAfterStart(inner, ["new", "newer"]);
 });
+
+test("recovery does not apply the resetTo() of a deleted empty log to the new log", async () => {
+  const { disk, inner, kill, holdNext } = holdingDisk();
+  const io = testIo(disk);
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  const held = holdNext();
+  const reset = storage.createLog(id(1), SMALL).resetTo(50, deadline(io));
+  const resume = await held;
+  const deleted = storage.deleteLog(id(1), deadline(io));
+  resume();
+  await Promise.all([reset, deleted]);
+  await fill(storage.createLog(id(1), SMALL), ["new", "newer"]);
+  await kill();
+  await expectAfterStart(inner, ["new", "newer"]);
+});

@@ -119,6 +119,10 @@ export class StoredLog implements PartitionLog, Participant {
   get isClosed(): boolean {
     return this.#state.phase.isClosed;
   }
+  /** Whether the log has no records, no files, and no change in progress. Its deletion then needs no WAL entry. */
+  get isBlank(): boolean {
+    return this.#state.end === 0 && !this.store.mayExist && !this.#changes.isChanging;
+  }
   /** Changes with each truncation. Callers that wait for I/O compare the value to notice a truncation in the meantime. */
   get truncations(): number {
     return this.#state.truncations;
@@ -147,13 +151,7 @@ export class StoredLog implements PartitionLog, Participant {
     return this.#reads.abortedTransactions(from, end);
   }
 
-  append(
-    bytes: Uint8Array,
-    lease: Lease,
-    leaderEpoch: number,
-    nowWallMs: number,
-    internal = false,
-  ): { readonly baseOffset: number; readonly lastOffset: number } {
+  append(bytes: Uint8Array, lease: Lease, leaderEpoch: number, nowWallMs: number, internal = false): ReturnType<LogAppends["append"]> {
     return this.#appends.append(bytes, lease, leaderEpoch, nowWallMs, internal);
   }
 

@@ -409,6 +409,32 @@ test("the node stops if syncing a segment fails for lack of space: a failed sync
   expect(io.fatals).toEqual([expect.stringMatching(/Cannot sync .*ENOSPC/)]);
 });
 
+test("the commit in progress fails if a background task stops the node", async () => {
+  const disk = memory();
+  let isBroken = false;
+  const io = testIo({
+    ...bound(disk),
+    open: async (path, options, d) => {
+      if (isBroken && path.endsWith(".log")) throw new IoFailed("open", path, "EIO");
+      const file = await disk.open(path, options, d);
+      return handle(file, {
+        async sync(later) {
+          if (isBroken) await storage.checkpoint();
+          await file.sync(later);
+        },
+      });
+    },
+  });
+  const storage: NodeStorage = await openStorage(io, SETTINGS, DIRECTORY);
+  const log = storage.createLog(id(1), SMALL);
+  append(log, batch("before"));
+  await durable(log);
+  isBroken = true;
+  append(log, batch("unknown"));
+  await expect(durable(log)).rejects.toThrow(StorageFenced);
+  expect(io.fatals).toEqual([expect.stringMatching(/EIO/)]);
+});
+
 test("the commit queue has a limit, signals backpressure, and reserves space for internal records", async () => {
   const io = testIo(memory());
   const storage = await openStorage(io, { ...SETTINGS, queueBytesMax: 10_000, queueBytesReserved: 2000, commitBytesMax: 3000 }, DIRECTORY);

@@ -85,7 +85,8 @@ export class Wal {
   /** Entry buffers of finished commits. They are reused because they can be large: tens of KiB for a thousand partitions. */
   readonly #idleEntries: EntryBuffer[] = [];
   #queuedBytes = 0;
-  #running = false;
+  /** The commit in progress. */
+  #running: GroupCommit | null = null;
   #scheduled = false;
   readonly #pacer: CommitPacer;
   readonly #stalls: StallDetector;
@@ -197,6 +198,7 @@ export class Wal {
     this.#host.healthChanged();
     this.#signal();
     const groups = [this.#urgent, ...this.#queue.splice(0)];
+    if (this.#running !== null) groups.unshift(this.#running);
     this.#urgent = new GroupCommit();
     for (const group of groups) group.failed(error);
     this.#drained?.();
@@ -206,7 +208,7 @@ export class Wal {
   /** Refuses new entries, and resolves when all waiting ones are committed or have failed. */
   async close(): Promise<void> {
     this.#closing = true;
-    if (this.#fenced === null && (this.#running || this.#waiting())) await new Promise<void>((resolve) => this.#drained = resolve);
+    if (this.#fenced === null && (this.#running !== null || this.#waiting())) await new Promise<void>((resolve) => this.#drained = resolve);
     this.#stalls.close();
     await this.#files.stop();
     if (this.#fenced === null) await this.#files.close(this.#file);
@@ -237,14 +239,14 @@ export class Wal {
 
   /** Starts a commit in a later turn of the event loop, so that it includes all appends of this turn. */
   #schedule(): void {
-    if (this.#scheduled || this.#running) return;
+    if (this.#scheduled || this.#running !== null) return;
     this.#scheduled = true;
     this.#io.timers.soon(this.#start);
   }
 
   /** Starts the next commit if possible. @param isProbe true to run an empty commit if commits are paused, to detect a hung disk. */
   #pump(isProbe = false): void {
-    if (this.#running || this.#fenced !== null) return;
+    if (this.#running !== null || this.#fenced !== null) return;
     if (!this.#waiting()) return this.#drained?.();
     // Commit Raft's entries even when memory is full. Also commit if a caller waits for a queued entry, because that caller may block the
     // segment writes that would free memory.
@@ -261,7 +263,7 @@ export class Wal {
       this.#recycle(this.#urgent);
       this.#urgent = this.#newGroup();
     }
-    this.#running = true;
+    this.#running = group;
     void this.#commit(group);
   }
 
@@ -272,13 +274,13 @@ export class Wal {
     try {
       written = await this.#write(group);
     } catch (error) {
-      this.#running = false;
+      this.#running = null;
       this.#stalls.commitEnded();
       if (error instanceof IoFailed && error.code === "ENOSPC") return this.#retryLater(group);
       this.#queue.unshift(group);
       return this.fence(describe(error));
     }
-    this.#running = false;
+    this.#running = null;
     this.#stalls.commitEnded();
     const now = this.#io.clock.mono();
     this.commitSeconds.observe((now - startedAt) / 1000);

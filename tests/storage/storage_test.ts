@@ -435,6 +435,34 @@ test("the commit in progress fails if a background task stops the node", async (
   expect(io.fatals).toEqual([expect.stringMatching(/EIO/)]);
 });
 
+test("advanceLogStart() deletes old segments although the full disk has no space for the newest records", async () => {
+  const disk = memory();
+  let isFull = false;
+  const io = testIo({
+    ...bound(disk),
+    open: async (path, options, d) => {
+      const file = await disk.open(path, options, d);
+      return handle(file, {
+        // The WAL still has space, because its files are preallocated.
+        write: (chunks, offset, later) =>
+          isFull && path.endsWith(".log") ? Promise.reject(new IoFailed("write", path, "ENOSPC")) : file.write(chunks, offset, later),
+      });
+    },
+  });
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  const log = storage.createLog(id(1), logSettings({ segmentBytes: 1 }));
+  for (let count = 0; count < 3; count++) append(log, batch("old"));
+  await durable(log);
+  await storage.checkpoint();
+  isFull = true;
+  append(log, batch("only in the WAL"));
+  await durable(log);
+  await log.advanceLogStart(2, LATER);
+  expect(log.segments.map(({ base }) => base)).toEqual([2, 3]);
+  isFull = false;
+  await storage.close(deadline(io));
+});
+
 test("the commit queue has a limit, signals backpressure, and reserves space for internal records", async () => {
   const io = testIo(memory());
   const storage = await openStorage(io, { ...SETTINGS, queueBytesMax: 10_000, queueBytesReserved: 2000, commitBytesMax: 3000 }, DIRECTORY);

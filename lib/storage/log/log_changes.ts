@@ -195,7 +195,9 @@ export class LogChanges {
   /** Removes segments that lie entirely below the log start. Their files are deleted after the topic's `file.delete.delay.ms`. */
   async #dropBelowStart(): Promise<void> {
     while (this.#state.hasSegmentsBelowStart) {
-      await this.#flush();
+      // Write only if this segment has batches in memory. On a full disk, writes fail until old segments are deleted.
+      const { written, size } = this.#state.segments[0]!;
+      if (written < size) await this.#flush();
       const segment = this.#state.segments.shift()!;
       this.#dependencies.changed(this.#log);
       if (segment.made) await this.#retire(segment);

@@ -113,7 +113,11 @@ export class LogRepair {
     const old = this.#log.segments.filter(({ base }) => replaced.includes(base));
     await this.#log.store.finishSwap(old, segment);
     // If the file is missing, the segment was deleted later, and needs no index. The WAL entry of that deletion follows.
-    if (!(await this.#isMissing(segment))) await this.#log.store.index.rebuild(segment, false);
+    if (!(await this.#isMissing(segment))) {
+      // A start that has no WAL entries to replay writes a checkpoint without syncing any log.
+      await this.#log.store.syncNames();
+      await this.#log.store.index.rebuild(segment, false);
+    }
     this.#log.segments.splice(at, old.length, segment);
     this.#log.sparseTo = Math.max(this.#log.sparseTo, this.#log.endOf(segment));
     this.#changed();

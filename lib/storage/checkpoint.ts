@@ -259,7 +259,10 @@ export class Checkpoint {
     const serializedLogs = [...this.#serializedLogs.values()];
     try {
       await flush(isUrgent());
-      const behind = ends.find(({ log, end, truncations }) => !log.isClosed && log.truncations === truncations && log.writtenEnd < end);
+      // A truncation in progress can lower the log end without changing the counter. That log has no records in memory.
+      const behind = ends.find(({ log, end, truncations }) =>
+        !log.isClosed && log.hasUnwritten && log.truncations === truncations && log.writtenEnd < end
+      );
       if (behind !== undefined) throw new IoFailed("write", behind.log.store.directory, "ENOSPC");
       for (const log of changed) {
         if (this.#stopped && !clean && changed.length > settings.closingLogsMax) throw new Closed("storage");

@@ -230,3 +230,62 @@ test("read() does not report damage if its records are truncated meanwhile", asy
   expect((await log.read(2, 4, 1 << 20, true, LATER)).byteLength).toBe(0);
   await storage.close(deadline(io));
 });
+
+test("a checkpoint during truncateTo() does not report a full disk", async () => {
+  const disk = guardedDisk(memory(), { change: (work) => work(), read: (work) => work() });
+  const { open } = disk;
+  const { promise: isTruncating, resolve: beginTruncating } = Promise.withResolvers<void>();
+  const { promise: isFlushing, resolve: beginFlushing } = Promise.withResolvers<void>();
+  const { promise: isRereading, resolve: beginRereading } = Promise.withResolvers<void>();
+  let saved: Promise<void> | null = null;
+  disk.open = async (path, options, until) => {
+    const file = await open(path, options, until);
+    if (!path.endsWith(".log")) return file;
+    return {
+      ...file,
+      // The checkpoint reads the log end before the truncation lowers it, and compares it while the truncation still reads the producers.
+      async truncate(size, later) {
+        if (size > 0) {
+          beginTruncating();
+          await isFlushing;
+        }
+        await file.truncate(size, later);
+      },
+      async read(into, position, later) {
+        if (log.logEndOffset === 2) {
+          beginRereading();
+          await saved;
+        }
+        return await file.read(into, position, later);
+      },
+      async write(chunks, position, later) {
+        if (path.startsWith(other.store.directory)) {
+          beginFlushing();
+          await isRereading;
+        }
+        await file.write(chunks, position, later);
+      },
+    };
+  };
+  const io = testIo(disk);
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  const log = storage.createLog(id(1), logSettings());
+  const other = storage.createLog(id(2), logSettings());
+  for (let at = 0; at < 4; at++) append(log, batch("value", { producerId: 1, producerEpoch: 0, baseSequence: at }));
+  await synced(log);
+  await storage.checkpoint();
+  const truncated = log.truncateTo(2, LATER);
+  await isTruncating;
+  // A record of another log becomes durable between the two flushes of the checkpoint.
+  const writeIndexes = log.writeIndexes.bind(log);
+  log.writeIndexes = async () => {
+    log.writeIndexes = writeIndexes;
+    append(other, batch("other"));
+    await synced(other);
+    await writeIndexes();
+  };
+  await (saved = storage.checkpoint());
+  await truncated;
+  expect(storage.health.state).toBe("ok");
+  await storage.close(deadline(io));
+});

@@ -4,6 +4,7 @@ import type { Io } from "../../lib/io/mod.ts";
 import { type NodeStorage, openStorage } from "../../lib/storage/mod.ts";
 import type { StorageSettings } from "../../lib/storage/settings.ts";
 import { readWholeFile, replaceFile } from "../../lib/storage/durable_file.ts";
+import { GroupCommit } from "../../lib/storage/wal/group_commit.ts";
 import { type CrashPoint, faultyDisk } from "./faulty_disk.ts";
 import { append, batch, deadline, DIRECTORY, durable, id, logSettings, memory, readAll, SETTINGS, testIo } from "./setup.ts";
 
@@ -122,6 +123,25 @@ test("a large commit does not wait for a change of its log that waits for the ne
   await durable(log);
   await moved;
   expect([log.logStartOffset, log.logEndOffset, io.fatals]).toEqual([1, 4, []]);
+  await storage.close(deadline(io));
+});
+
+test("a commit that gets more batches while it waits for disk space does not bypass the WAL with other entries", async () => {
+  const io = testIo(memory());
+  const storage = await started(io);
+  const log = storage.log(id(1).topicId, 0)!;
+  for (let deletions = 1; deletions <= 40; deletions++) {
+    const group = new GroupCommit();
+    for (let at = 0; at < deletions; at++) group.entries.delete(log.walId);
+    const raft = new GroupCommit();
+    raft.entries.hardState({ term: 1, votedFor: null, commit: 0 });
+    group.absorb(raft);
+    // The first write of the commit has failed here, and the commit has returned to the queue.
+    for (let at = 0; at < 40; at++) {
+      group.append(log, at, at + 1, batch(text(at)));
+      expect([deletions, at, group.largeParts(1).length]).toEqual([deletions, at, 0]);
+    }
+  }
   await storage.close(deadline(io));
 });
 

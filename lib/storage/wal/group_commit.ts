@@ -46,6 +46,8 @@ export class GroupCommit {
   #appends = 0;
   /** Size of the entries that `append` has added. */
   #appendsBytes = 0;
+  /** Byte position in `#entries` after the last entry that `append` has added. */
+  #appendsEnd = 0;
   /** Byte position in `#entries` of the first entry that `absorb` took over from another commit. Null if there is none. */
   #absorbedFrom: number | null = null;
   /** True if the batches were written directly to their segments and are left out of the WAL. */
@@ -90,7 +92,8 @@ export class GroupCommit {
   append(log: Participant, baseOffset: number, end: number, bytes: Uint8Array): void {
     const { length } = this.#entries;
     this.#entries.append(log.walId, baseOffset, bytes.length, headersCrcOf(bytes));
-    this.#appendsBytes += this.#entries.length - length;
+    this.#appendsEnd = this.#entries.length;
+    this.#appendsBytes += this.#appendsEnd - length;
     const { buffer, byteOffset } = bytes;
     if (buffer === this.#runBuffer && byteOffset === this.#runEnd) this.#runEnd += bytes.length;
     else {
@@ -127,7 +130,9 @@ export class GroupCommit {
    */
   largeParts(bytesMin: number): readonly { readonly log: Participant; readonly end: number }[] {
     const isLarge = !this.#hasBypassedWal && this.#batchesBytes >= bytesMin * this.#participants.length;
-    if (!isLarge || (this.#absorbedFrom ?? this.#entries.length) !== this.#appendsBytes) return [];
+    // A commit that is retried for lack of space can have appends after Raft's entries.
+    const areAppendsFirst = this.#appendsEnd === this.#appendsBytes;
+    if (!isLarge || !areAppendsFirst || (this.#absorbedFrom ?? this.#entries.length) !== this.#appendsBytes) return [];
     return this.#participants.map((log, at) => ({ log, end: this.#ends[at]! }));
   }
 

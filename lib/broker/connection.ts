@@ -223,7 +223,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
 
   /**
    * Removes this connection from the queue of connections waiting for memory. Call this when the connection is paused for some other
-   * reason, so that it does not hold up the queue.
+   * reason, or has no request to finish, so that it does not hold up the queue.
    */
   #leaveMemoryQueue(): void {
     const { budget } = this.#shared;
@@ -274,7 +274,10 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   }
 
   #continue(): void {
-    if (this.#waitsForMemory || this.shouldStop() || this.#queueForMemory()) return;
+    if (this.#waitsForMemory) return;
+    if (this.shouldStop()) return this.#leaveMemoryQueue();
+    if (!this.#frames.isMidFrame && !this.#frames.hasBacklog) this.#leaveMemoryQueue();
+    if (this.#queueForMemory()) return;
     if (this.#frames.hasBacklog) this.#read(() => this.#frames.proceed());
     if (this.#isClosed || this.#waitsForMemory || this.#frames.hasBacklog || this.shouldStop() || !this.#isPaused) return;
     this.#isPaused = false;

@@ -210,6 +210,29 @@ describe("Connection", () => {
     expect(broker.lines.join()).toContain("while other clients waited for its memory");
   });
 
+  describe("while incomplete requests fill the memory,", () => {
+    const limits = { inFlightBytesSoft: 100_000, inFlightBytesResume: 60_000, inFlightBytesHard: 4_000_000 };
+    const large = echoRequest(2, "now", { paddingBytes: 120_000, isSolo: true });
+
+    test.each([
+      ["has no request to send", 0],
+      ["must wait for the disk", 1_000],
+    ])("a client that %s does not block the others", async (_, nextRequestBytes) => {
+      const { time, desk, ...broker } = port(limits);
+      const [first, second] = [broker.connect(), broker.connect()];
+      first.deliver(echoRequest(1, "later", { paddingBytes: 110_000 }));
+      first.deliver(echoRequest(2, "now", { paddingBytes: 2_000 }).subarray(0, nextRequestBytes));
+      second.deliver(large.subarray(0, 70_000));
+      expect([first.isPaused, second.isPaused]).toEqual([true, true]);
+      broker.backpressure.set(true);
+      desk.parked[0]!();
+      await time.settle();
+      expect(second.isPaused).toBe(false);
+      second.deliver(large.subarray(70_000));
+      expect(repliesOf(second).length).toBe(1);
+    });
+  });
+
   test("limits the unsent bytes of all clients together, and still serves clients that read", async () => {
     const { time, ...broker } = port({ unsentBytesMax: 1000, unsentBytesTotal: 5000, unsentBytesScarce: 100 });
     const request = echoRequest(1, "now", { replyBytes: 300 });

@@ -336,6 +336,10 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   #watchTurn(): void {
     const { io, limits, budget } = this.#shared;
     const hasTurn = budget.isExempt(this) && this.#frames.isMidFrame && !this.#isPaused;
+    if (!hasTurn) {
+      this.#contendedTimer?.cancel();
+      this.#contendedTimer = null;
+    }
     if (!hasTurn || this.#contendedTimer !== null) return;
     const before = this.#frames.bytesRead;
     this.#contendedTimer = io.deadlines.wake(io.deadlines.in("connection.turn", limits.contendedWindowMs), () => {

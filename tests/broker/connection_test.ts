@@ -231,6 +231,23 @@ describe("Connection", () => {
       second.deliver(large.subarray(70_000));
       expect(repliesOf(second).length).toBe(1);
     });
+
+    test("a client has the full time for each request that may exceed the limit", async () => {
+      const { time, ...broker } = port(limits);
+      const [prompt, other] = [broker.connect(), broker.connect()];
+      prompt.deliver(large.subarray(0, -100));
+      await time.settle();
+      prompt.deliver(large.subarray(-100));
+      time.advance(900);
+      other.deliver(large.subarray(0, 50_000));
+      prompt.deliver(large.subarray(0, 50_000));
+      await time.settle();
+      other.deliver(join([large.subarray(50_000), large.subarray(0, 50_000)]));
+      await time.settle();
+      expect([prompt.isPaused, other.isPaused]).toEqual([false, true]);
+      time.advance(200);
+      expect(prompt.isClosed).toBe(false);
+    });
   });
 
   test("limits the unsent bytes of all clients together, and still serves clients that read", async () => {

@@ -64,7 +64,8 @@ export function kafkaLimits(settings: BrokerSettings) {
     frameBytesMax: settings.socketRequestMaxBytes,
     inFlightBytesSoft: soft,
     inFlightBytesResume: Math.floor(soft * 2 / 3),
-    inFlightBytesHard: Math.max(256 << 20, 2 * settings.socketRequestMaxBytes),
+    // Incomplete requests may use half of the hard limit. That half must hold the soft limit and the one request that may exceed it.
+    inFlightBytesHard: Math.max(256 << 20, 2 * (soft + settings.socketRequestMaxBytes)),
     requestsInFlightMax: settings.connectionRequestsMax,
     unsentBytesMax: settings.connectionOutputBytesMax,
     idleMs: toNumberOrInfinity(settings.connectionsMaxIdleMs),

@@ -1,6 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { apiVersions } from "../../lib/broker/handlers/api_versions.ts";
+import { NodeSettings } from "../../lib/config/mod.ts";
+import { kafkaLimits } from "../../lib/node_settings.ts";
 import { EchoDesk, echoReplies, echoRequest } from "./echo.ts";
 import { type FakePort, fakePort, type FakeSocket } from "./fake_socket.ts";
 import { join } from "./harness.ts";
@@ -452,6 +454,16 @@ describe("Connection", () => {
     expect(broker.server.stats.budget.pauses).toBeGreaterThan(0);
     expect(sockets.every((socket) => repliesOf(socket).length === 1)).toBe(true);
     expectNothingHeld(broker, broker.desk);
+  });
+
+  test("pauses producers instead of closing them if queued.max.request.bytes is large", async () => {
+    const broker = port(kafkaLimits(new NodeSettings(new Map([["queued.max.request.bytes", `${256 << 20}`]])).values));
+    const start = echoRequest(1, "now", { paddingBytes: 1_000_000 }).subarray(0, 1_000);
+    const sockets = Array.from({ length: 300 }, () => broker.connect());
+    for (const socket of sockets) socket.deliver(start);
+    await broker.time.settle();
+    expect(sockets.filter(({ isClosed }) => isClosed).length).toBe(0);
+    expect(sockets.some(({ isPaused }) => isPaused)).toBe(true);
   });
 
   test("closes a connection that would exceed the hard memory limit for requests", () => {

@@ -146,6 +146,23 @@ describe("real net", () => {
     expect(server.closes.length).toBe(1);
   });
 
+  test("end() closes the socket even if the peer keeps its side open", async () => {
+    const { client, server } = await pair();
+    client.socket.pause();
+    server.socket.end();
+    await server.closed.promise;
+    expect(server.closes).toEqual([null]);
+  });
+
+  test("end() closes a paused socket that has unread bytes", async () => {
+    const { client, server } = await pair();
+    server.socket.pause();
+    client.socket.write(new Uint8Array(1000));
+    server.socket.end();
+    await server.closed.promise;
+    expect(server.closes.length).toBe(1);
+  });
+
   test("destroy() closes the connection at once", async () => {
     const { client, server } = await pair();
     client.socket.destroy();

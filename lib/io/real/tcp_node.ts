@@ -11,6 +11,8 @@ const UNSENT_BYTES_MAX = 256 * 1024;
 const RECEIVE_BYTES = 256 * 1024;
 /** Maximum total size of the idle send buffers that are kept for reuse. All sockets share these buffers. */
 const IDLE_BYTES_MAX = 2 * 1024 * 1024;
+/** Maximum time that a socket waits for the peer to close its side, after `end` has sent all bytes. */
+const LINGER_MS = 1_000;
 
 export function nodeTcp(): Tcp {
   let nextId = 1;
@@ -72,6 +74,9 @@ class NodeSocket implements Socket {
   #isPaused = false;
   /** True if the peer will send no more bytes. */
   #hasPeerEnded = false;
+  /** True after `end`. Received bytes are then discarded. */
+  #isEnding = false;
+  #lingerTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(id: number, net: NetSocket, accept: Accept, buffers: BufferPool) {
     this.id = id;
@@ -103,10 +108,11 @@ class NodeSocket implements Socket {
   }
 
   onData(chunk: Uint8Array): void {
-    this.#handler.onData(chunk);
+    if (!this.#isEnding) this.#handler.onData(chunk);
   }
 
   pause(): void {
+    if (this.#isEnding) return;
     this.#isPaused = true;
     this.#net.pause();
   }
@@ -118,7 +124,14 @@ class NodeSocket implements Socket {
   }
 
   end(): void {
-    if (!this.#isClosed) this.#net.end();
+    if (this.#isClosed || this.#isEnding) return;
+    this.#isEnding = true;
+    // Keeps reading, because `node:net` closes a socket only after it has read the peer's last byte.
+    this.#net.resume();
+    this.#net.once("finish", () => {
+      if (!this.#isClosed) this.#lingerTimer = setTimeout(() => this.destroy(), LINGER_MS);
+    });
+    this.#net.end();
   }
 
   destroy(): void {
@@ -144,6 +157,7 @@ class NodeSocket implements Socket {
   #closed(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    clearTimeout(this.#lingerTimer);
     this.#handler.onClose(this.#error);
   }
 }

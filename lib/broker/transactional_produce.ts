@@ -83,8 +83,12 @@ async function join(
   for (const { producerId, producerEpoch, partitions } of producersToJoin(request, context).values()) {
     const byTopic = new Map<string, number[]>();
     for (const partition of partitions) {
+      // A request may name a partition more than once.
+      if (joined.has(partition)) partition.joins.end(joined.get(partition)!);
       joined.set(partition, partition.joins.begin(producerId, producerEpoch));
-      byTopic.set(partition.topic, [...byTopic.get(partition.topic) ?? [], partition.partition]);
+      const indexes = byTopic.get(partition.topic);
+      if (indexes === undefined) byTopic.set(partition.topic, [partition.partition]);
+      else indexes.push(partition.partition);
     }
     const joining = { transactionalId: request.transactionalId!, producerId, producerEpoch, partitions: byTopic, isNewEpoch };
     const error = await context.services.transactionPartitions.join(joining, context.deadline);

@@ -17,6 +17,7 @@ import { unpooled } from "../../../lib/io/mod.ts";
 import { encodeBatch, errorCode, errorName, nodeId, type ProduceResponse, ZERO_UUID } from "../../../lib/protocol/mod.ts";
 import { encodeEndTransactionMarker } from "../../../lib/protocol/records/mod.ts";
 import type { LocalPartition } from "../../../lib/replication/mod.ts";
+import type { TransactionJoin } from "../../../lib/replication/types.ts";
 import type { ProducerIdentity } from "../../../lib/state/groups/mod.ts";
 import { PARTITIONS, TestNode } from "../../coordinator/setup.ts";
 import { topicImage } from "../../replication/metadata.ts";
@@ -225,6 +226,25 @@ test.each(["orders", OFFSETS_TOPIC])("a write to %s never follows a marker that 
   for (let round = 0; round < 3; round++) await node.settle();
   const retriable = topic === "orders" ? "NOT_ENOUGH_REPLICAS" : "NOT_COORDINATOR";
   expect([await error, partition.isInTransaction(producerId, producerEpoch)]).toEqual([retriable, false]);
+});
+
+test("a request that names a partition twice leaves no join behind", async () => {
+  const producer = new TransactionalProducer();
+  await producer.init();
+  const { joins } = producer.node.replicaSet.byId(ORDERS.topicId, 0)!;
+  const [begin, end] = [joins.begin.bind(joins), joins.end.bind(joins)];
+  const open = new Set<TransactionJoin>();
+  joins.begin = (...identity) => {
+    const join = begin(...identity);
+    open.add(join);
+    return join;
+  };
+  joins.end = (join) => {
+    open.delete(join);
+    end(join);
+  };
+  expect(await producer.writeAll([0, 0])).toEqual(["NONE", "NONE"]);
+  expect(open.size).toBe(0);
 });
 
 test("the second batch of a transaction cannot take the place of the first one, which the producer must send again", async () => {

@@ -3,9 +3,10 @@
  * Sources: KIP-98 (batches), KIP-480 (partitions for records without a key).
  */
 import { murmur2, partitionOfHash } from "../client/mod.ts";
+import { resolveTopicConfig } from "../config/mod.ts";
 import { type Deadline, unpooled } from "../io/mod.ts";
 import type { RunningNode } from "../node.ts";
-import { encodeBatch, type Int64, type KafkaErrorName, type NewRecord } from "../protocol/mod.ts";
+import { BATCH_HEADER_BYTES, encodeBatch, type Int64, type KafkaErrorName, type NewRecord } from "../protocol/mod.ts";
 import type { Partition } from "../replication/types.ts";
 import { RequestRefused } from "./errors.ts";
 import { topicOf } from "./topics.ts";
@@ -28,8 +29,12 @@ export interface ProducedRecord {
   readonly offset: number;
 }
 
-/** Target size of a batch, well below the default of `max.message.bytes`. */
+/** Target size of a batch, unless the topic's `max.message.bytes` is lower. */
 const BATCH_BYTES_TARGET = 512 * 1024;
+/** Upper bound on the bytes that encode the lengths, attributes, timestamp and offset of a record. */
+const RECORD_OVERHEAD_BYTES_MAX = 36;
+/** Upper bound on the bytes that encode the two lengths of a header. */
+const HEADER_OVERHEAD_BYTES_MAX = 10;
 
 /** Writes records to a topic and resolves when they are durable. @throws {RequestRefused} for example if a record is too large. */
 export async function produce(
@@ -39,7 +44,8 @@ export async function produce(
   deadline: Deadline,
 ): Promise<readonly ProducedRecord[]> {
   const { services } = node;
-  const { partitions } = await topicOf(node, topic, deadline);
+  const { partitions, configs } = await topicOf(node, topic, deadline);
+  const batchBytesMax = Math.min(BATCH_BYTES_TARGET, resolveTopicConfig(configs, services.settings).batch.maxMessageBytes);
   const nowMs = services.io.clock.wall();
   const keyless = Math.floor(services.io.random("produce").float() * partitions.length);
   const wanted = records.map((record) => typeof record === "string" ? { value: record } : record);
@@ -59,7 +65,7 @@ export async function produce(
         `Cannot produce to "${topic}-${index}": the last partition of the topic is ${partitions.length - 1}`,
       );
     }
-    for (const batch of batchesOf(own)) {
+    for (const batch of batchesOf(own, batchBytesMax)) {
       const { baseOffset, lastOffset } = append(partition, batch);
       for (const [at, { index: place }] of batch.entries()) results[place] = { topic, partition: index, offset: baseOffset + at };
       unknown.push(acknowledged(partition, lastOffset, deadline));
@@ -86,12 +92,12 @@ async function acknowledged(partition: Partition, lastOffset: number, deadline: 
   }
 }
 
-function* batchesOf<R extends NewRecord>(records: readonly R[]): Iterable<readonly R[]> {
+function* batchesOf<R extends NewRecord>(records: readonly R[], batchBytesMax: number): Iterable<readonly R[]> {
   let open: R[] = [];
   let bytes = 0;
   for (const record of records) {
-    const size = (record.key?.length ?? 0) + (record.value?.length ?? 0);
-    if (open.length > 0 && bytes + size > BATCH_BYTES_TARGET) {
+    const size = recordBytesMax(record);
+    if (open.length > 0 && BATCH_HEADER_BYTES + bytes + size > batchBytesMax) {
       yield open;
       open = [];
       bytes = 0;
@@ -100,6 +106,13 @@ function* batchesOf<R extends NewRecord>(records: readonly R[]): Iterable<readon
     bytes += size;
   }
   if (open.length > 0) yield open;
+}
+
+/** Returns an upper bound on the encoded size of a record. */
+function recordBytesMax({ key, value, headers = [] }: NewRecord): number {
+  let bytes = RECORD_OVERHEAD_BYTES_MAX + (key?.length ?? 0) + (value?.length ?? 0);
+  for (const header of headers) bytes += HEADER_OVERHEAD_BYTES_MAX + bytesOf(header.key)!.length + (header.value?.length ?? 0);
+  return bytes;
 }
 
 function bytesOf(payload: Payload): Uint8Array | null {

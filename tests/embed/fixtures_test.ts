@@ -57,6 +57,16 @@ describe("Broker.produce()", () => {
     expect((await broker.records("orders", { count: 10 })).map(({ offset }) => offset)).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
   });
 
+  test.each([
+    ["many short records", {}, Array(120_000).fill("x")],
+    ["records with large headers", {}, Array(10).fill({ value: "x", headers: { trace: "x".repeat(300_000) } })],
+    ["a topic with a small max.message.bytes", { "max.message.bytes": "1000" }, Array(10).fill("x".repeat(400))],
+  ])("stays below the size limit of a batch with %s", async (_, configs, records) => {
+    await using broker = await start();
+    await broker.createTopic("orders", { configs });
+    expect((await broker.produce("orders", records)).at(-1)!.offset).toBe(records.length - 1);
+  });
+
   test("rejects the same requests as for a client", async () => {
     await using broker = await start({ "auto.create.topics.enable": "false" });
     await expect(broker.produce("orders", ["a"])).rejects.toThrow('Cannot find the topic "orders": there are none');

@@ -92,6 +92,8 @@ export class StartInterrupted extends Error {
 }
 
 const START_MS = 60_000;
+/** Maximum time to close connections and files after a failed start. */
+const UNDO_MS = 10_000;
 
 export interface BoundListener extends Listener {
   readonly bound: Address;
@@ -295,6 +297,7 @@ export async function startNode(
       readiness,
     });
   } catch (error) {
+    deadline = io.deadlines.in("start.undo", UNDO_MS); // The time limit of the start may have passed.
     for (const close of opened.reverse()) {
       await Promise.resolve(close()).catch((cause: unknown) =>
         logOf("node")("warn", "Cannot close after a failed start", { cause: String(cause) })

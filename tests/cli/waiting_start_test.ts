@@ -28,7 +28,7 @@ function startAlone() {
   const io = machine.start();
   startNode({ io, config: new NodeSettings(given), directory: "data", inMemory: false, interrupted: interruption.signal })
     .then(() => outcome = "started", (error: unknown) => outcome = error);
-  return { world, io, log, interruption, outcome: () => outcome };
+  return { world, io, disk, log, interruption, outcome: () => outcome };
 }
 
 test("a node that waits for a majority names the missing nodes once, and then rarely", () => {
@@ -55,6 +55,16 @@ test("a node that waits for a majority stops at once, and removes its new data d
   );
   world.run(10_200);
   expect(await listing).toBe("ENOENT");
+});
+
+test("a node that has waited for longer than the time limit of a start still closes its files when it stops", () => {
+  const { world, disk, log, interruption, outcome } = startAlone();
+  world.run(120_000);
+  disk.apply({ kind: "syncStalls", node: 1, at: world.now, forMs: 200 });
+  interruption.abort();
+  world.run(130_000);
+  expect(outcome()).toMatchObject({ name: "StartInterrupted" });
+  expect(log.map(({ event }) => event).filter((event) => event.startsWith("Cannot"))).toEqual([]);
 });
 
 /** Returns three machines, and a function that starts a node on one of them. */

@@ -256,11 +256,20 @@ export class ModelDisk implements SimDisk {
       if (left > 0) this.#saveSnapshot(snapshot);
       return;
     }
-    if (hardState !== null && left-- > 0) this.hardState = hardState;
+    if (hardState !== null && left-- > 0) this.#saveHardState(hardState);
     for (const entry of entries) {
       if (left-- <= 0) return;
       this.#put(entry);
     }
+  }
+
+  /** Stores the hard state, and checks that it keeps the vote of its term (Raft's thesis 3.8). */
+  #saveHardState(next: HardState): void {
+    const { term, votedFor = null } = this.hardState ?? {};
+    if (term === next.term && votedFor !== null && next.votedFor !== votedFor) {
+      this.#world.fail(`Node ${this.node} overwrites its vote for ${votedFor} in term ${term}`);
+    }
+    this.hardState = next;
   }
 
   #put(entry: Entry): void {

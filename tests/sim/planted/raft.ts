@@ -56,7 +56,6 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a restart forgets a vote",
-    seedsMax: 10_000,
     tier,
     file: STATE,
     line: "this.votedFor = this.term === hardState?.term ? hardState.votedFor : null;",

@@ -1,5 +1,6 @@
 /** HTTP requests to a node whose state may be outdated, on three real nodes in this process. */
 import { expect, setDefaultTimeout, test } from "bun:test";
+import type { ProducerId } from "../../lib/protocol/mod.ts";
 import { Admin, Producer } from "../../mod.ts";
 import { TestCluster } from "../support/cluster.ts";
 
@@ -104,4 +105,42 @@ test("a node that is behind updates its metadata before it responds", async () =
     return true;
   };
   expect((await ask(cluster, behind, "GET", "/topics/tea")).status).toBe(200);
+});
+
+/** Starts a transaction of "billing-1". Returns its coordinator, and a function that commits it. */
+async function begin(cluster: TestCluster) {
+  const node = leaderOf(cluster, "__transaction_state");
+  const { transactions, io } = cluster.node(node).services;
+  const { producerId, producerEpoch } = transactions.describe("billing-1").stored!;
+  const producer = { transactionalId: "billing-1", producerId, producerEpoch, version: 2 };
+  const deadline = io.deadlines.in("test", 30_000);
+  await transactions.addPartitions({ ...producer, partitions: new Map([["tea", [0]]]), isCheck: false }, deadline);
+  return { node, commit: () => transactions.end({ ...producer, isCommit: true }, deadline) };
+}
+
+test("an abort does not report a transaction as aborted that is committed after the check of its state", async () => {
+  await using cluster = await start();
+  const { node, commit } = await begin(cluster);
+  cluster.node(node).controller.nextProducerId = async () => {
+    expect((await commit()).error).toBe("NONE");
+    return 1_000_000 as ProducerId;
+  };
+  expect((await ask(cluster, node, "POST", "/transactions/billing-1/abort")).body).toMatchObject({ result: "no open transaction" });
+});
+
+test("an abort that has started and does not complete has status 504", async () => {
+  await using cluster = await start();
+  const { node } = await begin(cluster);
+  // The marker cannot be written to a partition without a leader.
+  const other = node % 3 + 1;
+  await ask(cluster, node, "PUT", "/topics/mate", { replicas: [[other]] });
+  cluster.kill(other);
+  await cluster.until(({ topics }) => topics.get("mate")?.partitions[0]?.leader === -1);
+  const { transactions, io } = cluster.node(node).services;
+  const { producerId, producerEpoch } = transactions.describe("billing-1").stored!;
+  const partitions = new Map([["mate", [0]]]);
+  const request = { transactionalId: "billing-1", producerId, producerEpoch, version: 2, partitions, isCheck: false };
+  await transactions.addPartitions(request, io.deadlines.in("test", 30_000));
+  const { status } = await ask(cluster, node, "POST", "/transactions/billing-1/abort");
+  expect([status, transactions.describe("billing-1").stored!.state]).toEqual([504, "PrepareAbort"]);
 });

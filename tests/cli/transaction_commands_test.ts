@@ -50,11 +50,33 @@ test("abort fences only the producers of open transactions", async () => {
   const ended = await runWith({ admin }, "transaction", "abort", "a", "b", "c", "--yes");
   expect(fenced).toEqual(["a"]);
   expect(ended.code).toBe(1);
-  expect(ended.error).toContain('The transaction of "a" is aborted\n');
+  expect(ended.error).toContain('The producer "a" is fenced. Its transaction is aborted, unless a commit arrived just before\n');
   expect(ended.error).toContain(
     'There is no transaction of "b" to abort: the last one is committed (state CompleteCommit). If consumers still wait',
   );
   expect(await runWith({ admin }, "transaction", "abort", "a")).toMatchObject({ code: 64 });
+});
+
+test.each([
+  [{ state: "CompleteCommit" }, "the last one is committed"],
+  [{ state: "Ongoing", startTimestamp: 1 }, "has ended meanwhile, and its producer has started another one"],
+])("abort does not fence a producer whose transaction ends during the confirmation: %j", async (later, message) => {
+  const states = [{ state: "Ongoing" }, later];
+  const admin = {
+    describeTransactions: async () => described([["a", ok({ ...description, ...states.shift()! })]]),
+    fenceProducers: async () => new Map([["a", ok(undefined)]]),
+  };
+  const ended = await runWith({ admin, answer: "y" }, "transaction", "abort", "a");
+  expect(ended.error).not.toContain("is fenced");
+  expect(ended).toMatchObject({ code: 1, error: expect.stringContaining(message) });
+});
+
+test("abort says that the outcome is unknown if the fencing times out", async () => {
+  const admin = {
+    describeTransactions: async () => described([["a", ok({ ...description, state: "Ongoing" })]]),
+    fenceProducers: async () => new Map([["a", { ok: false as const, error: new KafkaError("CONCURRENT_TRANSACTIONS", "Cannot fence") }]]),
+  };
+  expect((await runWith({ admin }, "transaction", "abort", "a", "--yes")).error).toContain("Cannot fence. The outcome is unknown");
 });
 
 test("abort asks for no confirmation if no transaction is open, and explains the state", async () => {

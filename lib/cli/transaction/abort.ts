@@ -1,9 +1,9 @@
 /** `barnabas transaction abort`: aborts open transactions and fences their producers. */
-import type { Outcome } from "../../client/mod.ts";
+import type { Outcome, TransactionDescription } from "../../client/mod.ts";
 import { KafkaError } from "../../client/mod.ts";
 import { confirm, listed } from "../confirm.ts";
 import { command } from "../declare.ts";
-import { inOrder, settle } from "../outcomes.ts";
+import { inOrder, settle, valueOf } from "../outcomes.ts";
 
 export const abort = command({
   name: "abort",
@@ -19,20 +19,50 @@ export const abort = command({
   async run(context, { args }) {
     const admin = await context.clients.admin();
     // Fence only transactional ids that the cluster knows, because a fencing request for an unknown id would create it.
-    const described = await admin.describeTransactions(args.ids);
-    const open = args.ids.filter((id) => {
-      const one = described.get(id);
-      return one?.ok && one.value.state === "Ongoing";
-    });
-    if (open.length > 0) await confirm(context, `Abort the open transaction of ${listed("producer", open)}`);
-    const fenced = open.length === 0 ? new Map<string, Outcome<void>>() : await admin.fenceProducers(open);
-    const rows = inOrder(args.ids, described).map(([transactionalId, outcome]) => ({
+    const checked = new Map(
+      inOrder(args.ids, await admin.describeTransactions(args.ids)).map(([id, outcome]) => [id, ifOpen(id, outcome)]),
+    );
+    const open = () => [...checked].flatMap(([id, { ok }]) => ok ? [id] : []);
+    if (open().length > 0) {
+      await confirm(context, `Abort the open transaction of ${listed("producer", open())}`);
+      // A transaction may have ended during the confirmation.
+      const again = await admin.describeTransactions(open());
+      for (const [id, outcome] of inOrder(open(), again)) checked.set(id, ifSame(id, valueOf(checked.get(id)!), ifOpen(id, outcome)));
+    }
+    const fenced = open().length === 0 ? new Map<string, Outcome<void>>() : await admin.fenceProducers(open());
+    const rows = [...checked].map(([transactionalId, outcome]) => ({
       of: { transactionalId },
-      outcome: outcome.ok ? fenced.get(transactionalId) ?? notOpen(transactionalId, outcome.value.state) : outcome,
+      outcome: outcome.ok ? withAdvice(fenced.get(transactionalId)!) : outcome,
     }));
-    await settle(context, rows, ({ of }) => `The transaction of "${of["transactionalId"]}" is aborted`);
+    // Kafka's protocol does not report whether the fencing has aborted a transaction.
+    await settle(
+      context,
+      rows,
+      ({ of }) => `The producer "${of["transactionalId"]}" is fenced. Its transaction is aborted, unless a commit arrived just before`,
+    );
   },
 });
+
+type Described = Outcome<TransactionDescription>;
+
+/** Returns `described`, or an error if it has no open transaction. */
+function ifOpen(id: string, described: Described): Described {
+  return described.ok && described.value.state !== "Ongoing" ? notOpen(id, described.value.state) : described;
+}
+
+/** Returns `now`, or an error if it is another transaction than `before`. */
+function ifSame(id: string, before: TransactionDescription, now: Described): Described {
+  if (!now.ok || now.value.producerEpoch === before.producerEpoch && now.value.startTimestamp === before.startTimestamp) return now;
+  const message = `The transaction of "${id}" has ended meanwhile, and its producer has started another one. Nothing was aborted`;
+  return { ok: false, error: new KafkaError("INVALID_TXN_STATE", message) };
+}
+
+/** Adds advice to an error after which the abort may still take effect. */
+function withAdvice(fenced: Outcome<void>): Outcome<void> {
+  if (fenced.ok || !fenced.error.retriable) return fenced;
+  const message = `${fenced.error.message}. The outcome is unknown: check it with "barnabas transaction describe"`;
+  return { ok: false, error: new KafkaError(fenced.error.error, message) };
+}
 
 const FIND_HANGING = 'If consumers still wait, run "barnabas transaction find-hanging"';
 const FIND_BROKER = 'If that takes long, a broker does not answer: run "barnabas cluster brokers"';

@@ -14,6 +14,7 @@ import type {
 } from "../../state/transactions/mod.ts";
 import { type Log, logOf } from "../../telemetry/mod.ts";
 import { InternalTopic, TRANSACTIONS_TOPIC } from "../internal_topic.ts";
+import { UNKNOWN_OUTCOME } from "../pending_requests.ts";
 import { Shards } from "../shards.ts";
 import { MarkerSender } from "./marker_sender.ts";
 import type { MarkerWriter } from "./marker_writer.ts";
@@ -94,6 +95,18 @@ export class Transactions implements TransactionCoordinator {
   async initialize(request: Parameters<TransactionCoordinator["initialize"]>[0], deadline: Deadline): Promise<TransactionReply> {
     const newProducerId = await this.#controller.nextProducerId(deadline);
     return await this.#request({ ...request, kind: "init", newProducerId }, deadline);
+  }
+
+  async abort(transactionalId: string, deadline: Deadline): Promise<KafkaErrorName> {
+    const newProducerId = await this.#controller.nextProducerId(deadline);
+    // The check and the command run in the same step, so that the producer cannot commit between them.
+    const { error, stored } = this.describe(transactionalId);
+    if (stored === null) return error;
+    if (stored.state !== "Ongoing") return "INVALID_TXN_STATE";
+    const newInstance = { transactionalId, timeoutMs: stored.timeoutMs, producerId: -1, producerEpoch: -1, newProducerId };
+    const reply = await this.#request({ ...newInstance, kind: "init" }, deadline);
+    // The command writes several records. After any error, the abort may already be in the log.
+    return reply.error === "NONE" ? "NONE" : UNKNOWN_OUTCOME;
   }
 
   addPartitions(request: Parameters<TransactionCoordinator["addPartitions"]>[0], deadline: Deadline): Promise<TransactionReply> {

@@ -55,6 +55,11 @@ export interface TransactionCoordinator {
   locate(transactionalId: string, deadline: Deadline): Promise<{ readonly error: KafkaErrorName; readonly nodeId: NodeId | null }>;
   /** Returns the producer id and epoch for a new instance of a producer. Aborts the transaction of older instances first. */
   initialize(request: Input<InitCommand>, deadline: Deadline): Promise<TransactionReply>;
+  /**
+   * Aborts the open transaction and fences its producer.
+   * @returns INVALID_TXN_STATE if no transaction is open, and REQUEST_TIMED_OUT if the outcome is unknown.
+   */
+  abort(transactionalId: string, deadline: Deadline): Promise<KafkaErrorName>;
   addPartitions(request: Input<AddPartitionsCommand>, deadline: Deadline): Promise<TransactionReply>;
   /** Commits or aborts a transaction. Resolves when the decision is durable. The markers are written afterwards. */
   end(request: Input<EndCommand>, deadline: Deadline): Promise<TransactionReply>;

@@ -111,11 +111,12 @@ export function transactionRoutes(api: Api, { services }: AdminContext): void {
     answers: { 200: "The transaction is aborted, or there was none" },
     problems: [404, 421, 507],
   }, async ({ params, deadline }) => {
-    const { timeoutMs, state } = await stored(params.transactionalId, deadline);
-    if (state !== "Ongoing") return { status: 200, body: { transactionalId: params.transactionalId, result: "no open transaction" } };
-    const { error } = await transactions.initialize({ ...params, timeoutMs, producerId: -1, producerEpoch: -1 }, deadline);
-    if (error !== "NONE") throw new Refused(error);
-    return { status: 200, body: { transactionalId: params.transactionalId, result: "aborted" } };
+    const { transactionalId } = params;
+    const { state } = await stored(transactionalId, deadline);
+    const error = state === "Ongoing" ? await transactions.abort(transactionalId, deadline) : "INVALID_TXN_STATE";
+    if (error === "INVALID_TXN_STATE") return { status: 200, body: { transactionalId, result: "no open transaction" } };
+    if (error === "NONE") return { status: 200, body: { transactionalId, result: "aborted" } };
+    throw new Refused(error, error === "REQUEST_TIMED_OUT" ? "The abort is not confirmed, and its outcome is unknown" : null);
   });
 }
 

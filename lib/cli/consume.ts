@@ -193,6 +193,8 @@ async function hasFinalAssignment(
 
 /** Timeout of one read. Ctrl-C takes effect after this time at the latest. */
 const WAIT_MS = 250;
+/** Time after which --follow reports a partition that cannot be read. A normal change of the leader takes less. */
+const REPORT_AFTER_MS = 5000;
 
 /**
  * Prints records until it reaches the stop offsets, has printed `reading.count` records, or is interrupted by Ctrl-C.
@@ -233,7 +235,7 @@ async function read(
       if (progress.records === count) return;
       await between();
       if (stops === null) {
-        for (const line of reading.errors.takeLasting(context.clients.timeoutMs)) context.out.error(line);
+        for (const line of reading.errors.takeLasting(Math.min(context.clients.timeoutMs, REPORT_AFTER_MS))) context.out.error(line);
         continue;
       }
       if (isDone(consumer, stops) && await isAssigned()) return;

@@ -274,7 +274,10 @@ export interface ConsumerOptions extends ClientOptions {
   readonly onRevoked?: (partitions: readonly TopicPartition[]) => void | Promise<void>;
   /** Called instead of `onRevoked` if another member may already own the partitions. Offsets can then no longer be committed. */
   readonly onLost?: (partitions: readonly TopicPartition[]) => void | Promise<void>;
-  /** Called when a broker returns a retriable error for a fetch at this offset. The consumer tries again and does not throw the error. */
+  /**
+   * Called when a partition cannot be fetched because of a retriable error: from a broker, a failed connection or a missing leader. The
+   * consumer tries again and does not throw the error. `offset` is -1 if the position is not known yet.
+   */
   readonly onFetchRetry?: (error: KafkaError, at: TopicPartition & { readonly offset: number }) => void;
 }
 

@@ -3,7 +3,7 @@ import { resetSync } from "@logtape/logtape";
 import { afterEach, expect, test } from "bun:test";
 import { FetchErrors } from "../../lib/cli/records/fetch_errors.ts";
 import { KafkaError } from "../../lib/client/mod.ts";
-import { Admin, Producer } from "../../lib/connect.ts";
+import { Admin, Consumer, Producer } from "../../lib/connect.ts";
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import { TopicNameLog } from "../../lib/storage/mod.ts";
 import { configureLog } from "../../lib/telemetry/mod.ts";
@@ -117,12 +117,45 @@ test("consume --follow reports a damaged batch and keeps running", async () => {
   const child = start(["consume", "orders", "--follow", "--timeout", "2s"], { BARNABAS_BOOTSTRAP: String(cluster.bootstrapServers) });
   try {
     const { value } = await child.stderr.getReader().read();
-    expect(new TextDecoder().decode(value)).toMatch(/Still trying to read offset 2: Cannot fetch "orders-0": .*\(CORRUPT_MESSAGE\)/);
+    expect(new TextDecoder().decode(value)).toMatch(
+      /Still trying to read orders-0 at offset 2: Cannot fetch "orders-0": .*\(CORRUPT_MESSAGE\)/,
+    );
     expect(child.exitCode).toBeNull();
   } finally {
     child.kill("SIGKILL");
     await child.exited;
   }
+});
+
+test.each([
+  ["has no leader", 3, 0, "LEADER_NOT_AVAILABLE"],
+  ["has no leader before its offset is known", 3, -1, "LEADER_NOT_AVAILABLE"],
+  ["is on the only node, which is down", 1, 0, "NETWORK_EXCEPTION"],
+])("onFetchRetry is called repeatedly for a partition that %s", async (_, nodes, offset, expected) => {
+  await using cluster = await TestCluster.start({ nodes });
+  await createOrders(cluster);
+  const offsets: number[] = [];
+  await using consumer = await Consumer.connect({
+    bootstrapServers: cluster.bootstrapServers,
+    autoOffsetReset: "earliest",
+    onFetchRetry: ({ error }, at) => void (error === expected && offsets.push(at.offset)),
+  });
+  const partition = { topic: "orders", partition: 1 };
+  if (offset < 0) cluster.kill(1);
+  consumer.assign([partition]);
+  if (offset >= 0) {
+    await consumer.seek(partition, offset);
+    cluster.kill(1);
+  }
+  while (offsets.length < 3) await consumer.poll(100);
+  expect(offsets.slice(0, 3)).toEqual([offset, offset, offset]);
+});
+
+test("only the first lasting failures are shown one by one", () => {
+  const errors = new FetchErrors({ mono: () => 0, wall: () => 0 });
+  const error = new KafkaError("NETWORK_EXCEPTION", "down");
+  for (let partition = 0; partition < 8; partition++) errors.onFetchRetry(error, { topic: "orders", partition, offset: -1 });
+  expect(errors.takeLasting(0).slice(4)).toEqual(["Still trying to read orders-4: down", "Still trying to read 3 more partitions"]);
 });
 
 test("a fetch that keeps failing at one offset is shown once, and errors that are far apart are not", () => {
@@ -133,7 +166,7 @@ test("a fetch that keeps failing at one offset is shown once, and errors that ar
     errors.onFetchRetry(new KafkaError("CORRUPT_MESSAGE", "damaged"), { topic: "orders", partition: 0, offset: 2 });
     return errors.takeLasting(5_000);
   };
-  expect([0, 60_000, 64_000, 65_000, 66_000].map(failAt)).toEqual([[], [], [], ["Still trying to read offset 2: damaged"], []]);
+  expect([0, 60_000, 64_000, 65_000, 66_000].map(failAt)).toEqual([[], [], [], ["Still trying to read orders-0 at offset 2: damaged"], []]);
 });
 
 test.each([[1, "restore its files from a backup"], [3, "restart it with an empty data directory. Do not restore a backup"]])(

@@ -2,6 +2,7 @@
 import type { ConsumerApi, ConsumerOptions } from "../../client/mod.ts";
 import type { Clock } from "../../io/mod.ts";
 import { partitionText } from "../partitions.ts";
+import { counted } from "../values.ts";
 
 const LINES_MAX = 5;
 /** Errors that are further apart count as separate failures. A quiet partition stays at the same offset for a long time. */
@@ -34,19 +35,24 @@ export class FetchErrors {
     this.#latest.set(key, { offset: at.offset, message, sinceMs, latestMs: now, isShown });
   };
 
-  /** Returns a line for each partition whose fetches have failed at the same offset for `durationMs`. Returns each failure only once. */
+  /** Returns lines about the partitions whose fetches have failed at the same offset for `durationMs`. Returns each failure only once. */
   takeLasting(durationMs: number): readonly string[] {
-    const lasting = [...this.#latest.values()].filter(({ sinceMs, latestMs, isShown }) => !isShown && latestMs - sinceMs >= durationMs);
-    for (const failure of lasting) failure.isShown = true;
-    return lasting.map(({ offset, message }) => `Still trying to read offset ${offset}: ${message}`);
+    const lasting = [...this.#latest].filter(([, { sinceMs, latestMs, isShown }]) => !isShown && latestMs - sinceMs >= durationMs);
+    for (const [, failure] of lasting) failure.isShown = true;
+    const lines = lasting.slice(0, LINES_MAX).map(([name, { offset, message }]) =>
+      `Still trying to read ${placeText(name, offset)}: ${message}`
+    );
+    return lasting.length > LINES_MAX ? [...lines, `Still trying to read ${counted(lasting.length - LINES_MAX, "more partition")}`] : lines;
   }
 
   /** Returns a line for each partition that is still at the offset of its latest error. */
   lines(consumer: ConsumerApi): readonly string[] {
     return consumer.assignment.flatMap((partition) => {
       const error = this.#latest.get(partitionText(partition));
-      if (error === undefined || error.offset !== consumer.position(partition)) return [];
-      return [`Last error from the broker, at offset ${error.offset}: ${error.message}`];
+      if (error === undefined || error.offset !== (consumer.position(partition) ?? -1)) return [];
+      return [`Last error for ${placeText(partitionText(partition), error.offset)}: ${error.message}`];
     }).slice(0, LINES_MAX);
   }
 }
+
+const placeText = (partition: string, offset: number): string => offset < 0 ? partition : `${partition} at offset ${offset}`;

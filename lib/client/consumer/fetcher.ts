@@ -11,6 +11,7 @@ import { backoffMs } from "../retry.ts";
 import type { Cluster } from "../types.ts";
 import type { AssignedPartition } from "./assigned_partition.ts";
 import { FetchedBatches } from "./fetched_batches.ts";
+import { reportRetry } from "./fetch_retry.ts";
 import { FetchSession, type FetchTarget } from "./fetch_session.ts";
 import type { ConsumerSettings } from "./settings.ts";
 import { keyOf } from "./partitions.ts";
@@ -148,7 +149,8 @@ export class Fetcher {
       if (this.#isStopped) return;
       broker.session.lost();
       this.#backOff(broker, partitions);
-      if (!(error instanceof KafkaError && error.retriable)) this.#context.onError(error);
+      if (error instanceof KafkaError && error.retriable) reportRetry(this.#context, partitions, error);
+      else this.#context.onError(error);
     } finally {
       broker.isBusy = false;
       this.#inFlightBytes -= maxBytes;
@@ -262,7 +264,7 @@ export class Fetcher {
     this.#context.resolvePositions();
     const failure = failureOf(error, `fetch "${partition.topic}-${partition.partition}"`);
     if (!failure.retriable) this.#context.onError(failure);
-    else settings.onFetchRetry?.(failure, { topic: target.topic, partition: target.partition, offset: target.fetchOffset });
+    else reportRetry(this.#context, [partition], failure);
   }
 
   #wakeIn(ms: number): void {

@@ -9,6 +9,7 @@ import { errorName, type Int64, type KafkaErrorName, ListOffsets, OffsetForLeade
 import { failureOf, KafkaError } from "../errors.ts";
 import type { Cluster, OffsetAndMetadata, Position } from "../types.ts";
 import type { AssignedPartition } from "./assigned_partition.ts";
+import { reportRetry } from "./fetch_retry.ts";
 import { Loop } from "./signal.ts";
 import { byTopic, type OffsetCommits } from "./offset_commits.ts";
 import type { ConsumerSettings } from "./settings.ts";
@@ -96,10 +97,11 @@ export class PositionResolver {
   async #runStep(): Promise<"done" | "failed"> {
     const all = [...this.#context.assigned()].filter((partition) => !this.awaitsSeek(partition));
     const deadline = this.#context.io.deadlines.in("locate partitions", this.#context.settings.client.requestTimeoutMs);
+    const withoutLeader = all.filter(({ route }) => route === null || route.leader < 0);
     const outcomes = [
-      await this.#tryLookup(() => this.#findRoutes(all, deadline)),
-      await this.#tryLookup(() => this.#findOffsets(all, deadline)),
-      await this.#tryLookup(() => this.#validatePositions(all.filter(({ needsCheck }) => needsCheck), deadline)),
+      await this.#tryLookup(withoutLeader, () => this.#findRoutes(withoutLeader, deadline)),
+      await this.#findOffsets(all, deadline),
+      await this.#validatePositions(all.filter(({ needsCheck }) => needsCheck), deadline),
     ];
     this.#context.onFound();
     return outcomes.every((ok) => ok) ? "done" : "failed";
@@ -112,25 +114,25 @@ export class PositionResolver {
     const partitions = waiting();
     if (partitions.length === 0) return "done";
     const deadline = this.#context.io.deadlines.in("locate partitions", this.#context.settings.client.requestTimeoutMs);
-    if (!await this.#tryLookup(() => this.#findCommitted(partitions, deadline))) return "failed";
+    if (!await this.#tryLookup(partitions, () => this.#findCommitted(partitions, deadline))) return "failed";
     // The other loop validates the new positions, or looks up the offsets for `autoOffsetReset`.
     this.#loop.wake();
     this.#context.onFound();
     return "done";
   }
 
-  /** Runs a lookup. Returns false if the lookup must be retried, and throws errors that a retry cannot fix. */
-  async #tryLookup(work: () => Promise<boolean>): Promise<boolean> {
+  /** Runs a lookup for `partitions`. Returns false if it must be retried, and throws errors that a retry cannot fix. */
+  async #tryLookup(partitions: readonly AssignedPartition[], work: () => Promise<boolean>): Promise<boolean> {
     try {
       return await work();
     } catch (error) {
-      if (error instanceof KafkaError && error.retriable) return false;
-      throw error;
+      if (!(error instanceof KafkaError && error.retriable)) throw error;
+      reportRetry(this.#context, partitions, error);
+      return false;
     }
   }
 
-  async #findRoutes(all: readonly AssignedPartition[], deadline: Deadline): Promise<boolean> {
-    const missing = all.filter(({ route }) => route === null || route.leader < 0);
+  async #findRoutes(missing: readonly AssignedPartition[], deadline: Deadline): Promise<boolean> {
     if (missing.length === 0) return true;
     const { cluster } = this.#context;
     for (const { topic, route } of missing) if (route !== null) cluster.forgetTopic(topic);
@@ -148,8 +150,11 @@ export class PositionResolver {
         this.#checkTopicId(partition, partition.route.topicId);
         if (view.leader < 0) complete = false;
       }
+      if (partition.route !== null && partition.route.leader >= 0) continue;
       // The cached metadata contains no leader. Reload it before the next attempt.
-      if (partition.route === null || partition.route.leader < 0) cluster.forgetTopic(partition.topic);
+      cluster.forgetTopic(partition.topic);
+      const error = view === undefined ? "UNKNOWN_TOPIC_OR_PARTITION" : "LEADER_NOT_AVAILABLE";
+      reportRetry(this.#context, [partition], failureOf(error, `fetch "${partition.topic}-${partition.partition}"`));
     }
     return complete;
   }
@@ -263,6 +268,7 @@ export class PositionResolver {
   #onPartitionError(partition: AssignedPartition, error: KafkaErrorName, action: string): boolean {
     const failure = failureOf(error, `${action} "${partition.topic}-${partition.partition}"`);
     if (!failure.retriable) throw failure;
+    reportRetry(this.#context, [partition], failure);
     if (error !== "OFFSET_NOT_AVAILABLE") this.forgetRoute(partition);
     return false;
   }
@@ -281,7 +287,7 @@ export class PositionResolver {
       else leaders.set(leader, [partition]);
     }
     const outcomes = await Promise.all(Array.from(leaders, ([node, list]) =>
-      this.#tryLookup(() => ask(node, list)).then((ok) => {
+      this.#tryLookup(list, () => ask(node, list)).then((ok) => {
         // The leader may have changed: look it up again before the next attempt.
         if (!ok) { for (const partition of list) this.forgetRoute(partition); }
         return ok;

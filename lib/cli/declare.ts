@@ -73,6 +73,8 @@ interface Declaration<F extends Flags, A extends Arguments> {
   readonly examples: readonly Example[];
   /** Whether the command connects to a cluster. Adds the flags --bootstrap and --timeout. */
   readonly connects?: boolean;
+  /** Whether the command must answer soon during an outage, even if data is missing. Shortens the default of --timeout. */
+  readonly hasShortTimeout?: boolean;
   /** Whether the command deletes data. If so, it gets a --yes flag for skipping the confirmation prompt. */
   readonly isDestructive?: boolean;
   /** Description of the JSON output. If set, the command has the flag --json. */
@@ -124,17 +126,22 @@ const CONNECT_FLAGS = {
   "timeout": { type: "duration", default: "30s", help: "timeout for requests to the cluster" },
 } as const satisfies Flags;
 
+const SHORT_TIMEOUT_FLAG = { "timeout": { ...CONNECT_FLAGS.timeout, default: "5s" } } as const satisfies Flags;
+
 const YES_FLAG = { "yes": { type: "boolean", short: "y", help: "skip the confirmation; required without a terminal" } } as const;
 
 const HELP_FLAG = { "help": COMMON_FLAGS.help } as const;
 
 /** Returns all flags of a command: first those that it declares, then the common ones such as --json. */
-export function flagsOf(command: Pick<Command, "flags" | "connects" | "isDestructive" | "json" | "ownsProcess">): Flags {
+export function flagsOf(
+  command: Pick<Command, "flags" | "connects" | "hasShortTimeout" | "isDestructive" | "json" | "ownsProcess">,
+): Flags {
   if (command.ownsProcess) return { ...command.flags, ...HELP_FLAG };
   return {
     ...command.flags,
     ...(command.isDestructive ? YES_FLAG : {}),
     ...(command.connects ? CONNECT_FLAGS : {}),
+    ...(command.hasShortTimeout ? SHORT_TIMEOUT_FLAG : {}),
     ...(command.json === undefined ? {} : { "json": { type: "boolean", help: `print JSON: ${command.json}` } as const }),
     ...COMMON_FLAGS,
   };

@@ -1,5 +1,6 @@
 /** Reports the results of a request about several items, as JSON or as messages, and determines the exit code. */
-import type { KafkaError, Outcome } from "../client/mod.ts";
+import type { KafkaError, Outcome, PartitionOutcome } from "../client/mod.ts";
+import { listed } from "./confirm.ts";
 import type { Context } from "./context.ts";
 import { explained } from "./errors.ts";
 import { CommandFailed } from "./exit.ts";
@@ -33,11 +34,26 @@ export async function settle<T>(
       () => "",
     );
   }
-  for (const row of rows) {
-    if (!row.outcome.ok) out.error(explained(row.outcome.error));
-    else if (!out.isJson) out.note(did({ ...row, value: row.outcome.value }));
+  const ofPartitions: PartitionOutcome<T>[] = [];
+  for (const { of, outcome } of rows) {
+    const { topic, partition } = of;
+    if (outcome.ok) {
+      if (!out.isJson) out.note(did({ of, outcome, value: outcome.value }));
+    } else if (typeof topic === "string" && typeof partition === "number") ofPartitions.push({ topic, partition, ...outcome });
+    else out.error(explained(outcome.error));
   }
+  for (const line of partitionErrors(ofPartitions)) out.error(line);
   if (rows.some(({ outcome }) => !outcome.ok)) throw new CommandFailed("");
+}
+
+/** Returns one message for each distinct error in `rows`, with the partitions that it affects. */
+export function partitionErrors(rows: readonly PartitionOutcome<unknown>[]): readonly string[] {
+  const failed = rows.flatMap((row) => row.ok ? [] : [{ name: `${row.topic}-${row.partition}`, message: explained(row.error) }]);
+  return Array.from(Map.groupBy(failed, ({ name, message }) => message.replaceAll(name, "")).values(), (same) => {
+    const { name, message } = same[0]!;
+    const names = [...new Set(same.map(({ name }) => name))];
+    return names.length === 1 && message.includes(name) ? message : `${message}. This affects ${listed("partition", names)}`;
+  });
 }
 
 /** Returns the entries of `found` in the order of `names`. Skips names that are not in the map. */

@@ -2,7 +2,8 @@
 import type { AdminApi, Outcome, PartitionOutcome, Position, TopicPartition, TopicView } from "../client/mod.ts";
 import type { Context } from "./context.ts";
 import { CommandFailed } from "./exit.ts";
-import { valueOf } from "./outcomes.ts";
+import { partitionErrors, valueOf } from "./outcomes.ts";
+import { type Output, visible } from "./output.ts";
 import { type Isolation, startsOfLast } from "./records/last.ts";
 import { type OffsetSpec, parseTopicPartitions } from "./values.ts";
 
@@ -35,10 +36,12 @@ export interface Ends {
   readonly end: number | null;
 }
 
-/** Returns the start and end offset of each partition, or null for a partition without a leader. */
-export async function endsOf(admin: AdminApi, partitions: readonly TopicPartition[]): Promise<readonly Ends[]> {
+/** Returns the start and end offset of each partition. If an offset is not available, returns null for it and prints the reason. */
+export async function endsOf(out: Output, admin: AdminApi, partitions: readonly TopicPartition[]): Promise<readonly Ends[]> {
   const at = (position: Position) => admin.listOffsets(partitions.map((partition) => ({ ...partition, position })));
   const [starts, ends] = await Promise.all([at("earliest"), at("latest")]);
+  const failures = ends.map((end, row) => end.ok ? starts[row] ?? end : end);
+  for (const line of partitionErrors(failures)) out.note(visible(`Some offsets are missing. ${line}`));
   return partitions.map((_, row) => ({ start: offsetOf(starts[row]), end: offsetOf(ends[row]) }));
 }
 

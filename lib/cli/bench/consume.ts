@@ -24,7 +24,7 @@ export const benchConsume = command({
     const { io, out, host } = context;
     const admin = await context.clients.admin();
     const partitions = await chosenPartitions(admin, "TOPIC", [args.topic]);
-    const ends = await endsOf(admin, partitions);
+    const ends = await endsOf(context.out, admin, partitions);
     const open = partitions.flatMap((partition, row) => {
       const { start, end } = ends[row]!;
       return start === null || end === null || start === end ? [] : [{ partition, start, end }];

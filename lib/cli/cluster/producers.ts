@@ -1,7 +1,7 @@
 /** `barnabas cluster producers`: shows the active idempotent producers of partitions. Source: KIP-664. */
 import { command } from "../declare.ts";
-import { explained } from "../errors.ts";
 import { CommandFailed } from "../exit.ts";
+import { partitionErrors } from "../outcomes.ts";
 import { chosenPartitions } from "../partitions.ts";
 import { timeText } from "../values.ts";
 
@@ -38,7 +38,7 @@ export const producers = command({
           row.currentTransactionStart < 0 ? null : row.currentTransactionStart,
         ]),
       ));
-    for (const one of found) if (!one.ok) out.error(explained(one.error));
+    for (const line of partitionErrors(found)) out.error(line);
     if (found.some(({ ok }) => !ok)) throw new CommandFailed("");
   },
 });

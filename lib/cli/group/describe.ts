@@ -11,6 +11,7 @@ export const describe = command({
   name: "describe",
   summary: "show members, offsets and lag of groups",
   connects: true,
+  hasShortTimeout: true,
   json: "an array of groupId, state, protocolType, protocol, coordinator, members, offsets (with end and lag), lag (null if unknown)",
   flags: {},
   arguments: { ids: { label: "GROUP", help: "group id", many: true, completes: "group" } },
@@ -19,7 +20,9 @@ export const describe = command({
     const admin = await clients.admin();
     const found = inOrder(args.ids, await admin.describeGroups(args.ids));
     const described = await Promise.all(
-      found.map(async ([groupId, outcome]) => outcome.ok ? await withOffsets(admin, outcome.value) : { groupId, failed: outcome.error }),
+      found.map(async ([groupId, outcome]) =>
+        outcome.ok ? await withOffsets(out, admin, outcome.value) : { groupId, failed: outcome.error }
+      ),
     );
     await out.result(
       described.map((one) => "failed" in one ? { groupId: one.groupId, ...errorJson(one.failed) } : one),
@@ -46,7 +49,7 @@ interface Described extends GroupDescription {
   readonly lag: number | null;
 }
 
-async function withOffsets(admin: AdminApi, group: GroupDescription): Promise<Described> {
+async function withOffsets(out: Output, admin: AdminApi, group: GroupDescription): Promise<Described> {
   const rows = new Map<string, { topic: string; partition: number; committed: number | null; memberId: string | null }>();
   const key = (topic: string, partition: number) => `${topic}/${partition}`;
   for (const { topic, partition, offset } of await admin.listGroupOffsets(group.groupId)) {
@@ -59,7 +62,7 @@ async function withOffsets(admin: AdminApi, group: GroupDescription): Promise<De
     }
   }
   const sorted = [...rows.values()].sort((a, b) => a.topic < b.topic ? -1 : a.topic > b.topic ? 1 : a.partition - b.partition);
-  const ends = await endsOf(admin, sorted);
+  const ends = await endsOf(out, admin, sorted);
   const offsets = sorted.map(({ memberId, ...row }, at) => {
     const { start, end } = ends[at]!;
     // Without a committed offset, all existing records count as lag.

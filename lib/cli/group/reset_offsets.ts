@@ -61,7 +61,7 @@ async function planned(
   const at = ({ topic, partition }: TopicPartition) => current.get(`${topic}/${partition}`) ?? null;
   const isShift = typeof target === "object" && "shift" in target;
   const [ends, offsets] = await Promise.all([
-    isShift ? endsOf(admin, partitions) : [],
+    isShift ? endsOf(context.out, admin, partitions) : [],
     isShift ? [] : offsetsAt(context, admin, partitions, target),
   ]);
   const next = (partition: TopicPartition, row: number): number => {

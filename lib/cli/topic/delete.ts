@@ -44,7 +44,10 @@ export const deleteRecords = command({
     const spec = parseOffsetSpec("--before", flags.before, context.io.clock.wall());
     const admin = await context.clients.admin();
     const partitions = await chosenPartitions(admin, "TOPIC", args.topics);
-    const [ends, offsets] = await Promise.all([endsOf(admin, partitions), offsetsAt(context, admin, partitions, spec, "read_committed")]);
+    const [ends, offsets] = await Promise.all([
+      endsOf(context.out, admin, partitions),
+      offsetsAt(context, admin, partitions, spec, "read_committed"),
+    ]);
     const count = offsets.reduce((sum, offset, row) => sum + Math.max(0, offset - (ends[row]?.start ?? offset)), 0);
     if (partitions.length === 0) throw new CommandFailed("No partitions to change");
     await confirm(context, `Delete ${counted(count, "record")} of ${listed("partition", partitions.map(partitionText))}`);

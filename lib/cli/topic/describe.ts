@@ -15,6 +15,7 @@ export const describe = command({
   name: "describe",
   summary: "show partitions, leaders, offsets and settings of topics",
   connects: true,
+  hasShortTimeout: true,
   json:
     "an array of name, topicId, isInternal, partitions with their leaders, replicas and offsets, configs, and impaired (partitions that are offline or under-replicated)",
   flags: {},
@@ -26,7 +27,7 @@ export const describe = command({
     const found = inOrder(args.names, await admin.describeTopics(args.names));
     const described = await Promise.all(
       found.map(async ([name, outcome]) =>
-        outcome.ok ? await details(admin, clients, outcome.value, deadline) : { name, failed: outcome.error }
+        outcome.ok ? await details(out, admin, clients, outcome.value, deadline) : { name, failed: outcome.error }
       ),
     );
     await out.result(
@@ -59,10 +60,10 @@ interface Described {
   })[];
 }
 
-async function details(admin: AdminApi, clients: Clients, view: TopicView, deadline: Deadline): Promise<Described> {
+async function details(out: Output, admin: AdminApi, clients: Clients, view: TopicView, deadline: Deadline): Promise<Described> {
   const [impaired, ends, configs] = await Promise.all([
     impairedPartitions(clients, [view], deadline),
-    endsOf(admin, view.partitions.map(({ partition }) => ({ topic: view.name, partition }))),
+    endsOf(out, admin, view.partitions.map(({ partition }) => ({ topic: view.name, partition }))),
     admin.describeConfigs([{ type: "topic", name: view.name }]),
   ]);
   return {

@@ -7,6 +7,7 @@ export const offsets = command({
   name: "offsets",
   summary: "show the first and next offset of partitions, and offsets by time",
   connects: true,
+  hasShortTimeout: true,
   json: "an array of topic, partition, start, end, and at with --at",
   flags: { "at": { type: "string", value: "PLACE", help: `also show the offset of this position: ${OFFSET_SPEC_FORM}` } },
   arguments: { topics: { label: "TOPIC[:PARTITIONS]", help: "for example orders or orders:0,3-5", many: true, completes: "topic" } },
@@ -19,7 +20,7 @@ export const offsets = command({
     const spec = flags.at === null ? null : parseOffsetSpec("--at", flags.at, io.clock.wall());
     const admin = await clients.admin();
     const partitions = await chosenPartitions(admin, "TOPIC", args.topics);
-    const ends = await endsOf(admin, partitions);
+    const ends = await endsOf(out, admin, partitions);
     const withLeader = partitions.filter((_, row) => ends[row]!.end !== null);
     const found = spec === null ? null : await offsetsAt(context, admin, withLeader, spec);
     const at = found && new Map(withLeader.map((one, row) => [one, found[row]!]));

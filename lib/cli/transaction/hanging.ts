@@ -5,9 +5,8 @@
 import type { AdminApi, PartitionOutcome, PartitionTransaction } from "../../client/mod.ts";
 import { confirm, listed } from "../confirm.ts";
 import { command } from "../declare.ts";
-import { explained } from "../errors.ts";
 import { CommandFailed } from "../exit.ts";
-import { settle } from "../outcomes.ts";
+import { partitionErrors, settle } from "../outcomes.ts";
 import { chosenPartitions, partitionText } from "../partitions.ts";
 import { durationText, timeText } from "../values.ts";
 
@@ -50,9 +49,9 @@ export const findHanging = command({
         rows.map((row) => [row.topic, row.partition, row.producerId, row.producerEpoch, row.startOffset, timeText(row.lastTimestamp)]),
       ));
     if (!out.isJson) {
-      out.note(rows.length === 0 ? noneFound(flags["older-than"]) : 'Abort them with "barnabas transaction abort-hanging TOPIC"');
+      out.note(rows.length === 0 ? noneFound(found, flags["older-than"]) : 'Abort them with "barnabas transaction abort-hanging TOPIC"');
     }
-    for (const one of found) if (!one.ok) out.error(explained(one.error));
+    for (const line of partitionErrors(found)) out.error(line);
     if (found.some(({ ok }) => !ok)) throw new CommandFailed("");
   },
 });
@@ -72,7 +71,7 @@ export const abortHanging = command({
     const transactions = transactionsOf(found);
     if (transactions.length > 0) {
       await confirm(context, `Abort the hanging transactions in ${listed("partition", [...new Set(transactions.map(partitionText))])}`);
-    } else if (!context.out.isJson) context.out.note(noneFound(flags["older-than"]));
+    } else if (!context.out.isJson) context.out.note(noneFound(found, flags["older-than"]));
     const aborted = await Promise.all(transactions.map(async (one) => ({ one, outcome: await admin.abortTransaction(one) })));
     const failed = found.flatMap((row) => row.ok ? [] : [{ of: { topic: row.topic, partition: row.partition }, outcome: row }]);
     await settle(
@@ -86,9 +85,13 @@ export const abortHanging = command({
   },
 });
 
-function noneFound(olderThanMs: number): string {
-  if (olderThanMs === 0) return "No hanging transactions found";
-  return `No hanging transactions found. Open transactions with a record in the last ${durationText(olderThanMs)} were not checked: ` +
+function noneFound(found: readonly Found[], olderThanMs: number): string {
+  const checked = found.filter(({ ok }) => ok).length;
+  const where = checked === found.length ? "" : ` in the ${checked} of ${found.length} partitions that could be checked`;
+  if (olderThanMs === 0) return `No hanging transactions found${where}`;
+  return `No hanging transactions found${where}. Open transactions with a record in the last ${
+    durationText(olderThanMs)
+  } were not checked: ` +
     "use a shorter --older-than to include them";
 }
 

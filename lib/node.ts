@@ -205,6 +205,7 @@ export async function startNode(
 
     const groups = new Groups({
       io,
+      nodeId,
       controller,
       partitions: replicas,
       settings: coordinatorSettings(settings, (groupId) => controller.image.configs("group", groupId)),

@@ -51,6 +51,7 @@ const NO_BYTES = new Uint8Array(0);
 
 export interface GroupCoordinatorOptions {
   readonly io: Io;
+  readonly nodeId: NodeId;
   readonly controller: Controller;
   readonly partitions: Partitions;
   readonly settings: CoordinatorSettings;
@@ -73,7 +74,8 @@ export class Groups implements GroupCoordinator {
   #rebalances = 0;
 
   /** Starts to load the groups of all partitions that this node leads. */
-  constructor({ io, controller, partitions, settings, log = logOf("coordinator") }: GroupCoordinatorOptions) {
+  constructor(options: GroupCoordinatorOptions) {
+    const { io, controller, partitions, settings, log = logOf("coordinator") } = options;
     this.#io = io;
     this.#random = io.random("member-id");
     this.#controller = controller;
@@ -84,6 +86,7 @@ export class Groups implements GroupCoordinator {
     this.#watching = controller.onApplied((delta) => this.#applied(delta));
     this.#shards = new Shards({
       io,
+      nodeId: options.nodeId,
       controller,
       partitions,
       topic: this.#topic,
@@ -289,10 +292,9 @@ export class Groups implements GroupCoordinator {
   }
 
   list(): { readonly error: KafkaErrorName; readonly groups: readonly ListedGroup[] } {
-    this.#shards.openAll();
-    const hosts = this.#shards.hosts.filter(({ state }) => state !== "closed");
-    if (hosts.some(({ state }) => state === "loading")) return { error: "COORDINATOR_LOAD_IN_PROGRESS", groups: [] };
-    return { error: "NONE", groups: hosts.flatMap(({ shard }) => shard.groups.list()) };
+    const shards = this.#shards.allLoaded();
+    if (typeof shards === "string") return { error: shards, groups: [] };
+    return { error: "NONE", groups: shards.flatMap((shard) => shard.groups.list()) };
   }
 
   describe(groupId: string): { readonly error: KafkaErrorName; readonly group: DescribedGroup | null } {

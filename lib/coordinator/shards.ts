@@ -5,6 +5,7 @@
 import type { Controller } from "../controller/types.ts";
 import type { Deadline, Io } from "../io/mod.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
+import type { NodeId } from "../protocol/mod.ts";
 import type { Partition, Partitions } from "../replication/types.ts";
 import type { MetadataDelta } from "../state/metadata/image.ts";
 import type { Log } from "../telemetry/mod.ts";
@@ -20,6 +21,7 @@ const RELOAD_AFTER_MS = 5_000;
 
 export interface ShardsOptions<Command, Append extends { readonly token: number }, S extends Shard<Command, Append>> {
   readonly io: Io;
+  readonly nodeId: NodeId;
   readonly controller: Controller;
   readonly partitions: Partitions;
   readonly topic: InternalTopic;
@@ -68,6 +70,14 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
   at(index: number): ShardHost<Command, Append, S> | KafkaErrorName {
     const host = this.#open(index);
     return typeof host !== "string" && host.state === "loading" ? "COORDINATOR_LOAD_IN_PROGRESS" : host;
+  }
+
+  /** Returns the shards of all partitions that the metadata assigns to this node, or the error for the client if one is not loaded. */
+  allLoaded(): readonly S[] | KafkaErrorName {
+    const { topic, nodeId } = this.#options;
+    const hosts = (topic.image?.partitions ?? []).filter(({ leader }) => leader === nodeId).map(({ partition }) => this.at(partition));
+    if (hosts.every((host) => typeof host !== "string")) return hosts.map(({ shard }) => shard);
+    return hosts.includes("COORDINATOR_NOT_AVAILABLE") ? "COORDINATOR_NOT_AVAILABLE" : "COORDINATOR_LOAD_IN_PROGRESS";
   }
 
   openAll(): void {

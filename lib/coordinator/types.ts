@@ -141,7 +141,7 @@ export interface GroupCoordinator {
   deleteGroups(groupIds: readonly string[], deadline: Deadline): Promise<DeleteGroupsReply>;
   deleteOffsets(request: CommandInput<DeleteOffsetsCommand>, deadline: Deadline): Awaitable<DeleteOffsetsReply>;
 
-  /** Returns the groups of this node, or COORDINATOR_LOAD_IN_PROGRESS if some are still loading. */
+  /** Returns the groups of this node, or a retriable error if some are not loaded. */
   list(): { readonly error: KafkaErrorName; readonly groups: readonly ListedGroup[] };
   /** Describes a classic group. If there is none with this id, returns `group: null` and error NONE. */
   describe(groupId: string): { readonly error: KafkaErrorName; readonly group: DescribedGroup | null };

@@ -37,7 +37,7 @@ async function forward(handler: AnyHandler, request: unknown, answer: unknown, o
   const brokers = new Map([1, 2, 3].map((id) => [id, { id, fenced: id === 3 }]));
   const services = {
     nodeId: own,
-    controller: { image: { brokers, topics } },
+    controller: { image: { brokers, topics }, current: async () => true },
     groups: { list: () => ({ error: "NONE", groups: [] }), partitionFor: () => 0 },
     transactions: { list: () => ({ error: "NONE", transactions: [] }), partitionFor: () => 0 },
     partitions: { byName: () => null },

@@ -30,6 +30,7 @@ async function start(disk: MemoryDisk | null) {
   replicaSet.start(controller.image);
   controller.onApplied((delta, image) => replicaSet.apply(delta, image));
   const groups = new Groups({
+    nodeId: NODE,
     io: machine,
     controller,
     partitions: replicaSet,

@@ -68,6 +68,7 @@ export class TestNode {
         this.#listeners.push(listener);
         return { cancel: () => this.#listeners = this.#listeners.filter((each) => each !== listener) };
       },
+      current: async () => true,
       nextProducerId: async () => producerId(this.#producerIds++),
       createTopics: async ([topic]: readonly { readonly name: string; readonly partitions: number }[]) => {
         this.creations++;
@@ -134,6 +135,7 @@ export class TestNode {
     this.replicaSet.start(this.image);
     this.#listeners.push((delta, image) => this.replicaSet.apply(delta, image));
     this.groups = new Groups({
+      nodeId: NODE,
       io: this.io,
       controller: this.controller,
       partitions: this.replicaSet,

@@ -57,6 +57,17 @@ test("Shards loads a partition that applies its election later than the metadata
   expect(loaded(node)).toEqual([0]);
 });
 
+test("list() fails while a partition that the metadata assigns to this node is not loaded", async () => {
+  const node = await nodeWithGroups();
+  elect(node, 0, 2);
+  expect(node.groups.list().error).toBe("COORDINATOR_LOAD_IN_PROGRESS");
+  elect(node, 0, 1);
+  node.logOf("a").batches[0]!.bytes.fill(0xff, 61);
+  node.restart();
+  await node.settle();
+  expect(node.groups.list().error).toBe("COORDINATOR_NOT_AVAILABLE");
+});
+
 test("Shards loads a partition while many others wait for their followers", async () => {
   const node = await nodeWithGroups();
   for (let index = 0; index < PARTITIONS; index++) {

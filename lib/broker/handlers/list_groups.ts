@@ -2,6 +2,7 @@
  * ListGroups, versions 0-5: the groups that this node coordinates.
  * - Filters by state (v4, KIP-518) and type (v5, KIP-848) ignore upper and lower case. An unknown name matches no group.
  * - The error is COORDINATOR_LOAD_IN_PROGRESS until all groups are loaded.
+ * - The error is COORDINATOR_NOT_AVAILABLE if a load has failed, or if this node may have missed its election as a coordinator.
  */
 import { errorCode, ListGroups, type ListGroupsRequest, type ListGroupsResponse } from "../../protocol/mod.ts";
 import { handler } from "../handler.ts";
@@ -9,7 +10,10 @@ import { handler } from "../handler.ts";
 export const listGroups = handler<ListGroupsRequest, ListGroupsResponse>({
   api: ListGroups,
 
-  handle(request, { services }) {
+  async handle(request, { services, deadline }) {
+    if (!await services.controller.current(deadline)) {
+      return this.refuse(request, "COORDINATOR_NOT_AVAILABLE", "The metadata may be outdated");
+    }
     const states = request.statesFilter.map(normalized);
     const types = request.typesFilter.map(normalized);
     const { error, groups } = services.groups.list();

@@ -25,11 +25,13 @@ export const transactions: readonly AnyHandler[] = [
 
   handler({
     api: ListTransactions,
-    async handle({ stateFilters, producerIdFilters, durationFilter, transactionalIdPattern }, { services }) {
+    async handle({ stateFilters, producerIdFilters, durationFilter, transactionalIdPattern }, { services, deadline }) {
       const unknownStateFilters = stateFilters.filter((state) => !STATES.has(state));
       const refused = (error: KafkaErrorName) => ({ errorCode: errorCode(error), unknownStateFilters, transactionStates: [] });
       const pattern = transactionalIdPattern === null || transactionalIdPattern === "" ? null : await patternOf(transactionalIdPattern);
       if (pattern === "invalid") return refused("INVALID_REGULAR_EXPRESSION");
+      // With outdated metadata, this node may have missed its election as a coordinator.
+      if (!await services.controller.current(deadline)) return refused("COORDINATOR_NOT_AVAILABLE");
       const { error, transactions } = services.transactions.list();
       if (error !== "NONE") return refused(error);
       const states = new Set<TransactionStateName>(TRANSACTION_STATES.filter((state) => stateFilters.includes(state)));

@@ -57,6 +57,7 @@ export class Transactions implements TransactionCoordinator {
     this.#markers = new MarkerSender({ ...options, log });
     this.#shards = new Shards({
       io,
+      nodeId: options.nodeId,
       controller,
       partitions,
       topic: this.#topic,
@@ -121,10 +122,9 @@ export class Transactions implements TransactionCoordinator {
   }
 
   list(): ReturnType<TransactionCoordinator["list"]> {
-    this.#shards.openAll();
-    const hosts = this.#shards.hosts.filter(({ state }) => state !== "closed");
-    if (hosts.some(({ state }) => state === "loading")) return { error: "COORDINATOR_LOAD_IN_PROGRESS", transactions: [] };
-    return { error: "NONE", transactions: hosts.flatMap(({ shard }) => [...shard.machine.list()]) };
+    const shards = this.#shards.allLoaded();
+    if (typeof shards === "string") return { error: shards, transactions: [] };
+    return { error: "NONE", transactions: shards.flatMap((shard) => [...shard.machine.list()]) };
   }
 
   describe(transactionalId: string): ReturnType<TransactionCoordinator["describe"]> {

@@ -63,7 +63,7 @@ export interface TransactionCoordinator {
   addPartitions(request: Input<AddPartitionsCommand>, deadline: Deadline): Promise<TransactionReply>;
   /** Commits or aborts a transaction. Resolves when the decision is durable. The markers are written afterwards. */
   end(request: Input<EndCommand>, deadline: Deadline): Promise<TransactionReply>;
-  /** Returns the transactional ids of this node, or COORDINATOR_LOAD_IN_PROGRESS if some are still loading. */
+  /** Returns the transactional ids of this node, or a retriable error if some are not loaded. */
   list(): {
     readonly error: KafkaErrorName;
     readonly transactions: readonly { readonly transactionalId: string; readonly stored: StoredTransaction }[];

@@ -161,7 +161,7 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     answers: { 200: "A page of groups" },
   }, ({ query: { state, prefix = "", ...page } }) => {
     const { error, groups: all } = groups.list();
-    if (error !== "NONE") throw new Refused(error, "The node is still loading its groups: retry in a moment");
+    if (error !== "NONE") throw new Refused(error, "The node has not loaded all its groups: retry in a moment, or see /v1/logs");
     const wanted = all.filter((group) => (state === undefined || group.state === state) && group.groupId.startsWith(prefix));
     const { rows, nextCursor } = pageByText(wanted, ({ groupId }) => groupId, page);
     return {

@@ -76,7 +76,7 @@ export function transactionRoutes(api: Api, { services }: AdminContext): void {
     answers: { 200: "A page of transactions" },
   }, ({ query: { state, prefix = "", ...page } }) => {
     const { error, transactions: all } = transactions.list();
-    if (error !== "NONE") throw new Refused(error, "The node is still loading its transactions: retry in a moment");
+    if (error !== "NONE") throw new Refused(error, "The node has not loaded all its transactions: retry in a moment, or see /v1/logs");
     const wanted = all.filter((each) => (state === undefined || each.stored.state === state) && each.transactionalId.startsWith(prefix));
     const { rows, nextCursor } = pageByText(wanted, ({ transactionalId }) => transactionalId, page);
     return { status: 200, body: { transactions: rows.map((row) => viewOf(row.transactionalId, row.stored)), nextCursor } };

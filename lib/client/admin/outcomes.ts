@@ -1,5 +1,5 @@
 /** Runs requests with several items, where each item succeeds or fails on its own. Retries only the failed items. */
-import type { Deadline } from "../../io/mod.ts";
+import { type Deadline, DeadlineExceeded } from "../../io/mod.ts";
 import { failureOf, KafkaError } from "../errors.ts";
 import type { Outcome } from "../admin_types.ts";
 import type { Cluster } from "../types.ts";
@@ -39,7 +39,9 @@ export async function eachOutcome<Item, T>(
   const tryPending = async (): Promise<void> => {
     const rows = await attempt(pending.map((i) => items[i]!)).catch((error) => {
       if (!(error instanceof KafkaError)) throw error;
-      return pending.map(() => failedWith<T>(error));
+      // If the deadline interrupts a lookup for a retry, the error of the previous attempt explains the failure.
+      const isInterrupted = tries > 0 && error.cause instanceof DeadlineExceeded && !error.isOutcomeUnknown;
+      return pending.map((i) => isInterrupted ? outcomes[i]! : failedWith<T>(error));
     });
     pending.forEach((i, k) => outcomes[i] = rows[k]!);
     tries++;

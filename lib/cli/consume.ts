@@ -215,6 +215,7 @@ async function read(
     total: count,
   });
   let movedAt = clock.mono();
+  const reports = stops === null ? reportLasting(context, reading.errors) : null;
   try {
     while (!context.interrupted.aborted) {
       const records = await polled(context, consumer, reading.skipErrors);
@@ -234,19 +235,27 @@ async function read(
       for (const key of complete) unprinted.delete(key);
       if (progress.records === count) return;
       await between();
-      if (stops === null) {
-        for (const line of reading.errors.takeLasting(Math.min(context.clients.timeoutMs, REPORT_AFTER_MS))) context.out.error(line);
-        continue;
-      }
+      if (stops === null) continue;
       if (isDone(consumer, stops) && await isAssigned()) return;
       if (clock.mono() - movedAt > context.clients.timeoutMs) {
         throw new CommandFailed([stalled(consumer, context.clients.timeoutMs, isolation), ...reading.errors.lines(consumer)].join("\n"));
       }
     }
   } finally {
+    reports?.cancel();
     progress.end();
     if (!context.host.isOutTerminal) context.out.note(progress.summary());
   }
+}
+
+/** Prints lasting fetch errors until it is cancelled. Uses a timer, because a commit can block the reading loop during an outage. */
+function reportLasting({ io, out, clients }: Context, errors: FetchErrors): { cancel(): void } {
+  const report = () => {
+    for (const line of errors.takeLasting(Math.min(clients.timeoutMs, REPORT_AFTER_MS))) out.error(line);
+    timer = io.timers.after(WAIT_MS, report);
+  };
+  let timer = io.timers.after(WAIT_MS, report);
+  return { cancel: () => timer.cancel() };
 }
 
 function bytesOf({ key, value }: IncomingRecord): number {

@@ -127,6 +127,21 @@ test("consume --follow reports a damaged batch and keeps running", async () => {
   }
 });
 
+test("consume --follow --group reports a partition while its commit waits for the coordinator", async () => {
+  await using cluster = await TestCluster.start({ nodes: 1 });
+  await createOrders(cluster);
+  const child = start(["consume", "orders", "--follow", "--group", "g"], { BARNABAS_BOOTSTRAP: String(cluster.bootstrapServers) });
+  try {
+    await child.stdout.getReader().read();
+    cluster.kill(1);
+    const { value } = await child.stderr.getReader().read();
+    expect(new TextDecoder().decode(value)).toContain("Still trying to read orders-");
+  } finally {
+    child.kill("SIGKILL");
+    await child.exited;
+  }
+}, 60_000);
+
 test.each([
   ["has no leader", 3, 0, "LEADER_NOT_AVAILABLE"],
   ["has no leader before its offset is known", 3, -1, "LEADER_NOT_AVAILABLE"],

@@ -28,5 +28,5 @@ test("a node that cannot catch up on the metadata returns an error instead of a 
   using client = await TestClient.connect({ address: cluster.address(1) });
   cluster.node(1).controller.current = () => Promise.resolve(false);
   const replies = [await client.call(ListGroups, {}), await client.call(ListTransactions, { stateFilters: [], producerIdFilters: [] })];
-  expect(replies.map(({ errorCode }) => errorName(errorCode))).toEqual(["COORDINATOR_NOT_AVAILABLE", "COORDINATOR_NOT_AVAILABLE"]);
+  expect(replies.map(({ errorCode }) => errorName(errorCode))).toEqual(["COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS"]);
 });

@@ -27,7 +27,11 @@ export const transactions: readonly AnyHandler[] = [
     api: ListTransactions,
     async handle({ stateFilters, producerIdFilters, durationFilter, transactionalIdPattern }, { services, deadline }) {
       const unknownStateFilters = stateFilters.filter((state) => !STATES.has(state));
-      const refused = (error: KafkaErrorName) => ({ errorCode: errorCode(error), unknownStateFilters, transactionStates: [] });
+      const refused = (error: KafkaErrorName) => ({
+        errorCode: errorCode(listTransactionsError(error)),
+        unknownStateFilters,
+        transactionStates: [],
+      });
       const pattern = transactionalIdPattern === null || transactionalIdPattern === "" ? null : await patternOf(transactionalIdPattern);
       if (pattern === "invalid") return refused("INVALID_REGULAR_EXPRESSION");
       // With outdated metadata, this node may have missed its election as a coordinator.

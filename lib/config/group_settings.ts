@@ -98,7 +98,8 @@ export const groupSettings = [
   }),
 ] as const;
 
-const MATCH = "client_(?:instance_id|id|software_name|software_version|source_address|source_port)=.+";
+/** One item of `match`. It must not match a comma: the check of a list would then take exponential time. */
+const MATCH = "client_(?:instance_id|id|software_name|software_version|source_address|source_port)=[^,]+";
 
 export const clientMetricsSettings = [
   int("interval.ms", 300_000, "Time between two reports of a client", { min: 100, max: 3_600_000, ...clientMetrics }),

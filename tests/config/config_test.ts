@@ -120,6 +120,11 @@ describe("parseValue()", () => {
 });
 
 describe("checkConfig()", () => {
+  test("checks each item of match on its own, so that a long list cannot take exponential time", () => {
+    expect(checkConfig("client-metrics", "match", "client_id=a.*,client_source_port=1")).toBeNull();
+    expect(checkConfig("client-metrics", "match", "client_id=a,x=1")).toContain("Invalid value");
+    expect(checkConfig("client-metrics", "match", `${"client_id=a,".repeat(1_000)}x\ny`)).toContain("Invalid value");
+  });
   test("suggests the closest name for an unknown setting", () => {
     expect(checkConfig("topic", "retention.mss", "1")).toBe(`Unknown topic setting "retention.mss": did you mean "retention.ms"?`);
     expect(checkConfig("topic", "a.b.c", "1")).toBe(`Unknown topic setting "a.b.c"`);

@@ -25,6 +25,8 @@ export class Progress {
    * Initialized to the time of the election, because the follower may still hold a lease from the previous leader.
    */
   replyReceivedAt: number;
+  /** Whether the follower has voted for this leader or replied to it. The initial times above do not prove that it is running. */
+  hasResponded = false;
   /** Timestamp in the follower's latest reply, or 0 if there is none. The leader sends it back to renew the follower's read lease. */
   repliedAt = 0;
   /** Time at which the follower last had all of the leader's entries, for DescribeQuorum. */
@@ -76,6 +78,7 @@ export class Progress {
   }
 
   contact(sentAt: number, success: boolean, commit: number): void {
+    this.hasResponded = true;
     if (commit > this.#commit) this.#commit = commit;
     if (success) this.ackedSentAt = Math.max(this.ackedSentAt, sentAt);
     this.answeredSentAt = Math.max(this.answeredSentAt, sentAt);

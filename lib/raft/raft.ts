@@ -227,9 +227,10 @@ export class Raft {
   }
 
   #lead(now: number): void {
+    const votes = new Map(this.#votes);
     this.#become("leader", this.#id);
     this.#state.lease.end();
-    this.#replication = new Replication(this.#state, now, this.#leaderContact.leaderOf(this.#state.term - 1));
+    this.#replication = new Replication(this.#state, now, this.#leaderContact.leaderOf(this.#state.term - 1), votes);
     // Committing this entry also commits the entries of earlier terms (thesis 3.6.2).
     this.#replication.append([{ kind: "noop", data: NO_DATA }], now);
   }

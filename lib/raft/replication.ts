@@ -27,14 +27,18 @@ export class Replication {
   /**
    * @param now monotonic time of the election, in milliseconds. All followers are treated as if they had replied at that time.
    * @param deposed leader of the previous term, if known. It was not a follower in that term, so it holds no follower read lease.
+   * @param votes whether each node that has replied in the election has granted its vote.
    */
-  constructor(state: RaftState, now: number, deposed: NodeId | null) {
+  constructor(state: RaftState, now: number, deposed: NodeId | null, votes: ReadonlyMap<NodeId, boolean>) {
     this.#state = state;
     this.#term = state.term;
     this.#heartbeatAt = now + state.settings.heartbeatMs;
     const next = state.log.lastIndex + 1;
     this.#followers = state.voters.except(state.id).map((id) => new Progress(id, next, now));
-    for (const follower of this.#followers) if (follower.id === deposed) follower.replyReceivedAt = -Infinity;
+    for (const follower of this.#followers) {
+      follower.hasResponded = votes.get(follower.id) === true;
+      if (follower.id === deposed) follower.replyReceivedAt = -Infinity;
+    }
   }
 
   get followers(): readonly Progress[] {
@@ -54,9 +58,8 @@ export class Replication {
     const respondedAfter = now - SILENT_HEARTBEATS * this.#state.settings.heartbeatMs;
     let best: Progress | undefined;
     for (const follower of this.#followers) {
-      if (follower.learnerId === 0 && follower.answeredSentAt > respondedAfter && (best === undefined || follower.match > best.match)) {
-        best = follower;
-      }
+      const isResponsive = follower.hasResponded && follower.answeredSentAt > respondedAfter;
+      if (follower.learnerId === 0 && isResponsive && (best === undefined || follower.match > best.match)) best = follower;
     }
     return best?.id;
   }

@@ -54,3 +54,19 @@ test("a restarted leader does not mistake a send time of its earlier process for
   restarted.step({ kind: "tick", now: now + defaultRaftSettings.electionMinMs });
   expect(restarted.role).toBe("follower");
 });
+
+test("a leader that resigns before any follower has replied hands over to a node that has voted for it", () => {
+  const raft = new Raft({
+    id: own,
+    voters: [leader, own, candidate],
+    recovered: { hardState: { term: 1, votedFor: leader, commit: 0 }, entries: [], snapshot: null },
+    settings: defaultRaftSettings,
+    random: () => 0.5,
+  });
+  const now = 2_000;
+  for (const at of [0, now]) raft.step({ kind: "tick", now: at });
+  for (const kind of ["preVoteReply", "voteReply"] as const) {
+    raft.step({ kind: "message", message: { kind, from: candidate, to: own, term: 2, granted: true }, now });
+  }
+  expect(raft.step({ kind: "resign", now }).send).toEqual([{ kind: "timeoutNow", from: own, to: candidate, term: 2 }]);
+});

@@ -34,7 +34,15 @@ import {
   parseListeners,
   resolveTopicConfig,
 } from "./config/mod.ts";
-import { followBrokerConfigs, hasLostData, logCopying, Membership, type NodeController, openController } from "./controller/mod.ts";
+import {
+  followBrokerConfigs,
+  hasLostData,
+  logCopying,
+  Membership,
+  type NodeController,
+  openController,
+  untilRegistered,
+} from "./controller/mod.ts";
 import { coordinatorSettings, Groups, MarkerWriter, Transactions, transactionSettings } from "./coordinator/mod.ts";
 import { type Address, type Deadline, type Io } from "./io/mod.ts";
 import { nodeId as toNodeId, type Uuid } from "./protocol/mod.ts";
@@ -274,6 +282,9 @@ export async function startNode(
     if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId, settings });
     await unlessInterrupted(membership.register(registration, deadline));
     if (isReplacement) logCopying(io.clock, controller, nodeId);
+    // In a new cluster, the brokers for the other replicas of the topics may not have registered yet.
+    const brokersNeeded = topics.length === 0 ? 0 : Math.min(settings.defaultReplicationFactor, voters.length);
+    await unlessInterrupted(untilRegistered(io, controller, brokersNeeded, deadline));
     await unlessInterrupted(createMissing(controller, topics, deadline));
 
     const readiness = new Readiness(storage, controller, server);
@@ -371,7 +382,10 @@ async function createMissing(controller: NodeController, topics: readonly BootTo
     false,
     deadline,
   );
-  const refused = rows.flatMap((row, at) => row.ok ? [] : [`"${missing[at]!.name}": ${row.message}`]);
+  // Another node may have created a topic at the same time.
+  const refused = rows.flatMap((row, at) =>
+    row.ok || row.error === "TOPIC_ALREADY_EXISTS" ? [] : [`"${missing[at]!.name}": ${row.message}`]
+  );
   if (refused.length > 0) throw new SettingsRefused(`Cannot create topics at startup: ${refused.join("; ")}`);
 }
 

@@ -145,3 +145,12 @@ export class Membership {
     if (!this.#isClosed) this.#checkLater();
   }
 }
+
+/** Waits until at least `count` brokers have registered. @throws {DeadlineExceeded} */
+export async function untilRegistered(io: Io, controller: Controller, count: number, deadline: Deadline): Promise<void> {
+  if (controller.image.brokers.size >= count) return;
+  let watching: { cancel(): void } | undefined;
+  await io.deadlines.call<void>(deadline, `registration of ${count} brokers`, (resolver) => {
+    watching = controller.onApplied((_, { brokers }) => brokers.size >= count && resolver.resolve());
+  }).finally(() => watching?.cancel());
+}

@@ -12,7 +12,7 @@ export { NotController } from "./errors.ts";
 export { NodeController } from "./node_controller.ts";
 export { defaultRaftDriverSettings, RaftDriver, type RaftDriverSettings, type RaftHost } from "./raft_driver.ts";
 export { Isolation } from "./isolation.ts";
-export { Membership } from "./membership.ts";
+export { Membership, untilRegistered } from "./membership.ts";
 export { READ_LEASE_MS_MAX } from "./read_lease.ts";
 export { RemoteCommands } from "./remote_commands.ts";
 export { hasLostData, logCopying } from "./replacement.ts";

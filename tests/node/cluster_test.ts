@@ -114,3 +114,10 @@ test("a cluster of five nodes with default settings accepts records while two no
   );
   expect(ends).toEqual(Array(25).fill(2));
 });
+
+test("all nodes of a new cluster start with the same --topic, which gets a replica on each", async () => {
+  await using cluster = await TestCluster.start({ topics: [{ name: "orders", partitions: 3, configs: new Map() }] });
+  for (const id of cluster.ids) {
+    expect(cluster.node(id).controller.image.topics.get("orders")?.partitions.map(({ replicas }) => replicas.length)).toEqual([3, 3, 3]);
+  }
+});

@@ -5,7 +5,7 @@
 import { loadSettings, NodeSettings } from "../../lib/config/mod.ts";
 import { type Address, createDeadlines, type Disk, type Io, IoFailed, type Net, type Socket, type Timer } from "../../lib/io/mod.ts";
 import { createMemoryDisk, createMemoryIo, type MemoryDisk } from "../../lib/io/memory/mod.ts";
-import { type RunningNode, startNode } from "../../lib/node.ts";
+import { type BootTopic, type RunningNode, startNode } from "../../lib/node.ts";
 import type { MetadataImage } from "../../lib/state/mod.ts";
 import { guardedDisk } from "./guarded_disk.ts";
 
@@ -18,6 +18,8 @@ export interface ClusterOptions {
   readonly nodes?: number;
   /** Broker settings of all nodes, under their Kafka names. */
   readonly settings?: Readonly<Record<string, string>>;
+  /** Topics that each node creates at startup, unless they exist. */
+  readonly topics?: readonly BootTopic[];
 }
 
 /** A node that runs, or that can be started again with the data on its disk. */
@@ -33,13 +35,15 @@ interface Member {
 export class TestCluster implements AsyncDisposable {
   readonly #members = new Map<number, Member>();
   readonly #settings: Readonly<Record<string, string>>;
+  readonly #topics: readonly BootTopic[];
   /** Ports on which the nodes listen for each other, by host name. */
   readonly #peerPorts = new Map<string, number>();
   /** Messages of nodes that had to stop because of an error. */
   readonly failures: string[] = [];
   #onFailure: (message: string) => void = () => {};
 
-  private constructor({ nodes = 3, settings = {} }: ClusterOptions) {
+  private constructor({ nodes = 3, settings = {}, topics = [] }: ClusterOptions) {
+    this.#topics = topics;
     this.#settings = settings;
     for (let id = 1; id <= nodes; id++) {
       this.#members.set(id, {
@@ -96,7 +100,8 @@ export class TestCluster implements AsyncDisposable {
     const { given, errors } = loadSettings({ flags });
     if (errors.length > 0) throw new Error(errors.join("; "));
     const process = member.process = new Process(member, this.#peerPorts, (why) => this.#failed(`Node ${id}: ${why}`));
-    const running = await startNode({ io: process.io, config: new NodeSettings(given), directory: "memory", inMemory: true });
+    const config = new NodeSettings(given);
+    const running = await startNode({ io: process.io, config, directory: "memory", inMemory: true, topics: this.#topics });
     member.address = running.listeners[0]!.bound;
     return member.running = running;
   }

@@ -4,7 +4,7 @@ import type { Decision } from "../machine.ts";
 import type { BrokerInstance, BrokerToRegister } from "./commands.ts";
 import { canBeSpared } from "./full_disk.ts";
 import type { PartitionImage, TopicImage } from "./image.ts";
-import { electLeader, forgetReplica, shrinkInSync } from "./leadership.ts";
+import { electLeader, eligibleReplicas, forgetReplica, shrinkInSync, withInSync } from "./leadership.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataRules } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
@@ -31,6 +31,8 @@ export function registerBroker(
     if (hasLostData) next = electLeader(forgetReplica(next, broker.id, minInSync), isOther, minInSync);
     else if (next.replicas.length > 1 && next.leader === broker.id) next = electLeader(next, isOther, minInSync);
     next = electLeader(next, (id) => id === broker.id || isOther(id), minInSync);
+    // The nodes may have restarted with a lower `min.insync.replicas`. The leader commits nothing while there are eligible leader replicas.
+    if (next.elr.length > 0 && eligibleReplicas(next, next.isr, minInSync).length === 0) next = withInSync(next, next.isr, minInSync);
     return topic.internal ? withReplica(next, broker.id, rules.internalReplicationFactor) : next;
   });
   return {

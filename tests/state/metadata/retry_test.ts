@@ -142,3 +142,15 @@ describe("new partitions while a broker is down", () => {
     expect(run(state, create("a", id(1)))).toMatchObject([{ error: "INVALID_REPLICATION_FACTOR" }]);
   });
 });
+
+test("registerBroker removes eligible leader replicas that block writes after a restart with a lower min.insync.replicas", () => {
+  const state = threeBrokers();
+  const strict = new MetadataMachine({ ...rules, minInSync: () => 2 });
+  fence(state, 2);
+  for (const record of strict.decide(state, create("a", id(1), [1, 2])).records) state.replay(record);
+  const partition = () => state.topics.get("a")!.partitions[0]!;
+  expect(partition()).toMatchObject({ isr: [1], elr: [2], partitionEpoch: 0 });
+  // The last node of a rolling restart has no replica. The controller has the new setting only now.
+  run(state, { kind: "registerBroker", broker: { id: nodeId(3), rack: null, endpoints: [] } });
+  expect(partition()).toMatchObject({ leader: 1, isr: [1], elr: [], partitionEpoch: 1 });
+});

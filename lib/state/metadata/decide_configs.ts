@@ -9,6 +9,8 @@ import { topicNameProblem } from "./topic_name.ts";
 
 /** Maximum length of a string in the protocol. */
 const VALUE_BYTES_MAX = 32_767;
+/** Maximum number of groups and client metrics resources with settings. A snapshot with over 1,000,000 records cannot be decoded. */
+const RESOURCES_MAX = 100_000;
 
 type Changes = (readonly [key: string, value: string | null])[];
 
@@ -19,6 +21,7 @@ export function changeConfigs(
 ): Decision<MetadataRecord, readonly Row<null>[]> {
   const records: MetadataRecord[] = [];
   const seen = new Set<string>();
+  let resources = state.configured("group").length + state.configured("client-metrics").length;
   const rows = requests.map((request): Row<null> => {
     const key = `${request.type} ${request.name}`;
     if (seen.has(key)) return refused("INVALID_REQUEST", `${cannot(request)}: the request names it more than once`);
@@ -26,6 +29,13 @@ export function changeConfigs(
     const changes = resourceRefusal(state, request) ?? changesOf(state, request, rules);
     if (!changes.ok) return changes;
     if (changes.value.length > 0) {
+      const isNew = (request.type === "group" || request.type === "client-metrics") && state.configs(request.type, request.name).size === 0;
+      if (isNew && ++resources > RESOURCES_MAX) {
+        return refused(
+          "POLICY_VIOLATION",
+          `${cannot(request)}: ${RESOURCES_MAX} groups and client metrics resources already have settings`,
+        );
+      }
       records.push({ type: "configsChanged", resource: request.type, name: request.name, changes: changes.value });
       if (changes.value.some(([name]) => name === "min.insync.replicas")) {
         records.push(...withoutEligible(state, ({ name }) => request.type === "broker" || name === request.name));

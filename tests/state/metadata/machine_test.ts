@@ -146,6 +146,22 @@ describe("metadata state", () => {
       .toEqual([10_000, false, true, true]);
   });
 
+  test("has settings for at most 100,000 groups, so that its snapshot stays readable", () => {
+    const state = new MetadataState();
+    const change = (name: string, value: string | null) => ({
+      type: "group" as const,
+      name,
+      operations: [{ name: "key", operation: value === null ? "delete" as const : "set" as const, value }],
+      replaceAll: false,
+    });
+    const results = (...changes: ReturnType<typeof change>[]) =>
+      run(state, { kind: "changeConfigs", changes }).reply.map((row) => row.ok || row.error);
+    run(state, { kind: "changeConfigs", changes: Array.from({ length: 99_999 }, (_, at) => change(`g${at}`, "1")) });
+    expect(results(change("a", "1"), change("b", "1"), change("g0", "2"))).toEqual([true, "POLICY_VIOLATION", true]);
+    expect(results(change("b", null), change("a", null))).toEqual([true, true]);
+    expect(results(change("b", "1"))).toEqual([true]);
+  });
+
   test("never repeats a broker epoch or a block of producer ids", () => {
     const state = withBrokers(1);
     const epochs = [1, 2].map(() => run(state, { kind: "registerBroker", broker: { id: nodeId(1), rack: null, endpoints: [] } }).reply);

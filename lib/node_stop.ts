@@ -43,13 +43,38 @@ const log = logOf("node");
 
 /** Stops a node. Drops requests that are not complete after `budgetMs`. */
 export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void> {
-  const { services, storage, controller, links, membership, replicas, groups, transactions, server, admin, readiness } = parts;
-  const { clock, deadlines, timers } = services.io;
+  const { services, storage, controller, links, membership, replicas, admin, readiness } = parts;
+  const { deadlines, timers } = services.io;
   readiness.phase = "draining";
   const shutdownDelayMs = toNumberOrInfinity(services.settings.shutdownDelayMs);
   // Waits until load balancers have detected at `/readyz` that this node is stopping, before it refuses connections.
   if (shutdownDelayMs > 0) await new Promise<void>((resolve) => timers.after(shutdownDelayMs, resolve));
   const deadline = deadlines.in("stop", budgetMs);
+  const steps = [
+    () => drain(parts, deadline),
+    () => admin?.close(),
+    () => replicas.close(),
+    () => membership.close(),
+    () => controller.close(),
+    () => links?.network.close(),
+    () => storage.close(deadline),
+  ];
+  // Every step runs even if an earlier one fails. Otherwise the data directory would stay locked.
+  const errors: unknown[] = [];
+  for (const step of steps) {
+    try {
+      await step();
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  if (errors.length > 0) throw errors[0];
+}
+
+/** Hands over leadership and completes the requests in progress. */
+async function drain(parts: NodeParts, deadline: Deadline): Promise<void> {
+  const { services, links, groups, transactions, server } = parts;
+  const { clock } = services.io;
   // Without a majority, no other node can take over.
   if (links?.hasMajority() === true) await handOver(parts, deadline);
   const draining = narrow(deadline, "stop.drain", clock.mono(), (deadline.at - clock.mono()) * DRAIN_SHARE);
@@ -59,12 +84,6 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
   links?.outgoing.release();
   await Promise.all([groups.stop(draining), transactions.stop(draining)]);
   await drained;
-  admin?.close();
-  await replicas.close();
-  membership.close();
-  await controller.close();
-  links?.network.close();
-  await storage.close(deadline);
 }
 
 /**

@@ -1,8 +1,10 @@
 /** Checks what clients and load balancers see while a node starts and stops. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { openAdmin } from "../../lib/admin/mod.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
+import type { RunningNode } from "../../lib/node.ts";
 import { Metadata } from "../../lib/protocol/mod.ts";
+import type { Storage } from "../../lib/storage/mod.ts";
 import { Broker } from "../../mod.ts";
 import { TestClient } from "./client.ts";
 
@@ -50,4 +52,14 @@ test("a stopping node first changes /readyz, keeps serving for shutdown.delay.ms
   expect(await broker.produce("orders", ["late"])).toHaveLength(1);
   await closing;
   await expect(TestClient.connect(broker)).rejects.toThrow();
+});
+
+test("a stopping node closes its storage even if an earlier step fails", async () => {
+  const broker = await Broker.start({ storage: "memory" });
+  const { controller, services } = broker.node as RunningNode;
+  const closeController = controller.close.bind(controller);
+  spyOn(controller, "close").mockImplementation(() => closeController().then(() => Promise.reject(new Error("planted"))));
+  const closeStorage = spyOn(services.storage as Storage, "close");
+  await expect(broker.close()).rejects.toThrow("planted");
+  expect(closeStorage).toHaveBeenCalledTimes(1);
 });

@@ -41,6 +41,8 @@ export interface GroupLag {
 
 const WAIT_MS = 5_000;
 
+const logFailedStop = (cause: unknown) => logOf("node")("error", "Cannot stop gracefully", { cause: String(cause) });
+
 export class Broker implements AsyncDisposable {
   readonly #node: RunningNode;
   readonly #events: Events;
@@ -73,9 +75,11 @@ export class Broker implements AsyncDisposable {
     const { given, errors } = loadSettings({ flags });
     if (errors.length > 0) throw new SettingsRefused(errors.join("; "));
     let running: RunningNode | null = null;
+    let fatalCause: string | null = null;
     const onFatal = (_: number, why: string) => {
+      fatalCause ??= why;
       logOf("node")("error", "The broker stops because it cannot continue safely", { cause: why });
-      void running?.stop().catch((cause: unknown) => logOf("node")("error", "Cannot stop gracefully", { cause: String(cause) }));
+      void running?.stop().catch(logFailedStop);
     };
     running = await startNode({
       io: inMemory ? createMemoryIo({ onFatal }) : createRealIo({ onFatal }),
@@ -84,7 +88,9 @@ export class Broker implements AsyncDisposable {
       inMemory,
       topics: (options.topics ?? []).map(bootTopic),
     });
-    return new Broker(running);
+    if (fatalCause === null) return new Broker(running);
+    await running.stop().catch(logFailedStop);
+    throw new Error(`Cannot start the broker: ${fatalCause}`);
   }
 
   /** Address of the first listener, to which clients can connect. */

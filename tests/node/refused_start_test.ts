@@ -1,11 +1,13 @@
 /** Checks that a failed start removes the files that it created, and nothing else. */
-import { afterEach, describe, expect, test } from "bun:test";
+import { afterEach, describe, expect, spyOn, test } from "bun:test";
 import { mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { KafkaServer } from "../../lib/broker/mod.ts";
 import { loadSettings, NodeSettings } from "../../lib/config/mod.ts";
 import { createRealIo } from "../../lib/io/real/mod.ts";
 import { type BootTopic, SettingsRefused, startNode } from "../../lib/node.ts";
+import { Broker } from "../../mod.ts";
 import { finished, start as program } from "../cli/program.ts";
 
 const folders: string[] = [];
@@ -97,4 +99,15 @@ describe("startNode() that fails", () => {
     expect(code).not.toBe(0);
     expect(await readdir(parent)).toEqual(["notes"]);
   });
+});
+
+test("Broker.start() fails and unlocks the directory after a fatal error during the start", async () => {
+  const storage = await folder();
+  const listen = spyOn(KafkaServer.prototype, "listen").mockImplementation(function (this: KafkaServer, ...args) {
+    listen.mockRestore();
+    this.router.stop(new Error("planted"));
+    return this.listen(...args);
+  });
+  await expect(Broker.start({ storage }).then((broker) => broker.close())).rejects.toThrow("planted");
+  await (await Broker.start({ storage })).close();
 });

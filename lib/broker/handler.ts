@@ -70,6 +70,8 @@ export interface Handler<Request, Response> {
   readonly isPipelined?: boolean;
   /** True if this API appends client records to the log. Such requests are held back while the disk is overloaded. */
   readonly appendsRecords?: boolean;
+  /** Returns true if the client expects no response. The router then closes the connection instead of sending an error. */
+  expectsNoReply?(request: Request): boolean;
   /** Returns the time limit for a request in milliseconds, usually based on a timeout in the request. Default: `request.timeout.ms`. */
   budgetMs?(request: Request): number;
   handle(request: Request, context: RequestContext): Response | typeof NO_REPLY | Promise<Response | typeof NO_REPLY>;

@@ -246,8 +246,9 @@ class ActiveRequest implements RequestContext {
 
   #answer(response: unknown): void {
     if (this.#isAnswered) return;
-    if (response === NO_REPLY) {
+    if (response === NO_REPLY || this.route.handler.expectsNoReply?.(this.request) === true) {
       this.#isAnswered = true;
+      if (response !== NO_REPLY) this.closeConnection("the request failed, and the client expects no response");
       this.#countTime();
       return this.#slot.skip();
     }

@@ -44,6 +44,7 @@ export const produce = handler<ProduceRequest, ProduceResponse>({
   api: Produce,
   isPipelined: true,
   appendsRecords: true,
+  expectsNoReply: ({ acks }) => acks === 0,
 
   // Longer than the time limit for acknowledgements, so that the response can contain the outcome of each partition.
   budgetMs: (request) => Math.max(0, request.timeoutMs) + REPLY_MS,

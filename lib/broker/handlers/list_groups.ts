@@ -14,15 +14,13 @@ export const listGroups = handler<ListGroupsRequest, ListGroupsResponse>({
     if (!await services.controller.current(deadline)) {
       return this.refuse(request, "COORDINATOR_NOT_AVAILABLE", "The metadata may be outdated");
     }
-    const states = request.statesFilter.map(normalized);
-    const types = request.typesFilter.map(normalized);
+    const states = new Set(request.statesFilter.map(normalized));
+    const types = new Set(request.typesFilter.map(normalized));
     const { error, groups } = services.groups.list();
     return {
       errorCode: errorCode(error),
       groups: groups
-        .filter(({ state, type }) =>
-          (states.length === 0 || states.includes(normalized(state))) && (types.length === 0 || types.includes(type))
-        )
+        .filter(({ state, type }) => (states.size === 0 || states.has(normalized(state))) && (types.size === 0 || types.has(type)))
         .map(({ groupId, protocolType, state, type }) => ({ groupId, protocolType, groupState: state, groupType: type })),
     };
   },

@@ -11,6 +11,7 @@ import {
   errorCode,
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
+import { duplicates } from "../duplicates.ts";
 import { type AnyHandler, handler } from "../handler.ts";
 
 /** Kafka's codes of SCRAM-SHA-256 and SCRAM-SHA-512. */
@@ -21,20 +22,25 @@ export const scramCredentials: readonly AnyHandler[] = [
     api: DescribeUserScramCredentials,
     handle: ({ users }) => {
       const names = (users ?? []).map(({ name }) => name);
-      return { errorCode: 0, errorMessage: "", results: [...new Set(names)].map((name) => describe(name, names)) };
+      const repeated = duplicates(names);
+      return { errorCode: 0, errorMessage: "", results: [...new Set(names)].map((name) => describe(name, repeated)) };
     },
     refuse: (_request, error, errorMessage) => ({ errorCode: errorCode(error), errorMessage, results: [] }),
   }),
 
   handler({
     api: AlterUserScramCredentials,
-    handle: (request) => ({ results: userNames(request).map((user) => alter(user, request)) }),
+    handle({ deletions, upsertions }) {
+      const deleted = new Set(deletions.map(({ name }) => name));
+      const changes = Map.groupBy([...deletions, ...upsertions], ({ name }) => name);
+      return { results: Array.from(changes, ([user, ofUser]) => alter(user, ofUser, deleted.has(user))) };
+    },
     refuse: (request, error, message) => ({ results: userNames(request).map((user) => errorRow(user, error, message)) }),
   }),
 ];
 
-function describe(user: string, names: readonly string[]) {
-  const row = names.indexOf(user) === names.lastIndexOf(user)
+function describe(user: string, repeated: ReadonlySet<string>) {
+  const row = !repeated.has(user)
     ? errorRow(user, "RESOURCE_NOT_FOUND", `Attempt to describe a user credential that does not exist: ${user}`)
     : errorRow(user, "DUPLICATE_RESOURCE", `Cannot describe SCRAM credentials for the same user twice in a single request: ${user}`);
   return { ...row, credentialInfos: [] };
@@ -44,11 +50,11 @@ function userNames({ deletions, upsertions }: AlterUserScramCredentialsRequest):
   return [...new Set([...deletions, ...upsertions].map(({ name }) => name))];
 }
 
-function alter(user: string, { deletions, upsertions }: AlterUserScramCredentialsRequest) {
+function alter(user: string, changes: readonly { readonly mechanism: number }[], isDeletion: boolean) {
   if (user === "") return errorRow(user, "UNACCEPTABLE_CREDENTIAL", "Username must not be empty");
-  const isKnown = [...deletions, ...upsertions].every(({ name, mechanism }) => name !== user || MECHANISMS.includes(mechanism));
+  const isKnown = changes.every(({ mechanism }) => MECHANISMS.includes(mechanism));
   if (!isKnown) return errorRow(user, "UNSUPPORTED_SASL_MECHANISM", "Unknown SCRAM mechanism");
-  if (deletions.some(({ name }) => name === user)) {
+  if (isDeletion) {
     return errorRow(user, "RESOURCE_NOT_FOUND", "Attempt to delete a user credential that does not exist");
   }
   return errorRow(user, "UNSUPPORTED_SASL_MECHANISM", `Cannot set the credentials of "${user}": Barnabas has no SASL`);

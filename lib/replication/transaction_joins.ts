@@ -45,7 +45,7 @@ export class TransactionJoins {
   }
 
   /**
-   * Remembers a batch that was rejected because its partition could not be added to the transaction yet.
+   * Remembers a batch that was rejected with a retriable error, for example because its partition could not be added to the transaction yet.
    * Until the producer retries this batch, its later batches are rejected too, which keeps them in order.
    */
   requireRetry({ producerId, producerEpoch, baseSequence }: Batch): void {
@@ -57,13 +57,17 @@ export class TransactionJoins {
 
   /**
    * Returns why the batch must be rejected, or null if it may be appended.
-   * Checks only batches that would open a transaction in this partition, and returns null for all others.
+   * Checks only batches that would open a transaction in this partition, or be the first of their producer. Returns null for all others.
    */
   refusalOf(batch: Uint8Array, log: PartitionLog, join: TransactionJoin | null = null): { error: KafkaErrorName; why: string } | null {
     const header = readBatchHeader(batch);
     const { producerId, producerEpoch, baseSequence } = header;
-    if (!isTransactional(header) || log.isInTransaction(producerId, producerEpoch)) return null;
-    if (join?.isValid !== true) {
+    if (!isTransactional(header)) {
+      if (!this.#awaitingRetry.has(producerId)) return null;
+      // The stricter check passes only if this is the producer's first batch, or if the log has that batch.
+      if (log.checkSequence(batch, true).kind === "append") this.#awaitingRetry.delete(producerId);
+    } else if (log.isInTransaction(producerId, producerEpoch)) return null;
+    else if (join?.isValid !== true) {
       return { error: "INVALID_TXN_STATE", why: `producer ${producerId} has no open transaction in this partition` };
     }
     const first = this.#awaitingRetry.get(producerId);

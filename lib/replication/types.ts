@@ -4,6 +4,7 @@ import type { Lease } from "../io/buffers.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
 import type { Uuid } from "../protocol/ids.ts";
 import type { Int64 } from "../protocol/int64.ts";
+import type { ValidationBudget } from "../protocol/mod.ts";
 import type { AbortedTransaction, ActiveProducer, EpochEnd, LogRead, TimestampOffset, TransactionMarker } from "../storage/types.ts";
 import type { TransactionJoin, TransactionJoins } from "./transaction_joins.ts";
 
@@ -22,6 +23,8 @@ export interface AppendOptions {
   readonly acks?: -1 | 0 | 1;
   /** Version of the Produce request. Old versions do not allow all compression types (KIP-110). */
   readonly produceVersion?: number;
+  /** Limit on validation work, shared by all batches of a Produce request. */
+  readonly budget?: ValidationBudget;
   /** Whether the producer gets a new epoch for each transaction (KIP-890). */
   readonly isNewEpoch?: boolean;
   /**

@@ -5,6 +5,7 @@
  * - After `timeout_ms`, the error is REQUEST_TIMED_OUT, and the outcome is unknown.
  * - A repeated batch of an idempotent producer gets its original offset (KIP-98).
  * - Errors include the invalid records (KIP-467) and the current leader (KIP-951).
+ * - Batches beyond the `ValidationBudget` of a request get NOT_ENOUGH_REPLICAS, which producers retry.
  * - The first batch of a transaction in a partition waits until the partition has been added to the transaction (KIP-890).
  */
 import { type Deadline, narrow } from "../../io/mod.ts";
@@ -17,6 +18,7 @@ import {
   type ProduceRequest,
   type ProduceResponse,
   readBatchHeader,
+  ValidationBudget,
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import type { AcknowledgementWaiter, AppendOptions, AppendResult, Partition, RecordError } from "../../replication/types.ts";
@@ -77,7 +79,8 @@ function append(
   const pending = new PendingRows();
   const leaders = new Set<number>();
   const until = narrow(context.deadline, "produce.acknowledge", context.services.io.clock.mono(), Math.max(0, request.timeoutMs));
-  const responses = request.topicData.map((topic) => appendTopic(topic, acks, until, context, pending, leaders, joins));
+  const options = { internal: false, acks, produceVersion: context.apiVersion, budget: new ValidationBudget() };
+  const responses = request.topicData.map((topic) => appendTopic(topic, options, until, context, pending, leaders, joins));
   if (acks === 0) {
     // Requests with acks=0 have no response, so an error can only be reported by closing the connection, as in Kafka. The client then
     // refreshes its metadata.
@@ -92,7 +95,7 @@ function append(
 
 function appendTopic(
   topic: Topic,
-  acks: -1 | 0 | 1,
+  options: AppendOptions & { readonly acks: -1 | 0 | 1 },
   until: Deadline,
   context: RequestContext,
   pending: PendingRows,
@@ -102,7 +105,7 @@ function appendTopic(
   const { services, apiVersion, lease, clientId } = context;
   const byId = apiVersion >= 13;
   const image = byId ? services.controller.image.topicById(topic.topicId) : services.controller.image.topics.get(topic.name) ?? null;
-  const options: AppendOptions = { internal: false, acks, produceVersion: apiVersion };
+  const { acks } = options;
   const refusal = image === null
     ? byId ? "UNKNOWN_TOPIC_ID" : "UNKNOWN_TOPIC_OR_PARTITION"
     : image.internal && clientId !== INTERNAL_TOPIC_WRITERS
@@ -156,7 +159,14 @@ function appendRecords(
   if (records === null || records.byteLength === 0) {
     return refused("INVALID_RECORD", "Cannot append: the request has no record batch for the partition");
   }
-  return partition.append(records, lease, options);
+  const isOverBudget = options.budget!.bytesLeft <= 0;
+  const result = partition.append(records, lease, options);
+  if (isOverBudget && !result.ok && result.error === "NOT_ENOUGH_REPLICAS" && isOneBatch(records)) {
+    // The log accepts any sequence from an unknown producer, so its second batch could overtake the refused first one.
+    const header = readBatchHeader(records);
+    if (header.producerId >= 0 && header.baseSequence === 0) partition.joins.requireRetry(header);
+  }
+  return result;
 }
 
 function appendJoined(

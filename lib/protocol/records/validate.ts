@@ -51,6 +51,16 @@ export interface BatchContext {
   readonly internal: boolean;
   /** Version of the Produce request. Defaults to the newest. Versions before 7 do not support zstd (KIP-110). */
   readonly produceVersion?: number;
+  /** Limit shared by all batches of a request. Default: no limit. */
+  readonly budget?: ValidationBudget;
+}
+
+/**
+ * Limits the work for one Produce request that does not depend on its size: decompressing batches and listing invalid records. All batches
+ * of a request are validated in one turn of the event loop.
+ */
+export class ValidationBudget {
+  bytesLeft = 32 * 1024 * 1024;
 }
 
 export interface BadRecord {
@@ -74,6 +84,10 @@ export type BatchCheck =
 const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
 const DECOMPRESSED_BYTES_MIN = 1024 * 1024;
 const DECOMPRESSED_FACTOR = 4;
+/** Cost of starting a decoder, in bytes of a `ValidationBudget`. */
+const DECODER_COST_BYTES = 4 * 1024;
+/** Cost of listing an invalid record, in bytes of a `ValidationBudget`. */
+const BAD_RECORD_COST_BYTES = 1024;
 const ZSTD_PRODUCE_VERSION_MIN = 7;
 
 const refuse = (error: KafkaErrorName, message: string, recordErrors: readonly BadRecord[] = []): BatchCheck => ({
@@ -100,9 +114,13 @@ export function validateProduceBatch(bytes: Uint8Array, rules: BatchRules, conte
   let { maxTimestamp } = header;
   if (!control && (codec === "none" || codec !== target || rules.compacted || wantsTimestampsRead(header, rules, context.nowMs))) {
     const asks = recordRules(rules, context.nowMs);
+    const { budget = new ValidationBudget() } = context;
+    // Producers retry this error on the same leader, as they do if the disk is overloaded.
+    if (budget.bytesLeft <= 0) return refuse("NOT_ENOUGH_REPLICAS", "The earlier batches of the request took too long to validate");
     try {
-      const payload = codec === "none" ? bytes : recordsPayload(bytes, 0, header, decompressedBytesMax(rules));
+      const payload = codec === "none" ? bytes : decompressed(bytes, header, decompressedBytesMax(rules), budget);
       const found = inspectRecords(payload, codec === "none" ? BATCH_HEADER_BYTES : 0, header, asks);
+      budget.bytesLeft -= found.badRecords.length * BAD_RECORD_COST_BYTES;
       if (found.badTimestamps) return refuse("INVALID_TIMESTAMP", timestampRefusal(asks), found.badRecords);
       if (found.keyless) {
         return refuse("INVALID_RECORD", "One or more records have no key, but the topic is compacted and requires one", found.badRecords);
@@ -128,6 +146,14 @@ export function validateProduceBatch(bytes: Uint8Array, rules: BatchRules, conte
     producerId: header.producerId,
     logAppendTimeMs: stamps ? context.nowMs : -1,
   };
+}
+
+/** Decompresses the records of a batch and subtracts the cost from `budget`. A failure costs as much as the largest output. */
+function decompressed(bytes: Uint8Array, header: BatchHeader, bytesMax: number, budget: ValidationBudget): Uint8Array {
+  budget.bytesLeft -= DECODER_COST_BYTES + bytesMax;
+  const payload = recordsPayload(bytes, 0, header, bytesMax);
+  budget.bytesLeft += bytesMax - payload.length;
+  return payload;
 }
 
 /** Returns whether `bytes` are exactly one complete batch v2. Does not validate its content. */

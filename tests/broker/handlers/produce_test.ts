@@ -2,7 +2,15 @@ import { describe, expect, test } from "bun:test";
 import { NO_REPLY } from "../../../lib/broker/handler.ts";
 import { produce } from "../../../lib/broker/handlers/produce.ts";
 import { unpooled } from "../../../lib/io/mod.ts";
-import { errorCode, errorName, type ProduceRequest, type ProduceResponse, type Uuid, ZERO_UUID } from "../../../lib/protocol/mod.ts";
+import {
+  encodeBatch,
+  errorCode,
+  errorName,
+  type ProduceRequest,
+  type ProduceResponse,
+  type Uuid,
+  ZERO_UUID,
+} from "../../../lib/protocol/mod.ts";
 import { DiskFull } from "../../../lib/storage/errors.ts";
 import { batch, BATCH_RULES, partitionState, SETTINGS } from "../../replication/partition_setup.ts";
 import { topicId, topicImage } from "../../replication/metadata.ts";
@@ -228,4 +236,36 @@ test("produce.refuse() returns the error for every partition", () => {
     [1, "REQUEST_TIMED_OUT"],
     [5, "REQUEST_TIMED_OUT"],
   ]);
+});
+
+describe("Produce returns a retriable error for the remaining batches of a request", () => {
+  const record = (bytes: number) => ({ key: null, value: new Uint8Array(bytes), timestamp: 0, headers: [] });
+  test.each<[string, Parameters<typeof encodeBatch>[0], number, string]>([
+    ["after it has decompressed 32 MiB", { compression: "gzip", records: [record(1_000_000)] }, 40, "INVALID_RECORD"],
+    ["after too many batches were too large", { compression: "gzip", records: [record(5_000_000)] }, 10, "MESSAGE_TOO_LARGE"],
+    ["after it has decompressed thousands of batches", { compression: "snappy", records: [record(1)] }, 9_000, "INVALID_RECORD"],
+    ["after it has listed too many invalid records", { records: new Array(1_000).fill(record(1)) }, 40, "INVALID_RECORD"],
+  ])("%s", (_name, content, count, firstError) => {
+    const setup = broker({ settings: () => ({ ...SETTINGS, batch: { ...BATCH_RULES, maxMessageBytes: 1_048_588, compacted: true } }) });
+    const costly = request(new Array(count).fill({ records: encodeBatch(content) }));
+    // The second request has its own limit.
+    for (let sent = 0; sent < 2; sent++) {
+      const response = produce.handle(costly, setup.context(9));
+      expect([0, count - 1].map((at): string => errorName(rowOf(response, at).errorCode))).toEqual([firstError, "NOT_ENOUGH_REPLICAS"]);
+    }
+  });
+});
+
+test("Produce keeps the order of a new idempotent producer whose first batch was beyond the validation limit", () => {
+  const setup = broker({ settings: () => ({ ...SETTINGS, batch: { ...BATCH_RULES, compacted: true } }) });
+  const keyless = { index: 1, records: encodeBatch({ records: new Array(1_000).fill({ key: null, value: null, timestamp: 0 }) }) };
+  const send = (baseSequence: number, before: readonly RequestRow[] = []) => {
+    const rows = [...before, { records: batch(1, { producerId: 1, producerEpoch: 0, baseSequence }) }];
+    void produce.handle(request(rows, { acks: 0 }), setup.context(9));
+    return setup.log(ORDERS).logEndOffset;
+  };
+  const costly = new Array(40).fill(keyless);
+  expect([send(0, costly), send(1), send(0), send(1)]).toEqual([0, 0, 1, 2]);
+  // A refused duplicate does not hold back later batches.
+  expect([send(0, costly), send(2)]).toEqual([2, 3]);
 });

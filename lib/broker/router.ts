@@ -28,6 +28,8 @@ import { type WaitingProducer, WaitingProducers } from "./waiting_producers.ts";
 const BUDGET_MS_MAX = 3_600_000;
 /** Grace period after a request's deadline. If the handler has not responded by then, the router responds with an error. */
 const GRACE_MS = 1_000;
+/** Maximum size of a response without its large record data. The connection is closed instead of sending a larger one. */
+const RESPONSE_BYTES_MAX = 100 * 1024 * 1024;
 /** Exit code after a broken invariant (EX_SOFTWARE). */
 const EXIT_SOFTWARE = 70;
 
@@ -63,7 +65,7 @@ export class Router {
   readonly services: Services;
   readonly peerLog: PeerLog;
   /** Encodes the responses of all connections. One writer is enough, because encoding is synchronous. */
-  readonly writer = new Writer();
+  readonly writer = new Writer(undefined, RESPONSE_BYTES_MAX);
   readonly waitingProducers: WaitingProducers;
   readonly #routes: (Route | undefined)[] = [];
 
@@ -124,6 +126,7 @@ export class Router {
   /** Decodes a request. Returns null if the API or its version is not supported. @throws {DecodeError} */
   #open(frame: Piece, origin: Origin): ActiveRequest | null {
     const reader = new Reader(frame.bytes);
+    reader.isRequest = true;
     const { apiKey, apiVersion, correlationId } = readRequestPrefix(reader);
     origin.latestApiKey = apiKey;
     const route = this.#routes[apiKey];

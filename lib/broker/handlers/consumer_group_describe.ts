@@ -13,6 +13,7 @@ import {
 import type { DescribedConsumerGroup } from "../../state/groups/mod.ts";
 import type { MetadataImage } from "../../state/mod.ts";
 import { ALL_ON_GROUP } from "../authorized_operations.ts";
+import { fewRepeats } from "../duplicates.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 type GroupRow = ConsumerGroupDescribeResponse["groups"][number];
@@ -28,7 +29,7 @@ export const consumerGroupDescribe = handler<ConsumerGroupDescribeRequest, Consu
   handle({ groupIds, includeAuthorizedOperations }, context) {
     const authorized = includeAuthorizedOperations ? { authorizedOperations: ALL_ON_GROUP } : {};
     return {
-      groups: groupIds.map((groupId) => {
+      groups: groupIds.filter(fewRepeats()).map((groupId) => {
         const row = describe(groupId, context);
         return row.errorCode === 0 ? { ...row, ...authorized } : row;
       }),

@@ -24,6 +24,9 @@ type Result = DescribeConfigsResponse["results"][number];
 
 /** Admin tools describe thousands of topics in one request. Doing so in one turn of the event loop would delay Raft's heartbeats. */
 const RESOURCES_PER_TURN = 250;
+/** Once the response has this many configs, the remaining resources get an error. The response is encoded in one turn. */
+const CONFIGS_MAX = 500_000;
+const TOO_MANY = refused("INVALID_REQUEST", `Cannot describe more than ${CONFIGS_MAX} configs in one request`);
 
 export const describeConfigs = handler<DescribeConfigsRequest, DescribeConfigsResponse>({
   api: DescribeConfigs,
@@ -31,10 +34,14 @@ export const describeConfigs = handler<DescribeConfigsRequest, DescribeConfigsRe
   async handle(request, { services, deadline }) {
     await services.controller.current(deadline);
     const results: Result[] = [];
+    let configs = 0;
     for (const resource of request.resources) {
-      const rows = describe(resource, services);
+      const rows = configs < CONFIGS_MAX ? describe(resource, services) : TOO_MANY;
       results.push(rows.ok ? result(resource, rows.value, request) : errorResult(resource, rows.error, rows.message));
-      if (results.length % RESOURCES_PER_TURN === 0) await nextTurn(services.io);
+      configs += results.at(-1)!.configs.length;
+      if (results.length % RESOURCES_PER_TURN !== 0) continue;
+      await nextTurn(services.io);
+      if (services.io.clock.mono() >= deadline.at) return this.refuse(request, "REQUEST_TIMED_OUT", "Cannot describe all configs in time");
     }
     return { results };
   },

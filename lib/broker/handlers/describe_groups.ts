@@ -12,6 +12,7 @@ import {
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
 import { ALL_ON_GROUP } from "../authorized_operations.ts";
+import { fewRepeats } from "../duplicates.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 const NOT_FOUND_SINCE = 6;
@@ -23,7 +24,7 @@ export const describeGroups = handler<DescribeGroupsRequest, DescribeGroupsRespo
 
   handle(request, context) {
     return {
-      groups: request.groups.map((groupId) => {
+      groups: request.groups.filter(fewRepeats()).map((groupId) => {
         const row = describe(groupId, context);
         if (!request.includeAuthorizedOperations || row.errorCode !== 0) return row;
         return { ...row, authorizedOperations: ALL_ON_GROUP };

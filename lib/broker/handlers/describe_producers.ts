@@ -7,6 +7,7 @@ import {
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
 import { topicNameProblem } from "../../state/mod.ts";
+import { fewRepeats } from "../duplicates.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { ledPartition } from "../led_partition.ts";
 
@@ -15,13 +16,16 @@ type PartitionResponse = DescribeProducersResponse["topics"][number]["partitions
 export const describeProducers = handler<DescribeProducersRequest, DescribeProducersResponse>({
   api: DescribeProducers,
 
-  handle: (request, context) => ({
-    throttleTimeMs: 0,
-    topics: request.topics.map(({ name, partitionIndexes }) => ({
-      name,
-      partitions: partitionIndexes.map((index) => describe(name, index, context)),
-    })),
-  }),
+  handle(request, context) {
+    const isAllowed = fewRepeats();
+    return {
+      throttleTimeMs: 0,
+      topics: request.topics.map(({ name, partitionIndexes }) => ({
+        name,
+        partitions: partitionIndexes.filter((index) => isAllowed(`${index}/${name}`)).map((index) => describe(name, index, context)),
+      })),
+    };
+  },
 
   refuse: (request, error, message) => ({
     throttleTimeMs: 0,

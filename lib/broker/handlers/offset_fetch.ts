@@ -17,6 +17,7 @@ import {
   type OffsetFetchResponse,
   ZERO_UUID,
 } from "../../protocol/mod.ts";
+import { fewRepeats } from "../duplicates.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { confirmLeadership, leadershipOf } from "../leadership.ts";
 
@@ -51,7 +52,9 @@ export const offsetFetch = handler<OffsetFetchRequest, OffsetFetchResponse>({
 
 async function fetchOffsets(request: OffsetFetchRequest, context: RequestContext): Promise<OffsetFetchResponse> {
   if (context.apiVersion >= MANY_GROUPS_SINCE) {
-    return { groups: await Promise.all(request.groups.map((group) => fetchGroup(group, request.requireStable, context))) };
+    const isAllowed = fewRepeats();
+    const groups = request.groups.filter(({ groupId, topics }) => topics !== null || isAllowed(groupId));
+    return { groups: await Promise.all(groups.map((group) => fetchGroup(group, request.requireStable, context))) };
   }
   const { groupId, topics, requireStable } = request;
   const wanted = topics === null ? null : topics.map(namedTopic);

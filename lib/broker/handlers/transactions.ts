@@ -4,6 +4,7 @@
  */
 import { DescribeTransactions, errorCode, type KafkaErrorName, ListTransactions } from "../../protocol/mod.ts";
 import { type StoredTransaction, TRANSACTION_STATES, type TransactionStateName } from "../../state/transactions/mod.ts";
+import { fewRepeats } from "../duplicates.ts";
 import { listTransactionsError } from "../error_mapping.ts";
 import { type AnyHandler, handler } from "../handler.ts";
 import { patternOf } from "../patterns.ts";
@@ -14,7 +15,7 @@ export const transactions: readonly AnyHandler[] = [
   handler({
     api: DescribeTransactions,
     handle: ({ transactionalIds }, { services }) => ({
-      transactionStates: transactionalIds.map((id) => {
+      transactionStates: transactionalIds.filter(fewRepeats()).map((id) => {
         if (id === "") return errorRow(id, "INVALID_REQUEST");
         const { error, stored } = services.transactions.describe(id);
         return stored === null ? errorRow(id, error) : rowOf(id, stored);

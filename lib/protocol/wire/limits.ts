@@ -4,6 +4,18 @@ export const ARRAY_ELEMENTS_MAX = 1_000_000;
 /** Maximum total number of array elements in one message. Prevents nested arrays from using excessive memory when decoded. */
 export const MESSAGE_ELEMENTS_MAX = 4_000_000;
 /**
+ * Maximum total number of array elements in a client's request. A handler processes all of them in one turn of the event loop. Enough to
+ * name 100,000 partitions (`max.partitions`) in as many topics.
+ */
+export const REQUEST_ELEMENTS_MAX = 250_000;
+/** Length of the longest valid topic name. */
+export const NAME_BYTES_FREE = 249;
+/**
+ * Handlers copy a name into a key, record or error message for each element of the arrays that follow it. This is the maximum total size of
+ * those copies in a client's request, not counting the first `NAME_BYTES_FREE` bytes of each.
+ */
+export const REQUEST_NAME_COPIES_BYTES_MAX = 32 * 1024 * 1024;
+/**
  * Bytes of memory that a message's decoded arrays may use for each encoded byte. Real Kafka messages need at most 12. Without this limit, a
  * malicious message could use 53.
  */

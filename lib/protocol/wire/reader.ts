@@ -10,6 +10,9 @@ import {
   MEMORY_BYTES_FREE,
   MEMORY_PER_BYTE_MAX,
   MESSAGE_ELEMENTS_MAX,
+  NAME_BYTES_FREE,
+  REQUEST_ELEMENTS_MAX,
+  REQUEST_NAME_COPIES_BYTES_MAX,
   STRING_BYTES_MAX,
   TAGGED_FIELDS_MAX,
   VARINT_BYTES_MAX,
@@ -26,12 +29,17 @@ export class Reader {
   context = "";
   /** Path of the field that is being decoded, for the text of a `DecodeError`. */
   field = "";
+  /** Whether the stricter limits for the requests of clients apply. */
+  isRequest = false;
   readonly #bytes: Uint8Array;
   readonly #end: number;
   #at: number;
   #elements = 0;
   /** Remaining memory allowance for the decoded arrays of this message, in bytes. Each array subtracts its estimated size. */
   #memoryLeft: number;
+  /** Length of the longest string beyond `NAME_BYTES_FREE`, by the path of its struct. Null if there is no such string. */
+  #longNames: Map<string, number> | null = null;
+  #nameCopiesBytes = 0;
   #utf8: TextDecoder | null = null;
 
   /** @param bytes must not change while the reader or its views are in use. */
@@ -269,16 +277,30 @@ export class Reader {
       this.fail(`has a count of ${count}, which is not possible with ${this.#end - this.#at} remaining bytes`);
     }
     this.#elements += count;
-    if (this.#elements > MESSAGE_ELEMENTS_MAX) this.fail(`makes more than ${MESSAGE_ELEMENTS_MAX} array elements in one message`);
+    const elementsMax = this.isRequest ? REQUEST_ELEMENTS_MAX : MESSAGE_ELEMENTS_MAX;
+    if (this.#elements > elementsMax) this.fail(`makes more than ${elementsMax} array elements in one message`);
+    if (this.#longNames !== null) this.#checkNameCopies(count, this.#longNames);
     this.#memoryLeft -= count * elementMemory;
     if (this.#memoryLeft < 0) this.fail(`has a count of ${count}: too much memory for a message of its size`);
     return count;
+  }
+
+  #checkNameCopies(count: number, longNames: ReadonlyMap<string, number>): void {
+    for (const [struct, length] of longNames) if (this.field.startsWith(struct)) this.#nameCopiesBytes += count * length;
+    if (this.#nameCopiesBytes > REQUEST_NAME_COPIES_BYTES_MAX) this.fail(`has a count of ${count}: too many elements for such a long name`);
+  }
+
+  #noteLongName(length: number): void {
+    const struct = this.field.slice(0, this.field.lastIndexOf(".") + 1);
+    this.#longNames ??= new Map();
+    this.#longNames.set(struct, Math.max(length - NAME_BYTES_FREE, this.#longNames.get(struct) ?? 0));
   }
 
   #text(wireLength: number): string | null {
     const length = this.#length(wireLength);
     if (length === null) return null;
     if (length > STRING_BYTES_MAX) this.fail(`has ${length} bytes, but a string can have at most ${STRING_BYTES_MAX}`);
+    if (length > NAME_BYTES_FREE && this.isRequest) this.#noteLongName(length);
     const start = this.#at;
     const end = start + length;
     const text = asciiText(this.#bytes, start, end);

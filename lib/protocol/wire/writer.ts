@@ -41,8 +41,11 @@ export class Writer {
   #uncopiedBytes = 0;
   #utf8: TextEncoder | null = null;
 
-  /** @param slabBytes size of a new buffer. Longer messages get a larger one. */
-  constructor(readonly slabBytes: number = SLAB_BYTES) {
+  /**
+   * @param slabBytes size of a new buffer. Longer messages get a larger one.
+   * @param bytesMax maximum size of a message, without record data that is not copied.
+   */
+  constructor(readonly slabBytes: number = SLAB_BYTES, readonly bytesMax: number = Infinity) {
     this.#slab = new Uint8Array(slabBytes);
   }
 
@@ -89,6 +92,7 @@ export class Writer {
   reset(): void {
     this.#at = this.#start;
     this.#dropUncopied();
+    if (this.#slab.length > SLAB_KEPT_BYTES_MAX) this.#newSlab();
   }
 
   /** Always throws an `EncodeError`. `problem` is the text after the field name, for example "is not bytes". */
@@ -370,7 +374,8 @@ export class Writer {
   #grow(bytes: number): void {
     const used = this.#at - this.#start;
     const needed = used + bytes;
-    const grown = new Uint8Array(needed <= this.slabBytes >>> 1 ? this.slabBytes : 2 * needed);
+    if (needed > this.bytesMax) this.fail(`makes the message larger than ${this.bytesMax} bytes`);
+    const grown = new Uint8Array(needed <= this.slabBytes >>> 1 ? this.slabBytes : Math.min(2 * needed, this.bytesMax));
     grown.set(this.#slab.subarray(this.#start, this.#at));
     this.#slab = grown;
     this.#start = 0;

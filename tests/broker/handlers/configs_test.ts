@@ -1,10 +1,11 @@
 import { describe, expect, test } from "bun:test";
+import type { RequestContext } from "../../../lib/broker/handler.ts";
 import { alterConfigs } from "../../../lib/broker/handlers/alter_configs.ts";
 import { createTopics } from "../../../lib/broker/handlers/create_topics.ts";
 import { describeConfigs } from "../../../lib/broker/handlers/describe_configs.ts";
 import { incrementalAlterConfigs } from "../../../lib/broker/handlers/incremental_alter_configs.ts";
 import { listConfigResources } from "../../../lib/broker/handlers/list_config_resources.ts";
-import { errorCode } from "../../../lib/protocol/mod.ts";
+import { type DescribeConfigsResponse, errorCode } from "../../../lib/protocol/mod.ts";
 import { topic } from "../../controller/fixture.ts";
 import { type HandlerFixture, startBroker } from "./metadata_fixture.ts";
 
@@ -338,4 +339,13 @@ test("describeConfigs lets other work run while it describes hundreds of resourc
   const { results } = await broker.ask(describeConfigs, 4, { resources, includeSynonyms: false, includeDocumentation: false });
   expect(hasOtherWorkRun).toBe(true);
   expect(results.map(({ resourceName }) => resourceName)).toEqual(names);
+});
+
+test("describeConfigs stops at the deadline", async () => {
+  const io = { clock: { mono: () => 1 }, timers: { soon: queueMicrotask } };
+  const context = { services: { io, controller: { current: async () => true } }, deadline: { op: "test", at: 0 } };
+  const resources = new Array(1_000).fill({ resourceType: TOPIC, resourceName: "", configurationKeys: null });
+  const request = { resources, includeSynonyms: false, includeDocumentation: false };
+  const response = await describeConfigs.handle(request, context as unknown as RequestContext);
+  expect((response as DescribeConfigsResponse).results.at(-1)!.errorCode).toBe(errorCode("REQUEST_TIMED_OUT"));
 });

@@ -31,7 +31,7 @@ export class LocalPartition implements Partition {
   readonly topicId: Uuid;
   readonly topic: string;
   readonly partition: number;
-  readonly joins = new TransactionJoins();
+  readonly joins: TransactionJoins;
   readonly #io: Io;
   readonly #log: PartitionLog;
   readonly #watchers = new Watchers();
@@ -68,6 +68,7 @@ export class LocalPartition implements Partition {
     firstLedEpoch = 0,
   ) {
     this.#io = io;
+    this.joins = new TransactionJoins(io.clock);
     this.#log = log;
     this.topicId = log.topicId;
     this.topic = topic;

@@ -1,9 +1,10 @@
 /**
- * Prevents hanging transactions in one partition (KIP-890).
+ * Prevents hanging transactions in one partition (KIP-890), and keeps the first batches of a producer in order.
  *
  * Before appending the first batch of a transaction, the leader asks the coordinator to add the partition to the transaction (a "join"). If
  * the transaction ends in the meantime, the batch must be rejected. Otherwise it would open a transaction that never ends.
  */
+import type { Clock } from "../io/mod.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
 import { type BatchHeader, isTransactional, readBatchHeader, type TransactionMarker } from "../protocol/records/mod.ts";
 import type { PartitionLog } from "../storage/types.ts";
@@ -24,11 +25,18 @@ type Batch = Pick<BatchHeader, "producerId" | "producerEpoch" | "baseSequence">;
 
 /** Maximum number of producers for which a rejected batch is remembered (`#awaitingRetry`). The oldest entry is evicted first. */
 const AWAITING_RETRY_MAX = 1_000;
+/** How long a rejected batch is remembered. The retry may go to another leader, in which case this node never sees it. */
+const AWAITING_RETRY_MS = 60_000;
 
 export class TransactionJoins {
   readonly #joins = new Map<number, Set<Join>>();
   /** The rejected batch that each producer must retry before its later batches are accepted, by producer id. See `requireRetry`. */
-  readonly #awaitingRetry = new Map<number, Batch>();
+  readonly #awaitingRetry = new Map<number, Batch & { readonly expiresAt: number }>();
+  readonly #clock: Pick<Clock, "mono">;
+
+  constructor(clock: Pick<Clock, "mono">) {
+    this.#clock = clock;
+  }
 
   /** Starts a join. Call this before asking the coordinator to add the partition to the transaction. Call `end` after the append. */
   begin(producerId: number, producerEpoch: number): TransactionJoin {
@@ -50,8 +58,9 @@ export class TransactionJoins {
    */
   requireRetry({ producerId, producerEpoch, baseSequence }: Batch): void {
     const first = this.#awaitingRetry.get(producerId);
-    if (first?.producerEpoch === producerEpoch && first.baseSequence <= baseSequence) return;
-    this.#awaitingRetry.set(producerId, { producerId, producerEpoch, baseSequence });
+    const now = this.#clock.mono();
+    if (first?.producerEpoch === producerEpoch && first.baseSequence < baseSequence && now < first.expiresAt) return;
+    this.#awaitingRetry.set(producerId, { producerId, producerEpoch, baseSequence, expiresAt: now + AWAITING_RETRY_MS });
     if (this.#awaitingRetry.size > AWAITING_RETRY_MAX) this.#awaitingRetry.delete(this.#awaitingRetry.keys().next().value!);
   }
 
@@ -62,16 +71,17 @@ export class TransactionJoins {
   refusalOf(batch: Uint8Array, log: PartitionLog, join: TransactionJoin | null = null): { error: KafkaErrorName; why: string } | null {
     const header = readBatchHeader(batch);
     const { producerId, producerEpoch, baseSequence } = header;
-    if (!isTransactional(header)) {
-      if (!this.#awaitingRetry.has(producerId)) return null;
-      // The stricter check passes only if this is the producer's first batch, or if the log has that batch.
-      if (log.checkSequence(batch, true).kind === "append") this.#awaitingRetry.delete(producerId);
-    } else if (log.isInTransaction(producerId, producerEpoch)) return null;
-    else if (join?.isValid !== true) {
-      return { error: "INVALID_TXN_STATE", why: `producer ${producerId} has no open transaction in this partition` };
+    if (isTransactional(header)) {
+      if (log.isInTransaction(producerId, producerEpoch)) return null;
+      if (join?.isValid !== true) {
+        return { error: "INVALID_TXN_STATE", why: `producer ${producerId} has no open transaction in this partition` };
+      }
     }
     const first = this.#awaitingRetry.get(producerId);
-    if (first?.producerEpoch === producerEpoch && first.baseSequence < baseSequence) {
+    if (first === undefined) return null;
+    const isLater = first.producerEpoch === producerEpoch && first.baseSequence < baseSequence && this.#clock.mono() < first.expiresAt;
+    // The strict check passes if the log has the producer's previous batch, for example from another leader.
+    if (isLater && log.checkSequence(batch, true).kind !== "append") {
       return { error: "OUT_OF_ORDER_SEQUENCE_NUMBER", why: `producer ${producerId} must first send sequence ${first.baseSequence} again` };
     }
     this.#awaitingRetry.delete(producerId);

@@ -13,6 +13,7 @@ import {
   errorCode,
   errorName,
   isOneBatch,
+  kafkaError,
   type KafkaErrorName,
   Produce,
   type ProduceRequest,
@@ -159,9 +160,8 @@ function appendRecords(
   if (records === null || records.byteLength === 0) {
     return refused("INVALID_RECORD", "Cannot append: the request has no record batch for the partition");
   }
-  const isOverBudget = options.budget!.bytesLeft <= 0;
   const result = partition.append(records, lease, options);
-  if (isOverBudget && !result.ok && result.error === "NOT_ENOUGH_REPLICAS" && isOneBatch(records)) {
+  if (!result.ok && kafkaError(result.error).retriable && isOneBatch(records)) {
     // The log accepts any sequence from an unknown producer, so its second batch could overtake the refused first one.
     const header = readBatchHeader(records);
     if (header.producerId >= 0 && header.baseSequence === 0) partition.joins.requireRetry(header);

@@ -269,3 +269,28 @@ test("Produce keeps the order of a new idempotent producer whose first batch was
   // A refused duplicate does not hold back later batches.
   expect([send(0, costly), send(2)]).toEqual([2, 3]);
 });
+
+describe("after a retriable error for the first batch of an idempotent producer, Produce", () => {
+  function refusedOnce() {
+    const setup = broker();
+    const send = (baseSequence: number) => {
+      const records = batch(1, { producerId: 1, producerEpoch: 0, baseSequence });
+      void produce.handle(request([{ records }], { acks: 0 }), setup.context(9));
+      return setup.log(ORDERS).logEndOffset;
+    };
+    setup.log(ORDERS).appendError = new DiskFull("Cannot append: the disk is nearly full");
+    expect(send(0)).toBe(0);
+    setup.log(ORDERS).appendError = null;
+    return { send, time: setup.time };
+  }
+
+  test("does not let the second batch overtake it", () => {
+    expect([1, 0, 1].map(refusedOnce().send)).toEqual([0, 1, 2]);
+  });
+
+  test("accepts any sequence again after a minute, because another leader may have taken the batch", () => {
+    const { send, time } = refusedOnce();
+    time.advance(60_000);
+    expect(send(50)).toBe(1);
+  });
+});

@@ -33,7 +33,8 @@ export class Nodes {
   readonly #nodes: readonly SimulatedNode[];
   /** Numbers of the nodes that are known to have become Raft voters. */
   readonly #voters = new Set<number>();
-  #hasLostDisk = false;
+  /** The disk that was erased, and the ids of the records that were durable on it at that moment. Null if no disk was lost. */
+  #lost: { readonly disk: PageCacheDisk; readonly recordIds: ReadonlySet<string> } | null = null;
 
   constructor(world: World, network: Network, { nodes, knobs }: Plan, { hasAdminApi, onStarted }: NodesOptions) {
     this.#world = world;
@@ -97,11 +98,12 @@ export class Nodes {
   /**
    * Restarts a node with an empty disk. Does nothing until all nodes are voters, because the others must form a majority without it. Also
    * does nothing the second time, because two lost disks may have the only copies of a record.
+   * @param recordIds the ids of all records that the clients have created so far.
    */
-  replaceDisk(fault: ReplacementFault): void {
-    if (this.#hasLostDisk || this.#voters.size < this.#nodes.length) return;
-    this.#hasLostDisk = true;
+  replaceDisk(fault: ReplacementFault, recordIds: readonly string[]): void {
+    if (this.#lost !== null || this.#voters.size < this.#nodes.length) return;
     const { supervised, disk } = this.#nodes[fault.node - 1]!;
+    this.#lost = { disk, recordIds: new Set(recordIds.filter((recordId) => disk.isDurable(recordId))) };
     supervised.apply({ ...fault, kind: "powerLoss" });
     disk.erase();
   }
@@ -139,10 +141,15 @@ export class Nodes {
     return () => this.#nodes.every(({ supervised }, at) => supervised.starts > before[at]! && supervised.isSettled);
   }
 
-  /** Returns whether the record that contains the unique text `recordId` is on enough disks to survive a power loss now. */
+  /**
+   * Returns whether the record that contains the unique text `recordId` is on enough disks to survive a power loss now. A lost disk counts
+   * for the records that it had.
+   */
   isDurable(recordId: string): boolean {
-    let copies = this.#hasLostDisk ? 1 : 0; // The lost disk may have had a copy.
-    for (const { disk } of this.#nodes) if (disk.isDurable(recordId)) copies++;
+    let copies = 0;
+    for (const { disk } of this.#nodes) {
+      if (disk.isDurable(recordId) || disk === this.#lost?.disk && this.#lost.recordIds.has(recordId)) copies++;
+    }
     return copies >= Math.min(COPIES_MIN, this.#nodes.length);
   }
 

@@ -52,7 +52,7 @@ export class BrokerRun {
   readonly #endings: (() => void)[] = [];
   readonly #counts = new Map<string, number>();
   readonly #clients: Machine[] = [];
-  #recordIds = 0;
+  readonly #recordIds: string[] = [];
   /** True once all faults have ended. Client machines created after that get no clock drift. */
   #isHealed = false;
   /** Time at which all nodes of a cluster had the same data again after the faults. Infinity before that. */
@@ -145,7 +145,7 @@ export class BrokerRun {
     if (this.#world.now > this.#plan.horizonMs) return;
     if (isOfClient(fault)) this.#applyToClient(fault);
     else if (isOfNetwork(fault)) this.#network.apply(fault);
-    else if (fault.kind === "newDisk" && this.#plan.nodes > 1) this.#nodes.replaceDisk(fault);
+    else if (fault.kind === "newDisk" && this.#plan.nodes > 1) this.#nodes.replaceDisk(fault, this.#recordIds);
     else if (fault.kind === "leaderCut" || fault.kind === "newDisk") {
       throw new Error(`This tier does not support the fault "${fault.kind}"`);
     } else this.#nodes.apply(fault, () => this.#world.now > this.#plan.horizonMs);
@@ -264,7 +264,11 @@ export class BrokerRun {
         this.#clusterChecks?.checkCommitted(this.#nodes.running);
       },
       onRunEnd: (end) => void this.#endings.push(end),
-      nextRecordId: () => formatRecordId(++this.#recordIds),
+      nextRecordId: () => {
+        const recordId = formatRecordId(this.#recordIds.length + 1);
+        this.#recordIds.push(recordId);
+        return recordId;
+      },
       isDurable: (recordId) => this.#hasFalseSyncs || this.#isDamaged || this.#nodes.isDurable(recordId),
       count: (name, by = 1) => this.#count(name, by),
     };

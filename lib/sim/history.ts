@@ -47,6 +47,8 @@ export interface Produced extends Operation, PartitionId {
    * order of sending.
    */
   readonly singleInFlight?: boolean;
+  /** Key of the record. Set only in compacted topics, where a later record with the same key may replace this one. */
+  readonly key?: string;
   /** Name of the record's transaction, if any. If set, `outcome` and `completedAt` describe the whole transaction. */
   readonly transaction?: string;
 }

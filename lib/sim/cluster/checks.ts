@@ -6,13 +6,11 @@
  * - At the end of the run, all replicas are in sync and have the same committed records.
  */
 import type { RunningNode } from "../../node.ts";
-import { batchSize, forEachBatch, lastOffsetOf, type NodeId } from "../../protocol/mod.ts";
+import type { NodeId } from "../../protocol/mod.ts";
 import type { LocalPartition, Partition } from "../../replication/mod.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../../state/mod.ts";
 import type { World } from "../world.ts";
-
-const READ_BYTES = 1 << 20;
-const READ_MS = 30_000;
+import { differenceInRecords, type Replica } from "./replica_records.ts";
 
 export class ClusterChecks {
   readonly #world: World;
@@ -131,21 +129,12 @@ export class ClusterChecks {
     return null;
   }
 
-  /**
-   * Checks that all replicas of each partition have the same bytes. Skips compacted topics, because each replica may have removed different
-   * records.
-   */
+  /** Checks that all replicas of each partition have the same records. */
   async compareReplicas(nodes: readonly RunningNode[]): Promise<void> {
     for (const { name, topicId, partitions } of nodes[0]!.controller.image.topics.values()) {
       for (const { partition } of partitions) {
-        const replicas = replicasOf(topicId, partition, nodes);
-        if (replicas.some(({ log }) => log.settings.log.cleanupPolicy.compact)) continue;
-        const from = Math.max(...replicas.map(({ log }) => log.logStartOffset));
-        const [first, ...others] = await Promise.all(replicas.map((replica) => bytesOf(replica, from)));
-        const at = others.findIndex((bytes) => Buffer.compare(bytes, first!) !== 0);
-        if (at < 0) continue;
-        const [one, other] = [replicas[0]!, replicas[at + 1]!].map(({ node }) => node.services.nodeId);
-        this.#world.fail(`replicas: ${name}-${partition} has other records on node ${other} than on node ${one}, from offset ${from} on`);
+        const difference = await differenceInRecords(replicasOf(topicId, partition, nodes));
+        if (difference !== null) this.#world.fail(`replicas: ${name}-${partition} ${difference}`);
       }
     }
   }
@@ -170,11 +159,6 @@ function problemOfChange(before: PartitionImage, after: PartitionImage): string 
     : `is led by node ${after.leader}, but only the nodes ${[...before.isr, ...before.elr].join(", ")} have all records`;
 }
 
-interface Replica {
-  readonly node: RunningNode;
-  readonly log: LocalPartition;
-}
-
 const replicasOf = (topicId: TopicImage["topicId"], partition: number, nodes: readonly RunningNode[]): readonly Replica[] =>
   nodes.flatMap((node) => {
     const log = node.services.partitions.byId(topicId, partition) as LocalPartition | null;
@@ -197,21 +181,4 @@ function differenceInTopic({ name, topicId, partitions }: TopicImage, nodes: rea
     }
   }
   return null;
-}
-
-/** Reads all committed records of a replica from `from` on. */
-async function bytesOf({ node, log }: Replica, from: number): Promise<Uint8Array> {
-  const parts: Uint8Array[] = [];
-  for (let next = from; next < log.highWatermark;) {
-    const read = await log.readFromDisk(next, READ_BYTES, node.services.io.deadlines.in("compare replicas", READ_MS));
-    for (const chunk of read.chunks) {
-      forEachBatch(chunk, (at) => {
-        if (next >= log.highWatermark) return;
-        parts.push(chunk.slice(at, at + batchSize(chunk, at)));
-        next = lastOffsetOf(chunk, at) + 1;
-      });
-    }
-    read.lease.release();
-  }
-  return Buffer.concat(parts);
 }

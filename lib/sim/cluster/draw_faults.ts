@@ -136,3 +136,10 @@ export function drawLostDisk(draws: Draws, situation: Situation): readonly Fault
   const lost: Fault = { kind: "newDisk", at, node: anyNode(draws, situation), forMs: duration(draws, 3_000) };
   return draws.chance(0.5) ? [lost] : [lost, ...[allAtOnce(draws, at, situation)].flat()];
 }
+
+/** Returns a fault that keeps one node away for seconds while the clients work, so that its replicas fall far behind. */
+export function drawLongAbsence(draws: Draws, situation: Situation): Fault {
+  const kind = draws.pick(["kill", "powerLoss", "stop", "pause"] as const);
+  const at = Math.round(draws.between(FIRST_AT_MS, situation.horizonMs / 2));
+  return { kind, at, node: anyNode(draws, situation), forMs: Math.round(draws.between(1_500, 6_000)) };
+}

@@ -8,8 +8,9 @@ import { BrokerRun } from "../broker/run.ts";
 import type { Plan, Tier, WorkloadPlan } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { consumerGroups, consumerGroupSettings, GROUP_KINDS, withGroupProtocol } from "../workloads/groups.ts";
+import { atLeastOne } from "../workloads/knobs.ts";
 import { workloadOf } from "../workloads/mod.ts";
-import { drawClusterFaults, drawLostDisk } from "./draw_faults.ts";
+import { drawClusterFaults, drawLongAbsence, drawLostDisk } from "./draw_faults.ts";
 
 /** Fraction of runs with five nodes instead of three. */
 const FIVE_NODES_CHANCE = 0.1;
@@ -22,10 +23,12 @@ const EXTRA_MACHINES = 2;
 /** Workloads that work in a cluster, because their clients send each request to the node that is responsible for it. */
 const KINDS = ["log", "sequences", "groups", "retention", "topics"] as const;
 /**
- * Workload settings that turn off acks=1 and retention, which would cause false alarms after a leader change. With acks=1, acknowledged
- * records can be lost. With retention, deleted records can reappear, because each replica deletes on its own schedule.
+ * Workload settings that turn off acks=1 and retention limits. With acks=1, a leader change can lose acknowledged records. With a limit,
+ * the checks accept any log start offset, so only the runs of `drawCleanup` have one.
  */
 const WITHOUT_LOSSES = { acks1Share: 0, retentionBytes: 0, retentionMs: 0 };
+/** Fraction of the runs of the retention workload in which the brokers delete or compact segments. */
+const CLEANUP_CHANCE = 0.75;
 /**
  * Long disk timeouts that keep the group coordinator from failing over on a slow disk. Used in runs with KIP-848 consumers.
  * Each failover resets the session timers, so with frequent failovers a crashed member would never expire.
@@ -60,6 +63,23 @@ function drawReplicationKnobs(draws: Draws): Plan["knobs"] {
   };
 }
 
+/** Returns settings of the brokers and of the retention workload under which segments are deleted or compacted many times in a run. */
+function drawCleanup(draws: Draws): { readonly brokers: Plan["knobs"]; readonly workload: Plan["knobs"] } {
+  const isCompacted = draws.chance(0.5);
+  const limitChance = isCompacted ? 0.15 : 0.7;
+  return {
+    brokers: {
+      "log.segmentBytes": atLeastOne(draws.skewed(200, 4_000)),
+      "log.retention.check.interval.ms": atLeastOne(draws.skewed(100, 2_000)),
+    },
+    workload: {
+      retentionBytes: draws.chance(limitChance) ? atLeastOne(draws.skewed(200, 10_000)) : 0,
+      retentionMs: draws.chance(limitChance) ? atLeastOne(draws.skewed(100, 5_000)) : 0,
+      compactedKeys: isCompacted ? atLeastOne(draws.skewed(1, 50)) : 0,
+    },
+  };
+}
+
 function withRoom(knobs: Plan["knobs"]): Plan["knobs"] {
   const windowMin = knobs["net.windowBytesMin"];
   return windowMin === undefined ? knobs : { ...knobs, "net.windowBytesMin": Math.max(windowMin, WINDOW_BYTES_MIN) };
@@ -74,11 +94,13 @@ export const clusterTier: Tier = {
     const kind = withGroupProtocol(chosen, draws("group protocol"));
     const workload = workloadOf(kind).plan(draws(kind));
     const horizonMs = GROUP_KINDS.has(kind) ? GROUPS_HORIZON_MS : HORIZON_MS;
-    const workloads: WorkloadPlan[] = [{ ...workload, knobs: { ...workload.knobs, ...WITHOUT_LOSSES } }];
+    const cleanup = kind === "retention" && draws("cleanup?").chance(CLEANUP_CHANCE) ? drawCleanup(draws("cleanup")) : null;
+    const workloads: WorkloadPlan[] = [{ ...workload, knobs: { ...workload.knobs, ...WITHOUT_LOSSES, ...cleanup?.workload } }];
     if (draws("elections").chance(ELECTIONS_CHANCE)) workloads.push(workloadOf("elections").plan(draws("elections")));
     const clients = Array.from({ length: workload.clients + EXTRA_MACHINES }, (_, at) => clientName(at + 1));
     const situation = { horizonMs, nodes: draws("five nodes?").chance(FIVE_NODES_CHANCE) ? 5 : 3, clients };
     const lostDisk = draws("lost disk?").chance(LOST_DISK_CHANCE) ? drawLostDisk(draws("lost disk"), situation) : [];
+    const absence = cleanup === null ? [] : [drawLongAbsence(draws("absence"), situation)];
     return {
       tier: "cluster",
       seed,
@@ -89,9 +111,10 @@ export const clusterTier: Tier = {
         ...drawReplicationKnobs(draws("replication")),
         ...consumerGroupSettings(draws("consumer groups")),
         ...(kind === consumerGroups.kind && STEADY_COORDINATOR),
+        ...cleanup?.brokers,
       },
       workloads,
-      faults: [...drawClusterFaults(draws("faults"), situation), ...lostDisk].sort((a, b) => a.at - b.at),
+      faults: [...drawClusterFaults(draws("faults"), situation), ...lostDisk, ...absence].sort((a, b) => a.at - b.at),
     };
   },
 

@@ -5,17 +5,23 @@
 import type { History, Oracle, Produced } from "../history.ts";
 import { byPartition, changesOf, eventsOf, lossesOf, partitionName } from "./facts.ts";
 
-/** Checks that every acknowledged record is found when the clients read the complete partition at the end of the run. */
+/**
+ * Checks that every acknowledged record is found when the clients read the complete partition at the end of the run. In a compacted topic,
+ * a later record with the same key is enough.
+ */
 export const lostWrites: Oracle = (history) => {
   const problems: string[] = [];
   const finalReads = byPartition(eventsOf(history, "finalRead"));
   const positions = new Map(history.map((event, at) => [event, at]));
+  const keys = new Map(eventsOf(history, "produced").map(({ recordId, key }) => [recordId, key]));
   for (const [place, expected] of expectedRecords(history)) {
     for (const finalRead of finalReads.get(place) ?? []) {
       const { reader, logStart, records } = finalRead;
       const recordIds = new Set(records.map(([, recordId]) => recordId));
+      const latestOffsets = new Map(records.map(([offset, recordId]) => [keys.get(recordId), offset]));
       for (const event of expected) {
-        const { recordId, offset, client } = event;
+        const { recordId, offset, client, key } = event;
+        if (key !== undefined && (latestOffsets.get(key) ?? -1) > offset) continue;
         // The record was acknowledged after this read, so it may be missing.
         if (positions.get(event)! > positions.get(finalRead)!) continue;
         // Records below the log start were deleted. If the broker only reported a duplicate, the offset is unknown (-1), and the record may
@@ -43,10 +49,11 @@ function expectedRecords(history: History): ReadonlyMap<string, readonly Produce
   for (const [place, acknowledged] of byPartition(eventsOf(history, "produced").filter(({ outcome }) => outcome === "ok"))) {
     const { topic } = acknowledged[0]!;
     const deletions = deletes.filter((change) => change.topic === topic);
-    if (compacted.has(topic) || deletions.some(({ outcome }) => outcome === "unknown")) continue;
+    if (deletions.some(({ outcome }) => outcome === "unknown")) continue;
     // Records that were written before the topic was deleted are gone. Later ones belong to a new topic of the same name.
     const since = Math.max(-Infinity, ...deletions.map(({ completedAt }) => completedAt));
-    expected.set(place, acknowledged.filter(({ invokedAt }) => invokedAt >= since));
+    // If the history lacks the key of a record, it cannot show whether compaction was allowed to remove the record.
+    expected.set(place, acknowledged.filter(({ invokedAt, key }) => invokedAt >= since && (key !== undefined || !compacted.has(topic))));
   }
   return expected;
 }
@@ -122,9 +129,10 @@ export const singleInFlightOrder: Oracle = (history) => {
   const acknowledged = eventsOf(history, "produced").filter(({ outcome, singleInFlight }) => outcome === "ok" && singleInFlight === true)
     .toSorted(bySendOrder);
   const positions = new Map(acknowledged.map((event, at) => [event.recordId, { event, at }]));
+  const { compacted } = lossesOf(history);
   for (const finalRead of eventsOf(history, "finalRead")) {
-    // If the start of the log was deleted, the first remaining occurrence may be a duplicate.
-    if (finalRead.logStart > 0) continue;
+    // If records were deleted or compacted, the first remaining occurrence may be a duplicate.
+    if (finalRead.logStart > 0 || compacted.has(finalRead.topic)) continue;
     const last = new Map<string, { readonly event: Produced; readonly at: number }>();
     for (const [offset, recordId] of finalRead.records) {
       const found = positions.get(recordId);

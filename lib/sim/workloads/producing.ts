@@ -129,6 +129,9 @@ export class RecordingProducer {
   async send(topic: string, partition: number): Promise<void> {
     const { context, draws } = this.#client;
     const recordId = context.nextRecordId();
+    // A compacted topic needs a key in every record.
+    const { compactedKeys = 0 } = context.plan.knobs;
+    const compactedKey = compactedKeys > 0 ? `key${draws.below(compactedKeys)}` : null;
     const event = {
       kind: "produced",
       topic,
@@ -136,10 +139,11 @@ export class RecordingProducer {
       recordId,
       idempotent: this.#isIdempotent,
       singleInFlight: this.#isSingleInFlight,
+      ...(compactedKey !== null && { key: compactedKey }),
     } as const;
     const complete = this.#client.invoke((invocation) => ({ ...invocation, ...event, outcome: "unknown", offset: -1 }));
     const value = valueOf(recordId, draws.skewed(1, 2 * knob(context, "valueBytes")));
-    const key = draws.chance(0.3) ? `key${draws.below(5)}` : null;
+    const key = compactedKey ?? (draws.chance(0.3) ? `key${draws.below(5)}` : null);
     let outcome: RequestOutcome = "ok";
     let offset = -1;
     try {

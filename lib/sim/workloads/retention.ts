@@ -1,6 +1,7 @@
 /**
  * Workload that deletes a topic's oldest records while clients produce and consume. It uses both DeleteRecords and retention limits. Once
  * the broker has reported a log start offset, all earlier records must be gone and all later records must remain.
+ * With the knob `compactedKeys`, the topic is also compacted, and only the latest record of each key must remain.
  */
 import { KafkaError, openAdmin, openCluster } from "../../client/mod.ts";
 import { namedOracles, RECORD_ORACLES } from "../oracles/mod.ts";
@@ -72,7 +73,12 @@ export const retention: Workload = {
 function configsFor(context: WorkloadContext): Readonly<Record<string, string>> {
   const given = [["retention.bytes", "retentionBytes"], ["retention.ms", "retentionMs"], ["segment.ms", "segmentMs"]] as const;
   const limits = given.filter(([, name]) => knob(context, name) > 0).map(([setting, name]) => [setting, String(knob(context, name))]);
-  return { ...Object.fromEntries(limits), "file.delete.delay.ms": String(knob(context, "fileDeleteDelayMs")) };
+  const { compactedKeys = 0 } = context.plan.knobs;
+  return {
+    ...Object.fromEntries(limits),
+    "file.delete.delay.ms": String(knob(context, "fileDeleteDelayMs")),
+    ...(compactedKeys > 0 && { "cleanup.policy": "compact,delete", "min.cleanable.dirty.ratio": "0.1" }),
+  };
 }
 
 /** Repeatedly deletes records up to a random offset. */

@@ -6,6 +6,7 @@ import type { HistoryEvent } from "../history.ts";
 import { Machine } from "../machine.ts";
 import type { Network } from "../net/network.ts";
 import type { DiskFault, Plan, ProcessFault, ReplacementFault } from "../plan.ts";
+import { allowsSingleCopy } from "../workloads/min_in_sync.ts";
 import type { World } from "../world.ts";
 import { diskOptionsOf, settingsOf, targetedShareOf, tuningOf } from "./knobs.ts";
 import { nodeName } from "./names.ts";
@@ -31,13 +32,16 @@ const COPIES_MIN = 2;
 export class Nodes {
   readonly #world: World;
   readonly #nodes: readonly SimulatedNode[];
+  /** Number of disks that must have each acknowledged record. */
+  readonly #copiesMin: number;
   /** Numbers of the nodes that are known to have become Raft voters. */
   readonly #voters = new Set<number>();
   /** The disk that was erased, and the ids of the records that were durable on it at that moment. Null if no disk was lost. */
   #lost: { readonly disk: PageCacheDisk; readonly recordIds: ReadonlySet<string> } | null = null;
 
-  constructor(world: World, network: Network, { nodes, knobs }: Plan, { hasAdminApi, onStarted }: NodesOptions) {
+  constructor(world: World, network: Network, { nodes, knobs, workloads }: Plan, { hasAdminApi, onStarted }: NodesOptions) {
     this.#world = world;
+    this.#copiesMin = nodes === 1 || allowsSingleCopy(workloads) ? 1 : COPIES_MIN;
     this.#nodes = Array.from({ length: nodes }, (_, at) => {
       const name = nodeName(at + 1);
       const disk = new PageCacheDisk(world, name, { ...diskOptionsOf(knobs), canRot });
@@ -150,7 +154,7 @@ export class Nodes {
     for (const { disk } of this.#nodes) {
       if (disk.isDurable(recordId) || disk === this.#lost?.disk && this.#lost.recordIds.has(recordId)) copies++;
     }
-    return copies >= Math.min(COPIES_MIN, this.#nodes.length);
+    return copies >= this.#copiesMin;
   }
 
   /**

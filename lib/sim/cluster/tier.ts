@@ -9,6 +9,7 @@ import type { Plan, Tier, WorkloadPlan } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { consumerGroups, consumerGroupSettings, GROUP_KINDS, withGroupProtocol } from "../workloads/groups.ts";
 import { atLeastOne } from "../workloads/knobs.ts";
+import { allowsSingleCopy, minInSync } from "../workloads/min_in_sync.ts";
 import { workloadOf } from "../workloads/mod.ts";
 import { drawClusterFaults, drawLongAbsence, drawLostDisk } from "./draw_faults.ts";
 
@@ -40,6 +41,8 @@ const STEADY_COORDINATOR = { "wal.sync.stall.ms": 1_000, "wal.sync.exit.ms": 10_
  */
 const WINDOW_BYTES_MIN = 1_024;
 const ELECTIONS_CHANCE = 0.5;
+/** Fraction of runs in which `min.insync.replicas` changes. */
+const MIN_IN_SYNC_CHANCE = 0.15;
 /** Fraction of runs that use the transaction workload instead of another workload. */
 const TRANSACTIONS_CHANCE = 0.2;
 
@@ -97,10 +100,13 @@ export const clusterTier: Tier = {
     const cleanup = kind === "retention" && draws("cleanup?").chance(CLEANUP_CHANCE) ? drawCleanup(draws("cleanup")) : null;
     const workloads: WorkloadPlan[] = [{ ...workload, knobs: { ...workload.knobs, ...WITHOUT_LOSSES, ...cleanup?.workload } }];
     if (draws("elections").chance(ELECTIONS_CHANCE)) workloads.push(workloadOf("elections").plan(draws("elections")));
+    const changesMinInSync = draws("min in sync?").chance(MIN_IN_SYNC_CHANCE);
+    if (changesMinInSync) workloads.push(minInSync.plan(draws("min in sync")));
     const clients = Array.from({ length: workload.clients + EXTRA_MACHINES }, (_, at) => clientName(at + 1));
     const situation = { horizonMs, nodes: draws("five nodes?").chance(FIVE_NODES_CHANCE) ? 5 : 3, clients };
-    const lostDisk = draws("lost disk?").chance(LOST_DISK_CHANCE) ? drawLostDisk(draws("lost disk"), situation) : [];
-    const absence = cleanup === null ? [] : [drawLongAbsence(draws("absence"), situation)];
+    const losesDisk = draws("lost disk?").chance(LOST_DISK_CHANCE) && !allowsSingleCopy(workloads);
+    const lostDisk = losesDisk ? drawLostDisk(draws("lost disk"), situation) : [];
+    const absence = cleanup === null && !changesMinInSync ? [] : [drawLongAbsence(draws("absence"), situation)];
     return {
       tier: "cluster",
       seed,

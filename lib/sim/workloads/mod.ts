@@ -3,6 +3,7 @@ import { apiParity } from "./api_parity.ts";
 import { elections } from "./elections.ts";
 import { consumerGroups, groups } from "./groups.ts";
 import { log } from "./log.ts";
+import { minInSync } from "./min_in_sync.ts";
 import { pipeline } from "./pipeline.ts";
 import { retention } from "./retention.ts";
 import { sequences } from "./sequences.ts";
@@ -17,7 +18,7 @@ export const WORKLOADS: ReadonlyMap<string, Workload> = new Map(
 );
 
 /** Workloads that are never picked at random, unlike `WORKLOADS`. A plan must add them explicitly by name. */
-const OTHERS: readonly Workload[] = [elections, transactions, consumerGroups, steady];
+const OTHERS: readonly Workload[] = [elections, transactions, consumerGroups, steady, minInSync];
 
 /** Returns a workload by name. @throws {RangeError} if it does not exist. */
 export function workloadOf(kind: string): Workload {

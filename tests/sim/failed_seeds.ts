@@ -27,6 +27,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     2029,
     2923,
     3960,
+    3117,
   ],
   storage: [
     25,

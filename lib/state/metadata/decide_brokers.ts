@@ -95,14 +95,15 @@ export function changePartitions(
 }
 
 /**
- * Returns records that clear the eligible leader replicas (ELR) of the selected topics. Called when `min.insync.replicas` changes.
+ * Returns records that clear the eligible leader replicas (ELR) of the partitions whose ISR meets a new `min.insync.replicas`. Their
+ * leaders may then commit records that the ELR replicas do not have.
  *
- * With a lower minimum, the leader may commit records that the ELR replicas do not have, which makes them unsafe to elect. A partition with
- * an empty ISR keeps its ELR, because it cannot commit records at all.
+ * All other partitions still commit nothing and keep their ELR. They need it if the last in-sync replica loses its disk.
+ * @param minInSync returns the new minimum of a topic, or Infinity if the change does not affect the topic.
  */
-export function withoutEligible(state: MetadataState, isConcerned: (topic: TopicImage) => boolean): MetadataRecord[] {
+export function withoutEligible(state: MetadataState, minInSync: (topic: TopicImage) => number): MetadataRecord[] {
   return changePartitions(state, (partition, topic) => {
-    if (partition.elr.length === 0 || partition.isr.length === 0 || !isConcerned(topic)) return partition;
+    if (partition.elr.length === 0 || partition.isr.length < minInSync(topic)) return partition;
     return { ...partition, elr: [], partitionEpoch: partition.partitionEpoch + 1 };
   });
 }

@@ -2,6 +2,7 @@
 import type { Decision } from "../machine.ts";
 import { withoutEligible } from "./decide_brokers.ts";
 import { type ConfigOperation, type ConfigsToChange, done, refused, type Row } from "./commands.ts";
+import type { TopicImage } from "./image.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataRules } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
@@ -11,6 +12,7 @@ import { topicNameProblem } from "./topic_name.ts";
 const VALUE_BYTES_MAX = 32_767;
 /** Maximum number of groups and client metrics resources with settings. A snapshot with over 1,000,000 records cannot be decoded. */
 const RESOURCES_MAX = 100_000;
+const MIN_IN_SYNC = "min.insync.replicas";
 
 type Changes = (readonly [key: string, value: string | null])[];
 
@@ -37,13 +39,19 @@ export function changeConfigs(
         );
       }
       records.push({ type: "configsChanged", resource: request.type, name: request.name, changes: changes.value });
-      if (changes.value.some(([name]) => name === "min.insync.replicas")) {
-        records.push(...withoutEligible(state, ({ name }) => request.type === "broker" || name === request.name));
-      }
+      const [, value] = changes.value.find(([name]) => name === MIN_IN_SYNC) ?? [];
+      if (value !== undefined) records.push(...withoutEligible(state, (topic) => newMinInSync(topic, request, value, rules)));
     }
     return done(null);
   });
   return { records, reply: rows };
+}
+
+/** Returns the `min.insync.replicas` of a topic after `request` has set it to `value`, or Infinity if the topic is not affected. */
+function newMinInSync({ name, configs }: TopicImage, request: ConfigsToChange, value: string | null, rules: MetadataRules): number {
+  // `rules` does not have the new default yet. If the request removes the default, assume the lowest one, so that no write is blocked.
+  if (request.type === "broker") return configs.has(MIN_IN_SYNC) ? Infinity : Number(value ?? 1);
+  return name === request.name ? rules.minInSync(new Map(value === null ? [] : [[MIN_IN_SYNC, value]])) : Infinity;
 }
 
 /** Returns the error code that Kafka uses for an invalid setting. It depends on the resource type. */

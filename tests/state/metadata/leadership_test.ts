@@ -196,6 +196,26 @@ test("replicas remain in sync when all brokers restart before their failure is n
   expect(partition().isr).toHaveLength(3);
 });
 
+test.each(
+  [
+    ["topic", "t", "2", [2, 3]],
+    ["topic", "t", "1", []],
+    ["topic", "t", null, []],
+    ["broker", "", "1", [2, 3]],
+  ] as const,
+)("with one in-sync replica, min.insync.replicas of %s '%s' set to %s leaves the eligible replicas %j", (type, name, value, elr) => {
+  const state = new MetadataState();
+  const run = (command: MetadataCommand) =>
+    machine.decide(state, command as never).records.forEach((record) => machine.replay(state, record));
+  for (const id of [1, 2, 3]) run({ kind: "registerBroker", broker: { id: nodeId(id), directoryId: TOPIC, rack: null, endpoints: [] } });
+  const configs = [{ name: MIN_IN_SYNC, value: "3" }];
+  run({ kind: "createTopics", topics: [{ name: "t", topicId: TOPIC, partitions: 1, replicationFactor: 3, assignments: [], configs }] });
+  run({ kind: "fenceBrokers", brokers: [2, 3].map((id) => state.brokers.get(nodeId(id))!) });
+  const operations = [{ name: MIN_IN_SYNC, operation: value === null ? "delete" : "set", value }] as const;
+  run({ kind: "changeConfigs", changes: [{ type, name, operations, replaceAll: false }] });
+  expect(state.topicById(TOPIC)!.partitions[0]!.elr.toSorted()).toEqual(elr.map(nodeId));
+});
+
 test("only replicas with all committed records are in sync, eligible or elected, and epochs only increase", () => {
   const factor = fc.integer({ min: 1, max: 4 });
   fc.assert(

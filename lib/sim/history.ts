@@ -158,6 +158,8 @@ export interface FinalRead extends PartitionId {
   /** Name that identifies this read in error messages. Each partition is read more than once, before and after a broker restart. */
   readonly reader: string;
   readonly logStart: number;
+  /** Set if each replica applies a retention limit on its own schedule. A later leader may then have a lower `logStart`. */
+  readonly isStartOfOneReplica?: true;
   readonly end: number;
   /** All records between `logStart` and `end`, in offset order. */
   readonly records: readonly (readonly [offset: number, recordId: string])[];

@@ -28,6 +28,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     2923,
     3960,
     3117,
+    2762,
   ],
   storage: [
     25,

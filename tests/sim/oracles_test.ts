@@ -114,6 +114,12 @@ const CASES: Readonly<Record<string, Cases>> = {
       "deleted by a client": history(produced("a", 0), produced("b", 1), recordsDeleted(1), finalRead(["b"], { logStart: 1 })),
       "deleted with its topic": history(created(1), produced("a", 0), deleted()),
       "possibly deleted with its topic": history(produced("a", 0), deleted({ outcome: "unknown" }), finalRead(["a"])),
+      "replaced by a later record with its key": history(
+        created(1, "cleanup.policy=compact"),
+        produced("a", 0, { key: "k" }),
+        produced("b", 1, { key: "k" }),
+        finalRead([], { end: 2, records: [[1, "b"]] }),
+      ),
       "removed by compaction": history(
         created(1, "cleanup.policy=compact"),
         produced("a", 0),
@@ -122,6 +128,12 @@ const CASES: Readonly<Record<string, Cases>> = {
       ),
     },
     invalid: {
+      "the latest record of its key": history(
+        created(1, "cleanup.policy=compact"),
+        produced("a", 0, { key: "k" }),
+        produced("b", 1, { key: "k" }),
+        finalRead(["a"], { end: 2 }),
+      ),
       "acknowledged and missing": history(produced("a", 0), produced("b", 1), finalRead(["a"])),
       "missing in the second final read": history(produced("a", 0), finalRead(["a"]), finalRead([], { reader: "start 2" })),
       "written after its topic was created again": history(deleted(), produced("a", 0), finalRead([])),

@@ -66,7 +66,7 @@ export const monotonicLogs: Oracle = (history) => {
     if (compacted.has(finalReads[0]!.topic) || deleted.has(finalReads[0]!.topic)) continue;
     for (let at = 1; at < finalReads.length; at++) {
       const [before, after] = [finalReads[at - 1]!, finalReads[at]!];
-      if (after.logStart < before.logStart) {
+      if (after.logStart < before.logStart && !before.isStartOfOneReplica) {
         problems.push(`${place}: the log starts at ${before.logStart} for ${before.reader} and at ${after.logStart} for ${after.reader}`);
       }
       if (after.end < before.end) {

@@ -92,4 +92,19 @@ export const PLANTED: readonly PlantedBug[] = [
     wrong: "hasNewEpochs && ",
     script: "tests/sim/scripts/cluster/mixed_transaction_protocols.json",
   },
+  {
+    name: "a follower refuses records after a gap that compaction has left",
+    tier,
+    file: "lib/replication/follower_log.ts",
+    line: "if (baseOffset >= logEndOffset) return this.#append(",
+    wrong: "if (baseOffset === logEndOffset) return this.#append(",
+  },
+  {
+    name: "every change of min.insync.replicas clears the eligible replicas",
+    tier,
+    file: "lib/state/metadata/decide_brokers.ts",
+    line: "partition.isr.length < minInSync(topic)",
+    wrong: "partition.isr.length === 0 || minInSync(topic) === Infinity",
+    script: "tests/sim/scripts/cluster/min_in_sync_changes_before_a_lost_disk.json",
+  },
 ];

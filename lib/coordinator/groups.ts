@@ -297,6 +297,10 @@ export class Groups implements GroupCoordinator {
     return { error: "NONE", groups: shards.flatMap((shard) => shard.groups.list()) };
   }
 
+  listLoaded(): readonly ListedGroup[] {
+    return this.#shards.hosts.flatMap(({ state, shard }) => state === "active" ? shard.groups.list() : []);
+  }
+
   describe(groupId: string): { readonly error: KafkaErrorName; readonly group: DescribedGroup | null } {
     const host = this.#shards.host(groupId);
     if (typeof host === "string") return { error: host, group: null };

@@ -143,6 +143,8 @@ export interface GroupCoordinator {
 
   /** Returns the groups of this node, or a retriable error if some are not loaded. */
   list(): { readonly error: KafkaErrorName; readonly groups: readonly ListedGroup[] };
+  /** Returns the groups of this node that are loaded, even if others are not. */
+  listLoaded(): readonly ListedGroup[];
   /** Describes a classic group. If there is none with this id, returns `group: null` and error NONE. */
   describe(groupId: string): { readonly error: KafkaErrorName; readonly group: DescribedGroup | null };
   /** Describes a consumer group (KIP-848). If there is none with this id, returns `group: null` and error NONE. */

@@ -1,7 +1,10 @@
 import { expect, test } from "bun:test";
 import { groupLag } from "../../lib/admin/metrics/group_lag.ts";
 import type { Services } from "../../lib/broker/mod.ts";
+import { OFFSETS_TOPIC } from "../../lib/coordinator/mod.ts";
+import { PARTITIONS, TestNode } from "../coordinator/setup.ts";
 import { ManualTime } from "../replication/manual_time.ts";
+import { topicImage } from "../replication/metadata.ts";
 
 test("groupLag() reads few committed offsets per turn, and omits a group that moves to another node meanwhile", async () => {
   const groupIds = Array.from({ length: 100 }, (_, index) => `group-${index}`);
@@ -34,7 +37,7 @@ test("groupLag() reads few committed offsets per turn, and omits a group that mo
     settings: { metricsGroupLagMax: 1_000 },
     io: { clock: time, deadlines: time.deadlines, timers: { soon } },
     controller: { image: { topics: new Map([["orders", { partitions }]]) } },
-    groups: { list: () => ({ groups: groupIds.map((groupId) => ({ groupId })) }), fetch },
+    groups: { listLoaded: () => groupIds.map((groupId) => ({ groupId })), fetch },
     partitions: { byName },
   } as unknown as Services;
 
@@ -42,4 +45,20 @@ test("groupLag() reads few committed offsets per turn, and omits a group that mo
   const result = await groupLag(services);
   expect(Math.max(...readsByTurn)).toBeLessThanOrEqual(21_000);
   expect(result).toEqual({ rows, omitted: 1 });
+});
+
+test("groupLag() reports the other groups if a partition of the offsets topic cannot be loaded", async () => {
+  const orders = topicImage("orders", 1, 1);
+  const node = new TestNode([topicImage(OFFSETS_TOPIC, 900, PARTITIONS), orders]);
+  const topics = [{ topic: "orders", topicId: orders.topicId, partitions: [{ partition: 0, offset: 0, leaderEpoch: 0, metadata: "" }] }];
+  const commit = { memberId: "", instanceId: null, generation: -1, knowsGroupIdNotFound: true, retentionMs: -1, topics };
+  for (const groupId of ["a", "b"]) void node.groups.commit({ ...commit, groupId }, node.deadline());
+  await node.settle();
+  node.logOf("a").batches[0]!.bytes.fill(0xff, 61);
+  node.restart();
+  await node.settle();
+
+  const { io, controller, groups, replicaSet } = node;
+  const services = { settings: { metricsGroupLagMax: 1_000 }, io, controller, groups, partitions: replicaSet } as unknown as Services;
+  expect((await groupLag(services)).rows).toEqual([{ group: "b", topic: "orders", lag: 0 }]);
 });

@@ -34,7 +34,7 @@ export async function groupLag(services: Services): Promise<{ readonly rows: rea
     inTurn = 0;
     return nextTurn(services.io);
   };
-  for (const { groupId: group } of services.groups.list().groups) {
+  for (const { groupId: group } of services.groups.listLoaded()) {
     if (inTurn >= OFFSETS_PER_TURN) await endTurn();
     if (wanted.length >= max || services.io.clock.mono() > deadline.at) {
       omitted++;

@@ -107,6 +107,14 @@ test("a node that is behind updates its metadata before it responds", async () =
   expect((await ask(cluster, behind, "GET", "/topics/tea")).status).toBe(200);
 });
 
+test("operations that show the state of the node itself do not wait for the controller", async () => {
+  await using cluster = await TestCluster.start({ settings: SETTINGS });
+  cluster.node(1).controller.current = () => new Promise(() => {});
+  const paths = ["/logs", "/connections", "/log-dirs", "/quorum"];
+  const answers = await Promise.all(paths.map((path) => ask(cluster, 1, "GET", `${path}?timeoutMs=10000`)));
+  expect(answers.map(({ status }) => status)).toEqual([200, 200, 200, 200]);
+});
+
 /** Starts a transaction of "billing-1". Returns its coordinator, and a function that commits it. */
 async function begin(cluster: TestCluster) {
   const node = leaderOf(cluster, "__transaction_state");

@@ -31,6 +31,8 @@ export interface Operation<P extends Shape, Q extends Shape, B extends z.ZodType
   readonly answers: Readonly<Record<number, string>>;
   /** Possible error statuses, in addition to those that all operations have. */
   readonly problems?: readonly number[];
+  /** Whether the operation starts without waiting for current metadata, so that it responds at once during an outage. */
+  readonly skipsMetadataUpdate?: boolean;
 }
 
 export interface OperationRequest<P extends Shape, Q extends Shape, B extends z.ZodType> {
@@ -117,7 +119,8 @@ export class Api {
         body: operation.body === undefined ? undefined : req.valid("json" as never),
         deadline,
       } as OperationRequest<P, Q, B>;
-      const work = updateMetadata(deadline).then(() => handle(asked));
+      const updated = operation.skipsMetadataUpdate ? Promise.resolve() : updateMetadata(deadline);
+      const work = updated.then(() => handle(asked));
       const { status, body } = await deadlines.guard(deadline, req.path, work, (late) => {
         // The client has already received "outcome unknown", so a later error is ignored.
         void late;

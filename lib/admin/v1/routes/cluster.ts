@@ -124,6 +124,7 @@ export function clusterRoutes(api: Api, { services, followerLags }: AdminContext
       "the node returns its own state, with -1 for the other voters.",
     answer: Quorum,
     answers: { 200: "The quorum" },
+    skipsMetadataUpdate: true,
   }, async ({ deadline }) => {
     const { leader, term, highWatermark, voters } = await controller.leaderQuorum(shortWait(services.io, deadline)).catch((error) => {
       if (isUnexpected(error)) throw error;

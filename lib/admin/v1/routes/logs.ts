@@ -24,5 +24,6 @@ export function logRoutes(api: Api, { logs }: Pick<AdminContext, "logs">): void 
     description: "The latest log lines of this node.",
     answer: Logs,
     answers: { 200: "The lines" },
+    skipsMetadataUpdate: true,
   }, () => ({ status: 200, body: { lines: logs?.lines() ?? [] } }));
 }

@@ -62,6 +62,7 @@ export function nodeRoutes(api: Api, { services, server }: AdminContext): void {
     answer: LogDirs,
     answers: { 200: "The data directory with a page of its logs" },
     problems: [507],
+    skipsMetadataUpdate: true,
   }, async ({ query, deadline }) => {
     const { path, totalBytes, usableBytes } = await services.storage.usage(deadline);
     const { rows, nextCursor } = pageByText(
@@ -88,6 +89,7 @@ export function nodeRoutes(api: Api, { services, server }: AdminContext): void {
     query: pageQuery,
     answer: ConnectionPage,
     answers: { 200: "A page of connections" },
+    skipsMetadataUpdate: true,
   }, ({ query }) => {
     const open = [...server.connections()];
     const { rows, nextCursor } = pageByNumber(open, ({ info }) => info.id, query);

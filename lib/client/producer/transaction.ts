@@ -90,14 +90,12 @@ export class OpenTransaction implements Transaction, RecordOwner {
     source: ConsumerApi | GroupMetadata,
     explicitOffsets?: readonly (TopicPartition & OffsetAndMetadata)[],
   ): Promise<void> {
-    const consumer = "offsetsForTransaction" in source ? source : null;
-    const consumed = consumer?.offsetsForTransaction() ?? null;
-    const offsets = explicitOffsets ?? consumed?.offsets ?? [];
+    const { group, offsets, rejoined } = "offsetsForTransaction" in source
+      ? commitOf(source, explicitOffsets)
+      : { group: source, offsets: explicitOffsets ?? [], rejoined: null };
     if (offsets.length === 0) return;
     this.hasStarted = true;
     const { io, requests, timeoutMs } = this.#context;
-    const group = consumed?.group ?? source as GroupMetadata;
-    const rejoined = consumer && consumed && (() => membershipAfterRebalance(consumer, offsets.every(consumed.isStillAssigned)));
     const deadline = io.deadlines.in("commit offsets", timeoutMs);
     await requests.commitOffsets(this.identity, this.version, group, offsets, rejoined, deadline);
   }
@@ -165,13 +163,18 @@ export class OpenTransaction implements Transaction, RecordOwner {
 }
 
 /**
- * Returns the consumer's current member id and generation, for retrying an offset commit after a rebalance.
- * @throws {KafkaError} if the consumer has given up a partition of the commit, even briefly. The coordinator does not check ownership.
+ * Returns the membership and offsets for a commit of a consumer. `rejoined` returns the membership for a retry after a rebalance. It throws
+ * if the consumer has given up a partition of the commit, even briefly, because the coordinator does not check ownership.
  */
-function membershipAfterRebalance(consumer: ConsumerApi, hasKeptPartitions: boolean): GroupMetadata {
-  const { group } = consumer.offsetsForTransaction();
-  if (hasKeptPartitions) return group;
-  throw new KafkaError("REBALANCE_IN_PROGRESS", "Cannot commit offsets in a transaction: a rebalance has revoked these partitions");
+function commitOf(consumer: ConsumerApi, explicitOffsets?: readonly (TopicPartition & OffsetAndMetadata)[]) {
+  const consumed = consumer.offsetsForTransaction();
+  const offsets = explicitOffsets ?? consumed.offsets;
+  const rejoined = (): GroupMetadata => {
+    const { group } = consumer.offsetsForTransaction();
+    if (offsets.every(consumed.isStillAssigned)) return group;
+    throw new KafkaError("REBALANCE_IN_PROGRESS", "Cannot commit offsets in a transaction: a rebalance has revoked these partitions");
+  };
+  return { group: consumed.group, offsets, rejoined };
 }
 
 /**

@@ -15,7 +15,7 @@ import {
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
 import { refused, type Row } from "../../state/mod.ts";
-import { resourceType } from "../config_resources.ts";
+import { resourceCode, resourceType } from "../config_resources.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { settingsOf } from "../settings_of.ts";
 
@@ -24,7 +24,10 @@ type Result = DescribeConfigsResponse["results"][number];
 
 /** Admin tools describe thousands of topics in one request. Doing so in one turn of the event loop would delay Raft's heartbeats. */
 const RESOURCES_PER_TURN = 250;
-/** Once the response has this many configs, the remaining resources get an error. The response is encoded in one turn. */
+/**
+ * Once the response has this many configs, the remaining resources get an error. The response is encoded in one turn.
+ * The first description of each topic does not count: tools describe all topics in one request, and `max.partitions` limits their number.
+ */
 const CONFIGS_MAX = 500_000;
 const TOO_MANY = refused("INVALID_REQUEST", `Cannot describe more than ${CONFIGS_MAX} configs in one request`);
 
@@ -34,11 +37,13 @@ export const describeConfigs = handler<DescribeConfigsRequest, DescribeConfigsRe
   async handle(request, { services, deadline }) {
     await services.controller.current(deadline);
     const results: Result[] = [];
+    const topics = new Set<string>();
     let configs = 0;
     for (const resource of request.resources) {
       const rows = configs < CONFIGS_MAX ? describe(resource, services) : TOO_MANY;
       results.push(rows.ok ? result(resource, rows.value, request) : errorResult(resource, rows.error, rows.message));
-      configs += results.at(-1)!.configs.length;
+      if (resource.resourceType === resourceCode("topic") && !topics.has(resource.resourceName)) topics.add(resource.resourceName);
+      else configs += results.at(-1)!.configs.length;
       if (results.length % RESOURCES_PER_TURN !== 0) continue;
       await nextTurn(services.io);
       if (services.io.clock.mono() >= deadline.at) return this.refuse(request, "REQUEST_TIMED_OUT", "Cannot describe all configs in time");

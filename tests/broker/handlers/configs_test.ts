@@ -349,3 +349,14 @@ test("describeConfigs stops at the deadline", async () => {
   const response = await describeConfigs.handle(request, context as unknown as RequestContext);
   expect((response as DescribeConfigsResponse).results.at(-1)!.errorCode).toBe(errorCode("REQUEST_TIMED_OUT"));
 });
+
+test("describeConfigs describes all topics of a large cluster in one request, as kafka-topics.sh and MirrorMaker need", async () => {
+  const broker = await startBroker();
+  const names = Array.from({ length: 16_000 }, (_, at) => `topic-${at}`);
+  for (const part of [names.slice(0, 10_000), names.slice(10_000)]) {
+    await broker.controller.createTopics(part.map((name) => topic(name)), false, broker.soon());
+  }
+  const resources = names.map((resourceName) => ({ resourceType: TOPIC, resourceName, configurationKeys: null }));
+  const { results } = await broker.ask(describeConfigs, 4, { resources, includeSynonyms: false, includeDocumentation: false });
+  expect(results.filter(({ errorCode }) => errorCode === 0).length).toBe(names.length);
+});

@@ -5,7 +5,7 @@ import { splitOf } from "../../lib/broker/forwarding/split.ts";
 import { type AnyHandler, NO_REPLY, type RequestContext } from "../../lib/broker/handler.ts";
 import { produce } from "../../lib/broker/handlers/produce.ts";
 import { IoFailed, unpooled } from "../../lib/io/mod.ts";
-import { nodeId, Produce, ZERO_UUID } from "../../lib/protocol/mod.ts";
+import { ListOffsets, nodeId, Produce, ZERO_UUID } from "../../lib/protocol/mod.ts";
 
 test("a producer with acks=0 gets no response if the leader is lost, and is disconnected instead", async () => {
   const own = nodeId(1);
@@ -25,4 +25,11 @@ test("a producer with acks=0 gets no response if the leader is lost, and is disc
   expect(closed).toEqual([]);
   expect(await runner.run(request(0), context)).toBe(NO_REPLY);
   expect(closed).toEqual([expect.stringContaining("node 2")]);
+});
+
+test("a merged response has a repeated topic once, with all its partitions in order", () => {
+  const indexes = Array.from({ length: 120_000 }, (_, at) => at);
+  const topics = indexes.map((index) => ({ name: "orders", partitions: Object.freeze([index]) }));
+  const merged = splitOf(ListOffsets.key)!.merge([{ topics: topics.slice(0, 1) }, { topics: topics.slice(1) }]);
+  expect(merged.topics).toEqual([{ name: "orders", partitions: indexes }]);
 });

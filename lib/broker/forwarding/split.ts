@@ -176,7 +176,8 @@ function mergeTopics(responses: readonly AnyMessage[], topics: string, partition
     const { name, topicId } = keyOf(topic);
     const key = topicId === ZERO_UUID ? name : topicId;
     const known = merged.get(key);
-    merged.set(key, known === undefined ? topic : { ...known, [partitions]: [...known[partitions], ...topic[partitions]] });
+    if (known === undefined) merged.set(key, { ...topic, [partitions]: [...topic[partitions]] });
+    else for (const partition of topic[partitions]) known[partitions].push(partition);
   }
   // All lists that are not empty contain the same endpoint: that of the only broker that the client sees.
   const nodeEndpoints = responses.find((response) => response.nodeEndpoints?.length > 0)?.nodeEndpoints ?? [];

@@ -74,7 +74,8 @@ async function add(
   }, deadline);
   const known = fencedError(error, apiVersion >= 2);
   if (known !== "NONE" || !verifyOnly) return () => known;
-  return (topic, partition) => missing?.get(topic)?.includes(partition) ? "TRANSACTION_ABORTABLE" : "NONE";
+  const missingByTopic = new Map(Array.from(missing ?? [], ([topic, indexes]) => [topic, new Set(indexes)]));
+  return (topic, partition) => missingByTopic.get(topic)?.has(partition) ? "TRANSACTION_ABORTABLE" : "NONE";
 }
 
 function resultsOf(topics: Topics, errorOf: ErrorOf) {

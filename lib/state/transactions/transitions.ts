@@ -81,8 +81,8 @@ export function withPartitions(
 export function missingFrom({ state, partitions }: StoredTransaction, wanted: TransactionPartitions): TransactionPartitions {
   const missing = new Map<string, readonly number[]>();
   for (const [topic, numbers] of wanted) {
-    const known = state === "Ongoing" ? partitions.get(topic) ?? [] : [];
-    const rest = numbers.filter((number) => !known.includes(number));
+    const known = new Set(state === "Ongoing" ? partitions.get(topic) : []);
+    const rest = numbers.filter((number) => !known.has(number));
     if (rest.length > 0) missing.set(topic, rest);
   }
   return missing;

@@ -15,6 +15,7 @@ import { TransactionPartitions } from "../../../lib/broker/transaction_partition
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../../lib/coordinator/mod.ts";
 import { unpooled } from "../../../lib/io/mod.ts";
 import { encodeBatch, errorCode, errorName, nodeId, type ProduceResponse, ZERO_UUID } from "../../../lib/protocol/mod.ts";
+import { missingFrom, type StoredTransaction } from "../../../lib/state/transactions/mod.ts";
 import { encodeEndTransactionMarker } from "../../../lib/protocol/records/mod.ts";
 import type { LocalPartition } from "../../../lib/replication/mod.ts";
 import type { TransactionJoin } from "../../../lib/replication/types.ts";
@@ -314,4 +315,21 @@ test("DescribeTransactions and ListTransactions return open transactions, and Wr
     ["NONE", "UNKNOWN_TOPIC_OR_PARTITION"],
     2,
   ]);
+});
+
+test("AddPartitionsToTxn with verifyOnly does not search a list of partitions again for each partition", async () => {
+  let reads = 0;
+  const counted = (list: readonly number[]) => new Proxy(list, { get: (target, key) => (reads++, Reflect.get(target, key)) });
+  const partitions = Array.from({ length: 1_000 }, (_, at) => at);
+  const stored = { state: "Ongoing", partitions: new Map([["orders", counted(partitions.slice(0, 500))]]) };
+  const missing = missingFrom(stored as unknown as StoredTransaction, new Map([["orders", partitions]])).get("orders")!;
+  const services = {
+    controller: { image: { topics: new Map([["orders", { partitions }]]) } },
+    transactions: { addPartitions: async () => ({ error: "NONE", missing: new Map([["orders", counted(missing)]]) }) },
+  };
+  const request = { transactions: [{ verifyOnly: true, topics: [{ name: "orders", partitions }] }] };
+  const response = await addPartitionsToTxn.handle(request as never, { apiVersion: 4, services } as never);
+  const resultsByPartition = partitions.map((at) => ({ partitionErrorCode: errorCode(at < 500 ? "NONE" : "TRANSACTION_ABORTABLE") }));
+  expect(response).toMatchObject({ resultsByTransaction: [{ topicResults: [{ resultsByPartition }] }] });
+  expect(reads).toBeLessThan(5 * partitions.length);
 });

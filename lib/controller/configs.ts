@@ -22,7 +22,12 @@ export function metadataRules(settings: BrokerSettings): MetadataRules {
     get defaultReplicationFactor() {
       return settings.defaultReplicationFactor;
     },
-    internalReplicationFactor: Math.max(INTERNAL_REPLICATION_FACTOR, settings.offsetsTopicReplicationFactor),
+    internalReplicationFactor(topic) {
+      const wanted = topic === "__transaction_state"
+        ? settings.transactionStateLogReplicationFactor
+        : settings.offsetsTopicReplicationFactor;
+      return Math.max(INTERNAL_REPLICATION_FACTOR, wanted);
+    },
     minInSync: (overrides) => Number(overrides.get("min.insync.replicas") ?? settings.minInsyncReplicas),
     get partitionsPerTopicMax() {
       return settings.maxPartitionsPerTopic;

@@ -10,7 +10,7 @@ import { MemoryRaftStore } from "./memory_raft_store.ts";
 export const rules: MetadataRules = {
   defaultPartitions: 1,
   defaultReplicationFactor: 1,
-  internalReplicationFactor: 3,
+  internalReplicationFactor: () => 3,
   minInSync: () => 1,
   partitionsPerTopicMax: 1_000,
   partitionsPerClusterMax: 20_000,

@@ -23,7 +23,7 @@ import { Links } from "./replica_links.ts";
 
 export const IDS: readonly NodeId[] = [1, 2, 3].map((id) => nodeId(id));
 const MIN_IN_SYNC = 2;
-const RULES = { internalReplicationFactor: 3, minInSync: () => MIN_IN_SYNC } as unknown as MetadataRules;
+const RULES = { internalReplicationFactor: () => 3, minInSync: () => MIN_IN_SYNC } as unknown as MetadataRules;
 
 const identities = new WeakMap<Uint8Array, string>();
 

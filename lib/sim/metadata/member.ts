@@ -26,7 +26,7 @@ const HASHED_EVERY = 16;
 const RULES: MetadataRules = {
   defaultPartitions: 1,
   defaultReplicationFactor: 1,
-  internalReplicationFactor: 3,
+  internalReplicationFactor: () => 3,
   minInSync: () => 1,
   partitionsPerTopicMax: 1_000,
   partitionsPerClusterMax: 1_000_000,

@@ -33,7 +33,7 @@ export function registerBroker(
     next = electLeader(next, (id) => id === broker.id || isOther(id), minInSync);
     // The nodes may have restarted with a lower `min.insync.replicas`. The leader commits nothing while there are eligible leader replicas.
     if (next.elr.length > 0 && eligibleReplicas(next, next.isr, minInSync).length === 0) next = withInSync(next, next.isr, minInSync);
-    return topic.internal ? withReplica(next, broker.id, rules.internalReplicationFactor) : next;
+    return topic.internal ? withReplica(next, broker.id, rules.internalReplicationFactor(topic.name)) : next;
   });
   return {
     records: [{ type: "brokerRegistered", broker: { ...broker, directoryId, brokerEpoch, fenced: false } }, ...changed],

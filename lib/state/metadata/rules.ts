@@ -8,8 +8,8 @@ export interface MetadataRules {
   /** Number of partitions if a request does not specify it. At least 1. */
   readonly defaultPartitions: number;
   readonly defaultReplicationFactor: number;
-  /** Replication factor of internal topics. A cluster with fewer brokers puts one replica on each broker. */
-  readonly internalReplicationFactor: number;
+  /** Returns the replication factor of an internal topic. A cluster with fewer brokers puts one replica on each broker. */
+  internalReplicationFactor(topic: string): number;
   readonly partitionsPerTopicMax: number;
   readonly partitionsPerClusterMax: number;
   /** Returns why a value is invalid, or null. Unknown settings are invalid. */

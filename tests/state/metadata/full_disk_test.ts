@@ -5,7 +5,7 @@ import { type MetadataCommand, MetadataMachine, type MetadataRules, MetadataStat
 test.each([[1, [1, 2]], [2, [1]], [3, []]])(
   "with min.insync.replicas=%i, brokers whose disks are full at the same moment leave only while the others suffice",
   (minInSync, gone) => {
-    const rules = { internalReplicationFactor: 3, minInSync: () => minInSync, checkConfigs: () => null, partitionsPerTopicMax: 1 };
+    const rules = { internalReplicationFactor: () => 3, minInSync: () => minInSync, checkConfigs: () => null, partitionsPerTopicMax: 1 };
     const machine = new MetadataMachine({ ...rules, partitionsPerClusterMax: 1 } as unknown as MetadataRules);
     const state = new MetadataState();
     const run = (command: MetadataCommand) => {

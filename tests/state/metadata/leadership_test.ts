@@ -22,7 +22,7 @@ const TOPIC = uuidFromBytes(new Uint8Array(16).fill(7));
 const rules: MetadataRules = {
   defaultPartitions: 1,
   defaultReplicationFactor: 1,
-  internalReplicationFactor: 3,
+  internalReplicationFactor: () => 3,
   minInSync: (overrides) => Number(overrides.get(MIN_IN_SYNC) ?? 1),
   partitionsPerTopicMax: 50,
   partitionsPerClusterMax: 200,

@@ -20,7 +20,7 @@ import {
 const rules: MetadataRules = {
   defaultPartitions: 2,
   defaultReplicationFactor: 1,
-  internalReplicationFactor: 3,
+  internalReplicationFactor: () => 3,
   minInSync: () => 1,
   partitionsPerTopicMax: 50,
   partitionsPerClusterMax: 200,

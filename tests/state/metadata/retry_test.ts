@@ -6,7 +6,7 @@ import { type MetadataCommand, MetadataMachine, type MetadataRules, MetadataStat
 const rules: MetadataRules = {
   defaultPartitions: 1,
   defaultReplicationFactor: 1,
-  internalReplicationFactor: 3,
+  internalReplicationFactor: () => 3,
   minInSync: () => 1,
   partitionsPerTopicMax: 50,
   partitionsPerClusterMax: 200,

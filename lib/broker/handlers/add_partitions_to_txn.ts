@@ -63,7 +63,10 @@ async function add(
   if (topics.some(({ name, partitions }) => partitions.some((partition) => !exists(name, partition)))) {
     return (topic, partition) => exists(topic, partition) ? "OPERATION_NOT_ATTEMPTED" : "UNKNOWN_TOPIC_OR_PARTITION";
   }
-  const partitions: TransactionPartitions = new Map(topics.map(({ name, partitions }) => [name, partitions]));
+  const partitions: TransactionPartitions = new Map(
+    // A request may name a topic more than once.
+    Array.from(Map.groupBy(topics, ({ name }) => name), ([name, entries]) => [name, entries.flatMap(({ partitions }) => partitions)]),
+  );
   const { error, missing } = await services.transactions.addPartitions({
     transactionalId,
     producerId: Number(producerId),

@@ -333,3 +333,14 @@ test("AddPartitionsToTxn with verifyOnly does not search a list of partitions ag
   expect(response).toMatchObject({ resultsByTransaction: [{ topicResults: [{ resultsByPartition }] }] });
   expect(reads).toBeLessThan(5 * partitions.length);
 });
+
+test("AddPartitionsToTxn adds the partitions of all entries if a request names a topic twice", async () => {
+  const added: unknown[] = [];
+  const services = {
+    controller: { image: { topics: new Map([["orders", { partitions: [0, 1] }]]) } },
+    transactions: { addPartitions: async ({ partitions }: { partitions: unknown }) => (added.push(partitions), { error: "NONE" }) },
+  };
+  const request = { transactions: [{ verifyOnly: false, topics: [0, 1].map((at) => ({ name: "orders", partitions: [at] })) }] };
+  await addPartitionsToTxn.handle(request as never, { apiVersion: 4, services } as never);
+  expect(added).toEqual([new Map([["orders", [0, 1]]])]);
+});

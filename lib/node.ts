@@ -283,7 +283,8 @@ export async function startNode(
     await unlessInterrupted(membership.register(registration, deadline));
     if (isReplacement) logCopying(io.clock, controller, nodeId);
     // In a new cluster, the brokers for the other replicas of the topics may not have registered yet.
-    const brokersNeeded = topics.length === 0 ? 0 : Math.min(settings.defaultReplicationFactor, voters.length);
+    const hasAllTopics = topics.every(({ name }) => controller.image.topics.has(name));
+    const brokersNeeded = hasAllTopics ? 0 : Math.min(settings.defaultReplicationFactor, voters.length);
     await unlessInterrupted(untilRegistered(io, controller, brokersNeeded, deadline));
     await unlessInterrupted(createMissing(controller, topics, deadline));
 

@@ -20,6 +20,8 @@ export interface PageCacheDiskOptions {
   readonly capacityBytes?: number;
   /** Duration of a sync in milliseconds: mostly near `usual`, sometimes up to `rare`. */
   readonly syncMs?: readonly [usual: number, rare: number];
+  /** Share of the calls that take as long as a sync although they need none, like a read of a page that is not cached. Default: 0. */
+  readonly slowCallShare?: number;
   /** Returns whether the fault `bitRot` may flip bits in this file. Default: in all files. */
   readonly canRot?: (path: string) => boolean;
 }
@@ -40,6 +42,7 @@ export class PageCacheDisk implements SimDisk, MountedDisk {
   readonly capacityBytes: number;
   readonly #name: string;
   readonly #syncMs: readonly [number, number];
+  readonly #slowCallShare: number;
   readonly #delays: Draws;
   readonly #syncErrors: Draws;
   readonly #canRot: (path: string) => boolean;
@@ -54,13 +57,14 @@ export class PageCacheDisk implements SimDisk, MountedDisk {
   constructor(
     world: World,
     name: string,
-    { capacityBytes = CAPACITY_BYTES, syncMs = SYNC_MS, canRot = () => true }: PageCacheDiskOptions = {},
+    { capacityBytes = CAPACITY_BYTES, syncMs = SYNC_MS, slowCallShare = 0, canRot = () => true }: PageCacheDiskOptions = {},
   ) {
     this.#canRot = canRot;
     this.world = world;
     this.#name = name;
     this.capacityBytes = capacityBytes;
     this.#syncMs = syncMs;
+    this.#slowCallShare = slowCallShare;
     this.#delays = world.draws(`disk/${name}/delay`);
     this.#syncErrors = world.draws(`disk/${name}/syncError`);
     this.kernel = new Kernel(world, () => this.faults.stallsUntil);
@@ -122,7 +126,8 @@ export class PageCacheDisk implements SimDisk, MountedDisk {
    * @param waitsForDevice true if the call waits for the disk itself, not only for the page cache.
    */
   delayMs(bytes: number, waitsForDevice: boolean): number {
-    const device = waitsForDevice ? this.#delays.skewed(...this.#syncMs) : 0;
+    const isSlow = waitsForDevice || this.#slowCallShare > 0 && this.#delays.chance(this.#slowCallShare);
+    const device = isSlow ? this.#delays.skewed(...this.#syncMs) : 0;
     return (device + CALL_MS * (0.2 + this.#delays.float()) + bytes / BYTES_PER_MS) * this.faults.slowdown(this.world.now);
   }
 

@@ -10,7 +10,7 @@ import type { Knobs } from "./settings.ts";
 
 const CHORE_MS = 20_000;
 
-export type Chore = "deleteRecords" | "recreate" | "checkpoint" | "maintain" | "restart";
+export type Chore = "deleteRecords" | "recreate" | "reassign" | "checkpoint" | "maintain" | "restart";
 
 /** Repeats one kind of administrative operation. */
 export class Chores extends Actor {
@@ -44,6 +44,7 @@ export class Chores extends Actor {
       case "deleteRecords":
         return this.#deleteRecords(node);
       case "recreate":
+      case "reassign":
         return this.#recreate(node);
       case "restart":
         return this.run.close(() => this.run.restartSoon());
@@ -88,11 +89,15 @@ export class Chores extends Actor {
     });
   }
 
-  /** Deletes the topic and creates another one with the same name, in a single metadata change. */
+  /**
+   * Deletes the topic and creates another one with the same name, in a single metadata change. The chore `reassign` keeps the topic id, as
+   * if the partitions moved to another node and back. The new logs then use the same directories and the same names in the WAL.
+   */
   #recreate(node: RunningNode): void {
     const { topics } = this.run;
     const deleted = topics.byName(this.#topicName).image(node.leaderEpoch);
-    const created = topics.create(this.#topicName, this.#knobs).image(node.leaderEpoch);
+    const topicId = this.#chore === "reassign" ? deleted.topicId : undefined;
+    const created = topics.create(this.#topicName, this.#knobs, topicId).image(node.leaderEpoch);
     const delta = { topicsCreated: [created], topicsDeleted: [deleted], topicsChanged: [], brokersChanged: false, configsChanged: [] };
     this.run.world.coveragePoint("sim.storage.recreated");
     node.replicas.apply(delta, topics.image(node.leaderEpoch));

@@ -30,7 +30,7 @@ export function checkCompacted(model: PartitionModel, seen: ReadonlySet<number>,
       if (offset < cleanedTo) latestCleaned.set(keys[offset - base]!, offset);
     }
   }
-  for (const { base, last, isTombstone, keys, timestamp, outcome } of batches) {
+  for (const { base, last, isTombstone, keys, agesFromMs: timestamp, outcome } of batches) {
     for (let offset = Math.max(base, from); offset <= last && offset < end; offset++) {
       const key = keys[offset - base]!;
       const last = latest.get(key);

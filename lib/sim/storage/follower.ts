@@ -240,7 +240,7 @@ export class Follower extends Actor {
   /** Starts a truncation or another change of the log. The follower appends nothing until the change has ended. */
   #run(node: RunningNode, model: PartitionModel, log: PartitionLog, change: (deadline: Deadline) => Promise<void>, done: () => void): void {
     this.#isChanging = true;
-    if (this.draws.chance(CHECKPOINT_CHANCE)) this.#checkpointMeanwhile(node);
+    if (this.draws.chance(this.#knobs["checkpointChance"] ?? CHECKPOINT_CHANCE)) this.#checkpointMeanwhile(node);
     this.watch(node, change(node.io.deadlines.in("change", CHANGE_MS)), () => {
       this.#isChanging = false;
       if (this.run.topics.byName(this.#topicName).partitions.includes(model)) done();

@@ -3,6 +3,7 @@
  * earlier, it is a bug.
  */
 import type { LogSettings } from "../../storage/mod.ts";
+import { bytesOf, type StoredBatch } from "./stored_batch.ts";
 
 export class RetentionLimits {
   readonly isCompacted: boolean;
@@ -19,10 +20,29 @@ export class RetentionLimits {
     this.#wall = wall;
   }
 
-  /** Returns whether retention may delete a batch. @param bytesLeft total size of all later batches in the log. */
-  mayRetire(timestamp: number, bytesLeft: number): boolean {
+  /**
+   * Returns a message if retention was not allowed to move the log start to `start`, or else null.
+   * @param batches the log from its previous start on.
+   * @param truncatedBytes size of recently truncated batches. Retention may have counted them before it waited for the truncation.
+   */
+  retiredTooEarly(batches: readonly StoredBatch[], start: number, truncatedBytes: number): string | null {
     const { retentionBytes, retentionMs } = this.#log;
-    return retentionBytes >= 0 && bytesLeft >= retentionBytes || retentionMs >= 0 && this.#isPast(timestamp, retentionMs);
+    const bytesLeft = bytesOf(batches.filter(({ last }) => last >= start));
+    if (retentionBytes >= 0 && bytesLeft + truncatedBytes >= retentionBytes) return null;
+    for (const [at, { base, agesFromMs }] of batches.entries()) {
+      if (base >= start) break;
+      if (retentionMs >= 0 && this.#isPast(agesFromMs, retentionMs) || this.#mayBeCompacted(batches, at)) continue;
+      return `retention deleted offset ${base} with timestamp ${agesFromMs} too early, ${bytesLeft} bytes remain from offset ${start}`;
+    }
+    return null;
+  }
+
+  /** Returns whether compaction may have removed the batch at index `at`, so that it no longer protects its segment from retention. */
+  #mayBeCompacted(batches: readonly StoredBatch[], at: number): boolean {
+    if (!this.isCompacted) return false;
+    const { keys, isTombstone, transaction } = batches[at]!;
+    const laterKeys = new Set(batches.slice(at + 1).flatMap(({ keys }) => keys));
+    return isTombstone || transaction !== undefined || keys.every((key) => laterKeys.has(key));
   }
 
   /** Returns whether compaction may remove a record with this timestamp, if a later record has the same key (KIP-58). */

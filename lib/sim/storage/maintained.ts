@@ -73,7 +73,8 @@ function checkRetained(
     );
   }
   const newestMs = model.newestIn(oldest.base, next.base);
-  if (retentionMs >= 0 && wallMs !== null && newestMs !== null && wallMs - newestMs > retentionMs) {
+  // Records without timestamps may be kept longer, because the time of their write does not survive a restart.
+  if (retentionMs >= 0 && wallMs !== null && newestMs !== null && newestMs >= 0 && wallMs - newestMs > retentionMs) {
     throw new Violation(
       `${model.name}: offsets below ${next.base} are ${wallMs - newestMs} ms old, retention should delete them after ${retentionMs} ms`,
     );

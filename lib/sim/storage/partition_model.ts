@@ -6,7 +6,7 @@ import { batchSize, decodeBatch, readInt32, readOffset } from "../../protocol/re
 import { formatRecordId } from "../disk/types.ts";
 import { Violation } from "../world.ts";
 import type { RetentionLimits } from "./limits.ts";
-import { areEqual, type NewBatch, type StoredBatch } from "./stored_batch.ts";
+import { areEqual, bytesOf, type NewBatch, type StoredBatch } from "./stored_batch.ts";
 import { type ModelTransaction, TransactionList } from "./transaction_list.ts";
 
 const DECODED_MAX = 1 << 20;
@@ -35,6 +35,8 @@ export class PartitionModel {
   requestedStart = 0;
   /** Target offset of the truncation in progress, or null. */
   #truncatingTo: number | null = null;
+  /** Size of the batches that the latest truncation has removed. */
+  #truncatedBytes = 0;
   /** Start offset of the empty log that is about to replace the current one (`resetTo`). Null if no replacement is in progress. */
   #restartingAt: number | null = null;
   /** The largest high watermark that the simulated leader has sent. Used only for a follower's log. */
@@ -129,21 +131,12 @@ export class PartitionModel {
     if (!this.isRetained && start > this.requestedStart) {
       this.#violated(`the log starts at ${start}, but clients requested at most ${this.requestedStart}`);
     }
-    if (start > this.requestedStart) this.#checkRetired(Math.max(this.start, this.requestedStart), start);
-    this.start = start;
-  }
-
-  /** Checks that retention was allowed to delete the offsets from `from` to `start`. */
-  #checkRetired(from: number, start: number): void {
-    let bytesLeft = 0;
-    for (let at = this.#indexOf(start); at < this.#batches.length; at++) bytesLeft += this.#batches[at]!.bytes.length;
-    for (let at = this.#indexOf(from); at < this.#batches.length && this.#batches[at]!.base < start; at++) {
-      const { base, timestamp } = this.#batches[at]!;
-      if (this.limits.mayRetire(timestamp, bytesLeft)) continue;
-      this.#violated(
-        `retention deleted offset ${base} with timestamp ${timestamp} too early, ${bytesLeft} bytes remain from offset ${start}`,
-      );
+    if (start > this.requestedStart) {
+      const batches = this.#batches.slice(this.#indexOf(Math.max(this.start, this.requestedStart)));
+      const problem = this.limits.retiredTooEarly(batches, start, this.#truncatedBytes);
+      if (problem !== null) this.#violated(problem);
     }
+    this.start = start;
   }
 
   /** Call this after a clean stop, which makes all records durable: from now on they must survive every restart. */
@@ -163,6 +156,7 @@ export class PartitionModel {
     this.sawStart(start);
     const end = this.batchBoundary(this.#truncatingTo!);
     this.#truncatingTo = null;
+    this.#truncatedBytes = bytesOf(this.#batches.slice(this.#indexOf(end)));
     this.#dropFrom(end);
     if (logEnd !== end) this.#violated(`the log ends at ${logEnd} after a truncation to ${end}`);
   }
@@ -276,7 +270,7 @@ export class PartitionModel {
   firstAt(target: number, from: number, end: number): number {
     for (let at = this.#indexOf(from); at < this.#batches.length; at++) {
       const { base, last, timestamp } = this.#batches[at]!;
-      if (base >= end) break;
+      if (Math.max(base, from) >= end) break;
       if (timestamp >= target && last >= from) return Math.max(base, from);
     }
     return -1;
@@ -284,6 +278,7 @@ export class PartitionModel {
 
   /** Returns the offset of the record with the largest timestamp between `from` and `end`, or -1. On a tie, returns the first. */
   largestIn(from: number, end: number): number {
+    if (from >= end) return -1;
     let largest = -1, largestMs = -1;
     for (let at = this.#indexOf(from); at < this.#batches.length && this.#batches[at]!.base < end; at++) {
       const { base, timestamp } = this.#batches[at]!;

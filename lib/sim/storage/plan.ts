@@ -10,9 +10,13 @@ const NODE = 1;
 const KIB = 1024, MIB = 1024 * 1024;
 const DAY_MS = 86_400_000;
 const CRASH_LOOP_CHANCE = 0.1;
+const OVERLAPS_CHANCE = 0.3;
+const OVERLAPS_HORIZON_MS = 2_000;
 
 export function planOf(seed: number): Plan {
   const plan = withTransactions(plainPlanOf(seed), new Draws(seed, "plan/transactions"));
+  const overlaps = new Draws(seed, "plan/overlaps");
+  if (overlaps.chance(OVERLAPS_CHANCE)) return withOverlaps(plan, overlaps);
   const draws = new Draws(seed, "plan/crashLoop");
   return draws.chance(CRASH_LOOP_CHANCE) ? withCrashLoop(plan, draws) : plan;
 }
@@ -196,6 +200,53 @@ function faultsOf(draws: Draws): Fault[] {
 }
 
 const downMs = (draws: Draws): number => Math.round(draws.skewed(1, 800));
+
+/**
+ * Turns the plan into a short one in which all operations on one topic are milliseconds apart, so that they overlap. In other plans they
+ * are seconds apart, and a truncation or a deletion almost never meets a read, a checkpoint, retention or compaction.
+ */
+function withOverlaps(plan: Plan, draws: Draws): Plan {
+  const kind = draws.pick(["plain", "retained", "compacted"]);
+  const topic = topicOf(draws, kind, 20);
+  const knobs: Record<string, number> = {
+    ...topic.knobs,
+    partitions: draws.pick([1, 1, 2]),
+    readers: 2,
+    readThinkMs: draws.pick([3, 10, 100]),
+    readsAlways: 1,
+    recordBytes: draws.pick([10, 100]),
+    segmentBytes: draws.pick([300, KIB, 4 * KIB, MIB]),
+    timestampSpreadMs: draws.pick([0, 300, 300]),
+  };
+  if (draws.chance(0.75)) {
+    Object.assign(knobs, {
+      followed: 1,
+      thinkMs: draws.pick([3, 10]),
+      cutChance: draws.pick([0.1, 0.3]),
+      restartChance: draws.pick([0, 0.02, 0.2]),
+      checkpointChance: draws.pick([0, 0.5]),
+    });
+  }
+  if (draws.chance(0.25)) knobs["noTimestamps"] = 1;
+  else if (draws.chance(TRANSACTIONS_CHANCE)) knobs["transactions"] = 2;
+  if (draws.chance(0.4)) knobs["reassignMs"] = draws.pick([30, 100, 300]);
+  if (kind === "compacted") Object.assign(knobs, { compacted: draws.pick([1, 2]), minCompactionLagMs: draws.pick([0, 0, 200]) });
+  if (knobs["compacted"] !== 1 && draws.chance(0.5)) knobs["deleteRecordsMs"] = draws.pick([5, 50]);
+  if (kind !== "plain" && draws.chance(0.7)) Object.assign(knobs, { retentionBytes: -1, retentionMs: draws.pick([1, 30, 300]) });
+  const chore = (kind: string, thinkMs: number) => ({ kind, clients: 1, operations: 10_000, knobs: { thinkMs } });
+  const workloads = [{ ...topic, knobs }, chore("maintain", draws.pick([2, 10, 50])), chore("checkpoint", draws.pick([10, 100, 5_000]))];
+  // Many plans get only crashes, because every other fault excuses some errors. False syncs would excuse nearly all of them.
+  const scale = OVERLAPS_HORIZON_MS / HORIZON_MS;
+  const faults = (draws.chance(0.3) ? plan.faults : []).filter(({ kind }) => kind !== "syncLies").map((fault): Fault => (
+    { ...fault, at: fault.at * scale, ..."forMs" in fault ? { forMs: fault.forMs * scale } : {} }
+  ));
+  for (let left = draws.below(8); left > 0; left--) {
+    faults.push({ kind: draws.pick(["kill", "powerLoss"]), node: NODE, at: draws.below(OVERLAPS_HORIZON_MS - 10), forMs: 1 });
+  }
+  faults.sort((a, b) => a.at - b.at);
+  const settings = { ...plan.knobs, retentionCheckMs: 0, syncStalledMs: 1_000, slowCallShare: draws.pick([0, 0.05, 0.3]) };
+  return { ...plan, horizonMs: OVERLAPS_HORIZON_MS, knobs: settings, workloads, faults };
+}
 
 /**
  * Adds a busy topic and a crash loop to the plan: the process is killed repeatedly, shortly after each start. This detects bugs that make

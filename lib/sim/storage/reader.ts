@@ -16,10 +16,15 @@ import { checkVisible, firstUnstable } from "./transaction_check.ts";
 const SIZES = [1, 100, 400, 2_000, 20_000, 1_000_000];
 const READ_MS = 10_000;
 
+/** Returns the number of truncations so far. During a truncation, returns -1, so that the result of a read is not checked. */
+const truncationsOf = (model: PartitionModel): number => model.isCutting ? -1 : model.truncations;
+
 export class Reader extends Actor {
   readonly #topicName: string;
   readonly #partitions: number;
   readonly #isReplica: boolean;
+  /** True if the reader also reads during truncations, and searches the log of a follower by timestamp. */
+  readonly #readsAlways: boolean;
   #reading = 0;
 
   constructor(run: StorageRun, topicName: string, number: number, operations: number, knobs: Knobs) {
@@ -27,6 +32,7 @@ export class Reader extends Actor {
     this.#topicName = topicName;
     this.#partitions = knobs["partitions"] ?? 1;
     this.#isReplica = knobs["followed"] === 1;
+    this.#readsAlways = knobs["readsAlways"] === 1;
   }
 
   protected get isBusy(): boolean {
@@ -44,8 +50,8 @@ export class Reader extends Actor {
     const model = topic.partitions[number]!;
     const partition = node.replicas.byName(this.#topicName, number)!;
     const log = node.storage.log(topic.topicId, number)!;
-    if (model.isUnknown || model.isOffline || model.isCutting) return;
-    if (!this.#isReplica && !model.isCompacted && this.draws.chance(0.15)) {
+    if (model.isUnknown || model.isOffline || model.isCutting && !this.#readsAlways) return;
+    if ((!this.#isReplica || this.#readsAlways) && !model.isCompacted && this.draws.chance(0.15)) {
       if (this.draws.chance(0.3)) this.#findLargest(node, partition, log, model);
       else this.#findTimestamp(node, partition, model);
     } else this.#read(node, partition, log, model);
@@ -54,13 +60,13 @@ export class Reader extends Actor {
   #read(node: RunningNode, partition: Partition, log: PartitionLog, model: PartitionModel): void {
     const { draws } = this;
     const start = log.logStartOffset, end = log.durableEndOffset;
-    model.sawStart(start);
+    if (!model.isCutting) model.sawStart(start);
     const nearEnd = draws.chance(0.3);
     const fetchOffset = Math.min(end, nearEnd ? Math.max(start, end - draws.below(4)) : start + draws.below(end - start + 1));
     const maxBytes = draws.pick(SIZES);
     const atLeastOne = draws.chance(0.8);
     const reader = this.#isReplica ? "replica" : draws.chance(0.5) ? "consumer" : "committed";
-    const cuts = model.truncations;
+    const cuts = truncationsOf(model);
     const stableOffset = Math.min(partition.highWatermark, firstUnstable(model, log));
     this.#reading++;
     node.heldReads++;
@@ -105,11 +111,13 @@ export class Reader extends Actor {
   #findTimestamp(node: RunningNode, partition: Partition, model: PartitionModel): void {
     const { draws } = this;
     const start = partition.logStartOffset, end = partition.highWatermark;
-    const target = draws.chance(0.1) ? 0 : model.timestampNear(start + draws.below(end - start + 1)) + draws.below(3) - 1;
+    const target = draws.chance(0.1) ? 0 : Math.max(0, model.timestampNear(start + draws.below(end - start + 1)) + draws.below(3) - 1);
+    const cuts = truncationsOf(model);
     this.#reading++;
     const log = node.storage.log(this.run.topics.byName(this.#topicName).topicId, partition.partition)!;
     this.watch(node, partition.findTimestamp(target, node.io.deadlines.in("timestamp", READ_MS)), (found) => {
       this.#settled(node);
+      if (model.truncations !== cuts) return;
       const startAfter = partition.logStartOffset, endAfter = partition.highWatermark;
       const least = model.firstAt(target, startAfter, end);
       if (found === null) {
@@ -127,9 +135,11 @@ export class Reader extends Actor {
 
   #findLargest(node: RunningNode, partition: Partition, log: PartitionLog, model: PartitionModel): void {
     const start = partition.logStartOffset, end = partition.highWatermark;
+    const cuts = truncationsOf(model);
     this.#reading++;
     this.watch(node, partition.maxTimestamp(node.io.deadlines.in("timestamp", READ_MS)), (found) => {
       this.#settled(node);
+      if (model.truncations !== cuts) return;
       const offset = found?.offset ?? -1;
       // Retention may have deleted records during the search. The result is correct if it was correct at any moment of the search.
       const startAfter = partition.logStartOffset;

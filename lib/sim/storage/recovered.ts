@@ -46,6 +46,12 @@ export async function checkRecovered(run: StorageRun, io: Io, storage: NodeStora
   else run.raft.recovered(storage.raft.recovered);
   for (const topic of run.topics.all()) {
     for (const [partition, model] of topic.partitions.entries()) {
+      // Until the new log has durable records, the deletion of the previous log may be lost. That log must then be intact. Delete it again.
+      if (topic.isReassigned && model.acknowledgedEnd === 0 && model.start === 0) {
+        await storage.log(topic.topicId, partition)?.inspect().catch((error: unknown) => run.isExplained(error) || run.fail(error));
+        const deleting = storage.deleteLog({ topicId: topic.topicId, partition }, io.deadlines.in("delete", READ_MS));
+        run.watch(run.machine.process!, deleting, () => {}, (error) => run.isExplained(error) || run.fail(error));
+      }
       const log = storage.log(topic.topicId, partition);
       if (run.mayMissData) await adopt(io, model, log);
       else if (log === null) model.recovered(model.start > 0 ? -1 : 0, 0);

@@ -5,7 +5,7 @@
 import { Closed, DeadlineExceeded, type Io, IoFailed } from "../../io/mod.ts";
 import { nodeId } from "../../protocol/mod.ts";
 import { ReplicaSet } from "../../replication/mod.ts";
-import { CorruptLog, DataDirectoryRefused, type NodeStorage, openStorage, StorageFenced } from "../../storage/mod.ts";
+import { CorruptLog, DataDirectoryRefused, type NodeStorage, openStorage, StorageFenced, type StorageLog } from "../../storage/mod.ts";
 import { PageCacheDisk } from "../disk/disk.ts";
 import { type EndKind, type Incarnation, Machine } from "../machine.ts";
 import type { Plan } from "../plan.ts";
@@ -75,13 +75,17 @@ export class StorageRun {
   largestBatchBytes = 0;
   /**
    * True if the storage may drop a producer's state while the producer is still retrying. The checks then tolerate duplicate batches. Set
-   * in runs with clock jumps, a short producer expiration or a low limit on producers per log.
+   * in runs with clock jumps, a short producer expiration or a low limit on producers per log. Also set if records have no
+   * timestamps: as in Apache Kafka, their producers expire at the next check.
    */
   readonly mayForgetProducers: boolean;
   /** True if the wall clock never jumps in this run. */
   readonly hasSteadyClock: boolean;
   /** True if overlapping `diskFull` faults last long enough for Raft writes to time out. */
   readonly #isFullForLong: boolean;
+  /** True if the plan has no faults other than crashes. The storage must then log no warning and no error. */
+  readonly #hasOnlyCrashes: boolean;
+  #hasOpened = false;
   #recordIds = 0;
   /** Number of failed starts since the last successful one. */
   #failedStarts = 0;
@@ -90,12 +94,14 @@ export class StorageRun {
     this.plan = plan;
     this.world = new World(plan.seed);
     const capacityBytes = plan.knobs["capacityBytes"];
-    this.disk = new PageCacheDisk(this.world, "node1", capacityBytes === undefined ? {} : { capacityBytes });
+    const slowCallShare = this.knob("slowCallShare", 0);
+    this.disk = new PageCacheDisk(this.world, "node1", { slowCallShare, ...capacityBytes === undefined ? {} : { capacityBytes } });
     this.machine = new Machine(this.world, "node1", this.disk, NO_NET);
     this.#isFullForLong = longestFullMs(plan) >= FULL_MS_MAX;
+    this.#hasOnlyCrashes = plan.faults.every(({ kind }) => kind === "kill" || kind === "powerLoss");
     this.hasSteadyClock = !plan.faults.some(({ kind }) => kind === "wallJump");
     this.mayForgetProducers = this.knob("producersPerLogMax", 1000) < 100 || this.knob("producerIdExpirationMs", 86_400_000) < 86_400_000 ||
-      !this.hasSteadyClock;
+      !this.hasSteadyClock || plan.workloads.some(({ knobs }) => knobs["noTimestamps"] === 1);
     this.machine.onExit = ({ reason }) => this.#exited(reason);
   }
 
@@ -113,7 +119,12 @@ export class StorageRun {
     const incarnation = this.machine.process!;
     this.counts.starts++;
     this.world.trace.add("start", this.world.now, incarnation.id);
-    const opening = openStorage(io, storageSettings(this.plan.knobs), DIRECTORY);
+    const log: StorageLog = (level, event, fields) => {
+      // A crash during the first start leaves a directory without a checkpoint, which the next start reports.
+      if (level === "info" || !incarnation.alive || !this.#hasOnlyCrashes || !this.#hasOpened) return;
+      this.world.fail(`The storage reports a problem, although no fault explains it: ${event} ${JSON.stringify(fields)}`);
+    };
+    const opening = openStorage(io, { ...storageSettings(this.plan.knobs), log }, DIRECTORY);
     this.watch(incarnation, opening, (storage) => void this.#opened(io, incarnation, storage), (error) => this.#refused(error));
   }
 
@@ -191,6 +202,7 @@ export class StorageRun {
   }
 
   async #opened(io: Io, incarnation: Incarnation, storage: NodeStorage): Promise<void> {
+    this.#hasOpened = true;
     try {
       checkRecoveryWork(this, storage);
       await checkRecovered(this, io, storage);

@@ -16,12 +16,13 @@ export function storageSettings(knobs: Knobs): Partial<StorageSettings> & { read
   return { ...settings, nodeId: NODE_ID };
 }
 
-/** Builds a topic's config from a run's random settings (`knobs`). The entry `compacted: 1` selects `cleanup.policy=compact`. */
+/** Builds a topic's config from a run's random settings (`knobs`). `compacted: 1` selects the policy `compact`, 2 `compact,delete`. */
 export function topicConfig(knobs: Knobs): TopicConfig {
   const changed: Record<string, number> = {};
   for (const [name, value] of Object.entries(knobs)) if (name in DEFAULT_LOG_SETTINGS && name !== "cleanupPolicy") changed[name] = value;
-  const compact = knobs["compacted"] === 1;
-  const log: LogSettings = { ...DEFAULT_LOG_SETTINGS, segmentMs: 1e12, ...changed, cleanupPolicy: { delete: !compact, compact } };
+  const compact = (knobs["compacted"] ?? 0) > 0;
+  const cleanupPolicy = { delete: knobs["compacted"] !== 1, compact };
+  const log: LogSettings = { ...DEFAULT_LOG_SETTINGS, segmentMs: 1e12, ...changed, cleanupPolicy };
   return {
     log,
     minInsyncReplicas: 1,

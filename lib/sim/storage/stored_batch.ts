@@ -15,7 +15,10 @@ export interface NewBatch {
   /** The unique id of each record in the batch. Each record's value starts with its id, formatted by `formatRecordId`. */
   readonly recordIds: readonly number[];
   readonly keys: readonly string[];
+  /** Timestamp of all records, or -1 if they have none. */
   readonly timestamp: number;
+  /** Time from which retention and compaction count the age of the records: their timestamp, or the time of their creation. */
+  readonly agesFromMs: number;
   readonly isTombstone: boolean;
   /** The transaction to which the batch belongs. Missing if there is none. */
   readonly transaction?: TransactionPart;
@@ -29,6 +32,8 @@ export interface StoredBatch extends NewBatch {
   /** An earlier copy of this batch in the log, or null. A retry creates a duplicate if the broker has dropped the producer's state. */
   readonly earlier: StoredBatch | null;
 }
+
+export const bytesOf = (batches: readonly NewBatch[]): number => batches.reduce((sum, { bytes }) => sum + bytes.length, 0);
 
 /** Returns whether `one` equals the `size` bytes of `other` that start at `at`. */
 export function areEqual(one: Uint8Array, other: Uint8Array, at: number, size: number): boolean {

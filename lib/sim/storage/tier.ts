@@ -86,11 +86,12 @@ function employ(run: StorageRun, { kind, clients, operations, knobs }: WorkloadP
         for (let number = 0; number < transactions; number++) workloads.push(new TransactionWriter(run, name, number, operations, knobs));
       }
       for (let number = 0; number < (knobs["readers"] ?? 0); number++) workloads.push(new Reader(run, name, number, operations, knobs));
-      const { deleteRecordsMs, recreateMs } = knobs;
+      const { deleteRecordsMs, recreateMs, reassignMs } = knobs;
       if (deleteRecordsMs !== undefined && knobs["followed"] !== 1) {
         workloads.push(new Chores(run, "deleteRecords", name, operations, { ...knobs, thinkMs: deleteRecordsMs }));
       }
       if (recreateMs !== undefined) workloads.push(new Chores(run, "recreate", name, operations, { ...knobs, thinkMs: recreateMs }));
+      if (reassignMs !== undefined) workloads.push(new Chores(run, "reassign", name, operations, { ...knobs, thinkMs: reassignMs }));
       return;
     }
     case "raft":

@@ -15,10 +15,13 @@ export class TopicModel {
   readonly partitions: readonly PartitionModel[];
   /** True if the simulated node follows this topic's partitions, false if it leads them. */
   readonly isFollowed: boolean;
+  /** True if this node had earlier logs of the same partitions. */
+  readonly isReassigned: boolean;
 
-  constructor(name: string, number: number, knobs: Knobs, wall: () => number | null) {
+  constructor(name: string, number: number, knobs: Knobs, wall: () => number | null, topicId?: Uuid) {
     this.name = name;
-    this.topicId = `${String(number).padStart(21, "T")}A` as Uuid;
+    this.isReassigned = topicId !== undefined;
+    this.topicId = topicId ?? `${String(number).padStart(21, "T")}A` as Uuid;
     this.config = topicConfig(knobs);
     this.isFollowed = knobs["followed"] === 1;
     const limits = new RetentionLimits(this.config.log, wall);
@@ -55,11 +58,11 @@ export class Topics {
     this.#wall = wall;
   }
 
-  /** Creates a topic. Replaces an existing topic with the same name. */
-  create(name: string, knobs: Knobs): TopicModel {
-    const topic = new TopicModel(name, ++this.#created, knobs, this.#wall);
+  /** Creates a topic. Replaces an existing topic with the same name. @param topicId the id of that topic, to replace only its logs. */
+  create(name: string, knobs: Knobs, topicId?: Uuid): TopicModel {
+    const topic = new TopicModel(name, ++this.#created, knobs, this.#wall, topicId);
     const replaced = this.#topics.get(name);
-    if (replaced !== undefined) this.#deleted.add(replaced.topicId);
+    if (replaced !== undefined && !topic.isReassigned) this.#deleted.add(replaced.topicId);
     this.#topics.set(name, topic);
     return topic;
   }

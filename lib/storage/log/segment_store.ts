@@ -198,8 +198,7 @@ export class SegmentStore {
         continue;
       }
       if (keepSwaps && name.endsWith(SWAP_SUFFIX)) continue;
-      this.#dependencies.files.forget(`${this.directory}/${name}`);
-      await this.#ifExists(this.#dependencies.io.disk.removeFile(`${this.directory}/${name}`, this.#deadline("segment.remove")));
+      await this.#removeFile(`${this.directory}/${name}`);
     }
     return bases;
   }
@@ -275,8 +274,7 @@ export class SegmentStore {
   }
 
   async dropSwap(segment: { readonly base: number }): Promise<void> {
-    this.#dependencies.files.forget(this.swapPath(segment));
-    await this.#ifExists(this.#dependencies.io.disk.removeFile(this.swapPath(segment), this.#deadline("segment.remove")));
+    await this.#removeFile(this.swapPath(segment));
   }
 
   /** Truncates the file to `segment.written` bytes. Returns its previous size. Leaves a shorter file unchanged. */
@@ -298,8 +296,7 @@ export class SegmentStore {
   async retire(segment: Segment): Promise<void> {
     for (const suffix of SUFFIXES) {
       const path = this.path(segment, suffix);
-      this.#dependencies.files.forget(path);
-      await this.#ifExists(this.#dependencies.io.disk.rename(path, `${path}.deleted`, this.#deadline("segment.rename")));
+      await this.#vacate(path, () => this.#dependencies.io.disk.rename(path, `${path}.deleted`, this.#deadline("segment.rename")));
     }
     this.#dependencies.indexes.forget(segment.index);
     this.#namesDirty = true;
@@ -311,12 +308,7 @@ export class SegmentStore {
 
   /** Deletes the files of a segment. @param retired whether `retire` has renamed them. */
   async remove(segment: Segment, retired: boolean, suffixes: readonly string[] = SUFFIXES): Promise<void> {
-    for (const suffix of suffixes) {
-      const path = this.path(segment, suffix);
-      // Close the file if a reader has opened it again. The disk space is free only after all handles are closed.
-      this.#dependencies.files.forget(path);
-      await this.#ifExists(this.#dependencies.io.disk.removeFile(retired ? `${path}.deleted` : path, this.#deadline("segment.remove")));
-    }
+    for (const suffix of suffixes) await this.#removeFile(this.path(segment, retired ? `${suffix}.deleted` : suffix));
     this.#dependencies.indexes.forget(segment.index);
   }
 
@@ -335,6 +327,18 @@ export class SegmentStore {
   /** Reads from the segment's file until `into` is full or the file ends. Returns the number of bytes read. */
   readSome(segment: { readonly base: number }, into: Uint8Array, position: number, deadline: Deadline): Promise<number> {
     return this.#dependencies.files.use(this.path(segment, ".log"), "read", (file) => readAll(file, into, position, deadline));
+  }
+
+  #removeFile(path: string): Promise<void> {
+    return this.#vacate(path, () => this.#dependencies.io.disk.removeFile(path, this.#deadline("segment.remove")));
+  }
+
+  /** Runs `work`, which removes or renames the file at `path`, and closes the file. */
+  async #vacate(path: string, work: () => Promise<void>): Promise<void> {
+    this.#dependencies.files.forget(path);
+    await this.#ifExists(work());
+    // A read or a sync may have opened the file again. A new segment with the same name would write to the removed file.
+    this.#dependencies.files.forget(path);
   }
 
   /** Waits for a file operation. Ignores its error if the file does not exist. */

@@ -234,10 +234,11 @@ export class SegmentIndex {
     };
     for (let at = 0; at < offsets.length; at += OFFSET_ENTRY_BYTES) addOffset(readInt32(offsets, at), readInt32(offsets, at + 4));
     for (let at = 0; at < newOffsets.length; at += 2) addOffset(newOffsets[at]!, newOffsets[at + 1]!);
+    // A later time entry would hide the timestamps of the rescanned batches, which the next truncation may need.
     for (let at = 0; at < times.length; at += TIME_ENTRY_BYTES) {
-      if (readInt32(times, at + 8) < relativeOffset) this.addTime(readInt64(times, at), readInt32(times, at + 8));
+      if (readInt32(times, at + 8) <= lastIndexed) this.addTime(readInt64(times, at), readInt32(times, at + 8));
     }
-    for (const time of newTimes) if (time.relativeOffset < relativeOffset) this.addTime(time.timestamp, time.relativeOffset);
+    for (const time of newTimes) if (time.relativeOffset <= lastIndexed) this.addTime(time.timestamp, time.relativeOffset);
     for (const entry of aborted) if (entry.lastOffset - this.#base < lastIndexed) this.addAborted(entry);
     const last = this.#newTimes.at(-1);
     return { position, timestamp: last?.timestamp ?? -1, timestampOffset: last?.relativeOffset ?? -1 };

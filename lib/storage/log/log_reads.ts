@@ -55,20 +55,39 @@ export class LogReads {
     return tail.read(fromOffset, end, maxBytes, true);
   }
 
-  async findTimestamp(target: Int64, endOffset: number, deadline: Deadline): Promise<TimestampOffset | null> {
-    this.#log.phase.check();
+  findTimestamp(target: Int64, endOffset: number, deadline: Deadline): Promise<TimestampOffset | null> {
+    return this.#search(() => this.#findTimestamp(target, endOffset, deadline));
+  }
+
+  maxTimestamp(endOffset: number, deadline: Deadline): Promise<TimestampOffset | null> {
+    return this.#search(() => this.#maxTimestamp(endOffset, deadline));
+  }
+
+  /** Runs a search. Starts it again if the records that it reads are deleted meanwhile. */
+  async #search(search: () => Promise<TimestampOffset | null>): Promise<TimestampOffset | null> {
+    while (true) {
+      this.#log.phase.check();
+      const { start, end } = this.#log;
+      try {
+        return await search();
+      } catch (error) {
+        if (!(error instanceof OffsetOutOfRange) || this.#log.start === start && this.#log.end === end) throw error;
+      }
+    }
+  }
+
+  async #findTimestamp(target: Int64, endOffset: number, deadline: Deadline): Promise<TimestampOffset | null> {
     for (const { segment, from: least, end } of this.#segmentsTo(endOffset)) {
       if (segment.maxTimestamp < target) continue;
-      await this.#log.store.index.load(segment, this.#log.boundsOf(segment).isDense);
-      const from = Math.max(least, this.#log.start, segment.base + segment.index.offsetBefore(target));
+      const skipped = await this.#loadIndex(segment) ? segment.index.offsetBefore(target) : 0;
+      const from = Math.max(least, this.#log.start, segment.base + skipped);
       const found = await firstAtOrAfter(this, target, this.#range(from, end, from, deadline));
       if (found !== null) return found;
     }
     return null;
   }
 
-  async maxTimestamp(endOffset: number, deadline: Deadline): Promise<TimestampOffset | null> {
-    this.#log.phase.check();
+  async #maxTimestamp(endOffset: number, deadline: Deadline): Promise<TimestampOffset | null> {
     let best: TimestampOffset | null = null;
     for (const { segment, from, end } of this.#segmentsTo(endOffset)) {
       if (segment.maxTimestamp <= (best?.timestamp ?? -1)) continue;

@@ -253,7 +253,8 @@ export class Checkpoint {
     this.#saving = { bytes: this.#bytes, appends: this.#appends, logs: changed.length };
     this.#bytes = this.#appends = 0;
     this.#changed.clear();
-    const ends = changed.map((log) => ({ log, end: log.durableEndOffset, truncations: log.truncations }));
+    // Skip logs without unwritten records: the first batch of an empty log may begin below its end, and would count as missing.
+    const ends = changed.filter((log) => log.hasUnwritten).map((log) => ({ log, end: log.durableEndOffset, truncations: log.truncations }));
     for (const log of changed) if (!this.#prepared.has(log)) this.#serialize(log);
     this.#prepared.clear();
     const serializedLogs = [...this.#serializedLogs.values()];

@@ -53,6 +53,8 @@ export class LargeCommits {
     } catch (error) {
       throw error instanceof IoFailed ? new StorageFenced(error.message) : error;
     }
+    // A deleted log skips its sync, but returns after a crash if its deletion is not durable yet.
+    if (parts.some(({ log }) => log.isClosed)) return;
     this.#io.coveragePoint("storage.commit.writtenAhead");
     group.replaceBatches(parts.map(({ log, end }) => log.stateAt(end)));
   }

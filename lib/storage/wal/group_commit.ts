@@ -17,6 +17,7 @@ export interface Participant {
 
   // For large commits, see `large_commits.ts`.
 
+  readonly isClosed: boolean;
   /** Returns whether the batches below `end` can be written to the segment now. */
   mayBypassWal(end: number): boolean;
   /** Writes the batches below `end` to the segment, without a sync. Returns false if that is not possible. */

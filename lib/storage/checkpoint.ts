@@ -32,6 +32,8 @@ export interface CheckpointDependencies {
   flush(isUrgent: boolean): Promise<void>;
   /** Checks that a checkpoint may be written. @throws if a sync has failed or the data directory was removed. */
   verify(): Promise<void>;
+  /** Waits until the deletions of logs are durable in the WAL. */
+  deletionsRecorded(): Promise<void>;
   /** Releases the WAL files that end before this position, so that they can be reused. */
   trim(before: WalPosition): Promise<void>;
   /** Called after each checkpoint, so that waiting appends can continue. */
@@ -270,6 +272,8 @@ export class Checkpoint {
         await log.syncFiles();
       }
       await syncDirectories(changed);
+      // The checkpoint omits deleted logs, or has not synced their files. If a crash undid a deletion, the log would return incomplete.
+      await this.#dependencies.deletionsRecorded();
       await raft.save(this.#deadline("raft.save"));
       await this.#save(wal, clean, serializedLogs);
     } catch (error) {

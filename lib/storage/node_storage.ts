@@ -1,6 +1,4 @@
-/**
- * The storage of a node. Connects the logs, the WAL and the background tasks, which contain the actual logic.
- */
+/** The storage of a node. Connects the logs, the WAL and the background tasks, which contain the actual logic. */
 import { BufferPool, type BufferPoolStats, type Deadline, type Io, IoFailed } from "../io/mod.ts";
 import type { TopicIdPartition, Uuid } from "../protocol/ids.ts";
 import { Checkpoint } from "./checkpoint.ts";
@@ -91,6 +89,7 @@ export class NodeStorage implements Storage {
       flush: (isUrgent) => this.#writeback.flush(isUrgent),
       // Write no checkpoint after a failed sync: the next sync could report success although data was lost.
       verify: () => this.#wal?.fenced ? Promise.reject(this.#wal.fenced) : claim.verify(io.deadlines.in("checkpoint.verify", FILE_MS)),
+      deletionsRecorded: () => this.#pendingDeletions.whenRecorded(),
       trim: (before) => this.#trim(before),
       saved: () => this.#wal?.wake(),
       failed: (error) => this.#backgroundFailed("checkpoint", error),
@@ -363,7 +362,7 @@ export class NodeStorage implements Storage {
 
   /** Writes the deletion of a closed log to the WAL, then renames the log's directory and frees its memory. */
   async #retire(log: StoredLog): Promise<void> {
-    await this.#record((group) => group.entries.delete(log.walId));
+    await this.#pendingDeletions.record(this.#record((group) => group.entries.delete(log.walId)));
     await log.inTurn(async () => {
       log.discard();
       await this.#pendingDeletions.rename(log, this.#wal!.position.sequence);

@@ -4,7 +4,7 @@
  *
  * A partition can be reassigned to this node while its old log is being deleted. The new log then waits until the directory is free.
  */
-import { type Io, IoFailed, type Timer } from "../io/mod.ts";
+import { Closed, type Io, IoFailed, type Timer } from "../io/mod.ts";
 import { StorageFenced } from "./errors.ts";
 import type { StoredLog } from "./log/partition_log.ts";
 import { isUuidDirectory, uuidOfDirectory } from "./log_directory.ts";
@@ -35,6 +35,10 @@ export class PendingDeletions {
   #renames = 0;
   /** For each topic directory: the number of renamed directories whose removal has not ended. */
   readonly #renamedCounts = new Map<string, number>();
+  /** Resolves when the latest deletion of a log is durable in the WAL. */
+  #recorded: Promise<void> = Promise.resolve();
+  /** Ends the wait of `whenRecorded`. */
+  #stopWaiting: (() => void) | null = null;
   #stopped = false;
   #isFull = false;
 
@@ -66,6 +70,23 @@ export class PendingDeletions {
     }
   }
 
+  /** Waits until the WAL entry of a log's deletion is durable. */
+  record(entry: Promise<void>): Promise<void> {
+    return this.#recorded = entry;
+  }
+
+  /**
+   * Waits until all deletions of logs so far are durable. Only one caller may wait at a time.
+   * Does not wait while the disk is full, because the WAL may need the space that the caller's checkpoint frees.
+   */
+  whenRecorded(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (this.#isFull) return resolve();
+      this.#stopWaiting = resolve;
+      this.#recorded.then(resolve, (error: unknown) => error instanceof Closed ? resolve() : reject(error));
+    });
+  }
+
   /** Calls `remove` after the delay, unless storage is closed earlier. The timer does not keep the process running. */
   later(delayMs: number, what: string, remove: () => Promise<void>): void {
     if (this.#stopped) return;
@@ -84,6 +105,7 @@ export class PendingDeletions {
   diskIsFull(isFull: boolean): void {
     this.#isFull = isFull;
     if (!isFull) return;
+    this.#stopWaiting?.();
     for (const [timer, begin] of [...this.#waiting]) {
       timer.cancel();
       begin();

@@ -179,6 +179,8 @@ export class SegmentStore {
   async removeOthers(segments: readonly Segment[], keepSwaps: boolean): Promise<Set<number>> {
     const bases = new Set<number>();
     const known = new Set(segments.map(({ base }) => base));
+    // The directory may still have the files of a deleted log, which are needed until that deletion is durable.
+    await this.#dependencies.whenFree(this.directory);
     let entries;
     try {
       entries = await this.#dependencies.io.disk.list(this.directory, this.#deadline("log.list"));

@@ -136,7 +136,8 @@ export class PendingDeletions {
     });
   }
 
-  async #rename({ store, segments, settings }: StoredLog, sequence: number): Promise<void> {
+  async #rename(log: StoredLog, sequence: number): Promise<void> {
+    const { store, segments, settings } = log;
     const { directory } = store;
     store.forgetFiles(segments);
     if (!store.mayExist) return;
@@ -145,6 +146,8 @@ export class PendingDeletions {
       await this.#io.disk.rename(directory, renamed, this.#io.deadlines.in("log.rename", FILE_MS));
     } catch (error) {
       if (error instanceof IoFailed && error.code === "ENOENT") return;
+      // An earlier log of the same partition was deleted in the same group commit.
+      if (error instanceof IoFailed && (error.code === "ENOTEMPTY" || error.code === "EEXIST")) return this.#rename(log, sequence + 1);
       throw error;
     }
     // A concurrent reader may have opened an old file again. Close it, because a new log may use the same name.

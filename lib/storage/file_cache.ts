@@ -7,6 +7,8 @@ interface Open {
   users: number;
   /** Whether to close the file as soon as no operation uses it. */
   doomed: boolean;
+  /** True until the file is open, unless `opening` creates it. */
+  mayBeMissing: boolean;
 }
 
 const FILE_MS = 30_000;
@@ -44,17 +46,21 @@ export class FileCache {
   /** Calls `work` with the open file. `mode` applies only if the file is not open yet. */
   async use<T>(path: string, mode: OpenOptions["mode"], work: (file: DiskFile) => Promise<T>): Promise<T> {
     if (this.#closed) throw new Closed("storage");
+    // Do not share an attempt that does not create the file. A read or a sync may still try to open a removed file with this name.
+    if (mode === "create" && this.#open.get(path)?.mayBeMissing === true) this.forget(path);
     let open = this.#open.get(path);
     if (open === undefined) {
       const opening = this.#openFile(path, mode === "read" ? "write" : mode);
-      open = { opening, users: 0, doomed: false };
+      open = { opening, users: 0, doomed: false, mayBeMissing: mode !== "create" };
       this.#shrink();
     } else this.#open.delete(path);
     this.#open.set(path, open);
     open.users++;
     this.#users++;
     try {
-      return await work(await open.opening);
+      const file = await open.opening;
+      open.mayBeMissing = false;
+      return await work(file);
     } catch (error) {
       // Remove the file from the cache if it could not be opened, so that the next call tries again.
       open.opening.catch(() => this.forget(path));

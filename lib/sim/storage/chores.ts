@@ -45,7 +45,7 @@ export class Chores extends Actor {
         return this.#deleteRecords(node);
       case "recreate":
       case "reassign":
-        return this.#recreate(node);
+        return recreate(this.run, node, this.#topicName, this.#knobs, this.#chore === "reassign");
       case "restart":
         return this.run.close(() => this.run.restartSoon());
       case "checkpoint":
@@ -88,18 +88,17 @@ export class Chores extends Actor {
       }
     });
   }
+}
 
-  /**
-   * Deletes the topic and creates another one with the same name, in a single metadata change. The chore `reassign` keeps the topic id, as
-   * if the partitions moved to another node and back. The new logs then use the same directories and the same names in the WAL.
-   */
-  #recreate(node: RunningNode): void {
-    const { topics } = this.run;
-    const deleted = topics.byName(this.#topicName).image(node.leaderEpoch);
-    const topicId = this.#chore === "reassign" ? deleted.topicId : undefined;
-    const created = topics.create(this.#topicName, this.#knobs, topicId).image(node.leaderEpoch);
-    const delta = { topicsCreated: [created], topicsDeleted: [deleted], topicsChanged: [], brokersChanged: false, configsChanged: [] };
-    this.run.world.coveragePoint("sim.storage.recreated");
-    node.replicas.apply(delta, topics.image(node.leaderEpoch));
-  }
+/**
+ * Deletes the topic and creates another one with the same name, in a single metadata change.
+ * @param keepsId true to keep the topic id, as if the partitions moved to another node and back. The new logs then use the same
+ * directories and the same names in the WAL.
+ */
+export function recreate({ topics, world }: StorageRun, node: RunningNode, name: string, knobs: Knobs, keepsId: boolean): void {
+  const deleted = topics.byName(name).image(node.leaderEpoch);
+  const created = topics.create(name, knobs, keepsId ? deleted.topicId : undefined).image(node.leaderEpoch);
+  const delta = { topicsCreated: [created], topicsDeleted: [deleted], topicsChanged: [], brokersChanged: false, configsChanged: [] };
+  world.coveragePoint("sim.storage.recreated");
+  node.replicas.apply(delta, topics.image(node.leaderEpoch));
 }

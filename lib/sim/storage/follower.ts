@@ -10,8 +10,10 @@ import { formatRecordId } from "../disk/types.ts";
 import { Violation } from "../world.ts";
 import { Actor } from "./actor.ts";
 import { makeBatch, markerBatch } from "./batches.ts";
+import { recreate } from "./chores.ts";
 import type { PartitionModel } from "./partition_model.ts";
 import { checkProducers, PRODUCERS } from "./producer_check.ts";
+import { checkTimestamps } from "./recovered.ts";
 import type { RunningNode, StorageRun } from "./run.ts";
 import type { Knobs } from "./settings.ts";
 import type { NewBatch, StoredBatch } from "./stored_batch.ts";
@@ -208,6 +210,7 @@ export class Follower extends Actor {
       this.run.counts.cuts++;
       model.truncationDone(log.logStartOffset, log.logEndOffset);
       if (!this.run.mayMissData) checkStableOffset(model, log);
+      if (!this.run.mayMissData) checkTimestamps(model, node.storage.log(log.topicId, log.partition)!);
       if (!this.run.mayForgetProducers && !this.run.pastFaults.has("syncLies")) checkProducers(model, log);
       // The next records of the new leader may have a lower epoch than the removed records.
       const least = Math.max(1, model.epochAt(model.end - 1));
@@ -241,6 +244,12 @@ export class Follower extends Actor {
   #run(node: RunningNode, model: PartitionModel, log: PartitionLog, change: (deadline: Deadline) => Promise<void>, done: () => void): void {
     this.#isChanging = true;
     if (this.draws.chance(this.#knobs["checkpointChance"] ?? CHECKPOINT_CHANCE)) this.#checkpointMeanwhile(node);
+    const reassignChance = this.#knobs["reassignChance"] ?? 0;
+    if (reassignChance > 0 && this.draws.chance(reassignChance)) {
+      this.run.world.after(this.draws.skewed(0.01, 3), "reassign", node.incarnation, () => {
+        if (this.node === node && !this.isFinishing) recreate(this.run, node, this.#topicName, this.#knobs, true);
+      });
+    }
     this.watch(node, change(node.io.deadlines.in("change", CHANGE_MS)), () => {
       this.#isChanging = false;
       if (this.run.topics.byName(this.#topicName).partitions.includes(model)) done();

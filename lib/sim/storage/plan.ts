@@ -208,6 +208,8 @@ const downMs = (draws: Draws): number => Math.round(draws.skewed(1, 800));
 function withOverlaps(plan: Plan, draws: Draws): Plan {
   const kind = draws.pick(["plain", "retained", "compacted"]);
   const topic = topicOf(draws, kind, 20);
+  // A checkpoint hides mistakes in the WAL entries before it, so some plans have almost none.
+  const hasCheckpoints = draws.chance(0.6);
   const knobs: Record<string, number> = {
     ...topic.knobs,
     partitions: draws.pick([1, 1, 2]),
@@ -224,17 +226,20 @@ function withOverlaps(plan: Plan, draws: Draws): Plan {
       thinkMs: draws.pick([3, 10]),
       cutChance: draws.pick([0.1, 0.3]),
       restartChance: draws.pick([0, 0.02, 0.2]),
-      checkpointChance: draws.pick([0, 0.5]),
+      checkpointChance: hasCheckpoints ? 0.5 : 0,
+      reassignChance: draws.pick([0, 0, 0.1]),
     });
   }
   if (draws.chance(0.25)) knobs["noTimestamps"] = 1;
   else if (draws.chance(TRANSACTIONS_CHANCE)) knobs["transactions"] = 2;
-  if (draws.chance(0.4)) knobs["reassignMs"] = draws.pick([30, 100, 300]);
+  if (draws.chance(0.25)) knobs["reassignMs"] = draws.pick([30, 100, 300]);
   if (kind === "compacted") Object.assign(knobs, { compacted: draws.pick([1, 2]), minCompactionLagMs: draws.pick([0, 0, 200]) });
+  if (kind === "compacted" && draws.chance(0.5)) knobs["maxCompactionLagMs"] = draws.pick([1, 30]);
   if (knobs["compacted"] !== 1 && draws.chance(0.5)) knobs["deleteRecordsMs"] = draws.pick([5, 50]);
   if (kind !== "plain" && draws.chance(0.7)) Object.assign(knobs, { retentionBytes: -1, retentionMs: draws.pick([1, 30, 300]) });
   const chore = (kind: string, thinkMs: number) => ({ kind, clients: 1, operations: 10_000, knobs: { thinkMs } });
-  const workloads = [{ ...topic, knobs }, chore("maintain", draws.pick([2, 10, 50])), chore("checkpoint", draws.pick([10, 100, 5_000]))];
+  const workloads = [{ ...topic, knobs }, chore("maintain", draws.pick([2, 10, 50]))];
+  if (hasCheckpoints) workloads.push(chore("checkpoint", draws.pick([10, 100])));
   // Many plans get only crashes, because every other fault excuses some errors. False syncs would excuse nearly all of them.
   const scale = OVERLAPS_HORIZON_MS / HORIZON_MS;
   const faults = (draws.chance(0.3) ? plan.faults : []).filter(({ kind }) => kind !== "syncLies").map((fault): Fault => (
@@ -245,6 +250,7 @@ function withOverlaps(plan: Plan, draws: Draws): Plan {
   }
   faults.sort((a, b) => a.at - b.at);
   const settings = { ...plan.knobs, retentionCheckMs: 0, syncStalledMs: 1_000, slowCallShare: draws.pick([0, 0.05, 0.3]) };
+  if (!hasCheckpoints) Object.assign(settings, { checkpointMs: 60_000, checkpointWalBytes: MIB, recoveryWalBytesMax: 2 * MIB });
   return { ...plan, horizonMs: OVERLAPS_HORIZON_MS, knobs: settings, workloads, faults };
 }
 

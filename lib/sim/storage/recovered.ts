@@ -57,6 +57,7 @@ export async function checkRecovered(run: StorageRun, io: Io, storage: NodeStora
       else if (log === null) model.recovered(model.start > 0 ? -1 : 0, 0);
       else {
         checkLog(run, model, log);
+        if (!model.isOffline) checkTimestamps(model, log);
         if (!model.isOffline) await checkAbortedUnlessBroken(run, model, log);
       }
     }
@@ -90,6 +91,16 @@ function checkLog(run: StorageRun, model: PartitionModel, log: PartitionLog): vo
     const epoch = offset < model.start ? -1 : model.epochAt(offset);
     if (epoch < 0 || epoch === log.epochAt(offset)) continue;
     throw new Violation(`${model.name}: offset ${offset} has epoch ${log.epochAt(offset)} after a start, expected ${epoch}`);
+  }
+}
+
+/** Checks the largest timestamp of each segment, on which retention and searches rely. @throws {Violation} */
+export function checkTimestamps(model: PartitionModel, { segments }: NonNullable<ReturnType<NodeStorage["log"]>>): void {
+  if (model.isCompacted) return;
+  for (const [at, { base, maxTimestamp }] of segments.entries()) {
+    const expected = model.newestIn(base, segments[at + 1]?.base ?? Infinity) ?? -1;
+    if (maxTimestamp === expected) continue;
+    throw new Violation(`${model.name}: the largest timestamp of segment ${base} is ${maxTimestamp}, expected ${expected}`);
   }
 }
 

@@ -12,6 +12,8 @@ const DAY_MS = 86_400_000;
 const CRASH_LOOP_CHANCE = 0.1;
 const OVERLAPS_CHANCE = 0.3;
 const OVERLAPS_HORIZON_MS = 2_000;
+/** Settings that avoid checkpoints and large commits. Both let recovery skip the earlier WAL entries of a log. */
+const RARE_CHECKPOINTS = { checkpointMs: 60_000, checkpointWalBytes: MIB, recoveryWalBytesMax: 2 * MIB, largeCommitBytes: MIB };
 
 export function planOf(seed: number): Plan {
   const plan = withTransactions(plainPlanOf(seed), new Draws(seed, "plan/transactions"));
@@ -218,7 +220,7 @@ function withOverlaps(plan: Plan, draws: Draws): Plan {
     readsAlways: 1,
     recordBytes: draws.pick([10, 100]),
     segmentBytes: draws.pick([300, KIB, 4 * KIB, MIB]),
-    timestampSpreadMs: draws.pick([0, 300, 300]),
+    timestampSpreadMs: draws.pick([0, 300, 100_000]),
   };
   if (draws.chance(0.75)) {
     Object.assign(knobs, {
@@ -250,7 +252,7 @@ function withOverlaps(plan: Plan, draws: Draws): Plan {
   }
   faults.sort((a, b) => a.at - b.at);
   const settings = { ...plan.knobs, retentionCheckMs: 0, syncStalledMs: 1_000, slowCallShare: draws.pick([0, 0.05, 0.3]) };
-  if (!hasCheckpoints) Object.assign(settings, { checkpointMs: 60_000, checkpointWalBytes: MIB, recoveryWalBytesMax: 2 * MIB });
+  if (!hasCheckpoints) Object.assign(settings, RARE_CHECKPOINTS);
   return { ...plan, horizonMs: OVERLAPS_HORIZON_MS, knobs: settings, workloads, faults };
 }
 

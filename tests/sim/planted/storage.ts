@@ -313,4 +313,20 @@ export const PLANTED: readonly PlantedBug[] = [
     "    await this.#state.eachSegment((segment) => this.store.sync(segment));\n",
     "    await this.store.sync(this.#state.segments.at(-1)!);\n",
   ),
+  bug("overlap: a log rolls during its truncation", "log/partition_log.ts", " || this.#state.phase.isTruncating", "", 2_000),
+  bug("overlap: a read during a truncation reports damage", "log/log_reads.ts", " && segment.truncations === truncations", ""),
+  bug(
+    "overlap: a new log writes to the removed files of its predecessor",
+    "recovery.ts",
+    "      log.store.forgetFiles(log.segments);\n",
+    "",
+    2_000,
+  ),
+  bug(
+    "overlap: a checkpoint has the timestamp of a batch that is not durable",
+    "log/log_state.ts",
+    "int64ToJson(later.maxBefore), later.maxOffsetBefore",
+    "saved[2], saved[3]",
+    2_000,
+  ),
 ];

@@ -6,7 +6,8 @@ import { Machine, Network, PageCacheDisk, World } from "../../lib/sim/mod.ts";
 import { openStorage, type Storage } from "../../lib/storage/mod.ts";
 import { WalFiles } from "../../lib/storage/wal/file.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";
-import { batch, deadline, DIRECTORY, id, logSettings, SETTINGS, testIo } from "./setup.ts";
+import { faultyDisk } from "./faulty_disk.ts";
+import { append, batch, deadline, DIRECTORY, id, logSettings, memory, SETTINGS, synced, testIo } from "./setup.ts";
 
 test("commits continue without spare files after the disk has hung while a spare file was filled", () => {
   const world = new World(5);
@@ -129,3 +130,38 @@ test.each([["open", "EMFILE", 7], ["sync directory", "EIO", "EIO"]])(
     expect(syncs).toBe(op === "open" ? 2 : 1);
   },
 );
+
+test("recovery reads the next WAL file if a frame was complete although its write reported a full disk", async () => {
+  const inner = memory();
+  const faulty = faultyDisk(inner, Infinity, "before", "process");
+  const disk = guardedDisk(faulty, { change: (work) => work(), read: (work) => work() });
+  const { open } = disk;
+  let failsNext = false;
+  disk.open = async (path, options, until) => {
+    const file = await open(path, options, until);
+    const write: typeof file.write = async (...call) => {
+      await file.write(...call);
+      if (!failsNext) return;
+      failsNext = false;
+      throw new IoFailed("write", path, "ENOSPC");
+    };
+    return path.endsWith(".wal") ? { ...file, write } : file;
+  };
+  const settings = { ...SETTINGS, walFileBytes: 16_384, largeCommitBytes: Infinity, checkpointWalBytes: 1 << 30 };
+  const storage = await openStorage(testIo(disk), settings, DIRECTORY);
+  const log = storage.createLog(id(1), logSettings());
+  append(log, batch("first"));
+  await synced(log);
+  failsNext = true;
+  const isFull = new Promise<void>((resolve) => storage.onHealth(({ state }) => state === "full" && resolve()));
+  append(log, batch("second"));
+  await isFull;
+  // This batch joins the retried commit, which then no longer fits into the file.
+  log.append(batch("x".repeat(16_384)), unpooled, 0, 1000, true);
+  await synced(log);
+  await faulty.kill();
+  const io = testIo(inner);
+  const again = await openStorage(io, settings, DIRECTORY);
+  expect(again.log(id(1).topicId, 0)!.logEndOffset).toBe(3);
+  await again.close(deadline(io));
+});

@@ -78,6 +78,8 @@ export class Wal {
   readonly #host: WalHost;
   #file: WalFile;
   #at: WalPosition;
+  /** Sequence number of the last frame whose write has begun. */
+  #attempted = -1;
   /** Queued group commits, oldest first. Only the last one accepts entries. */
   readonly #queue: GroupCommit[] = [];
   /** Raft's entries. They overtake the queue and join the next commit. */
@@ -276,9 +278,10 @@ export class Wal {
     } catch (error) {
       this.#running = null;
       this.#stalls.commitEnded();
-      if (error instanceof IoFailed && error.code === "ENOSPC") return this.#retryLater(group);
       this.#queue.unshift(group);
-      return this.fence(describe(error));
+      if (!(error instanceof IoFailed && error.code === "ENOSPC")) return this.fence(describe(error));
+      this.#io.coveragePoint("storage.wal.no_space");
+      return this.#host.outOfSpace();
     }
     this.#running = null;
     this.#stalls.commitEnded();
@@ -330,6 +333,7 @@ export class Wal {
     const at = this.#at;
     const { chunks, byteLength, crc } = group.seal(at, this.#settings.nodeId);
     const { file, durable } = this.#file;
+    this.#attempted = at.sequence;
     if (durable !== null && byteLength <= this.#settings.durableWriteBytesMax) {
       await durable.write(chunks, at.position, this.#deadline("wal.write"), { mayPad: this.#file.preallocatedBytes > 0 });
     } else {
@@ -362,6 +366,11 @@ export class Wal {
 
   async #roll(): Promise<void> {
     this.#io.coveragePoint("storage.wal.rolled");
+    // A write that reported a full disk may have left a complete frame. Recovery would follow it and ignore the next file.
+    if (this.#attempted === this.#at.sequence) {
+      await this.#file.file.truncate(this.#at.position, this.#deadline("wal.truncate"));
+      await this.#sync();
+    }
     const next = await this.#files.take(this.#at.generation + 1).catch((error: unknown) => {
       // The directory entry of the new file may not be on disk. Never retry the sync: it could report success without writing anything.
       throw error instanceof IoFailed && error.op === "sync directory" ? new StorageFenced(error.message) : error;
@@ -370,12 +379,6 @@ export class Wal {
     this.#file = next;
     this.#at = { ...this.#at, generation: next.generation, position: 0 };
     await this.#files.close(previous);
-  }
-
-  #retryLater(group: GroupCommit): void {
-    this.#io.coveragePoint("storage.wal.no_space");
-    this.#queue.unshift(group);
-    this.#host.outOfSpace();
   }
 
   /** Pauses or resumes producers, depending on how full the queue is. Never pauses while appends are refused, so that they fail fast. */
@@ -392,6 +395,4 @@ export class Wal {
   }
 }
 
-function describe(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
+const describe = (error: unknown): string => error instanceof Error ? error.message : String(error);

@@ -262,3 +262,20 @@ test("recovery does not apply the resetTo() of a deleted empty log to the new lo
   await kill();
   await expectAfterStart(inner, ["new", "newer"]);
 });
+
+test("inspect() of a new log keeps the files of its predecessor until that deletion is durable", async () => {
+  const { disk, inner, kill, holdNext } = holdingDisk();
+  const io = testIo(disk);
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  await storage.inspected;
+  await fill(storage.createLog(id(1), SMALL), ["old", "older"]);
+  await storage.checkpoint();
+  const held = holdNext();
+  storage.deleteLog(id(1), deadline(io)).catch(() => {});
+  await held;
+  void storage.createLog(id(1), SMALL).inspect();
+  for (let i = 0; i < 100; i++) await nextTurn(io);
+  expect((await inner.list(storage.log(id(1).topicId, 0)!.store.directory, deadline(io))).length).toBeGreaterThan(0);
+  await kill();
+  await expectAfterStart(inner, ["old", "older"]);
+});

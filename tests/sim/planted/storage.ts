@@ -11,7 +11,13 @@ const bug = (name: string, file: string, line: string, wrong: string, seedsMax?:
 });
 
 export const PLANTED: readonly PlantedBug[] = [
-  bug("a group commit is acknowledged before its sync", "wal/wal.ts", "      await this.#sync();\n", "", 50),
+  bug(
+    "a group commit is acknowledged before its sync",
+    "wal/wal.ts",
+    '"wal.write"));\n      await this.#sync();\n',
+    '"wal.write"));\n',
+    50,
+  ),
   bug(
     "the WAL's current file is trimmed too",
     "node_storage.ts",

@@ -27,12 +27,14 @@ export class RetentionLimits {
    */
   retiredTooEarly(batches: readonly StoredBatch[], start: number, truncatedBytes: number): string | null {
     const { retentionBytes, retentionMs } = this.#log;
-    const bytesLeft = bytesOf(batches.filter(({ last }) => last >= start));
-    if (retentionBytes >= 0 && bytesLeft + truncatedBytes >= retentionBytes) return null;
-    for (const [at, { base, agesFromMs }] of batches.entries()) {
+    let bytesLeft = bytesOf(batches);
+    for (const [at, { base, last, bytes, agesFromMs }] of batches.entries()) {
       if (base >= start) break;
+      if (last < start) bytesLeft -= bytes.length;
+      // Decide for each batch, because retention may delete one segment for its size and the next one for its age.
+      if (retentionBytes >= 0 && bytesLeft + truncatedBytes >= retentionBytes) continue;
       if (retentionMs >= 0 && this.#isPast(agesFromMs, retentionMs) || this.#mayBeCompacted(batches, at)) continue;
-      return `retention deleted offset ${base} with timestamp ${agesFromMs} too early, ${bytesLeft} bytes remain from offset ${start}`;
+      return `retention deleted offset ${base} with timestamp ${agesFromMs} too early, ${bytesLeft} bytes follow it`;
     }
     return null;
   }

@@ -105,5 +105,6 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     1795328828060,
     1795338446720,
     1798089646165,
+    1798287055485,
   ],
 };

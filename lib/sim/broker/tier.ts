@@ -24,12 +24,21 @@ const WORKLOADS_MAX = 2;
 const TRANSACTIONS_CHANCE = 0.15;
 /** Number of additional client machines that faults can target. Workloads create such machines for tasks like setting up topics. */
 const EXTRA_MACHINES = 2;
+/** Network delays in three round trips, with the default jitter of up to a half. */
+const DELAYS_PER_REQUEST = 9;
 
 /**
  * Preloads the modules that a broker normally imports on first use. Call this before a run: a run is synchronous and cannot wait for an
  * import.
  */
 export const loadBroker = loadAdmin;
+
+/** Limits the network delay, so that a request on a new connection can meet the clients' timeouts. It takes three round trips. */
+function withTimeToConnect(knobs: Plan["knobs"], workloads: Plan["workloads"]): Plan["knobs"] {
+  const delayMs = knobs["net.delayMsMax"];
+  const timeouts = workloads.flatMap(({ knobs }) => [knobs["connectTimeoutMs"] ?? Infinity, knobs["requestTimeoutMs"] ?? Infinity]);
+  return delayMs === undefined ? knobs : { ...knobs, "net.delayMsMax": Math.min(delayMs, Math.min(...timeouts) / DELAYS_PER_REQUEST) };
+}
 
 export const brokerTier: Tier = {
   name: "broker",
@@ -50,7 +59,7 @@ export const brokerTier: Tier = {
       seed,
       horizonMs,
       nodes: 1,
-      knobs: { ...drawKnobs(draws("knobs")), ...consumerGroupSettings(draws("consumer groups")) },
+      knobs: { ...withTimeToConnect(drawKnobs(draws("knobs")), workloads), ...consumerGroupSettings(draws("consumer groups")) },
       workloads,
       faults: drawFaults(draws("faults"), { horizonMs, clients }),
     };

@@ -109,6 +109,20 @@ test("truncateTo() keeps the state of a producer whose batch begins before the l
   await storage.close(deadline(io));
 });
 
+test("after resetTo(), a checkpoint omits the producer of a batch that begins before the log start until the batch is durable", async () => {
+  const io = testIo();
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  const log = storage.createLog(id(1), logSettings()) as StoredLog;
+  await log.resetTo(11, LATER);
+  const header = { producerId: 5, producerEpoch: 0, leaderEpoch: 0, baseOffset: 10, baseSequence: 0, count: 2 };
+  log.appendCopy(batch("value", header), unpooled, 1000);
+  const savedCounts = () => [log.serialize().producers.length, JSON.parse(log.stateAt(log.durableEndOffset)).producers.length];
+  expect(savedCounts()).toEqual([0, 0]);
+  await synced(log);
+  expect(savedCounts()).toEqual([1, 1]);
+  await storage.close(deadline(io));
+});
+
 test("truncateTo() keeps the sequence numbers of batches that were deleted with the oldest segments", async () => {
   const io = testIo();
   const storage = await openStorage(io, SETTINGS, DIRECTORY);

@@ -274,7 +274,7 @@ export class LogState {
 
   /** Returns the state for the checkpoint. Includes only records below `end`, which must be durable. */
   serialize(end = this.durableEnd): SerializedLog {
-    return this.#beforeTruncation ?? this.#serializeWith(this.producers.serialize(end), end);
+    return this.#beforeTruncation ?? this.#serializeWith(this.producers.serialize(this.tail.baseOf(end)), end);
   }
 
   /** Returns the result of `serialize` as JSON text. Reuses the text of unchanged producers. */
@@ -283,7 +283,7 @@ export class LogState {
     const usesCache = this.#beforeTruncation === null && end === this.durableEnd && this.producers.size > 0;
     if (!usesCache) return JSON.stringify(this.serialize(end));
     const text = JSON.stringify(this.#serializeWith([], end));
-    return text.replace('"producers":[]', () => `"producers":${this.producers.toJson(end)}`);
+    return text.replace('"producers":[]', () => `"producers":${this.producers.toJson(this.tail.baseOf(end))}`);
   }
 
   #serializeWith(producers: readonly ProducerRow[], end: number): SerializedLog {

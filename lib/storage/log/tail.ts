@@ -65,6 +65,14 @@ export class Tail {
     return this.#entries.slice(this.#durable, stop);
   }
 
+  /**
+   * Returns the base offset of the entry that contains `offset`, or `offset` if there is none. The durable end can be inside an entry: the
+   * first batch of a follower's log may begin below the log start.
+   */
+  baseOf(offset: number): number {
+    return Math.min(offset, this.#entries[this.#find(offset)]?.baseOffset ?? offset);
+  }
+
   /** Returns the entries that will be written to `segment`. */
   ofSegment(segment: Segment): TailEntry[] {
     return this.#entries.slice(this.#head).filter((entry) => entry.segment === segment);

@@ -97,6 +97,8 @@ export class LogReads {
       const range = this.#range(known ? maxTimestampOffset : from, known ? maxTimestampOffset + 1 : end, this.#log.start, deadline);
       best = await largestTimestamp(this, best, range);
     }
+    // The search skips segments that are deleted meanwhile. If `best` is deleted too, one of them may have had a larger timestamp.
+    if (best !== null && best.offset < this.#log.start) throw new OffsetOutOfRange(best.offset, this.#log.start, this.#log.end);
     return best;
   }
 

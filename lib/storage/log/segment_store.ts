@@ -86,6 +86,8 @@ export class SegmentStore {
       await this.#dependencies.io.disk.makeDirectory(this.directory, this.#deadline("segment.makeDirectory"));
       this.#directoryMade = this.#fresh = true;
     }
+    // The cache may still have a file with this name that a deleted log has created, but could not write.
+    if (!segment.made) this.#dependencies.files.forget(this.path(segment, ".log"));
     await this.#dependencies.files.use(this.path(segment, ".log"), segment.made ? "write" : "create", async (file) => {
       // Remove old content: a deleted log or an interrupted large commit may have left a file with this name.
       if (!segment.made) await file.truncate(0, this.#deadline("segment.truncate"));

@@ -15,6 +15,8 @@ import { drawClusterFaults, drawLongAbsence, drawLostDisk } from "./draw_faults.
 
 /** Fraction of runs with five nodes instead of three. */
 const FIVE_NODES_CHANCE = 0.1;
+/** Fraction of the runs with five nodes in which topics have three replicas instead of five. */
+const THREE_REPLICAS_CHANCE = 0.5;
 /** Fraction of runs in which one node loses its disk. */
 const LOST_DISK_CHANCE = 0.2;
 const HORIZON_MS = 10_000;
@@ -118,6 +120,7 @@ export const clusterTier: Tier = {
         ...consumerGroupSettings(draws("consumer groups")),
         ...(kind === consumerGroups.kind && STEADY_COORDINATOR),
         ...cleanup?.brokers,
+        ...(situation.nodes === 5 && draws("three replicas?").chance(THREE_REPLICAS_CHANCE) && { "default.replication.factor": 3 }),
       },
       workloads,
       faults: [...drawClusterFaults(draws("faults"), situation), ...lostDisk, ...absence].sort((a, b) => a.at - b.at),

@@ -6,6 +6,7 @@ import subprocess
 import sys
 import time
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.errors import KafkaError, MessageSizeTooLargeError, OffsetOutOfRangeError
@@ -64,6 +65,21 @@ def poll(consumer, count, seconds=40):
     return got
 
 
+def poll_until_assigned(consumers, count, end):
+    """Polls each consumer in its own thread until all have `count` partitions. Fails at the monotonic time `end`.
+
+    kafka-python 3.0.12 discards a join that completes outside of poll(), and joins again. If one thread polls two consumers in turn, they
+    can rebalance forever, also with Apache Kafka.
+    """
+    def run(consumer):
+        while any(len(member.assignment()) != count for member in consumers):
+            assert time.monotonic() < end, [len(member.assignment()) for member in consumers]
+            consumer.poll(timeout_ms=500)
+
+    with ThreadPoolExecutor(len(consumers)) as threads:
+        list(threads.map(run, consumers))
+
+
 def codecs():
     for codec in (None, "gzip", "snappy", "lz4", "zstd"):
         topic = create(f"codec-{codec}")
@@ -111,15 +127,10 @@ def groups():
     assert len(one.assignment()) == 4
     two = KafkaConsumer(topic, **settings)
     end = time.monotonic() + 40
-    while len(one.assignment()) != 2 or len(two.assignment()) != 2:
-        assert time.monotonic() < end, (one.assignment(), two.assignment())
-        one.poll(timeout_ms=100)
-        two.poll(timeout_ms=100)
+    poll_until_assigned([one, two], 2, end)
     assert not one.assignment() & two.assignment()
     two.close()
-    while len(one.assignment()) != 4:
-        assert time.monotonic() < end, one.assignment()
-        one.poll(timeout_ms=100)
+    poll_until_assigned([one], 4, end)
     one.commit()
     one.close()
     offsets = KafkaAdminClient(bootstrap_servers=BOOTSTRAP).list_group_offsets(group)

@@ -3,7 +3,7 @@
  * responses need to contain only changes. When the cache is full, sessions are evicted as in Kafka.
  */
 import type { Clock, Random } from "../io/io.ts";
-import { type KafkaErrorName, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
+import { type KafkaErrorName, TOPIC_NAME_LENGTH_MAX, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
 
 /** One partition of a fetch request. */
 export interface FetchTarget {
@@ -77,8 +77,6 @@ export const FETCH_SESSION_LIMITS: FetchSessionLimits = {
   totalPartitionsMax: 500_000,
 };
 
-/** Maximum length of a topic name. Longer names are not cached: the key of each partition would hold a copy of up to 32 KiB. */
-const TOPIC_LENGTH_MAX = 249;
 const NO_SESSION = 0;
 const INITIAL_EPOCH = 0;
 const FINAL_EPOCH = -1;
@@ -97,7 +95,8 @@ function keyOf(at: { readonly topic: string; readonly topicId: Uuid; readonly pa
   return at.topicId === ZERO_UUID ? `${at.topic}\n${at.partition}` : `${at.topicId}${at.partition}`;
 }
 
-const hasLongName = ({ topic }: FetchTarget): boolean => topic.length > TOPIC_LENGTH_MAX;
+/** Names that are too long for a topic are not cached: the key of each partition would hold a copy of up to 32 KiB. */
+const hasLongName = ({ topic }: FetchTarget): boolean => topic.length > TOPIC_NAME_LENGTH_MAX;
 
 interface CachedPartition {
   readonly key: string;

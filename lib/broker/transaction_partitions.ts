@@ -3,9 +3,9 @@
  * themselves with AddPartitionsToTxn. For them, this node only checks with the coordinator that they did.
  */
 import type { Controller } from "../controller/types.ts";
-import { type TransactionCoordinator, TRANSACTIONS_TOPIC } from "../coordinator/mod.ts";
+import type { TransactionCoordinator } from "../coordinator/mod.ts";
 import type { Deadline } from "../io/mod.ts";
-import { AddPartitionsToTxn, errorName, type KafkaErrorName, type NodeId } from "../protocol/mod.ts";
+import { AddPartitionsToTxn, errorName, type KafkaErrorName, type NodeId, TRANSACTIONS_TOPIC } from "../protocol/mod.ts";
 import type { TransactionPartitions as Partitions } from "../state/transactions/mod.ts";
 import type { NodeRequests } from "./forwarding/node_requests.ts";
 

@@ -3,7 +3,7 @@
  * metadata to this node.
  */
 import { type BrokerSettings, checkConfig, checkConfigs, checkGroupConfigs, listDefault, type NodeSettings } from "../config/mod.ts";
-import type { NodeId } from "../protocol/mod.ts";
+import { type NodeId, TRANSACTIONS_TOPIC } from "../protocol/mod.ts";
 import type { MetadataRules } from "../state/mod.ts";
 import type { Controller } from "./types.ts";
 
@@ -23,9 +23,7 @@ export function metadataRules(settings: BrokerSettings): MetadataRules {
       return settings.defaultReplicationFactor;
     },
     internalReplicationFactor(topic) {
-      const wanted = topic === "__transaction_state"
-        ? settings.transactionStateLogReplicationFactor
-        : settings.offsetsTopicReplicationFactor;
+      const wanted = topic === TRANSACTIONS_TOPIC ? settings.transactionStateLogReplicationFactor : settings.offsetsTopicReplicationFactor;
       return Math.max(INTERNAL_REPLICATION_FACTOR, wanted);
     },
     minInSync: (overrides) => Number(overrides.get("min.insync.replicas") ?? settings.minInsyncReplicas),

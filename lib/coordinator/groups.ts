@@ -2,7 +2,7 @@
 import type { Controller } from "../controller/types.ts";
 import { type Deadline, DeadlineExceeded, type Io, type Random } from "../io/mod.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
-import { type NodeId, nodeId, toNumberOrInfinity, ZERO_UUID } from "../protocol/mod.ts";
+import { type NodeId, nodeId, OFFSETS_TOPIC, toNumberOrInfinity, ZERO_UUID } from "../protocol/mod.ts";
 import type { TransactionMarker } from "../protocol/records/mod.ts";
 import type { Partitions } from "../replication/types.ts";
 import { heartbeatRefused } from "../state/groups/mod.ts";
@@ -28,7 +28,7 @@ import type {
 import type { MetadataDelta } from "../state/metadata/image.ts";
 import { type Log, logOf } from "../telemetry/mod.ts";
 import { type GroupHost, GroupShard } from "./group_shard.ts";
-import { InternalTopic, OFFSETS_TOPIC } from "./internal_topic.ts";
+import { InternalTopic } from "./internal_topic.ts";
 import { memberId } from "./member_id.ts";
 import { UNKNOWN_OUTCOME } from "./pending_requests.ts";
 import { offsetsTopic } from "./settings.ts";

@@ -9,9 +9,6 @@ import type { TopicImage } from "../state/metadata/image.ts";
 import type { Log } from "../telemetry/mod.ts";
 import { partitionFor } from "./partition_for.ts";
 
-export const OFFSETS_TOPIC = "__consumer_offsets";
-export const TRANSACTIONS_TOPIC = "__transaction_state";
-
 /** Settings with which an internal topic is created. */
 export interface InternalTopicSettings {
   readonly partitions: number;

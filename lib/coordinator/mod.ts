@@ -1,6 +1,5 @@
 /** Coordinators: consumer groups, stored in `__consumer_offsets`, and transactions, stored in `__transaction_state`. */
 export { type GroupCoordinatorOptions, Groups } from "./groups.ts";
-export { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "./internal_topic.ts";
 export { partitionFor } from "./partition_for.ts";
 export { coordinatorSettings } from "./settings.ts";
 export type {

@@ -53,7 +53,7 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
     this.#options = options;
     this.#budget = new ReplayBudget(options.io);
     this.#watching = options.controller.onApplied((delta) => this.#applied(delta));
-    this.openAll();
+    this.#openAll();
   }
 
   /** All open shards, including those that are loading. */
@@ -80,7 +80,7 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
     return hosts.includes("COORDINATOR_NOT_AVAILABLE") ? "COORDINATOR_NOT_AVAILABLE" : "COORDINATOR_LOAD_IN_PROGRESS";
   }
 
-  openAll(): void {
+  #openAll(): void {
     for (let index = 0; index < (this.#options.topic.image?.partitions.length ?? 0); index++) this.#open(index);
   }
 
@@ -182,6 +182,6 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
     const { name } = this.#options.topic;
     if (![...topicsCreated, ...topicsChanged, ...topicsDeleted].some((topic) => topic.name === name)) return;
     for (const index of [...this.#hosts.keys()]) this.#open(index);
-    this.openAll();
+    this.#openAll();
   }
 }

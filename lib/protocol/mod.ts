@@ -10,4 +10,5 @@ export * from "./int64.ts";
 export * from "./messages/mod.ts";
 export * from "./records/mod.ts";
 export * from "./schema/mod.ts";
+export * from "./topics.ts";
 export * from "./wire/mod.ts";

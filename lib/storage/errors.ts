@@ -7,7 +7,7 @@ export class OffsetOutOfRange extends Error {
   }
 }
 
-/** What to do if a node's files are damaged or missing. With old files, a node of a cluster could vote twice or lose records. */
+/** Advice for errors about damaged or missing files. A node of a cluster must not use a backup: it could vote twice or lose records. */
 export const RESTORE_ADVICE = "Restore a single broker from a backup. In a cluster, start the node with an empty data directory instead, " +
   'if all its partitions have an in-sync replica on another node. See "A file is damaged" in docs/operations.md';
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { groupLag } from "../../lib/admin/metrics/group_lag.ts";
 import type { Services } from "../../lib/broker/mod.ts";
-import { OFFSETS_TOPIC } from "../../lib/coordinator/mod.ts";
+import { OFFSETS_TOPIC } from "../../lib/protocol/mod.ts";
 import { PARTITIONS, TestNode } from "../coordinator/setup.ts";
 import { ManualTime } from "../replication/manual_time.ts";
 import { topicImage } from "../replication/metadata.ts";

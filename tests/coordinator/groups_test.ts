@@ -1,6 +1,5 @@
-import type { Int64 } from "../../lib/protocol/mod.ts";
+import { type Int64, OFFSETS_TOPIC } from "../../lib/protocol/mod.ts";
 import { expect, test } from "bun:test";
-import { OFFSETS_TOPIC } from "../../lib/coordinator/mod.ts";
 import { type Uuid, ZERO_UUID } from "../../lib/protocol/ids.ts";
 import { settle } from "../broker/handlers/broker_setup.ts";
 import { topicImage } from "../replication/metadata.ts";

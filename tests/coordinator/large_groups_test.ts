@@ -1,7 +1,7 @@
 /** Tests that the coordinator spreads work on many committed offsets over several event-loop turns. */
 import { expect, spyOn, test } from "bun:test";
-import { type CoordinatorSettings, OFFSETS_TOPIC } from "../../lib/coordinator/mod.ts";
-import { ZERO_UUID } from "../../lib/protocol/mod.ts";
+import type { CoordinatorSettings } from "../../lib/coordinator/mod.ts";
+import { OFFSETS_TOPIC, ZERO_UUID } from "../../lib/protocol/mod.ts";
 import { GroupsMachine } from "../../lib/state/groups/mod.ts";
 import { settle } from "../broker/handlers/broker_setup.ts";
 import { topicImage } from "../replication/metadata.ts";

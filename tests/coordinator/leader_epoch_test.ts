@@ -1,7 +1,6 @@
 /** A node that catches up with a snapshot of the metadata can miss a whole leader epoch in which another node was the coordinator. */
 import { expect, test } from "bun:test";
-import { TRANSACTIONS_TOPIC } from "../../lib/coordinator/mod.ts";
-import { nodeId } from "../../lib/protocol/mod.ts";
+import { nodeId, TRANSACTIONS_TOPIC } from "../../lib/protocol/mod.ts";
 import { topicImage } from "../replication/metadata.ts";
 import { TestNode } from "./setup.ts";
 

@@ -1,7 +1,6 @@
 import { expect, test } from "bun:test";
-import { OFFSETS_TOPIC } from "../../lib/coordinator/mod.ts";
 import { MarkerSender } from "../../lib/coordinator/transactions/marker_sender.ts";
-import { nodeId } from "../../lib/protocol/mod.ts";
+import { nodeId, OFFSETS_TOPIC } from "../../lib/protocol/mod.ts";
 import { topicImage } from "../replication/metadata.ts";
 import { TestNode } from "./setup.ts";
 

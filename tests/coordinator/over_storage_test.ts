@@ -2,10 +2,11 @@
 import { expect, test } from "bun:test";
 import { NodeSettings, resolveTopicConfig } from "../../lib/config/mod.ts";
 import { loneController, openController } from "../../lib/controller/mod.ts";
-import { coordinatorSettings, Groups, OFFSETS_TOPIC } from "../../lib/coordinator/mod.ts";
+import { coordinatorSettings, Groups } from "../../lib/coordinator/mod.ts";
 import type { Deadline, Io } from "../../lib/io/mod.ts";
 import { createMemoryIo, type MemoryDisk } from "../../lib/io/memory/mod.ts";
 import { nodeId } from "../../lib/protocol/ids.ts";
+import { OFFSETS_TOPIC } from "../../lib/protocol/mod.ts";
 import { ReplicaSet } from "../../lib/replication/mod.ts";
 import { MEMORY_STORAGE_SETTINGS, openStorage } from "../../lib/storage/mod.ts";
 import { rules, topic } from "../controller/fixture.ts";

@@ -1,7 +1,7 @@
 /** The state machine learns of a refused append only after all earlier appends are durable. Meanwhile it decides further commands. */
 import { expect, test } from "bun:test";
-import { OFFSETS_TOPIC } from "../../lib/coordinator/mod.ts";
 import { Overloaded } from "../../lib/io/mod.ts";
+import { OFFSETS_TOPIC } from "../../lib/protocol/mod.ts";
 import { topicImage } from "../replication/metadata.ts";
 import { TestNode } from "./setup.ts";
 

@@ -4,14 +4,13 @@ import {
   coordinatorSettings,
   Groups,
   MarkerWriter,
-  OFFSETS_TOPIC,
   Transactions,
   transactionSettings,
 } from "../../lib/coordinator/mod.ts";
 import { NodeSettings } from "../../lib/config/mod.ts";
 import type { Controller } from "../../lib/controller/types.ts";
 import type { Deadline, Io } from "../../lib/io/mod.ts";
-import { producerId } from "../../lib/protocol/mod.ts";
+import { OFFSETS_TOPIC, producerId } from "../../lib/protocol/mod.ts";
 import { ReplicaSet } from "../../lib/replication/mod.ts";
 import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "../../lib/state/metadata/image.ts";
 import type { Storage } from "../../lib/storage/types.ts";

@@ -1,8 +1,7 @@
 /** Shards must load without a request of a client: their timers end transactions and sessions whose clients are gone. */
 import { expect, test } from "bun:test";
-import { OFFSETS_TOPIC } from "../../lib/coordinator/mod.ts";
 import { unpooled } from "../../lib/io/mod.ts";
-import { nodeId } from "../../lib/protocol/mod.ts";
+import { nodeId, OFFSETS_TOPIC } from "../../lib/protocol/mod.ts";
 import type { LocalPartition } from "../../lib/replication/mod.ts";
 import { topicImage } from "../replication/metadata.ts";
 import { batch } from "../replication/partition_setup.ts";

@@ -3,8 +3,7 @@
  * It executes requests for its own partitions and groups itself, and forwards all others to their leaders
  * (docs/decisions/23_forwarding.md).
  */
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../coordinator/mod.ts";
-import { Fetch, type NodeId, nodeId, ZERO_UUID } from "../../protocol/mod.ts";
+import { Fetch, type NodeId, nodeId, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, ZERO_UUID } from "../../protocol/mod.ts";
 import type { AnyHandler, RequestContext } from "../handler.ts";
 import type { Services } from "../services.ts";
 import { forwardFetch } from "./fetch.ts";

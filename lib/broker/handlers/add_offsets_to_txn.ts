@@ -1,6 +1,11 @@
 /** AddOffsetsToTxn, versions 0-4: adds a consumer group to a transaction. Producers send it before TxnOffsetCommit (KIP-98). */
-import { AddOffsetsToTxn, type AddOffsetsToTxnRequest, type AddOffsetsToTxnResponse, errorCode } from "../../protocol/mod.ts";
-import { OFFSETS_TOPIC } from "../../coordinator/mod.ts";
+import {
+  AddOffsetsToTxn,
+  type AddOffsetsToTxnRequest,
+  type AddOffsetsToTxnResponse,
+  errorCode,
+  OFFSETS_TOPIC,
+} from "../../protocol/mod.ts";
 import { handler } from "../handler.ts";
 import { fencedError } from "../transaction_errors.ts";
 

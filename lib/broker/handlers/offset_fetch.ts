@@ -7,7 +7,7 @@
  * - A group-level error is reported for every partition in v1, in the top-level error code in v2-7, and per group since v8.
  */
 import type { Deadline } from "../../io/mod.ts";
-import { type FetchedOffset, type FetchedOffsets, OFFSETS_TOPIC } from "../../coordinator/mod.ts";
+import type { FetchedOffset, FetchedOffsets } from "../../coordinator/mod.ts";
 import type { CommittedOffset } from "../../state/groups/mod.ts";
 import {
   errorCode,
@@ -15,6 +15,7 @@ import {
   OffsetFetch,
   type OffsetFetchRequest,
   type OffsetFetchResponse,
+  OFFSETS_TOPIC,
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import { fewRepeats } from "../duplicates.ts";

@@ -3,10 +3,11 @@
  * - Since v3, the request contains the consumer's generation, so that an old member cannot commit (KIP-447).
  * - Since v5, this request also adds the group to the transaction (KIP-890). Older producers send AddOffsetsToTxn first.
  */
-import { type GroupCoordinator, OFFSETS_TOPIC } from "../../coordinator/mod.ts";
+import type { GroupCoordinator } from "../../coordinator/mod.ts";
 import {
   errorCode,
   type KafkaErrorName,
+  OFFSETS_TOPIC,
   TxnOffsetCommit,
   type TxnOffsetCommitRequest,
   type TxnOffsetCommitResponse,

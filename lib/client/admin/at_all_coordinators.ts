@@ -1,10 +1,11 @@
 /** Collects the groups or transactions of all brokers. Starts again if a coordinator moves meanwhile, because the list could omit its items. */
 import type { Deadline } from "../../io/mod.ts";
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
 import { KafkaError } from "../errors.ts";
 import type { Cluster } from "../types.ts";
 
 /** Internal topics whose partition leaders are the coordinators. */
-const TOPICS = { groups: "__consumer_offsets", transactions: "__transaction_state" } as const;
+const TOPICS = { groups: OFFSETS_TOPIC, transactions: TRANSACTIONS_TOPIC } as const;
 
 /**
  * Calls `attempt` for each broker, and returns the items of all brokers.

@@ -5,9 +5,9 @@
 import type { Controller } from "../../controller/types.ts";
 import type { Deadline, Io } from "../../io/mod.ts";
 import type { KafkaErrorName } from "../../protocol/errors.ts";
+import { OFFSETS_TOPIC } from "../../protocol/mod.ts";
 import type { Partitions } from "../../replication/types.ts";
 import type { TransactionMarker } from "../../storage/types.ts";
-import { OFFSETS_TOPIC } from "../internal_topic.ts";
 import type { GroupCoordinator } from "../types.ts";
 import { MarkerBudget } from "./marker_budget.ts";
 import type { MarkerResults, PartitionMarkers } from "./types.ts";

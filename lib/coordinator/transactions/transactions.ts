@@ -2,7 +2,7 @@
 import type { Controller } from "../../controller/types.ts";
 import { type Deadline, type Io, narrow, type Timer } from "../../io/mod.ts";
 import type { KafkaErrorName } from "../../protocol/errors.ts";
-import { type NodeId, nodeId } from "../../protocol/mod.ts";
+import { type NodeId, nodeId, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
 import type { Partition, Partitions } from "../../replication/types.ts";
 import type {
   ClientCommand,
@@ -13,7 +13,7 @@ import type {
   TransactionStateName,
 } from "../../state/transactions/mod.ts";
 import { type Log, logOf } from "../../telemetry/mod.ts";
-import { InternalTopic, TRANSACTIONS_TOPIC } from "../internal_topic.ts";
+import { InternalTopic } from "../internal_topic.ts";
 import { UNKNOWN_OUTCOME } from "../pending_requests.ts";
 import { Shards } from "../shards.ts";
 import { MarkerSender } from "./marker_sender.ts";

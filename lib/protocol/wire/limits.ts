@@ -8,11 +8,9 @@ export const MESSAGE_ELEMENTS_MAX = 4_000_000;
  * name 100,000 partitions (`max.partitions`) in as many topics.
  */
 export const REQUEST_ELEMENTS_MAX = 250_000;
-/** Length of the longest valid topic name. */
-export const NAME_BYTES_FREE = 249;
 /**
  * Handlers copy a name into a key, record or error message for each element of the arrays that follow it. This is the maximum total size of
- * those copies in a client's request, not counting the first `NAME_BYTES_FREE` bytes of each.
+ * those copies in a client's request, not counting the first `TOPIC_NAME_LENGTH_MAX` bytes of each.
  */
 export const REQUEST_NAME_COPIES_BYTES_MAX = 32 * 1024 * 1024;
 /**

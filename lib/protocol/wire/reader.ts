@@ -4,13 +4,13 @@
  */
 import type { Uuid } from "../ids.ts";
 import type { Int64 } from "../int64.ts";
+import { TOPIC_NAME_LENGTH_MAX } from "../topics.ts";
 import { DecodeError } from "./errors.ts";
 import {
   ARRAY_ELEMENTS_MAX,
   MEMORY_BYTES_FREE,
   MEMORY_PER_BYTE_MAX,
   MESSAGE_ELEMENTS_MAX,
-  NAME_BYTES_FREE,
   REQUEST_ELEMENTS_MAX,
   REQUEST_NAME_COPIES_BYTES_MAX,
   STRING_BYTES_MAX,
@@ -37,7 +37,7 @@ export class Reader {
   #elements = 0;
   /** Remaining memory allowance for the decoded arrays of this message, in bytes. Each array subtracts its estimated size. */
   #memoryLeft: number;
-  /** Length of the longest string beyond `NAME_BYTES_FREE`, by the path of its struct. Null if there is no such string. */
+  /** Length of the longest string beyond `TOPIC_NAME_LENGTH_MAX`, by the path of its struct. Null if there is no such string. */
   #longNames: Map<string, number> | null = null;
   #nameCopiesBytes = 0;
   #utf8: TextDecoder | null = null;
@@ -293,14 +293,14 @@ export class Reader {
   #noteLongName(length: number): void {
     const struct = this.field.slice(0, this.field.lastIndexOf(".") + 1);
     this.#longNames ??= new Map();
-    this.#longNames.set(struct, Math.max(length - NAME_BYTES_FREE, this.#longNames.get(struct) ?? 0));
+    this.#longNames.set(struct, Math.max(length - TOPIC_NAME_LENGTH_MAX, this.#longNames.get(struct) ?? 0));
   }
 
   #text(wireLength: number): string | null {
     const length = this.#length(wireLength);
     if (length === null) return null;
     if (length > STRING_BYTES_MAX) this.fail(`has ${length} bytes, but a string can have at most ${STRING_BYTES_MAX}`);
-    if (length > NAME_BYTES_FREE && this.isRequest) this.#noteLongName(length);
+    if (length > TOPIC_NAME_LENGTH_MAX && this.isRequest) this.#noteLongName(length);
     const start = this.#at;
     const end = start + length;
     const text = asciiText(this.#bytes, start, end);

@@ -12,9 +12,17 @@ import { txnOffsetCommit } from "../../../lib/broker/handlers/txn_offset_commit.
 import { writeTxnMarkers } from "../../../lib/broker/handlers/write_txn_markers.ts";
 import type { NodeRequests } from "../../../lib/broker/forwarding/node_requests.ts";
 import { TransactionPartitions } from "../../../lib/broker/transaction_partitions.ts";
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../../lib/coordinator/mod.ts";
 import { unpooled } from "../../../lib/io/mod.ts";
-import { encodeBatch, errorCode, errorName, nodeId, type ProduceResponse, ZERO_UUID } from "../../../lib/protocol/mod.ts";
+import {
+  encodeBatch,
+  errorCode,
+  errorName,
+  nodeId,
+  OFFSETS_TOPIC,
+  type ProduceResponse,
+  TRANSACTIONS_TOPIC,
+  ZERO_UUID,
+} from "../../../lib/protocol/mod.ts";
 import { missingFrom, type StoredTransaction } from "../../../lib/state/transactions/mod.ts";
 import { encodeEndTransactionMarker } from "../../../lib/protocol/records/mod.ts";
 import type { LocalPartition } from "../../../lib/replication/mod.ts";

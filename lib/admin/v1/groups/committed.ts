@@ -3,7 +3,7 @@ import type { Services } from "../../../broker/mod.ts";
 import type { GroupCoordinator } from "../../../coordinator/types.ts";
 import { assignedPartitions, type AssignedTopic } from "./assignment.ts";
 import type { Deadline } from "../../../io/mod.ts";
-import type { KafkaErrorName } from "../../../protocol/mod.ts";
+import { type KafkaErrorName, OFFSETS_TOPIC } from "../../../protocol/mod.ts";
 import type { Committed } from "../../lag.ts";
 import { confirmCoordinator, notCoordinator } from "../not_coordinator.ts";
 import { Refused } from "../status.ts";
@@ -23,8 +23,6 @@ export interface ShownGroup extends Omit<ListedGroup, "type"> {
     readonly assignment: readonly AssignedTopic[] | null;
   }[];
 }
-
-const OFFSETS_TOPIC = "__consumer_offsets";
 
 /**
  * Checks the error code of a group lookup. Returns true for NONE, and false if `__consumer_offsets` does not exist yet.

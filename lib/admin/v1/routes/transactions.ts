@@ -1,6 +1,7 @@
 /** Operations on transactions: list, show, and abort them. */
 import { z } from "@hono/zod-openapi";
 import type { Deadline } from "../../../io/mod.ts";
+import { TRANSACTIONS_TOPIC } from "../../../protocol/mod.ts";
 import type { StoredTransaction } from "../../../state/transactions/mod.ts";
 import type { AdminContext } from "../../mod.ts";
 import { confirmCoordinator, notCoordinator } from "../not_coordinator.ts";
@@ -20,7 +21,6 @@ const STATES = [
   "Dead",
   "PrepareEpochFence",
 ] as const;
-const TRANSACTIONS_TOPIC = "__transaction_state";
 
 const transactionalId = z.string().min(1).max(1_024).openapi({ description: "`transactional.id` of the producer", example: "billing-1" });
 const state = field(z.enum(STATES), "State of the latest transaction", "Ongoing");

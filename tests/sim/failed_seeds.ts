@@ -78,6 +78,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     2003875,
     1795320880672,
     6194,
+    1798289573528,
   ],
   broker: [
     22,

@@ -29,7 +29,7 @@ const STATES_BYTES = 4 * 1024;
  * Checks that recovery replayed no more of the write-ahead log than its limit allows. The limit must hold even after many crashes in a row
  * without a checkpoint. @throws {Violation}
  */
-export function checkRecoveryWork(run: StorageRun, { replayedBytes }: NodeStorage): void {
+export function checkRecoveryWork(run: StorageRun, storage: NodeStorage): void {
   // The disk may have lost the newest checkpoint.
   if (run.mayMissData) return;
   const setting = (name: "recoveryWalBytesMax" | "queueBytesMax" | "queueBytesReserved" | "largeCommitBytes") =>
@@ -37,7 +37,15 @@ export function checkRecoveryWork(run: StorageRun, { replayedBytes }: NodeStorag
   const queuedBytesMax = Math.max(run.largestBatchBytes, setting("queueBytesMax") + setting("queueBytesReserved"));
   const statesBytes = setting("largeCommitBytes") < STATES_BYTES ? STATES_BYTES : 0;
   const most = setting("recoveryWalBytesMax") + queuedBytesMax + OTHER_ENTRIES_BYTES + statesBytes;
-  if (replayedBytes > most) throw new Violation(`A start replayed ${replayedBytes} bytes of the WAL, at most ${most} are allowed`);
+  const { replayedBytes } = storage;
+  if (replayedBytes <= most) return;
+  // The commit that crosses the limit may be a large one. Its state entries list every segment of its logs.
+  const allowed = most + segmentListsBytes(storage);
+  if (replayedBytes > allowed) throw new Violation(`A start replayed ${replayedBytes} bytes of the WAL, at most ${allowed} are allowed`);
+}
+
+function segmentListsBytes(storage: NodeStorage): number {
+  return [...storage.logs()].reduce((sum, log) => sum + JSON.stringify(log.serialize().segments).length, 0);
 }
 
 /** Checks the Raft log store, and the start, end and leader epochs of all logs. @throws {Violation} */

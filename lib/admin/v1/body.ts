@@ -2,9 +2,10 @@
 import type { MiddlewareHandler } from "hono";
 import { problem } from "../problem.ts";
 
-/** Maximum size of a request body in the `/v1` API (HAZARDS S3). The HTTP server has its own, much higher limit. */
+/** Maximum size of a request body in the `/v1` API (HAZARDS S3). The HTTP server has its own, higher limit. */
 export const BODY_BYTES_MAX = 1024 * 1024;
 
+const utf8 = new TextDecoder("utf-8", { fatal: true });
 const JSON_TYPE = /^application\/json\s*(?:;\s*charset\s*=\s*"?utf-?8"?\s*)?$/i;
 
 /** Middleware that rejects a request unless its body is valid JSON within the size limit. */
@@ -17,18 +18,42 @@ export const jsonBody: MiddlewareHandler = async ({ req }, next) => {
     );
   }
   if (Number(req.header("content-length") ?? 0) > BODY_BYTES_MAX) return tooLarge();
-  const text = await req.text();
-  if (text.length > BODY_BYTES_MAX || new TextEncoder().encode(text).byteLength > BODY_BYTES_MAX) return tooLarge();
+  const bytes = await readWithinLimit(req.raw);
+  if (bytes === null) return tooLarge();
+  let text = "";
   try {
+    text = utf8.decode(bytes);
     JSON.parse(text);
   } catch (error) {
-    const why = text === "" ? "it is empty" : error instanceof Error ? error.message : String(error);
+    const why = bytes.length === 0 ? "it is empty" : error instanceof Error ? error.message : String(error);
     return problem("invalid-json", `Cannot read the body as JSON: ${why}`, {
       errors: [{ in: "body", path: "", accepted: "a JSON document", got: text.slice(0, 100) }],
     });
   }
+  // The body of the original request can be read only once.
+  req.raw = new Request(req.url, { method: req.method, headers: req.raw.headers, body: text });
   return await next();
 };
+
+/** Returns the body, or null as soon as it exceeds the limit. The HTTP servers of Node.js and Deno do not limit a chunked body. */
+async function readWithinLimit({ body }: Request): Promise<Uint8Array | null> {
+  if (body === null) return new Uint8Array();
+  const reader = body.getReader();
+  let bytes = new Uint8Array();
+  let length = 0;
+  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    const end = length + chunk.value.length;
+    if (end > BODY_BYTES_MAX) return null;
+    if (end > bytes.length) {
+      const larger = new Uint8Array(Math.max(end, 2 * length));
+      larger.set(bytes);
+      bytes = larger;
+    }
+    bytes.set(chunk.value, length);
+    length = end;
+  }
+  return bytes.subarray(0, length);
+}
 
 /** Middleware for operations without a body. Rejects a body instead of ignoring it. */
 export const noBody: MiddlewareHandler = async ({ req }, next) => {

@@ -31,3 +31,18 @@ test("jsonBody rejects invalid UTF-8 instead of replacing it", async () => {
   });
   expect(await (await post(splitCharacter)).text()).toBe('"é"');
 });
+
+test("jsonBody rejects numbers that would be rounded", async () => {
+  for (const number of ["9007199254740993", "-9223372036854775807", "123456789.123456789", "1e999", "1E-999"]) {
+    expect([number, (await post(`{"a\\\\":[${number}]}`)).status]).toEqual([number, 400]);
+    expect([number, (await post(`"\\"${number}"`)).status]).toEqual([number, 200]);
+  }
+  const exact = "[9007199254740991, -0.0e7, 1.50, 1E3, 12.5e-9, 0.30000000000000004, 1000000000000000000000, true, false]";
+  expect((await post(exact)).status).toBe(200);
+});
+
+test("jsonBody rejects more than 128 levels of nesting", async () => {
+  const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
+  expect((await post(`[${nested(127)},${nested(127)}]`)).status).toBe(200);
+  expect((await post(nested(129))).status).toBe(400);
+});

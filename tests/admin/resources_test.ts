@@ -119,6 +119,16 @@ describe("records", () => {
     expect(body.records[0].value).toEqual({ format: "text", data: value, sizeBytes: value.length, truncated: false });
   });
 
+  test.each([
+    ["a number out of range", '{"a":1e999}'],
+    ["a long fraction", "[123456789.123456789]"],
+    ["deep nesting", "[".repeat(100_000) + "]".repeat(100_000)],
+  ])("with %s are returned as text", async (_, value) => {
+    await ask("POST", "/topics/payments/records", { records: [{ value }] });
+    const { body } = await ask("GET", "/topics/payments/partitions/0/records?last=1");
+    expect(body).toMatchObject({ records: [{ value: { format: "text", data: value } }] });
+  });
+
   test("larger than maxBytes are truncated and marked", async () => {
     await ask("POST", "/topics/payments/records", { records: [{ value: "x".repeat(1_000) }] });
     const { body } = await ask("GET", "/topics/payments/partitions/0/records?last=1&maxBytes=10");

@@ -1,6 +1,8 @@
 /** Checks that a body is JSON in UTF-8 and not too large, before its fields are checked. */
 import type { MiddlewareHandler } from "hono";
 import { problem } from "../problem.ts";
+import { jsonProblem } from "./exact_json.ts";
+import { sentence } from "./validation.ts";
 
 /** Maximum size of a request body in the `/v1` API (HAZARDS S3). The HTTP server has its own, higher limit. */
 export const BODY_BYTES_MAX = 1024 * 1024;
@@ -29,6 +31,11 @@ export const jsonBody: MiddlewareHandler = async ({ req }, next) => {
     return problem("invalid-json", `Cannot read the body as JSON: ${why}`, {
       errors: [{ in: "body", path: "", accepted: "a JSON document", got: text.slice(0, 100) }],
     });
+  }
+  const inexact = jsonProblem(text);
+  if (inexact !== null) {
+    const errors = [{ in: "body", path: "", ...inexact }] as const;
+    return problem("invalid-request", sentence(errors), { errors });
   }
   // The body of the original request can be read only once.
   req.raw = new Request(req.url, { method: req.method, headers: req.raw.headers, body: text });

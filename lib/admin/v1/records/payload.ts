@@ -3,6 +3,7 @@
  * if the bytes are not valid in the requested one.
  */
 import { z } from "@hono/zod-openapi";
+import { jsonProblem } from "../exact_json.ts";
 import { field } from "../params.ts";
 
 export const FORMATS = ["text", "json", "hex", "base64"] as const;
@@ -55,7 +56,8 @@ function decoded(bytes: Uint8Array, isCut: boolean): string | null {
 function parsed(text: string): { readonly json: unknown } | undefined {
   if (LONG_NUMBER.test(text)) return undefined;
   try {
-    return { json: JSON.parse(text) as unknown };
+    const json: unknown = JSON.parse(text);
+    return jsonProblem(text) === null ? { json } : undefined;
   } catch {
     return undefined;
   }

@@ -39,7 +39,8 @@ const formatParam = (what: string) =>
   z.enum(["auto", ...FORMATS]).optional().openapi({
     description:
       `Format of ${what}. \`auto\`: JSON for objects and lists, text for other UTF-8, otherwise base64. Bytes that do not fit a format are ` +
-      "returned in the next one. JSON that contains a number of 16 or more digits is returned as text, because the number could change",
+      "returned in the next one. JSON is returned as text if it is nested very deeply, or if a number could change, for example one " +
+      "of 16 or more digits",
     default: "auto",
     example: "json",
   });

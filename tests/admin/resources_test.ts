@@ -62,6 +62,12 @@ describe("topics", () => {
     expect((await ask("DELETE", "/topics/put")).status).toBe(404);
   });
 
+  test("PUT of partitions with replicas can be repeated", async () => {
+    await ask("PUT", "/topics/grown", { partitions: 1 });
+    const grow = async (replicas: number[][]) => (await ask("PUT", "/topics/grown/partitions", { count: 2, replicas })).status;
+    expect([await grow([[1]]), await grow([[1]]), await grow([[2]]), await grow([[1], [1], [1]])]).toEqual([200, 200, 400, 400]);
+  });
+
   test("suggests a similar name for an unknown one", async () => {
     expect((await ask("GET", "/topics/ordres")).body.detail).toBe('There is no topic "ordres": did you mean "orders"?');
   });

@@ -181,7 +181,7 @@ export function topicRoutes(api: Api, { services }: AdminContext): void {
     problems: [404, 507],
   }, async ({ params, body, deadline }) => {
     const topic = topicNamed(params.topic, services);
-    if (topic.partitions.length === body.count && body.replicas === undefined) return { status: 200, body: shown(topic, {}) };
+    if (topic.partitions.length === body.count && endsWith(topic, body.replicas ?? [])) return { status: 200, body: shown(topic, {}) };
     const request = { topic: topic.name, totalCount: body.count, assignments: body.replicas ?? null };
     const row = first(await controller.createPartitions([request], body.validateOnly, deadline));
     if (!row.ok) throw new Refused(row.error, row.message);
@@ -225,6 +225,11 @@ function first<T>(rows: readonly T[]): T {
   const [row] = rows;
   invariant(row !== undefined, "the controller returns one row per request");
   return row;
+}
+
+/** Returns whether the last partitions of the topic have the given replicas. */
+function endsWith({ partitions }: TopicImage, replicas: readonly (readonly number[])[]): boolean {
+  return replicas.every((nodes, at) => partitions[partitions.length - replicas.length + at]?.replicas.join() === nodes.join());
 }
 
 /** Describes how an existing topic differs from the requested one. Ignores properties that the request leaves out. */

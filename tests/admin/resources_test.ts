@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { createConnection } from "node:net";
 import { Broker, Consumer } from "../../mod.ts";
-import { AddPartitionsToTxn, EndTxn, errorName, FindCoordinator, InitProducerId } from "../../lib/protocol/mod.ts";
+import { AddPartitionsToTxn, encodeBatch, EndTxn, errorName, FindCoordinator, InitProducerId, Produce } from "../../lib/protocol/mod.ts";
 import { TestClient } from "../node/client.ts";
 import type { Problem } from "../../lib/admin/problem.ts";
 
@@ -139,6 +139,27 @@ describe("records", () => {
     await ask("POST", "/topics/payments/records", { records: [{ value: "x".repeat(1_000) }] });
     const { body } = await ask("GET", "/topics/payments/partitions/0/records?last=1&maxBytes=10");
     expect(body.records[0].value).toEqual({ format: "text", data: "x".repeat(10), sizeBytes: 1_000, truncated: true });
+  });
+
+  test("are readable up to a batch that is too large to decompress", async () => {
+    await ask("PUT", "/topics/packed", { partitions: 1 });
+    await ask("POST", "/topics/packed/records", { records: [{ value: "small" }] });
+    using client = await TestClient.connect(broker);
+    const records = encodeBatch({
+      compression: "zstd",
+      records: [{ key: null, value: new Uint8Array(17 << 20), headers: [], timestamp: 1 }],
+    });
+    const { topicId } = (await ask("GET", "/topics/packed")).body;
+    await client.call(Produce, {
+      acks: -1,
+      timeoutMs: 30_000,
+      topicData: [{ name: "packed", topicId, partitionData: [{ index: 0, records }] }],
+    });
+    const read = async (query: string) => (await ask("GET", `/topics/packed/partitions/0/records?${query}`)).body;
+    expect(await read("offset=1")).toMatchObject({ status: 413 });
+    for (const query of ["offset=0", "offset=0&limit=1"]) {
+      expect(await read(query)).toMatchObject({ records: [{ offset: 0 }], nextOffset: 1 });
+    }
   });
 
   test("are not written if one of them has an invalid partition", async () => {

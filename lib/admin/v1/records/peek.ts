@@ -84,7 +84,13 @@ export async function peek(
         const header = readBatchHeader(whole, at);
         const after = header.baseOffset + header.lastOffsetDelta + 1;
         if (aborted.isVisible(whole, at)) {
-          for (const record of await opened(whole, at, header, io, deadline)) {
+          const batch = await opened(whole, at, header, io, deadline).catch((error: unknown) => {
+            if (error instanceof Refused && records.length > 0) return null;
+            throw error;
+          });
+          // End the page before an unreadable batch. The request for the next page gets the error.
+          if (batch === null) return { records, nextOffset: header.baseOffset };
+          for (const record of batch) {
             if (record.offset < offset) continue;
             const size = sizeOf(record);
             if (records.length === limit || (records.length > 0 && bytes + size > maxBytes)) return { records, nextOffset: record.offset };

@@ -214,6 +214,14 @@ describe("groups", () => {
     expect((await ask("DELETE", "/groups/readers")).status).toBe(409);
   });
 
+  test("whose ids begin with a byte order mark are paged without repetition", async () => {
+    const body = { to: { kind: "latest" }, topics: [{ topic: "payments" }] };
+    for (const id of ["%EF%BB%BFa", "%EF%BB%BFb"]) await ask("POST", `/groups/${id}/offsets/reset`, body);
+    const first = await ask("GET", "/groups?prefix=%EF%BB%BF&limit=1");
+    const second = await ask("GET", `/groups?prefix=%EF%BB%BF&limit=1&cursor=${first.body.nextCursor}`);
+    expect(second.body).toMatchObject({ groups: [{ groupId: "\ufeffb" }], nextCursor: null });
+  });
+
   test("that do not exist can be reset only with topics", async () => {
     const { status, body } = await ask("POST", "/groups/nobody/offsets/reset", { to: { kind: "earliest" } });
     expect([status, body.kafkaError]).toEqual([404, "GROUP_ID_NOT_FOUND"]);

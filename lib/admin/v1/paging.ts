@@ -61,7 +61,7 @@ const encodeCursor = (key: string): string => new TextEncoder().encode(key).toBa
 
 function decodeCursor(cursor: string): string {
   try {
-    return new TextDecoder("utf-8", { fatal: true }).decode(Uint8Array.fromBase64(cursor, { alphabet: "base64url" }));
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(Uint8Array.fromBase64(cursor, { alphabet: "base64url" }));
   } catch {
     throw unreadable(cursor);
   }

@@ -162,6 +162,13 @@ describe("records", () => {
     }
   });
 
+  test("with empty headers count for maxBytes", async () => {
+    const record = { headers: Array.from({ length: 100 }, () => ({ key: "" })) };
+    await ask("POST", "/topics/payments/records", { records: [record, record, record] });
+    const { body } = await ask("GET", "/topics/payments/partitions/0/records?last=3&maxBytes=100");
+    expect(body.records.length).toBe(1);
+  });
+
   test("are not written if one of them has an invalid partition", async () => {
     const refused = await ask("POST", "/topics/orders/records", { records: [{ partition: 0, value: "a" }, { partition: 9, value: "b" }] });
     expect([refused.status, refused.body.errors[0].path]).toEqual([404, "/records/1/partition"]);

@@ -148,5 +148,7 @@ function joined(chunks: readonly Uint8Array[], byteLength: number): Uint8Array {
   return whole;
 }
 
+/** Returns the size that counts for `maxBytes`. An empty header counts one byte, because a record can have millions of them. */
 const sizeOf = ({ key, value, headers }: PeekedRecord): number =>
-  (key?.length ?? 0) + (value?.length ?? 0) + headers.reduce((sum, header) => sum + header.key.length + (header.value?.length ?? 0), 0);
+  (key?.length ?? 0) + (value?.length ?? 0) +
+  headers.reduce((sum, header) => sum + Math.max(1, header.key.length + (header.value?.length ?? 0)), 0);

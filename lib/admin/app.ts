@@ -3,6 +3,7 @@
  * and many nodes never use them.
  */
 import { Hono } from "hono";
+import { stopIfBroken } from "./broken_invariant.ts";
 import { browserGuard } from "./guard.ts";
 import type { AdminContext } from "./mod.ts";
 import { problem } from "./problem.ts";
@@ -14,7 +15,7 @@ import type { V1App } from "./v1/app.ts";
 const DOCS = "/v1/docs";
 
 export function adminApp(needs: AdminContext): Hono {
-  const { controller } = needs.services;
+  const { controller, io } = needs.services;
   const app = new Hono();
   app.use(browserGuard(needs.boundTo, function* () {
     for (const { endpoints } of controller.image.brokers.values()) for (const { host } of endpoints) yield host;
@@ -36,6 +37,9 @@ export function adminApp(needs: AdminContext): Hono {
     if (!paths.includes(path)) return problem("not-found", `There is no "${path}": there are ${paths.join(", ")}`);
     return problem("method-not-allowed", `"${path}" does not support ${method}: use GET`, { headers: { Allow: "GET, HEAD" } });
   });
-  app.onError((error) => problem("internal-error", error.message));
+  app.onError((error) => {
+    stopIfBroken(io, error);
+    return problem("internal-error", error.message);
+  });
   return app;
 }

@@ -1,5 +1,6 @@
 /** The HTTP API of a cluster with a failed node, on three real nodes in this process. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { InvariantBroken } from "../../lib/io/mod.ts";
 import { Admin, Consumer, Producer } from "../../mod.ts";
 import { TestCluster } from "../support/cluster.ts";
 
@@ -91,4 +92,22 @@ test("the metrics show failed nodes, elections and changes of the in-sync replic
     '{change="expand"} 0',
     '{change="shrink"} 0',
   ]]);
+});
+
+test("a broken invariant stops the node, also in a scrape and after the timeout of a request", async () => {
+  await using cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0" } });
+  const { adminAddress, services: { io, storage, groups } } = cluster.node(1);
+  const statusOf = async (path: string) => (await fetch(`http://127.0.0.1:${adminAddress!.port}${path}`)).status;
+  const fatal = spyOn(io, "fatal").mockImplementation(() => {});
+
+  const usage = Promise.withResolvers<never>();
+  spyOn(storage, "usage").mockReturnValueOnce(usage.promise);
+  expect(await statusOf("/v1/log-dirs?timeoutMs=1")).toBe(504);
+  usage.reject(new InvariantBroken("late"));
+
+  groups.stats = () => {
+    throw new InvariantBroken("scrape");
+  };
+  expect(await statusOf("/metrics")).toBe(500);
+  expect(fatal.mock.calls).toEqual([[70, expect.stringContaining("late")], [70, expect.stringContaining("scrape")]]);
 });

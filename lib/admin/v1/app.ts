@@ -4,6 +4,7 @@ import { isUnexpected, kafkaErrorOf } from "../../broker/mod.ts";
 import { DeadlineExceeded, InvariantBroken } from "../../io/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { VERSION } from "../../version.ts";
+import { stopIfBroken } from "../broken_invariant.ts";
 import type { AdminContext } from "../mod.ts";
 import { problem } from "../problem.ts";
 import { docsPage } from "./docs_page.ts";
@@ -22,9 +23,6 @@ import { topicRoutes } from "./routes/topics.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
 import { shortWait } from "./short_wait.ts";
 import { kafkaProblem, kafkaProblemReply, Refused, WrongNode } from "./status.ts";
-
-/** Exit code after a bug in our own code (EX_SOFTWARE). */
-const EXIT_SOFTWARE = 70;
 
 const ABOUT = {
   openapi: "3.1.0",
@@ -64,6 +62,7 @@ export function v1App(context: AdminContext): V1App {
     defaultTimeoutMs: () => services.settings.requestTimeoutMs,
     idempotencyKeys: new IdempotencyKeys(io.clock),
     updateMetadata: (deadline) => services.controller.current(shortWait(io, deadline)),
+    onLateError: (error) => stopIfBroken(io, error),
   });
   clusterRoutes(api, context);
   leaderRoutes(api, context);
@@ -94,7 +93,7 @@ export function v1App(context: AdminContext): V1App {
     if (error instanceof HTTPException) return problem("invalid-request", error.message);
     if (error instanceof DeadlineExceeded) return problem("timed-out", `${error.message}; check the current state before you retry`);
     if (error instanceof InvariantBroken) {
-      io.fatal(EXIT_SOFTWARE, error.stack ?? error.message);
+      stopIfBroken(io, error);
       return problem("internal-error", "The node has detected an internal error and stops: see its log");
     }
     if (!isUnexpected(error)) {

@@ -74,6 +74,8 @@ export interface ApiOptions {
   readonly idempotencyKeys: IdempotencyKeys;
   /** Waits briefly until this node has applied the metadata changes that other nodes have confirmed. */
   readonly updateMetadata: (deadline: Deadline) => Promise<unknown>;
+  /** Receives the error of a handler that fails after the client has received status 504. */
+  readonly onLateError: (error: unknown) => void;
 }
 
 /** Collects the operations of the application. */
@@ -105,7 +107,7 @@ export class Api {
     operation: Operation<P, Q, B, A>,
     handle: (asked: OperationRequest<P, Q, B>) => Reply<A> | Promise<Reply<A>>,
   ): void {
-    const { deadlines, defaultTimeoutMs, updateMetadata } = this.#options;
+    const { deadlines, defaultTimeoutMs, updateMetadata, onLateError } = this.#options;
     const { id, method, path } = operation;
     const verbs = this.paths.get(path);
     if (verbs === undefined) this.paths.set(path, [method]);
@@ -122,8 +124,7 @@ export class Api {
       const updated = operation.skipsMetadataUpdate ? Promise.resolve() : updateMetadata(deadline);
       const work = updated.then(() => handle(asked));
       const { status, body } = await deadlines.guard(deadline, req.path, work, (late) => {
-        // The client has already received "outcome unknown", so a later error is ignored.
-        void late;
+        if ("failed" in late) onLateError(late.failed);
       });
       return Response.json(body, { status, headers: { "cache-control": "no-store" } });
     });

@@ -109,7 +109,13 @@ async function alone(context: Context, admin: AdminApi, reading: Reading & { rea
   const open = partitions.map((partition, row) => ({ partition, start: starts[row]! }))
     .filter(({ partition, start }) => stops === null || start < stops.get(keyOf(partition))!);
   if (open.length === 0) return;
-  const consumer = await context.clients.consumer({ autoCommitIntervalMs: null, isolation, onFetchRetry: reading.errors.onFetchRetry });
+  const consumer = await context.clients.consumer({
+    // Retention may delete the records at the position. The default, "latest", would then also skip all remaining records.
+    autoOffsetReset: "earliest",
+    autoCommitIntervalMs: null,
+    isolation,
+    onFetchRetry: reading.errors.onFetchRetry,
+  });
   consumer.assign(open.map(({ partition }) => partition));
   await Promise.all(open.map(({ partition, start }) => consumer.seek(partition, start)));
   await read(context, consumer, reading, () => Promise.resolve(true), () => Promise.resolve());

@@ -8,6 +8,9 @@ import {
   type IncomingRecord,
   type TopicPartition,
 } from "../../lib/client/mod.ts";
+import { consumeCommand } from "../../lib/cli/consume.ts";
+import type { Context } from "../../lib/cli/context.ts";
+import type { Command } from "../../lib/cli/declare.ts";
 import { Broker } from "../../mod.ts";
 import { runWith } from "./fake.ts";
 import { start } from "./program.ts";
@@ -35,7 +38,28 @@ const lines = async (...args: string[]) => {
   return out.split("\n").filter((line) => line !== "").sort();
 };
 
+/** Returns the consume command with a context that `change` has modified. */
+const consumeWith = (change: (context: Context) => Context): Command => ({
+  ...consumeCommand,
+  run: (context, values) => consumeCommand.run(change(context), values),
+});
+
 describe("barnabas consume", () => {
+  test("prints the remaining records if retention overtakes its position", async () => {
+    await cli("topic", "create", "shrinking");
+    await cli("produce", "shrinking", "a", "b", "c");
+    const command = consumeWith((context) => {
+      const { clients } = context;
+      const open = clients.consumer.bind(clients);
+      clients.consumer = async (options) => {
+        await (await clients.admin()).deleteRecords([{ topic: "shrinking", partition: 0, offset: 1 }]);
+        return await open(options);
+      };
+      return context;
+    });
+    expect(await runWith({ env, isReal: true, command }, "shrinking")).toMatchObject({ out: "b\nc\n", code: 0 });
+  });
+
   test("prints all existing records, then exits", async () => {
     expect(await lines("orders")).toEqual(["v0", "v1", "v2", "v3", "v4", "v5", "v6", "v7", "v8", "v9"]);
     expect(await lines("empty")).toEqual([]);

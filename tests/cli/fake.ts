@@ -129,7 +129,7 @@ export async function runWith(world: World, ...args: readonly string[]): Promise
   };
   const running = world.command === undefined
     ? commandLine(host, world.isReal ? undefined : open)
-    : runCommand(host, world.command.name, world.command, args, open);
+    : runCommand(host, world.command.name, world.command, args, world.isReal ? undefined : open);
   return { code: await Promise.race([exited.promise, running]), out, error };
 }
 

@@ -225,7 +225,6 @@ async function read(
   try {
     while (!context.interrupted.aborted) {
       const records = await polled(context, consumer, reading.skipErrors);
-      if (records.length > 0) movedAt = clock.mono();
       const complete = new Set(records.map(keyOf).filter((key) => !unprinted.has(key)));
       for (const key of complete) unprinted.add(key);
       for (const record of records) {
@@ -241,6 +240,8 @@ async function read(
       for (const key of complete) unprinted.delete(key);
       if (progress.records === count) return;
       await between();
+      // The timeout starts only now, because a slow reader of the output can block the loop for any time.
+      if (records.length > 0) movedAt = clock.mono();
       if (stops === null) continue;
       if (isDone(consumer, stops) && await isAssigned()) return;
       if (clock.mono() - movedAt > context.clients.timeoutMs) {

@@ -276,3 +276,18 @@ describe("a batch that cannot be read", () => {
     expect(seeks).toEqual([0, 3]);
   });
 });
+
+test("does not count the time that a slow reader of the output takes as a timeout", async () => {
+  const { consumer } = scripted([[record(0)], [], [record(1), record(2), record(3)]]);
+  let now = 0;
+  const command = consumeWith((context) => {
+    const write = context.out.data.bind(context.out);
+    context.out.data = (bytes) => (now += 60_000, write(bytes));
+    return { ...context, io: { ...context.io, clock: { mono: () => now, wall: () => now } } };
+  });
+  expect(await runWith({ admin, consumer, command }, "t", "--timeout", "30s", "-q")).toEqual({
+    out: "v0\nv1\nv2\nv3\n",
+    error: "",
+    code: 0,
+  });
+});

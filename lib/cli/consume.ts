@@ -53,6 +53,9 @@ ${FORMAT_HELP}`,
     if (flags.follow && flags.until !== null) throw new UsageError("Choose one of --follow and --until");
     if (context.out.isJson && flags.format !== null) throw new UsageError("Choose one of --json and --format");
     if (flags.group !== null && flags.partition !== null) throw new UsageError("Choose one of --group and --partition");
+    if (flags.group !== null && args.topics.some((topic) => topic.includes(":"))) {
+      throw new UsageError("With --group, name only topics: the group assigns the partitions");
+    }
     const nowMs = context.io.clock.wall();
     const from = flags.from === null ? null : parseOffsetSpec("--from", flags.from, nowMs);
     if (flags.group !== null && typeof from === "number" || typeof from === "object" && from !== null && flags.group !== null) {

@@ -116,6 +116,7 @@ describe("barnabas consume", () => {
     [["orders", "--json", "--format", "%v"], 64, "Choose one of --json and --format"],
     [["orders", "-g", "g", "--from", "5"], 64, "With --group"],
     [["orders", "-g", "g", "-p", "1"], 64, "Choose one of --group and --partition"],
+    [["orders:0", "-g", "g"], 64, "With --group, name only topics"],
     [["orders", "--from", "whenever"], 64, 'Invalid "--from whenever"'],
     [[], 64, "Argument TOPIC[:PARTITIONS] is missing"],
   ];

@@ -69,7 +69,7 @@ ${FORMAT_HELP}`,
     const partitions = await chosenPartitions(admin, "TOPIC", names);
     const stops = until === null ? null : byKey(partitions, await offsetsAt(context, admin, partitions, until, flags.isolation));
     const printer = new Printer(context.out, write);
-    const errors = new FetchErrors(context.io.clock);
+    const errors = new FetchErrors(context.io.clock, context.clients.timeoutMs);
     const reading = {
       errors,
       partitions,

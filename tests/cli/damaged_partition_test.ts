@@ -167,7 +167,7 @@ test.each([
 });
 
 test("only the first lasting failures are shown one by one", () => {
-  const errors = new FetchErrors({ mono: () => 0, wall: () => 0 });
+  const errors = new FetchErrors({ mono: () => 0, wall: () => 0 }, 30_000);
   const error = new KafkaError("NETWORK_EXCEPTION", "down");
   for (let partition = 0; partition < 8; partition++) errors.onFetchRetry(error, { topic: "orders", partition, offset: -1 });
   expect(errors.takeLasting(0).slice(4)).toEqual(["Still trying to read orders-4: down", "Still trying to read 3 more partitions"]);
@@ -175,13 +175,24 @@ test("only the first lasting failures are shown one by one", () => {
 
 test("a fetch that keeps failing at one offset is shown once, and errors that are far apart are not", () => {
   let now = 0;
-  const errors = new FetchErrors({ mono: () => now, wall: () => now });
+  const errors = new FetchErrors({ mono: () => now, wall: () => now }, 30_000);
   const failAt = (ms: number) => {
     now = ms;
     errors.onFetchRetry(new KafkaError("CORRUPT_MESSAGE", "damaged"), { topic: "orders", partition: 0, offset: 2 });
     return errors.takeLasting(5_000);
   };
   expect([0, 60_000, 64_000, 65_000, 66_000].map(failAt)).toEqual([[], [], [], ["Still trying to read orders-0 at offset 2: damaged"], []]);
+});
+
+test.each([10_500, 31_500])("fetches that time out every %d ms are shown as one lasting failure", (everyMs) => {
+  let now = 0;
+  const errors = new FetchErrors({ mono: () => now, wall: () => now }, 30_000);
+  const shown = [0, 1, 2].map((attempt) => {
+    now = attempt * everyMs;
+    errors.onFetchRetry(new KafkaError("REQUEST_TIMED_OUT", "no answer"), { topic: "orders", partition: 0, offset: 2 });
+    return errors.takeLasting(5_000);
+  });
+  expect(shown).toEqual([[], ["Still trying to read orders-0 at offset 2: no answer"], []]);
 });
 
 test.each([[1, "restore its files from a backup"], [3, "restart it with an empty data directory. Do not restore a backup"]])(

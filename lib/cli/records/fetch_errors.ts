@@ -21,16 +21,21 @@ interface Failure {
 export class FetchErrors {
   readonly #latest = new Map<string, Failure>();
   readonly #clock: Clock;
+  readonly #timeoutMs: number;
 
-  constructor(clock: Clock) {
+  /** @param timeoutMs request timeout of the consumer. */
+  constructor(clock: Clock, timeoutMs: number) {
+    this.#timeoutMs = timeoutMs;
     this.#clock = clock;
   }
 
-  readonly onFetchRetry: NonNullable<ConsumerOptions["onFetchRetry"]> = ({ message }, at) => {
+  readonly onFetchRetry: NonNullable<ConsumerOptions["onFetchRetry"]> = ({ error, message }, at) => {
     const key = partitionText(at);
     const known = this.#latest.get(key);
     const now = this.#clock.mono();
-    const isSameFailure = known?.offset === at.offset && now - known.latestMs < SAME_FAILURE_MS;
+    // An attempt to reach a broker that does not answer can take the whole timeout.
+    const attemptMs = error === "REQUEST_TIMED_OUT" || error === "NETWORK_EXCEPTION" ? this.#timeoutMs : 0;
+    const isSameFailure = known?.offset === at.offset && now - known.latestMs < SAME_FAILURE_MS + attemptMs;
     const { sinceMs, isShown } = isSameFailure ? known : { sinceMs: now, isShown: false };
     this.#latest.set(key, { offset: at.offset, message, sinceMs, latestMs: now, isShown });
   };

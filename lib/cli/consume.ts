@@ -132,7 +132,20 @@ async function asMember(
   reading: Reading & { readonly group: string; readonly reset: "earliest" | "latest" },
 ): Promise<void> {
   const { partitions, printer, group, reset, isolation } = reading;
+  const { clock } = context.io;
   let hasJoined = false;
+  /** Time at which --follow reports that the consumer is not in the group. Infinity while it is a member, and after the report. */
+  let reportAt = clock.mono() + context.clients.timeoutMs;
+  const setJoined = (isJoined: boolean) => {
+    hasJoined = isJoined;
+    reportAt = isJoined ? Infinity : clock.mono() + context.clients.timeoutMs;
+  };
+  const reportJoining = () => {
+    if (reading.stops !== null || clock.mono() < reportAt) return;
+    reportAt = Infinity;
+    const waited = durationText(context.clients.timeoutMs);
+    context.out.error(`Still trying to join group "${group}" after ${waited}: its coordinator is unavailable, or waits for other members`);
+  };
   const printed = () => printer.takeFlushed();
   const unprinted = new Set<string>();
   const commit = async (consumer: ConsumerApi) => {
@@ -150,21 +163,24 @@ async function asMember(
     autoOffsetReset: reset,
     autoCommitIntervalMs: null,
     isolation,
-    onAssigned: () => void (hasJoined = true),
+    onAssigned: () => setJoined(true),
     // Without this commit, the next owner of the partitions would read the printed records again.
     onRevoked: async () => {
-      hasJoined = false;
+      setJoined(false);
       await commit(consumer);
     },
-    onLost: () => void printed(),
+    onLost: () => {
+      setJoined(false);
+      printed();
+    },
     onFetchRetry: reading.errors.onFetchRetry,
   });
   consumer.subscribe([...new Set(partitions.map(({ topic }) => topic))]);
-  let committedAt = context.io.clock.mono();
+  let committedAt = clock.mono();
   const commitNowAndThen = async () => {
-    if (context.io.clock.mono() - committedAt < COMMIT_EVERY_MS) return;
+    if (clock.mono() - committedAt < COMMIT_EVERY_MS) return;
     await commit(consumer);
-    committedAt = context.io.clock.mono();
+    committedAt = clock.mono();
   };
   try {
     await read(
@@ -172,7 +188,10 @@ async function asMember(
       consumer,
       { ...reading, unprinted },
       async () => hasJoined && await hasFinalAssignment(admin, group, consumer, partitions),
-      commitNowAndThen,
+      async () => {
+        reportJoining();
+        await commitNowAndThen();
+      },
     );
     if (consumer.assignment.length === 0 && !context.interrupted.aborted) {
       context.out.note(`Other members of group "${group}" have all partitions. Stop them, or read without --group`);

@@ -219,6 +219,30 @@ describe("with --group", () => {
     expect(committed).toEqual([3]);
   });
 
+  test("and --follow, reports once that it cannot join the group", async () => {
+    let now = 0;
+    let tick = () => {};
+    let send: (signal: string) => void = () => undefined;
+    const command = consumeWith((context) => ({
+      ...context,
+      io: {
+        ...context.io,
+        clock: { mono: () => now, wall: () => now },
+        timers: { ...context.io.timers, after: (_, run) => (tick = run, { cancel: () => {} }) },
+      },
+    }));
+    const poll = async () => {
+      now += 20_000;
+      tick();
+      if (now === 100_000) send("SIGINT");
+      return [];
+    };
+    const consumer = { subscribe: () => undefined, assignment: [], poll };
+    const world = { admin, consumer, command, onSignals: (given: typeof send) => void (send = given) };
+    const { error } = await runWith(world, "t", "-g", "g", "-f", "-q", "--timeout", "30s");
+    expect(error).toMatch(/^Error: Still trying to join group "g" after 30s[^\n]*\n$/);
+  });
+
   test("stops cleanly at a signal, with the signal's exit code", async () => {
     for (const [signal, code] of [["SIGINT", 130], ["SIGTERM", 143]] as const) {
       const { consumer, committed, withOptions } = scripted([[record(0)]]);

@@ -114,8 +114,11 @@ Formats:
     } catch (error) {
       // Wait until the valid records before the error are written.
       await window.drained();
-      noteWritten(context, sent);
-      throw error;
+      // A rejected record comes earlier in the input than this error, so `report` prints that record instead.
+      if (window.failure === null) {
+        noteWritten(context, sent);
+        throw error;
+      }
     } finally {
       sent.progress.end();
     }

@@ -171,6 +171,12 @@ describe("with a fake producer", () => {
     expect(asked).toEqual([["all", true, "none"], [1, false, "zstd"]]);
   });
 
+  test("reports a rejected record also if a later line is invalid", async () => {
+    const given = world(() => Promise.reject(new KafkaError("MESSAGE_TOO_LARGE", "too large")));
+    const ended = await runWith({ ...given, input: "{}\nvalue\n" }, "produce", "t", "--format", "json");
+    expect(ended).toMatchObject({ code: 1, error: expect.stringContaining("Cannot write line 1 of standard input: too large") });
+  });
+
   test("stops reading at the first failure", async () => {
     const values: unknown[] = [];
     const given = world(async ({ value }) => {

@@ -143,7 +143,7 @@ async function sendAll(
   common: Common,
   window: SendWindow<InputRecord>,
 ): Promise<void> {
-  for await (const lot of untilInterrupted(lots, context.interrupted)) {
+  for await (const lot of untilInterrupted(lots, AbortSignal.any([context.interrupted, window.failureSignal]))) {
     for (const input of lot) {
       if (window.isFull) await window.waitForSpace();
       if (window.failure !== null) return;

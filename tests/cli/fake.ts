@@ -37,6 +37,8 @@ export interface World {
   readonly onProducer?: (options: Partial<ProducerOptions>) => void;
   readonly env?: Readonly<Record<string, string>>;
   readonly input?: string;
+  /** True if standard input stays open after `input`. */
+  readonly isInputOpen?: boolean;
   readonly files?: Readonly<Record<string, string>>;
   readonly directories?: readonly string[];
   /** Receives the content of new files, by path. Absent: writing a file fails. */
@@ -73,7 +75,10 @@ export async function runWith(world: World, ...args: readonly string[]): Promise
       if (++writes > (world.writesMax ?? Infinity)) throw Object.assign(new Error("write EPIPE"), { code: "EPIPE" });
       out += typeof chunk === "string" ? chunk : decoder.decode(chunk);
     },
-    readIn: () => bytes(world.input ?? ""),
+    readIn: async function* () {
+      yield* bytes(world.input ?? "");
+      if (world.isInputOpen) await new Promise(() => undefined);
+    },
     readFile: (path) => bytes(world.files?.[path]),
     fileBytes: async (path) => {
       if (world.directories?.includes(path)) return null;

@@ -177,6 +177,12 @@ describe("with a fake producer", () => {
     expect(ended).toMatchObject({ code: 1, error: expect.stringContaining("Cannot write line 1 of standard input: too large") });
   });
 
+  test("reports a rejected record without waiting for more input", async () => {
+    const given = world(() => Promise.reject(new KafkaError("MESSAGE_TOO_LARGE", "too large")));
+    const ended = await runWith({ ...given, input: "a\n", isInputOpen: true }, "produce", "t");
+    expect(ended).toMatchObject({ code: 1, error: "Error: Cannot write line 1 of standard input: too large\n" });
+  });
+
   test("stops reading at the first failure", async () => {
     const values: unknown[] = [];
     const given = world(async ({ value }) => {

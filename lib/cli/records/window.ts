@@ -28,6 +28,7 @@ export class SendWindow<Mark> {
   #bytes = 0;
   #failure: Failure<Mark> | null = null;
   #failed = 0;
+  readonly #firstFailure = new AbortController();
   /** Wakes the pending `waitForSpace` or `drained` call. Called when a record was acknowledged or has failed. */
   #wake: (() => void) | null = null;
 
@@ -43,6 +44,11 @@ export class SendWindow<Mark> {
   }
   get failed(): number {
     return this.#failed;
+  }
+
+  /** Signal that is aborted when the first record fails. */
+  get failureSignal(): AbortSignal {
+    return this.#firstFailure.signal;
   }
 
   get isFull(): boolean {
@@ -71,6 +77,7 @@ export class SendWindow<Mark> {
         this.#left(bytes);
         this.#failed++;
         this.#failure ??= { mark, error };
+        this.#firstFailure.abort();
       },
     );
   }

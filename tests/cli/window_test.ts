@@ -39,6 +39,16 @@ describe("SendWindow", () => {
     }
   });
 
+  test("counts headers toward its limit of bytes", async () => {
+    const { producer, done } = slowProducer();
+    const window = new SendWindow<string>(producer, () => undefined, { records: 1000, bytes: 100 });
+    window.send({ topic: "t", value: null, headers: [{ key: "h", value: new Uint8Array(99) }] }, "one");
+    expect(window.isFull).toBe(true);
+    done(0);
+    await window.drained();
+    expect(window.isFull).toBe(false);
+  });
+
   test("keeps the first failure with its position, and counts the others", async () => {
     const { producer, sent } = slowProducer();
     const window = new SendWindow<string>(producer, () => undefined);

@@ -66,15 +66,16 @@ export class SendWindow<Mark> {
    */
   send(record: OutgoingRecord, mark: Mark): void {
     const bytes = sizeOf(record);
+    const heldBytes = bytes + headerBytes(record);
     this.#records++;
-    this.#bytes += bytes;
+    this.#bytes += heldBytes;
     this.#producer.send(record).then(
       (metadata) => {
-        this.#left(bytes);
+        this.#left(heldBytes);
         this.#onDone(metadata, bytes, mark);
       },
       (error: unknown) => {
-        this.#left(bytes);
+        this.#left(heldBytes);
         this.#failed++;
         this.#failure ??= { mark, error };
         this.#firstFailure.abort();
@@ -106,4 +107,10 @@ export class SendWindow<Mark> {
 
 function sizeOf({ key, value }: OutgoingRecord): number {
   return (key?.length ?? 0) + (value?.length ?? 0);
+}
+
+function headerBytes({ headers }: OutgoingRecord): number {
+  let bytes = 0;
+  if (Array.isArray(headers)) { for (const { key, value } of headers) bytes += key.length + (value?.length ?? 0); }
+  return bytes;
 }

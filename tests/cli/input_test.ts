@@ -57,6 +57,11 @@ describe("recordsOf()", () => {
     expect(pairs(await read("k:\n", { nullValue: "", keySeparator: ":" }))).toEqual([["k", null]]);
   });
 
+  test.each(["json", "kcat"] as const)("refuses a %s line that is not UTF-8, instead of changing its bytes", async (format) => {
+    const line = Buffer.from('{"key":"\xff"}\n', "latin1");
+    await expect(all(recordsOf(chunks([line]), '"f"', { ...PLAIN, format }))).rejects.toThrow('line 1 of "f": The text is not UTF-8');
+  });
+
   test("reads base64, hex and raw", async () => {
     expect(values(await read("aGk=\n", { format: "base64" }))).toEqual(["hi"]);
     expect(pairs(await read("6b:6869\n", { format: "hex", keySeparator: ":" }))).toEqual([["k", "hi"]]);

@@ -89,7 +89,15 @@ export async function* fileBytes(host: HostProcess, path: string, onBytes: (byte
 type ReadLine = (line: Uint8Array) => Omit<OutgoingRecord, "topic">;
 
 function lineReader({ format, keySeparator, nullValue }: InputOptions): ReadLine {
-  const text = (bytes: Uint8Array) => new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
+  const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+  const text = (bytes: Uint8Array) => {
+    try {
+      return decoder.decode(bytes);
+    } catch (error) {
+      if (!(error instanceof TypeError)) throw error;
+      throw new CommandFailed("The text is not UTF-8");
+    }
+  };
   if (format === "json") return (line) => recordOfJson(text(line));
   if (format === "kcat") return (line) => recordOfKcat(text(line));
   const decode = format === "base64"

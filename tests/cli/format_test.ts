@@ -109,6 +109,11 @@ describe("lines of JSON", () => {
     expect(recordOfJson("{}")).toEqual({ key: null, value: null, headers: [] });
   });
 
+  test("keep numbers in keys and values that JavaScript would round", () => {
+    const read = recordOfJson('{"key":9007199254740993,"value":{"id":[-12345678901234567891,1e999,0.5]},"partition":1}');
+    expect(read).toMatchObject({ key: bytes("9007199254740993"), value: bytes('{"id":[-12345678901234567891,1e999,0.5]}'), partition: 1 });
+  });
+
   test("of kcat are accepted too", () => {
     const line = '{"topic":"t","partition":1,"offset":2,"tstype":"create","ts":5,"headers":["a","1","b",null],"key":"k","payload":"v"}';
     expect(recordOfKcat(line)).toEqual({

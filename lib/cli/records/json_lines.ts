@@ -62,9 +62,21 @@ export function recordOfKcat(line: string): Fields {
   return { key: bytesOf(from, "key"), value: bytesOf(from, "payload"), headers, ...(timestamp === null ? {} : { timestamp }) };
 }
 
+/** Matches every line with a number that may not fit a JavaScript number. Other lines are parsed faster, without `keepExact`. */
+const MAY_BE_ROUNDED = /[:,[]\s*-?\d([\d.]{15}|[\d.]*[eE])/;
+
+/** Functions for the source text of JSON values. Node.js 20 lacks them. */
+const RAW_JSON = JSON as { rawJSON?(text: string): unknown; isRawJSON?(value: unknown): boolean };
+
+/** Replaces a number that `JSON.parse` may have rounded with its source text, which `JSON.stringify` writes unchanged. */
+function keepExact(_: string, value: unknown, context?: { readonly source?: string }): unknown {
+  if (typeof value !== "number" || context?.source === undefined) return value;
+  return Number.isSafeInteger(value) ? value : RAW_JSON.rawJSON?.(context.source) ?? value;
+}
+
 function parsed(line: string): Readonly<Record<string, unknown>> {
   try {
-    const value: unknown = JSON.parse(line);
+    const value: unknown = MAY_BE_ROUNDED.test(line) ? JSON.parse(line, keepExact) : JSON.parse(line);
     if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Readonly<Record<string, unknown>>;
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
@@ -85,8 +97,11 @@ function int64(from: Readonly<Record<string, unknown>>, name: string): Int64 | n
   const value = from[name];
   const exact = typeof value === "string" ? parseInt64(value) : null;
   if (exact !== null) return exact;
-  if (typeof value === "number" && Number.isInteger(value) && !Number.isSafeInteger(value)) {
-    throw new CommandFailed(`"${name}" is ${value}: write integers beyond 2^53 as text, such as "1767225600000000001", to keep them exact`);
+  const number = RAW_JSON.isRawJSON?.(value) ? Number(JSON.stringify(value)) : value;
+  if (Number.isInteger(number) && !Number.isSafeInteger(number)) {
+    throw new CommandFailed(
+      `"${name}" is ${number}: write integers beyond 2^53 as text, such as "1767225600000000001", to keep them exact`,
+    );
   }
   return wholeNumber(from, name);
 }
@@ -115,7 +130,9 @@ function encoded(value: unknown): Uint8Array | null {
 
 function headersOf(from: unknown): NonNullable<OutgoingRecord["headers"]> {
   if (from === undefined || from === null) return [];
-  if (typeof from !== "object") throw new CommandFailed('"headers" is neither an object nor a list of key and value');
+  if (typeof from !== "object" || RAW_JSON.isRawJSON?.(from)) {
+    throw new CommandFailed('"headers" is neither an object nor a list of key and value');
+  }
   if (!Array.isArray(from)) return Object.entries(from).map(([key, value]) => ({ key, value: encoded(value) }));
   return from.map((header: unknown) => {
     if (typeof header !== "object" || header === null || !("key" in header) || typeof header.key !== "string") {

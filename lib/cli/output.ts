@@ -38,7 +38,7 @@ export class Output {
 
   /** Prints the command's result. With --json, prints `value` as JSON. Otherwise prints the string that `text` returns. */
   async result(value: unknown, text: () => string): Promise<void> {
-    await this.data(this.#options.json ? `${JSON.stringify(value, null, 2)}\n` : text());
+    await this.data(this.#options.json ? `${visibleJson(JSON.stringify(value, null, 2))}\n` : text());
   }
 
   /** Writes to standard output. @throws {Error} with code `EPIPE` if the reader has closed the pipe. */
@@ -86,6 +86,11 @@ export class Output {
 export function visible(text: string): string {
   // deno-lint-ignore no-control-regex
   return text.replace(/[\x00-\x1f\x7f-\x9f]/g, (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`);
+}
+
+/** Escapes the control characters that `JSON.stringify` keeps. Terminals treat U+009B like `ESC [`. */
+export function visibleJson(json: string): string {
+  return json.replace(/[\x7f-\x9f]/g, (character) => `\\u00${character.charCodeAt(0).toString(16)}`);
 }
 
 function oneLine(text: string): string {

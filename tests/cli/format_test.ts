@@ -63,6 +63,13 @@ describe("compileFormat()", () => {
     expect(text("%h", { headers: [{ key: "\x1b[2J", value: null }] })).toBe("\\x1b[2J=");
   });
 
+  test("escapes control characters on a terminal also in the formats raw and json", () => {
+    const value = bytes("\x1b[2J\x9b2J");
+    expect(text("raw", { value }, true)).toBe("\\x1b[2J\\x9b2J");
+    expect(text("json", { value }, true)).toContain('"value":"\\u001b[2J\\u009b2J"');
+    expect(print("raw", { value })).toEqual(value);
+  });
+
   for (const format of ["%", "%x", "a\\", "\\q", "\\x4"]) {
     test(`refuses ${JSON.stringify(format)}`, () => {
       expect(() => print(format)).toThrow(UsageError);

@@ -1,7 +1,7 @@
 /** Output formats of `barnabas consume`: named formats and custom format strings. They write bytes, not text, to preserve binary values. */
 import type { IncomingRecord } from "../../client/mod.ts";
 import { UsageError } from "../exit.ts";
-import { visible } from "../output.ts";
+import { visible, visibleJson } from "../output.ts";
 import { timeText } from "../values.ts";
 import type { ByteSink } from "./byte_sink.ts";
 import { jsonLine } from "./json_lines.ts";
@@ -21,10 +21,10 @@ export interface FormatOptions {
 
 /** Returns a function that writes records in the given format. @throws {UsageError} if the format is invalid. */
 export function compileFormat(format: string, { safe }: FormatOptions): RecordWriter {
-  if (format === "json") return (record, sink) => sink.text(`${jsonLine(record)}\n`);
-  if (format === "raw") return ({ value }, sink) => value && sink.bytes(value);
-  if (format === "hex") return ({ value }, sink) => sink.text(`${value?.toHex() ?? ""}\n`);
   const bytes = safe ? shown : (value: Uint8Array, sink: ByteSink) => sink.bytes(value);
+  if (format === "json") return (record, sink) => sink.text(`${safe ? visibleJson(jsonLine(record)) : jsonLine(record)}\n`);
+  if (format === "raw") return ({ value }, sink) => value && bytes(value, sink);
+  if (format === "hex") return ({ value }, sink) => sink.text(`${value?.toHex() ?? ""}\n`);
   const parts: RecordWriter[] = [];
   let text = "";
   const flush = () => {

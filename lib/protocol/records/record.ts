@@ -24,7 +24,7 @@ export interface RecordView {
 }
 
 const RECORD_BYTES_MIN = 7;
-const utf8 = new TextDecoder();
+const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /**
  * Decodes `count` records from `bytes[start, end)` and calls `visit` for each. Stops if `visit` returns false.

@@ -103,6 +103,12 @@ describe("encodeBatch()", () => {
   }
 });
 
+test("decodeBatch() keeps a byte order mark at the start of a header key", () => {
+  const headers = [{ key: "\ufeffid", value: null }];
+  const bytes = encodeBatch({ records: [{ key: null, value: null, headers, timestamp: 0 }] });
+  expect(decodeBatch(bytes, 0, LIMIT)[0]!.headers).toEqual(headers);
+});
+
 describe("changing a batch in place", () => {
   const batch = () =>
     encodeBatch({ records: [{ key: null, value: text("v"), timestamp: 5 }, { key: null, value: text("w"), timestamp: 9 }] });

@@ -46,7 +46,10 @@ export function parseTime(text: string, nowMs: number): Int64 | null {
   const ago = parseDuration(text);
   if (ago !== null) return nowMs - ago;
   if (!/^\d{4}-\d{2}-\d{2}(?:[T ]\d{2}:\d{2}(?::\d{2}(?:\.\d+)?)?(?:Z|[+-]\d{2}:?\d{2})?)?$/.test(text)) return null;
-  const ms = Date.parse(text.replace(" ", "T"));
+  // `Date.parse` moves February 30 into March, and reads a date without a time as UTC.
+  const date = text.slice(0, 10);
+  if (new Date(date).getUTCDate() !== Number(date.slice(8))) return null;
+  const ms = Date.parse(text === date ? `${date}T00:00` : text.replace(" ", "T"));
   return Number.isNaN(ms) ? null : ms;
 }
 

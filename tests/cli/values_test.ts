@@ -83,3 +83,15 @@ test("durationText() and sizeText() return text that the parsers accept, with li
   ]);
   expect([-1, 0].map(values.timeText)).toEqual(["-", "1970-01-01T00:00:00.000Z"]);
 });
+
+test("parseTime() refuses a day that the month does not have", () => {
+  expect(["2026-02-29", "2026-04-31T12:00Z"].map((text) => values.parseTime(text, 0))).toEqual([null, null]);
+  expect(values.parseTime("2028-02-29T23:00-05:00", 0)).toBe(Date.UTC(2028, 2, 1, 4));
+});
+
+test("parseTime() reads a date without a time as local midnight", () => {
+  const module = JSON.stringify(new URL("../../lib/cli/values.ts", import.meta.url).href);
+  const script = `process.stdout.write(String((await import(${module})).parseTime("2026-01-31", 0)))`;
+  const { stdout } = Bun.spawnSync([process.execPath, "-e", script], { env: { ...process.env, TZ: "America/New_York" } });
+  expect(Number(stdout.toString())).toBe(Date.UTC(2026, 0, 31, 5));
+});

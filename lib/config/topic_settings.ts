@@ -51,7 +51,7 @@ export const topicSettings = [
     ...ZSTD_LEVEL,
     synonyms: broker("compression.zstd.level"),
   }),
-  durationMs("delete.retention.ms", 86_400_000, "How long a tombstone stays readable after the first compaction", {
+  durationMs("delete.retention.ms", 86_400_000, "Minimum time for which a tombstone stays readable after the first compaction", {
     synonyms: broker("log.cleaner.delete.retention.ms"),
   }),
   durationMs("file.delete.delay.ms", 60_000, "How long the files of a deleted segment stay on disk", {

@@ -193,7 +193,7 @@ export class ReplicaSet implements Partitions {
   #sync(topic: TopicImage, isRestart = false): void {
     const { nodeId, settingsOf } = this.#dependencies;
     let hosted = this.#openNow(this.#byId.get(topic.topicId));
-    const settings = settingsOf(topic);
+    const topicSettings = settingsOf(topic);
     for (const decided of topic.partitions) {
       // Until this node registers, the controller may elect it because of records that it has lost. If it led, its followers would remove
       // these records, too. The registration elects another leader.
@@ -203,6 +203,7 @@ export class ReplicaSet implements Partitions {
         if (present !== undefined) this.#remove(present, hosted!, "NOT_LEADER_OR_FOLLOWER");
         continue;
       }
+      const settings = partitionSettings(topicSettings, state);
       if (present !== undefined) {
         present.update(state);
         present.configure(settings);
@@ -230,7 +231,7 @@ export class ReplicaSet implements Partitions {
     const hosted = this.#openNow(this.#byId.get(topic.topicId));
     if (hosted === undefined) return;
     const settings = this.#dependencies.settingsOf(topic);
-    for (const partition of hosted.partitions) partition?.configure(settings);
+    for (const state of topic.partitions) hosted.partitions[state.partition]?.configure(partitionSettings(settings, state));
   }
 
   #close(topic: TopicImage): void {
@@ -270,4 +271,13 @@ function describe(log: PartitionLog): Record<string, unknown> {
     logEndOffset: log.logEndOffset,
     sizeBytes: log.sizeBytes,
   };
+}
+
+/**
+ * Returns the settings of one partition. While a replica is out of sync, the others keep all tombstones and transaction markers. If it
+ * missed them, it would keep deleted keys and open transactions forever (decision 32).
+ */
+function partitionSettings(settings: TopicConfig, { replicas, isr }: PartitionImage): TopicConfig {
+  const keepsTombstones = settings.log.cleanupPolicy.compact && isr.length < replicas.length;
+  return keepsTombstones ? { ...settings, log: { ...settings.log, keepsTombstones } } : settings;
 }

@@ -84,7 +84,7 @@ export class CompactionFilter {
     // The first compaction of a batch sets its delete horizon: the time at which its tombstones can be removed. Until then, slow consumers
     // can still read them (KIP-534).
     const hasHorizon = hasDeleteHorizon(header);
-    const tombstonesGo = hasHorizon && this.#nowMs >= header.baseTimestamp;
+    const tombstonesGo = hasHorizon && this.#isExpired(header);
     const stay = records.filter((record) => this.#stays(record, tombstonesGo));
     if (stay.length === 0) return this.#mustStay(header) ? withRecords(bytes, at, header, []) : null;
     const startsClock = !hasHorizon && stay.some(({ value }) => value === null);
@@ -102,8 +102,13 @@ export class CompactionFilter {
     if (this.#inTransaction.delete(header.producerId)) return whole(bytes, at);
     // Consumers may have read records of the transaction before this compaction, so keep the marker for them until its delete horizon.
     if (!hasDeleteHorizon(header)) return withRecords(bytes, at, header, this.#decoder.recordsOf(bytes, at) ?? [], this.#horizonMs);
-    if (this.#nowMs < header.baseTimestamp) return whole(bytes, at);
+    if (!this.#isExpired(header)) return whole(bytes, at);
     return this.#mustStay(header) ? withRecords(bytes, at, header, []) : null;
+  }
+
+  /** Returns whether the tombstones or the marker of a batch with a delete horizon can be removed. */
+  #isExpired(header: BatchHeader): boolean {
+    return this.#nowMs >= header.baseTimestamp && !this.#log.settings.keepsTombstones;
   }
 
   get #horizonMs(): number {

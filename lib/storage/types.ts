@@ -29,6 +29,8 @@ export interface LogSettings {
   readonly maxCompactionLagMs: number;
   readonly minCleanableDirtyRatio: number;
   readonly deleteRetentionMs: number;
+  /** Whether compaction must keep tombstones and transaction markers even after `deleteRetentionMs`, because another replica needs them. */
+  readonly keepsTombstones?: boolean;
   readonly fileDeleteDelayMs: number;
 }
 

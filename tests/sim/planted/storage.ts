@@ -189,7 +189,7 @@ export const PLANTED: readonly PlantedBug[] = [
   bug(
     "a tombstone is removed too early",
     "compaction_filter.ts",
-    "hasHorizon && this.#nowMs >= header.baseTimestamp;",
+    "hasHorizon && this.#isExpired(header);",
     "hasHorizon;",
     3_000,
   ),
@@ -268,7 +268,7 @@ export const PLANTED: readonly PlantedBug[] = [
   bug(
     "the marker of a transaction is removed too early",
     "compaction_filter.ts",
-    "    if (this.#nowMs < header.baseTimestamp) return whole(bytes, at);\n",
+    "    if (!this.#isExpired(header)) return whole(bytes, at);\n",
     "",
   ),
   bug(

@@ -1,0 +1,84 @@
+/** A node that is away for longer than `delete.retention.ms`, while the others compact their logs. */
+import { expect, test } from "bun:test";
+import { Admin, Consumer, Producer } from "../../lib/connect.ts";
+import type { MetadataImage } from "../../lib/state/mod.ts";
+import type { NodeStorage } from "../../lib/storage/mod.ts";
+import { TestCluster } from "../support/cluster.ts";
+
+const PARTITION = { topic: "users", partition: 0 };
+const CONFIGS = { "cleanup.policy": "compact", "delete.retention.ms": "0", "min.cleanable.dirty.ratio": "0", "segment.ms": "1" };
+const stateOf = ({ topics }: MetadataImage) => topics.get("users")!.partitions[0]!;
+
+async function createTopic(cluster: TestCluster): Promise<void> {
+  await using admin = await Admin.connect({ bootstrapServers: cluster.bootstrapServers });
+  await admin.createTopics([{ name: "users", assignments: new Map([[0, [3, 1, 2]]]), configs: CONFIGS }]);
+}
+
+/** Compacts the partition on these nodes often enough to remove every tombstone and marker that may be removed. */
+async function compact(cluster: TestCluster, ids: readonly number[]): Promise<void> {
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
+  for (let round = 0; round < 4; round++) {
+    // The old timestamp closes the segment at the next compaction.
+    await producer.send({ topic: "users", key: "filler", value: "x", timestamp: 1 });
+    for (const id of ids) await (cluster.node(id).services.storage as NodeStorage).maintain();
+  }
+}
+
+/** Starts node 3 again, and waits until it leads the partition. */
+async function bringBack(cluster: TestCluster): Promise<void> {
+  await cluster.start(3);
+  await cluster.until((image) => stateOf(image).isr.length === 3);
+  await using admin = await Admin.connect({ bootstrapServers: cluster.bootstrapServers });
+  await admin.electLeaders([PARTITION]);
+  await cluster.until((image) => stateOf(image).leader === 3);
+}
+
+/** Returns the committed records as "key=value", without the fillers. */
+async function read(cluster: TestCluster): Promise<string[]> {
+  const { bootstrapServers } = cluster;
+  await using producer = await Producer.connect({ bootstrapServers });
+  const { offset: end } = await producer.send({ topic: "users", key: "filler", value: "x", timestamp: 1 });
+  await using consumer = await Consumer.connect({ bootstrapServers, autoOffsetReset: "earliest", isolation: "read_committed" });
+  consumer.assign([PARTITION]);
+  const text = (bytes: Uint8Array | null) => bytes && new TextDecoder().decode(bytes);
+  const records: string[] = [];
+  for await (const { key, value, offset } of consumer) {
+    if (offset === end) break;
+    if (text(key) !== "filler") records.push(`${text(key)}=${text(value)}`);
+  }
+  return records;
+}
+
+test("a tombstone stays until a node that was away has copied it", async () => {
+  await using cluster = await TestCluster.start();
+  await createTopic(cluster);
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
+  await producer.send({ topic: "users", key: "ada", value: "secret", timestamp: 1 });
+  await cluster.stop(3);
+  await producer.send({ topic: "users", key: "ada", value: null, timestamp: 1 });
+  await compact(cluster, [1, 2]);
+  expect(await read(cluster)).toEqual(["ada=null"]);
+
+  await bringBack(cluster);
+  expect(await read(cluster)).toEqual(["ada=secret", "ada=null"]);
+  await compact(cluster, [1, 2, 3]);
+  expect(await read(cluster)).toEqual([]);
+});
+
+test("an abort marker stays until a node that was away has copied it", async () => {
+  await using cluster = await TestCluster.start();
+  await createTopic(cluster);
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers, transactionalId: "signup" });
+  const aborted = producer.transaction(async (transaction) => {
+    await transaction.send({ topic: "users", key: "ada", value: "aborted", timestamp: 1 });
+    await cluster.stop(3);
+    throw new Error("Give up");
+  });
+  await expect(aborted).rejects.toThrow("Give up");
+  // Without the abort marker, this commit would also cover the first record.
+  await producer.transaction((transaction) => transaction.send({ topic: "users", key: "bob", value: "committed", timestamp: 1 }));
+  await compact(cluster, [1, 2]);
+
+  await bringBack(cluster);
+  expect(await read(cluster)).toEqual(["bob=committed"]);
+});

@@ -214,10 +214,15 @@ public class Transactions {
   static void timeout() throws Exception {
     String topic = topic("timeout", 1);
     String id = unique("id");
-    KafkaProducer<String, String> producer = producer(id, 1_000);
+    Duration timeout = Duration.ofSeconds(1);
+    KafkaProducer<String, String> producer = producer(id, (int) timeout.toMillis());
+    long began = System.nanoTime();
     producer.beginTransaction();
     write(producer, topic, 0, "too slow");
-    equal(end(topic, "read_committed"), 0L);
+    long stable = end(topic, "read_committed");
+    // On a slow machine, the timeout may have passed already. The end is then after the marker.
+    boolean mayBeAborted = System.nanoTime() - began >= timeout.toNanos();
+    equal(stable, mayBeAborted && stable != 0 ? 2L : 0L);
     // Ends when the broker has aborted the transaction.
     equal(read(topic, "read_committed", 2), List.of());
     fails(

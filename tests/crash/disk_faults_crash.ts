@@ -130,15 +130,16 @@ describe.each([["growing", false], ["preallocated", true]])("with a %s WAL file"
     60_000,
   );
 
-  test("a disk that hangs for 3 s makes the node unready; no record is lost and reading continues", async () => {
+  test("a disk that hangs for a while makes the node unready; no record is lost and reading continues", async () => {
     await start();
-    const fault = await inject("delay_enter=3000000:when=1");
+    // The write continues when the fault is stopped, so that the reader always comes first.
+    const fault = await inject("delay_enter=60000000:when=1");
     const producing = tryProduce(101, 200);
     expect(await readyUntil(503)).toContain("stalled");
     expect(await readable()).toEqual(lines(1, 100).split("\n"));
+    await fault.stop();
     expect((await producing).exitCode).toBe(0);
     await readyUntil(200);
-    await fault.stop();
     expect(await readable()).toEqual(lines(1, 200).split("\n"));
   }, 60_000);
 

@@ -233,7 +233,8 @@ export const scenarios: Scenarios = {
 
   "the cluster, log directories, the quorum and producers are described": scenario(async (admin, cluster) => {
     const { name: topic } = await topicFor(admin, "described", 2);
-    await fill(cluster, topic, 3, { producerId: 4711 });
+    // A producer with old timestamps expires at the next check of the broker.
+    await fill(cluster, topic, 3, { producerId: 4711, from: Date.now() });
     const { clusterId, nodes, controller } = await admin.describeCluster();
     expect(clusterId).not.toBe("");
     expect(nodes.length).toBeGreaterThan(0);

@@ -58,15 +58,16 @@ export async function eventually<T>(look: () => Promise<T>, isThere: (seen: T) =
 
 /**
  * Creates a topic with a unique name and waits until each partition leader accepts requests. Apache Kafka's metadata names leaders a moment
- * before that.
+ * before that. Records do not expire: some have old timestamps, and Apache Kafka first applies the retention 30 seconds after its start.
  */
 export async function topicFor(
   admin: AdminApi,
   prefix: string,
   partitions = 1,
-  configs: Readonly<Record<string, string>> = {},
+  settings: Readonly<Record<string, string>> = {},
 ): Promise<TopicView> {
   const name = fresh(prefix);
+  const configs = { "retention.ms": "-1", ...settings };
   const view = valueOf((await admin.createTopics([{ name, partitions, replicationFactor: 1, configs }])).get(name));
   const ends = view.partitions.map(({ partition }) => ({ topic: name, partition, position: "latest" as const }));
   await eventually(() => admin.listOffsets(ends), (rows) => rows.every(({ ok }) => ok));

@@ -4,6 +4,7 @@ import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
 import { executable } from "../../tests/compat/support/broker.ts";
 import { javaTools } from "../../tests/compat/support/install.ts";
+import { freePort } from "../../tests/support/free_ports.ts";
 import { linesUntil } from "../../tests/support/lines.ts";
 import { prepareKafka, READY } from "./kafka_node.ts";
 
@@ -63,13 +64,6 @@ export async function startBarnabas(
   const directory = await mkdtemp(join(parent, "bench-barnabas-"));
   const command = [...program, "serve", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--data", join(directory, "data"), ...flags];
   return await start("barnabas", command, /PLAINTEXT:\/\/(127\.0\.0\.1:\d+)/, directory);
-}
-
-function freePort(): number {
-  const listener = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
-  const { port } = listener;
-  listener.stop(true);
-  return port;
 }
 
 /** A node with the address of its HTTP API. */

@@ -1,7 +1,8 @@
 /** Three nodes of Apache Kafka 4.3.1 that can be killed and frozen, like those of `BarnabasCluster`. */
 import { closeSync, mkdirSync, openSync } from "node:fs";
 import { join } from "node:path";
-import { type Cluster, freePorts, NODES } from "../../tests/crash/cluster/nodes.ts";
+import { type Cluster, NODES } from "../../tests/crash/cluster/nodes.ts";
+import { freePorts } from "../../tests/support/free_ports.ts";
 import { linesUntil } from "../../tests/support/lines.ts";
 import { prepareKafka, READY } from "./kafka_node.ts";
 

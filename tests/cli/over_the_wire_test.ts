@@ -1,6 +1,7 @@
 /** Tests commands with an embedded broker, with their text output and their JSON output. */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { Broker } from "../../mod.ts";
+import { freePort } from "../support/free_ports.ts";
 import { runWith } from "./fake.ts";
 
 /** One of the tests starts processes, which can take long on a busy machine. */
@@ -145,10 +146,7 @@ test("barnabas health asks the admin listener, or the brokers", async () => {
 });
 
 test("an unreachable cluster is reported at once, with exit code 69", async () => {
-  using closed = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data: () => undefined } });
-  const { port } = closed;
-  closed.stop(true);
-  const ended = await cli("topic", "list", "--bootstrap", `127.0.0.1:${port}`);
+  const ended = await cli("topic", "list", "--bootstrap", `127.0.0.1:${freePort()}`);
   expect(ended.error).toMatch(
     /^Error: Cannot reach a broker at "127.0.0.1:\d+": ECONNREFUSED. Check the port, and that the broker is running. Set its address with --bootstrap or BARNABAS_BOOTSTRAP\n$/,
   );

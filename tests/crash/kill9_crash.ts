@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { launch } from "../compat/support/broker.ts";
 import { python as pythonOf } from "../compat/support/install.ts";
 import { mustRun } from "../compat/support/process.ts";
+import { freePort } from "../support/free_ports.ts";
 import { eachLine } from "../support/lines.ts";
 import { ownFolder, removeFolder } from "../support/own_folder.ts";
 
@@ -72,8 +73,8 @@ test(`all acknowledged records survive ${rounds} times kill -9 (KILL9_SEED=${see
   const random = randomNumbers(seed);
   const python = await pythonOf("librdkafka");
   const topic = `kill9:${partitions}`;
-  let broker = await launch(directory, ["--topic", topic]);
-  const address = broker.bootstrap;
+  const address = `127.0.0.1:${freePort()}`;
+  let broker = await launch(directory, ["--topic", topic], address);
   const env = { ...process.env, BOOTSTRAP: address, TOPIC: "kill9" };
   const producer = Bun.spawn([python, script, "produce"], {
     env,

@@ -7,7 +7,7 @@ import { chmod, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Admin, Consumer, Producer } from "../../mod.ts";
-import { freePorts } from "../support/free_ports.ts";
+import { freePort } from "../support/free_ports.ts";
 import { linesUntil } from "../support/lines.ts";
 
 setDefaultTimeout(120_000);
@@ -26,12 +26,11 @@ afterAll(() => rm(folder, { recursive: true, force: true }));
 
 /** Assigns a free port to each port of each host. */
 class Addresses {
-  readonly #free = [...freePorts(20)];
   readonly #ports = new Map<string, number>();
 
   of(host: string, port: string | number): string {
     const key = `${host}:${port}`;
-    if (!this.#ports.has(key)) this.#ports.set(key, this.#free.pop()!);
+    if (!this.#ports.has(key)) this.#ports.set(key, freePort());
     return `127.0.0.1:${this.#ports.get(key)}`;
   }
 

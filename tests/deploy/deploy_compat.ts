@@ -7,10 +7,10 @@
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { chmod, copyFile, mkdir, mkdtemp, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
-import { createServer } from "node:net";
 import { homedir, tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { Admin, Consumer, Producer } from "../../mod.ts";
+import { freePorts } from "../support/free_ports.ts";
 
 setDefaultTimeout(300_000);
 
@@ -77,17 +77,6 @@ async function build(root: string): Promise<Image> {
     else if (word === "HEALTHCHECK") image.health = JSON.parse(rest.slice(rest.indexOf("CMD ") + 4));
   }
   return image;
-}
-
-/** Returns a port that is currently free. */
-async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = await Promise.all(Array.from({ length: count }, () =>
-    new Promise<ReturnType<typeof createServer>>((resolve) => {
-      const server = createServer().listen(0, "127.0.0.1", () => resolve(server));
-    })));
-  const ports = servers.map((server) => (server.address() as { port: number }).port);
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return ports;
 }
 
 interface Running {
@@ -182,7 +171,7 @@ describe.skipIf(why !== null)("the image in a bare Debian root", () => {
   }
 
   test("runs like Testcontainers runs the image of Apache Kafka", async () => {
-    const [kafka, broker, controller, admin] = await freePorts(4);
+    const [kafka, broker, controller, admin] = freePorts(4);
     const script = "/tmp/testcontainers_start.sh";
     const ready = "/tmp/testcontainers_start.ready";
     const node = start(image, ["sh", "-c", `while [ ! -f ${ready} ]; do sleep 0.1; done; ${script}`], {
@@ -216,7 +205,7 @@ describe.skipIf(why !== null)("the image in a bare Debian root", () => {
   });
 
   test("runs with a read-only root, a volume and a mounted server.properties, is healthy and stops cleanly", async () => {
-    const [kafka, admin] = await freePorts(2);
+    const [kafka, admin] = freePorts(2);
     const settings = join(folder, "config");
     const volume = join(folder, "volume");
     await mkdir(settings);

@@ -7,6 +7,7 @@ import { type Address, createDeadlines, type Disk, type Io, IoFailed, type Net, 
 import { createMemoryDisk, createMemoryIo, type MemoryDisk } from "../../lib/io/memory/mod.ts";
 import { type BootTopic, type RunningNode, startNode } from "../../lib/node.ts";
 import type { MetadataImage } from "../../lib/state/mod.ts";
+import { freePort } from "./free_ports.ts";
 import { guardedDisk } from "./guarded_disk.ts";
 
 const DISK_BYTES = 1 << 30;
@@ -26,7 +27,7 @@ export interface ClusterOptions {
 interface Member {
   disk: MemoryDisk;
   isDiskFull: boolean;
-  /** Address for clients. Port 0 before the first start. */
+  /** Address for clients. */
   address: Address;
   process: Process | null;
   running: RunningNode | null;
@@ -49,7 +50,8 @@ export class TestCluster implements AsyncDisposable {
       this.#members.set(id, {
         disk: createMemoryDisk(DISK_BYTES),
         isDiskFull: false,
-        address: { host: "127.0.0.1", port: 0 },
+        // `freePort` needs Bun. In other runtimes, the system chooses the port at the first start.
+        address: { host: "127.0.0.1", port: typeof Bun === "undefined" ? 0 : freePort() },
         process: null,
         running: null,
       });

@@ -2,6 +2,7 @@
 import { closeSync, mkdirSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { executable } from "../../compat/support/broker.ts";
+import { freePorts } from "../../support/free_ports.ts";
 import { linesUntil } from "../../support/lines.ts";
 import { Shim } from "../support/shim.ts";
 import { Link } from "./links.ts";
@@ -30,14 +31,6 @@ export interface BarnabasOptions {
   readonly withLinks?: boolean;
   /** Whether `disk` can be used. */
   readonly withDisks?: boolean;
-}
-
-/** Returns ports that no process uses. */
-export function freePorts(count: number): readonly number[] {
-  const listeners = Array.from({ length: count }, () => Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } }));
-  const ports = listeners.map(({ port }) => port);
-  for (const listener of listeners) listener.stop(true);
-  return ports;
 }
 
 const at = (port: number): string => `127.0.0.1:${port}`;

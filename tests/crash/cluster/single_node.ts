@@ -1,10 +1,11 @@
 /** One node of the executable that can be killed and started again with the same address. */
 import { launch } from "../../compat/support/broker.ts";
-import { type Cluster, freePorts } from "./nodes.ts";
+import { freePort } from "../../support/free_ports.ts";
+import type { Cluster } from "./nodes.ts";
 
 export class SingleNode implements Cluster {
   readonly name = "Barnabas";
-  readonly bootstrap = `127.0.0.1:${freePorts(1)[0]}`;
+  readonly bootstrap = `127.0.0.1:${freePort()}`;
   readonly #directory: string;
   #process: Awaited<ReturnType<typeof launch>> | null = null;
 

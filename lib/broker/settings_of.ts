@@ -3,8 +3,14 @@ import { type ConfigRow, describeConfigs as rowsOf } from "../config/mod.ts";
 import { type ConfigResourceType, refused, type Row, topicNameProblem } from "../state/mod.ts";
 import type { Services } from "./services.ts";
 
-/** Returns the configs of a resource. For brokers, an empty `name` selects the cluster-wide defaults. */
-export function settingsOf(type: ConfigResourceType, name: string, services: Services): Row<readonly ConfigRow[]> {
+/** New values of overrides by name. Null removes an override. */
+type Changes = readonly { readonly name: string; readonly value: string | null }[];
+
+/**
+ * Returns the configs of a resource. For brokers, an empty `name` selects the cluster-wide defaults.
+ * @param planned validated changes. The result shows the configs as if these changes were applied.
+ */
+export function settingsOf(type: ConfigResourceType, name: string, services: Services, planned: Changes = []): Row<readonly ConfigRow[]> {
   const { controller, nodeId, nodeSettings } = services;
   const cannot = `Cannot describe "${name}"`;
   switch (type) {
@@ -13,7 +19,7 @@ export function settingsOf(type: ConfigResourceType, name: string, services: Ser
       if (problem !== null) return refused("INVALID_TOPIC_EXCEPTION", problem);
       const topic = controller.image.topics.get(name);
       if (topic === undefined) return refused("UNKNOWN_TOPIC_OR_PARTITION", `${cannot}: the topic does not exist`);
-      return { ok: true, value: rowsOf("topic", topic.configs, nodeSettings) };
+      return { ok: true, value: rowsOf("topic", withChanges(topic.configs, planned), nodeSettings) };
     }
     case "broker": {
       if (name !== "" && name !== String(nodeId)) {
@@ -22,14 +28,25 @@ export function settingsOf(type: ConfigResourceType, name: string, services: Ser
           `${cannot}: this is broker ${nodeId}. Use its id, or an empty name for the defaults of all brokers`,
         );
       }
-      const rows = rowsOf("broker", new Map(), nodeSettings);
+      const overridesOf = (id: string) => withChanges(controller.image.configs("broker", id), id === name ? planned : []);
+      const settings = planned.length === 0 ? nodeSettings : nodeSettings.withOverrides(overridesOf(String(nodeId)), overridesOf(""));
+      const rows = rowsOf("broker", new Map(), settings);
       return { ok: true, value: name === "" ? defaultsOfAll(rows) : rows };
     }
     case "group":
     case "client-metrics":
       if (name === "") return refused("INVALID_REQUEST", `${cannot}: the name is empty`);
-      return { ok: true, value: rowsOf(type, controller.image.configs(type, name), nodeSettings) };
+      return { ok: true, value: rowsOf(type, withChanges(controller.image.configs(type, name), planned), nodeSettings) };
   }
+}
+
+function withChanges(overrides: ReadonlyMap<string, string>, changes: Changes): ReadonlyMap<string, string> {
+  const changed = new Map(overrides);
+  for (const { name, value } of changes) {
+    if (value === null) changed.delete(name);
+    else changed.set(name, value);
+  }
+  return changed;
 }
 
 /** Returns the cluster-wide dynamic defaults of the broker configs, ignoring per-broker overrides. */

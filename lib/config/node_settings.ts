@@ -53,6 +53,13 @@ export class NodeSettings {
     for (const listener of [...this.#listeners]) listener();
   }
 
+  /** Returns a copy with other overrides. The parameters are those of `override`. */
+  withOverrides(own: ReadonlyMap<string, string>, ofAll: ReadonlyMap<string, string>): NodeSettings {
+    const copy = new NodeSettings(this.#given);
+    copy.override(own, ofAll);
+    return copy;
+  }
+
   /** Calls `changed` after every `override`. */
   subscribe(changed: () => void): { cancel(): void } {
     this.#listeners.add(changed);

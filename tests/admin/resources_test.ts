@@ -243,6 +243,19 @@ describe("settings", () => {
     expect(removed.body.configs).toMatchObject([{ source: "default" }]);
   });
 
+  test.each([
+    ["/topics/orders/configs", "retention.ms"],
+    ["/brokers/1/configs", "log.retention.ms"],
+    ["/cluster/configs", "log.retention.ms"],
+  ])("at %s are returned by validateOnly as the change returns them, and stay unchanged", async (path, name) => {
+    for (const change of [{ set: { [name]: 86_400_000 } }, { set: { [name]: 172_800_000 } }, { remove: [name] }]) {
+      const before = await ask("GET", `${path}?prefix=${name}`);
+      const expected = await ask("PATCH", path, { ...change, validateOnly: true });
+      expect((await ask("GET", `${path}?prefix=${name}`)).body).toEqual(before.body);
+      expect([expected.status, expected.body]).toEqual([200, (await ask("PATCH", path, change)).body]);
+    }
+  });
+
   test("are not changed if one of them is unknown", async () => {
     const { status, body } = await ask("PATCH", "/topics/payments/configs", { set: { "segment.ms": 1000, "retentoin.ms": 1 } });
     expect([status, body.detail]).toEqual([400, 'Unknown topic setting "retentoin.ms": did you mean "retention.ms"?']);

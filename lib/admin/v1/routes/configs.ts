@@ -3,7 +3,7 @@ import { z } from "@hono/zod-openapi";
 import { settingsOf } from "../../../broker/mod.ts";
 import { CONFIG_SOURCE_CODES, CONFIG_TYPE_CODES, type ConfigRow, isDefault } from "../../../config/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
-import type { ConfigResourceType } from "../../../state/mod.ts";
+import type { ConfigOperation, ConfigResourceType } from "../../../state/mod.ts";
 import type { AdminContext } from "../../mod.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
@@ -164,8 +164,8 @@ export function configRoutes(api: Api, { services }: AdminContext): void {
     problems: [507],
   }, async ({ body, deadline }) => ({ status: 200, body: await changed({ type: "broker", name: "" }, body, deadline) }));
 
-  function rowsOf({ type, name }: Resource): readonly ConfigRow[] {
-    const rows = settingsOf(type, name, services);
+  function rowsOf({ type, name }: Resource, planned: readonly ConfigOperation[] = []): readonly ConfigRow[] {
+    const rows = settingsOf(type, name, services, planned);
     if (!rows.ok) throw new Refused(rows.error, rows.message);
     return rows.value;
   }
@@ -188,7 +188,8 @@ export function configRoutes(api: Api, { services }: AdminContext): void {
     const rows = await services.controller.changeConfigs([{ ...resource, operations, replaceAll: false }], body.validateOnly, deadline);
     for (const row of rows) if (!row.ok) throw new Refused(row.error, row.message);
     const named = new Set(operations.map(({ name }) => name));
-    return { configs: rowsOf(resource).filter(({ name }) => named.has(name)).map(view), nextCursor: null };
+    const after = rowsOf(resource, body.validateOnly ? operations : []);
+    return { configs: after.filter(({ name }) => named.has(name)).map(view), nextCursor: null };
   }
 }
 

@@ -325,7 +325,7 @@ export class Groups implements GroupCoordinator {
     const fetched = await this.fetch(groupId, null, true, deadline);
     const partitions = fetched.topics.flatMap(({ topic, partitions }) =>
       partitions.flatMap(({ partition, committed }): PartitionLag[] => {
-        if (committed === null) return [];
+        if (committed === null || committed.offset < 0) return [];
         const endOffset = this.#partitions.byName(topic, partition)?.highWatermark ?? null;
         return [{
           topic,

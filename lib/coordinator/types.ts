@@ -157,6 +157,9 @@ export interface GroupCoordinator {
   stats(): GroupStats;
   /** Calls `listener` when the end of a rebalance is durable. */
   onRebalanced(listener: (group: RebalancedGroup) => void): { cancel(): void };
-  /** Returns all committed offsets of the group, each with the end of its partition and the lag. */
+  /**
+   * Returns the committed offsets of the group, each with the end of its partition and the lag. Omits negative offsets, which Kafka's
+   * clients read as "no offset".
+   */
   lag(groupId: string, deadline: Deadline): Promise<{ readonly error: KafkaErrorName; readonly partitions: readonly PartitionLag[] }>;
 }

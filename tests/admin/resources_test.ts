@@ -1,7 +1,17 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { createConnection } from "node:net";
 import { Broker, Consumer } from "../../mod.ts";
-import { AddPartitionsToTxn, encodeBatch, EndTxn, errorName, FindCoordinator, InitProducerId, Produce } from "../../lib/protocol/mod.ts";
+import {
+  AddPartitionsToTxn,
+  encodeBatch,
+  EndTxn,
+  errorName,
+  FindCoordinator,
+  InitProducerId,
+  OffsetCommit,
+  Produce,
+  ZERO_UUID,
+} from "../../lib/protocol/mod.ts";
 import { TestClient } from "../node/client.ts";
 import type { Problem } from "../../lib/admin/problem.ts";
 
@@ -219,6 +229,34 @@ describe("groups", () => {
     const refused = await ask("POST", "/groups/readers/offsets/reset", { to: { kind: "earliest" }, topics });
     expect([refused.status, refused.body.kafkaError]).toEqual([409, "NON_EMPTY_GROUP"]);
     expect((await ask("DELETE", "/groups/readers")).status).toBe(409);
+  });
+
+  test.each([-1, -2, -(2n ** 63n)])("have no lag in a partition with the negative offset %p", async (negative) => {
+    const topic = `unread${negative}`;
+    const groupId = topic;
+    await ask("PUT", `/topics/${topic}`, { partitions: 2 });
+    await ask("POST", `/topics/${topic}/records`, { records: [0, 0, 1, 1, 1].map((partition) => ({ partition, value: "a" })) });
+    using client = await TestClient.connect(broker);
+    await client.call(FindCoordinator, { keyType: 0, coordinatorKeys: [groupId] });
+    const partitions = [negative, 1].map((committedOffset, partitionIndex) => ({ partitionIndex, committedOffset, committedMetadata: "" }));
+    const topics = [{ name: topic, topicId: ZERO_UUID, partitions }, {
+      name: "payments",
+      topicId: ZERO_UUID,
+      partitions: partitions.slice(0, 1),
+    }];
+    await client.call(OffsetCommit, { groupId, memberId: "", topics }, 9);
+
+    const metrics = (await (await fetch(`${base}/metrics`)).text()).split("\n").filter((line) => line.includes(`group="${groupId}"`));
+    expect({
+      totalLag: (await ask("GET", `/groups/${groupId}`)).body.totalLag,
+      offsets: (await ask("GET", `/groups/${groupId}/offsets`)).body.offsets,
+      metrics,
+    }).toMatchObject({
+      totalLag: 2,
+      offsets: [{ partition: 1, lag: 2 }],
+      metrics: [`barnabas_group_lag_records{group="${groupId}",topic="${topic}"} 2`],
+    });
+    expect(await broker.lag(groupId)).toEqual([{ topic, partition: 1, committedOffset: 1, lag: 2 }]);
   });
 
   test("whose ids begin with a byte order mark are paged without repetition", async () => {

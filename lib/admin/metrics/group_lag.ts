@@ -69,7 +69,11 @@ export async function groupLag(services: Services): Promise<{ readonly rows: rea
   for (const { group, topic, offsets } of wanted) {
     if (inTurn >= OFFSETS_PER_TURN) await endTurn();
     inTurn += offsets.length;
-    const lag = sumOfLags(offsets, ends.get(topic)!);
+    // Kafka's clients read a negative offset as "no offset".
+    const positions = offsets.map(({ partition, committed }) => ({ partition, offset: toNumberOrInfinity(committed.offset) }))
+      .filter(({ offset }) => offset >= 0);
+    if (positions.length === 0) continue;
+    const lag = sumOfLags(positions, ends.get(topic)!);
     if (lag === null) omitted++;
     else rows.push({ group, topic, lag });
   }
@@ -77,12 +81,12 @@ export async function groupLag(services: Services): Promise<{ readonly rows: rea
 }
 
 /** Returns the total lag of a group in one topic, or null if an end offset is unknown. */
-function sumOfLags(offsets: readonly Committed[], ends: ReadonlyMap<number, number | null>): number | null {
+function sumOfLags(positions: readonly { partition: number; offset: number }[], ends: ReadonlyMap<number, number | null>): number | null {
   let sum = 0;
-  for (const { partition, committed } of offsets) {
+  for (const { partition, offset } of positions) {
     const end = ends.get(partition) ?? null;
     if (end === null) return null;
-    sum += Math.max(0, end - toNumberOrInfinity(committed.offset));
+    sum += Math.max(0, end - offset);
   }
   return sum;
 }

@@ -230,7 +230,7 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     id: "listGroupOffsets",
     tag,
     summary: "List offsets of a group",
-    description: "Committed offsets, ends of the partitions, and lag.",
+    description: "Committed offsets, ends of the partitions, and lag. A negative offset means that there is none, and is not listed.",
     params: { group: groupId },
     query: {
       topic: topicName.optional().openapi({ description: "Only offsets of this topic", example: "orders" }),

@@ -102,6 +102,25 @@ test("transactions are listed, shown and aborted", async () => {
   expect(errorName(end.errorCode)).toBe("PRODUCER_FENCED");
 });
 
+test("transactions and groups with long ids are found by prefix and shown, and the transactions aborted", async () => {
+  const id = "x".repeat(15_000);
+  using client = await TestClient.connect(broker);
+  await client.call(FindCoordinator, { keyType: 1, coordinatorKeys: [id] });
+  const { producerId, producerEpoch } = await client.call(InitProducerId, { transactionalId: id, transactionTimeoutMs: 60_000 });
+  const topics = [{ name: "payments", partitions: [0] }];
+  await client.call(AddPartitionsToTxn, { transactions: [{ transactionalId: id, producerId, producerEpoch, topics }] });
+  await ask("POST", `/groups/${id}/offsets/reset`, { to: { kind: "latest" }, topics: [{ topic: "payments" }] });
+
+  const shown = [`/transactions/${id}`, `/transactions?prefix=${id}`, `/groups/${id}`, `/groups?prefix=${id}`];
+  expect(await Promise.all(shown.map(async (path) => (await ask("GET", path)).body))).toMatchObject([
+    { state: "Ongoing" },
+    { transactions: [{ producerId }] },
+    { state: "Empty" },
+    { groups: [{ state: "Empty" }] },
+  ]);
+  expect((await ask("POST", `/transactions/${id}/abort`)).body.result).toBe("aborted");
+});
+
 describe("records", () => {
   test("are returned as written, in every format", async () => {
     const written = await ask("POST", "/topics/orders/records", {

@@ -1,6 +1,6 @@
 /** Parameters and fields that several operations share, with their limits and descriptions. */
 import { z } from "@hono/zod-openapi";
-import { type Int64, INT64_MAX, int64FromJson, parseInt64 } from "../../protocol/mod.ts";
+import { type Int64, INT64_MAX, int64FromJson, parseInt64, STRING_BYTES_MAX } from "../../protocol/mod.ts";
 
 interface IntegerForm {
   readonly min: number;
@@ -78,7 +78,11 @@ export const topicName = z.string()
   .refine((name) => name !== "." && name !== "..", topicForm)
   .openapi({ description: `Name of a topic: ${topicForm}`, example: "orders" });
 
-export const groupId = z.string().min(1).max(32_767).openapi({ description: "Id of a consumer group", example: "billing" });
+/** A group id, a transactional id, or a prefix of such an id. Each can be as long as a string of the Kafka protocol. */
+const idText = z.string().max(STRING_BYTES_MAX);
+export const groupId = idText.min(1).openapi({ description: "Id of a consumer group", example: "billing" });
+export const transactionalId = idText.min(1).openapi({ description: "`transactional.id` of the producer", example: "billing-1" });
+export const idPrefix = idText.optional().openapi({ description: "Only ids with this prefix", example: "bil" });
 
 export const partitionParam = integerParam({ min: 0, max: 2 ** 31 - 1, example: 0 }, "Index of a partition, from 0");
 export const brokerParam = integerParam({ min: 0, max: 2 ** 31 - 1, example: 1 }, "Id of a node");

@@ -12,6 +12,7 @@ import {
   field,
   flag,
   groupId,
+  idPrefix,
   int64,
   offset,
   OFFSET_MAX,
@@ -154,7 +155,7 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     description: "Groups that this node coordinates.",
     query: {
       state: z.enum(STATES).optional().openapi({ description: "Only groups in this state", example: "Stable" }),
-      prefix: z.string().max(1_024).optional().openapi({ description: "Only ids with this prefix", example: "bil" }),
+      prefix: idPrefix,
       ...pageQuery,
     },
     answer: GroupPage,

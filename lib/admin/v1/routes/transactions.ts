@@ -7,7 +7,7 @@ import type { AdminContext } from "../../mod.ts";
 import { confirmCoordinator, notCoordinator } from "../not_coordinator.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
-import { field, partitionIndex, text, topicName } from "../params.ts";
+import { field, idPrefix, partitionIndex, text, topicName, transactionalId } from "../params.ts";
 import { Refused } from "../status.ts";
 
 const tag = "transactions";
@@ -22,7 +22,6 @@ const STATES = [
   "PrepareEpochFence",
 ] as const;
 
-const transactionalId = z.string().min(1).max(1_024).openapi({ description: "`transactional.id` of the producer", example: "billing-1" });
 const state = field(z.enum(STATES), "State of the latest transaction", "Ongoing");
 
 const Transaction = z.object({
@@ -69,7 +68,7 @@ export function transactionRoutes(api: Api, { services }: AdminContext): void {
     description: "Transactional ids that this node coordinates, with the state of their latest transaction.",
     query: {
       state: z.enum(STATES).optional().openapi({ description: "Only transactions in this state", example: "Ongoing" }),
-      prefix: z.string().max(1_024).optional().openapi({ description: "Only ids with this prefix", example: "bil" }),
+      prefix: idPrefix,
       ...pageQuery,
     },
     answer: TransactionPage,

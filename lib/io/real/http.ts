@@ -25,10 +25,18 @@ function listenWithBun(address: Address, serve: HttpHandler): Listener {
     idleTimeout: IDLE_TIMEOUT_S,
     maxRequestBodySize: BODY_BYTES_MAX,
     development: false,
-    fetch(request, server) {
+    async fetch(request, server) {
       const ip = server.requestIP(request);
-      return serve(request, ip === null ? null : { host: ip.address, port: ip.port });
+      // The idle timeout must not end a request that waits for its handler. Bun suspends the timeout by itself at the end of a body.
+      if (!hasBody(request)) server.timeout(request, 0);
+      try {
+        return await serve(request, ip === null ? null : { host: ip.address, port: ip.port });
+      } finally {
+        server.timeout(request, IDLE_TIMEOUT_S);
+      }
     },
   });
   return { address: { host: address.host, port: server.port ?? address.port }, close: () => void server.stop(false) };
 }
+
+const hasBody = ({ headers }: Request): boolean => Number(headers.get("content-length") ?? 0) > 0 || headers.has("transfer-encoding");

@@ -183,7 +183,7 @@ export async function startNode(
       isUnused = () => links.term() === 0;
       admin?.explainStart(links.waitsFor);
     }
-    const controllerOptions = controllerSettings(nodeId, settings, clusterId, cluster.value);
+    const controllerOptions = controllerSettings(nodeId, config, clusterId, cluster.value);
     const controller = await unlessInterrupted(openController(io, controllerOptions, storage.raft, links));
     links?.started();
     named.release((topicId) => controller.image.topicById(topicId)?.name);
@@ -279,7 +279,7 @@ export async function startNode(
     const registration = { id: nodeId, rack: settings.brokerRack || null, endpoints: listeners.map(endpointOf), directoryId };
     const isReplacement = links !== null && hasLostData(controller.image, nodeId, directoryId);
     // Watch the disk before registering: from then on, producers may have to wait for this node.
-    if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId, settings });
+    if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId, config });
     await unlessInterrupted(membership.register(registration, deadline));
     if (isReplacement) logCopying(io.clock, controller, nodeId);
     // In a new cluster, the brokers for the other replicas of the topics may not have registered yet.

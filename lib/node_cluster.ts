@@ -1,6 +1,6 @@
 /** Connects the modules of a node to the other nodes of its cluster. Not used in single-node mode. */
 import { IncomingRequests, type KafkaServer, OutgoingRequests } from "./broker/mod.ts";
-import type { BrokerSettings, ClusterAddresses } from "./config/mod.ts";
+import type { BrokerSettings, ClusterAddresses, NodeSettings } from "./config/mod.ts";
 import {
   Isolation,
   type Membership,
@@ -165,7 +165,7 @@ export interface HealthDependencies {
   readonly server: KafkaServer;
   readonly links: ClusterLinks;
   readonly nodeId: NodeId;
-  readonly settings: BrokerSettings;
+  readonly config: NodeSettings;
 }
 
 /**
@@ -174,12 +174,12 @@ export interface HealthDependencies {
  * - If the disk is full, the node gives up partition leadership, provided that every partition has enough other replicas.
  * - If the node is isolated or its metadata is outdated, it refuses clients, so that they use other nodes.
  */
-export function followHealth({ storage, controller, membership, server, links, nodeId, settings }: HealthDependencies): void {
-  const { minInSync } = metadataRules(settings);
+export function followHealth({ storage, controller, membership, server, links, nodeId, config }: HealthDependencies): void {
+  const rules = metadataRules(config);
   const refuse = (why: string) => (isRefused: boolean) => isRefused ? server.refuseClients(why) : server.acceptClients(why);
   links.replicator.onOutdated = refuse(OUTDATED);
   new Isolation({ io: links.network.context.io, controller, peers: links.raft, onChange: refuse(ISOLATED) });
-  const isSpared = () => storage.health.state === "full" && canBeSpared(controller.image, nodeId, minInSync);
+  const isSpared = () => storage.health.state === "full" && canBeSpared(controller.image, nodeId, rules);
   const follow = (): void => {
     const { state } = storage.health;
     const isResponding = isDiskResponding(storage);

@@ -1,7 +1,7 @@
 /** Translates the broker's settings into the settings of each module. Contains no logic beyond that. */
 import { type NodeId, nodeId, toNumberOrInfinity, type Uuid } from "./protocol/mod.ts";
 import type { BrokerLimits } from "./broker/mod.ts";
-import type { BrokerSettings, ClusterAddresses } from "./config/mod.ts";
+import type { BrokerSettings, ClusterAddresses, NodeSettings } from "./config/mod.ts";
 import { type ControllerSettings, loneController, metadataRules } from "./controller/mod.ts";
 import { DEFAULT_STORAGE_SETTINGS, MEMORY_STORAGE_SETTINGS, type StorageSettings } from "./storage/mod.ts";
 import { logOf } from "./telemetry/mod.ts";
@@ -30,13 +30,13 @@ export function storageSettings(settings: BrokerSettings, inMemory: boolean): St
 /** Builds the controller's settings from the broker's settings. @param cluster null for a single node. */
 export function controllerSettings(
   id: NodeId,
-  settings: BrokerSettings,
+  config: NodeSettings,
   clusterId: Uuid | null,
   cluster: ClusterAddresses | null,
 ): ControllerSettings {
-  const defaults = loneController(id, metadataRules(settings), clusterId);
+  const defaults = loneController(id, metadataRules(config), clusterId);
   // Raft writes to the WAL, so it must wait for the disk at least as long as the WAL does.
-  const persistMs = Math.max(defaults.driver.persistMs, toNumberOrInfinity(settings.walSyncExitMs));
+  const persistMs = Math.max(defaults.driver.persistMs, toNumberOrInfinity(config.values.walSyncExitMs));
   const lone = { ...defaults, driver: { ...defaults.driver, persistMs } };
   // A single node has a time limit for its start. A node of a cluster waits for the other nodes as long as necessary.
   return cluster === null ? lone : { ...lone, voters: cluster.voters.map((voter) => nodeId(voter.id)), startMs: Infinity };

@@ -31,6 +31,8 @@ export type BrokerSettings = BrokerValues;
 
 export class NodeSettings {
   readonly values: BrokerSettings;
+  /** The values without dynamic overrides. */
+  readonly startupValues: BrokerSettings;
   readonly #given: ReadonlyMap<string, string>;
   #dynamic: ReadonlyMap<string, string> = new Map();
   #dynamicDefault: ReadonlyMap<string, string> = new Map();
@@ -44,6 +46,7 @@ export class NodeSettings {
     this.#given = given;
     this.values = {} as BrokerSettings;
     this.#refresh();
+    this.startupValues = { ...this.values };
   }
 
   /** Replaces all overrides. @param own overrides of this broker. @param ofAll overrides that apply to all brokers. */

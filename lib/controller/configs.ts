@@ -2,19 +2,20 @@
  * Connects node settings and cluster metadata: builds the rules that validate metadata changes, and applies dynamic broker configs from the
  * metadata to this node.
  */
-import { type BrokerSettings, checkConfig, checkConfigs, checkGroupConfigs, listDefault, type NodeSettings } from "../config/mod.ts";
+import { checkConfig, checkConfigs, checkGroupConfigs, listDefault, type NodeSettings } from "../config/mod.ts";
 import { type NodeId, TRANSACTIONS_TOPIC } from "../protocol/mod.ts";
 import type { MetadataRules } from "../state/mod.ts";
 import type { Controller } from "./types.ts";
 
 /** Minimum replication factor of internal topics. If the cluster has fewer brokers than this, every broker holds a replica. */
 const INTERNAL_REPLICATION_FACTOR = 3;
+const MIN_IN_SYNC = "min.insync.replicas";
 
 /**
  * Returns the rules that validate metadata changes. The rules read the node's current settings, so a changed default applies to the next
  * request.
  */
-export function metadataRules(settings: BrokerSettings): MetadataRules {
+export function metadataRules({ values: settings, startupValues }: Pick<NodeSettings, "values" | "startupValues">): MetadataRules {
   return {
     get defaultPartitions() {
       return settings.numPartitions;
@@ -26,7 +27,8 @@ export function metadataRules(settings: BrokerSettings): MetadataRules {
       const wanted = topic === TRANSACTIONS_TOPIC ? settings.transactionStateLogReplicationFactor : settings.offsetsTopicReplicationFactor;
       return Math.max(INTERNAL_REPLICATION_FACTOR, wanted);
     },
-    minInSync: (overrides) => Number(overrides.get("min.insync.replicas") ?? settings.minInsyncReplicas),
+    // `settings` has only committed changes of the default. A decision must also see the pending ones, which `defaults` includes.
+    minInSync: (overrides, defaults) => Number(overrides.get(MIN_IN_SYNC) ?? defaults.get(MIN_IN_SYNC) ?? startupValues.minInsyncReplicas),
     get partitionsPerTopicMax() {
       return settings.maxPartitionsPerTopic;
     },

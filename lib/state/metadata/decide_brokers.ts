@@ -6,7 +6,7 @@ import { canBeSpared } from "./full_disk.ts";
 import type { PartitionImage, TopicImage } from "./image.ts";
 import { electLeader, eligibleReplicas, forgetReplica, shrinkInSync, withInSync } from "./leadership.ts";
 import type { MetadataRecord } from "./records.ts";
-import type { MetadataRules } from "./rules.ts";
+import { type MetadataRules, minInSyncOf } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
 
 /**
@@ -26,7 +26,7 @@ export function registerBroker(
   const hasLostData = before !== ZERO_UUID && before !== directoryId;
   const isOther = (id: NodeId) => id !== broker.id && isActive(state, id);
   const changed = changePartitions(state, (partition, topic) => {
-    const minInSync = rules.minInSync(topic.configs);
+    const minInSync = minInSyncOf(state, topic.configs, rules);
     let next = partition;
     if (hasLostData) next = electLeader(forgetReplica(next, broker.id, minInSync), isOther, minInSync);
     else if (next.replicas.length > 1 && next.leader === broker.id) next = electLeader(next, isOther, minInSync);
@@ -49,14 +49,14 @@ export function fenceBrokers(
 ): Decision<MetadataRecord, null> {
   // Several brokers with full disks may request at the same time to be fenced. Only the controller can decide which of them must keep their
   // partitions.
-  const mustStay = ({ id, unlessNeeded = false }: BrokerInstance) => unlessNeeded && !canBeSpared(state, id, rules.minInSync);
+  const mustStay = ({ id, unlessNeeded = false }: BrokerInstance) => unlessNeeded && !canBeSpared(state, id, rules);
   const leaving = brokers.filter((broker) => isCurrent(state, broker) && isActive(state, broker.id) && !mustStay(broker));
   const fenced = new Set(leaving.map(({ id }) => id));
   if (fenced.size === 0) return { records: [], reply: null };
   const records = [...fenced].map((id): MetadataRecord => ({ type: "brokerFenced", id, fenced: true }));
   const isLeft = (id: NodeId) => !fenced.has(id) && isActive(state, id);
   const changed = changePartitions(state, (partition, { configs }) => {
-    const minInSync = rules.minInSync(configs);
+    const minInSync = minInSyncOf(state, configs, rules);
     return electLeader(shrinkInSync(partition, (id) => fenced.has(id), minInSync), isLeft, minInSync);
   });
   return { records: [...records, ...changed], reply: null };
@@ -66,7 +66,10 @@ export function fenceBrokers(
 export function unfenceBroker(state: MetadataState, broker: BrokerInstance, rules: MetadataRules): Decision<MetadataRecord, null> {
   if (!isCurrent(state, broker) || isActive(state, broker.id)) return { records: [], reply: null };
   const isAvailable = (id: NodeId) => id === broker.id || isActive(state, id);
-  const changed = changePartitions(state, (partition, { configs }) => electLeader(partition, isAvailable, rules.minInSync(configs)));
+  const changed = changePartitions(
+    state,
+    (partition, { configs }) => electLeader(partition, isAvailable, minInSyncOf(state, configs, rules)),
+  );
   return { records: [{ type: "brokerFenced", id: broker.id, fenced: false }, ...changed], reply: null };
 }
 
@@ -99,7 +102,7 @@ export function changePartitions(
  * leaders may then commit records that the ELR replicas do not have.
  *
  * All other partitions still commit nothing and keep their ELR. They need it if the last in-sync replica loses its disk.
- * @param minInSync returns the new minimum of a topic, or Infinity if the change does not affect the topic.
+ * @param minInSync returns the new minimum of a topic.
  */
 export function withoutEligible(state: MetadataState, minInSync: (topic: TopicImage) => number): MetadataRecord[] {
   return changePartitions(state, (partition, topic) => {

@@ -2,7 +2,6 @@
 import type { Decision } from "../machine.ts";
 import { withoutEligible } from "./decide_brokers.ts";
 import { type ConfigOperation, type ConfigsToChange, done, refused, type Row } from "./commands.ts";
-import type { TopicImage } from "./image.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataRules } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
@@ -39,19 +38,27 @@ export function changeConfigs(
         );
       }
       records.push({ type: "configsChanged", resource: request.type, name: request.name, changes: changes.value });
-      const [, value] = changes.value.find(([name]) => name === MIN_IN_SYNC) ?? [];
-      if (value !== undefined) records.push(...withoutEligible(state, (topic) => newMinInSync(topic, request, value, rules)));
     }
     return done(null);
   });
-  return { records, reply: rows };
+  return { records: [...records, ...unblockedPartitions(state, records, rules)], reply: rows };
 }
 
-/** Returns the `min.insync.replicas` of a topic after `request` has set it to `value`, or Infinity if the topic is not affected. */
-function newMinInSync({ name, configs }: TopicImage, request: ConfigsToChange, value: string | null, rules: MetadataRules): number {
-  // `rules` does not have the new default yet. If the request removes the default, assume the lowest one, so that no write is blocked.
-  if (request.type === "broker") return configs.has(MIN_IN_SYNC) ? Infinity : Number(value ?? 1);
-  return name === request.name ? rules.minInSync(new Map(value === null ? [] : [[MIN_IN_SYNC, value]])) : Infinity;
+/** Returns records that clear the eligible leader replicas of the partitions that may commit again after all `changes` are applied. */
+function unblockedPartitions(state: MetadataState, changes: readonly MetadataRecord[], rules: MetadataRules): MetadataRecord[] {
+  const topics = new Map<string, ReadonlyMap<string, string>>();
+  let defaults: ReadonlyMap<string, string> | null = null;
+  for (const record of changes) {
+    if (record.type !== "configsChanged") continue;
+    const [, value] = record.changes.find(([name]) => name === MIN_IN_SYNC) ?? [];
+    if (value === undefined) continue;
+    const after = new Map(value === null ? [] : [[MIN_IN_SYNC, value]]);
+    if (record.resource === "topic") topics.set(record.name, after);
+    else if (record.name === "") defaults = after;
+  }
+  if (topics.size === 0 && defaults === null) return [];
+  const defaultsAfter = defaults ?? state.configs("broker", "");
+  return withoutEligible(state, ({ name, configs }) => rules.minInSync(topics.get(name) ?? configs, defaultsAfter));
 }
 
 /** Returns the error code that Kafka uses for an invalid setting. It depends on the resource type. */
@@ -103,6 +110,10 @@ function valueAfter(
 ): Row<string | null> {
   if (operation === "delete") return done(null);
   if (value === null) return refused("INVALID_REQUEST", `${cannot(request)}: "${name}" has no value`);
+  // The controller and the leader of each partition must use the same minimum. Kafka refuses this change too (KIP-966).
+  if (name === MIN_IN_SYNC && request.type === "broker" && request.name !== "") {
+    return refused("INVALID_CONFIG", `${cannot(request)}: "${name}" cannot differ between brokers. Set it for all brokers, or for a topic`);
+  }
   const list = operation === "set" ? null : rules.listDefault(request.type, name);
   if (operation !== "set" && list === null) {
     const unknown = rules.checkConfig(request.type, name, value);

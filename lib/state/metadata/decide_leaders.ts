@@ -6,7 +6,7 @@ import { changePartitions, isActive } from "./decide_brokers.ts";
 import type { PartitionImage, TopicImage } from "./image.ts";
 import { electLeader, electPreferred, electUnclean, forgetReplica, withInSync } from "./leadership.ts";
 import type { MetadataRecord } from "./records.ts";
-import type { MetadataRules } from "./rules.ts";
+import { type MetadataRules, minInSyncOf } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
 
 type ChangeInSync = Extract<MetadataCommand, { readonly kind: "changeInSync" }>;
@@ -45,7 +45,7 @@ export function changeInSync(
     if (isChanged && partition.leaderEpoch === change.leaderEpoch && isSame(partition.isr, change.isr)) return done(partition);
     const refusal = refusalOf(state, leader, partition, change);
     if (refusal !== null) return refusal;
-    const minInSync = rules.minInSync(topic.configs);
+    const minInSync = minInSyncOf(state, topic.configs, rules);
     // A damaged leader that was the last in-sync replica must not stay eligible: it could be elected again at once.
     const withIsr = change.isr.length === 0
       ? forgetReplica(partition, leader, minInSync)

@@ -6,7 +6,7 @@ import { done, type PartitionsToAdd, refused, type Row, type TopicKey, type Topi
 import type { BrokerImage, PartitionImage, TopicImage } from "./image.ts";
 import { newPartition, place, withEligibleReplicas } from "./placement.ts";
 import type { MetadataRecord } from "./records.ts";
-import { type MetadataRules, PARTITIONS_PER_REQUEST_MAX } from "./rules.ts";
+import { type MetadataRules, minInSyncOf, PARTITIONS_PER_REQUEST_MAX } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
 import { isInternalTopic, RESERVED_TOPIC, topicNameProblem } from "./topic_name.ts";
 
@@ -32,7 +32,7 @@ export function createTopics(state: MetadataState, topics: readonly TopicToCreat
     if (limit !== null) return limit;
     const { name, topicId } = topic;
     if (!isDeleted) planned.add(name, partitions.value.length);
-    const placed = withEligibleReplicas(partitions.value, rules.minInSync(configs.value));
+    const placed = withEligibleReplicas(partitions.value, minInSyncOf(state, configs.value, rules));
     return done({ name, topicId, internal: isInternalTopic(name), partitions: placed, configs: configs.value });
   });
   const created = rows.flatMap((row) => row.ok && state.topicById(row.value.topicId) === null && !wasDeleted(row.value) ? [row.value] : []);
@@ -82,7 +82,7 @@ export function createPartitions(
     if (!added.ok) return added;
     const topic = state.topics.get(request.topic)!;
     planned.add(topic.name, added.value.length);
-    const partitions = withEligibleReplicas(added.value, rules.minInSync(topic.configs));
+    const partitions = withEligibleReplicas(added.value, minInSyncOf(state, topic.configs, rules));
     records.push({ type: "partitionsAdded", topicId: topic.topicId, partitions });
     return done({ ...topic, partitions: [...topic.partitions, ...partitions] });
   });

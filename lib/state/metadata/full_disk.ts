@@ -1,21 +1,17 @@
 /** Decides whether the other brokers should take over from a broker whose disk is full. */
 import type { NodeId } from "../../protocol/ids.ts";
 import type { MetadataImage } from "./image.ts";
+import { type MetadataRules, minInSyncOf } from "./rules.ts";
 
 /**
  * Returns whether every partition on broker `id` would still meet `min.insync.replicas` without that broker.
  *
  * A broker with a full disk is fenced only in this case. In any other case, writes would fail even after fencing, so it is better that the
  * broker keeps serving reads and deletions.
- * @param minInSync returns a topic's `min.insync.replicas`, given its configs.
  */
-export function canBeSpared(
-  { topics }: MetadataImage,
-  id: NodeId,
-  minInSync: (configs: ReadonlyMap<string, string>) => number,
-): boolean {
-  for (const { configs, partitions } of topics.values()) {
-    const needed = minInSync(configs);
+export function canBeSpared(image: MetadataImage, id: NodeId, rules: MetadataRules): boolean {
+  for (const { configs, partitions } of image.topics.values()) {
+    const needed = minInSyncOf(image, configs, rules);
     for (const { replicas, isr } of partitions) {
       if (!replicas.includes(id)) continue;
       const others = isr.length - (isr.includes(id) ? 1 : 0);

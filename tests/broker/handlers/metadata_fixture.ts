@@ -21,7 +21,7 @@ const endpoint = (listener: string, port: number) => ({ listener, host: "broker.
 
 export async function startBroker(settings: Record<string, unknown> = {}): Promise<HandlerFixture> {
   const nodeSettings = new NodeSettings();
-  const fixture = await start(undefined, { rules: metadataRules(nodeSettings.values) });
+  const fixture = await start(undefined, { rules: metadataRules(nodeSettings) });
   const { controller, io, soon } = fixture;
   const endpoints = [endpoint("PLAINTEXT", 9092), endpoint("OUTSIDE", 19092)];
   await controller.registerBroker({ id: nodeId(1), rack: "r1", endpoints }, soon());

@@ -65,7 +65,7 @@ class Model {
     return this.#state.topicById(TOPIC)!.partitions[0]!;
   }
   get #minInSync(): number {
-    return Math.min(rules.minInSync(this.#state.topicById(TOPIC)!.configs), this.#partition.replicas.length);
+    return Math.min(rules.minInSync(this.#state.topicById(TOPIC)!.configs, new Map()), this.#partition.replicas.length);
   }
 
   apply(step: Action): void {

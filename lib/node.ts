@@ -188,7 +188,7 @@ export async function startNode(
     links?.started();
     named.release((topicId) => controller.image.topicById(topicId)?.name);
     opened.push(() => controller.close());
-    if (links !== null) deadline = io.deadlines.in("start", START_MS); // Restart the time limit: other nodes may have started much later.
+    deadline = io.deadlines.in("start", START_MS); // Restart the time limit: recovery and the wait for other nodes may take any time.
     if (links === null) isUnused = () => controller.image.topics.size === 0;
     refuseOtherCluster(controller, clusterId, directory);
     followBrokerConfigs(controller, nodeId, config);

@@ -44,6 +44,8 @@ export function controllerSettings(
 
 /** Memory limit for requests that applies if `queued.max.request.bytes` is -1. In Kafka, -1 means unlimited. */
 const DEFAULT_REQUEST_BYTES = 24 << 20;
+/** More memory than any machine has. The limit must be finite, because other limits are fractions of it. */
+const REQUEST_BYTES_MAX = 2 ** 50;
 /**
  * Maximum fraction of `queued.max.request.bytes` that may hold records not yet flushed to segment files.
  *
@@ -53,7 +55,7 @@ const DEFAULT_REQUEST_BYTES = 24 << 20;
 const TAIL_SHARE = 1 / 6;
 
 const requestBytesSoft = ({ queuedMaxRequestBytes }: BrokerSettings): number =>
-  queuedMaxRequestBytes < 1 ? DEFAULT_REQUEST_BYTES : toNumberOrInfinity(queuedMaxRequestBytes);
+  queuedMaxRequestBytes < 1 ? DEFAULT_REQUEST_BYTES : Math.min(toNumberOrInfinity(queuedMaxRequestBytes), REQUEST_BYTES_MAX);
 
 /** Limits that apply only in a cluster, where a node must answer Raft's heartbeats in time. */
 export const CLUSTER_LIMITS = { turnMsMax: 50 } satisfies Partial<BrokerLimits>;

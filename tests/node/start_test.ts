@@ -27,3 +27,7 @@ test("startNode() succeeds after a recovery of five minutes", async () => {
   });
   await startAndStop({ ...io, clock, deadlines: createDeadlines(clock, io.timers) });
 });
+
+test("startNode() accepts the largest value of queued.max.request.bytes", async () => {
+  await startAndStop(memoryIo(), { "queued.max.request.bytes": "9223372036854775807" });
+});

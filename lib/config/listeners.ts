@@ -80,7 +80,7 @@ export function parseListeners(settings: ListenerSettings): PlannedListeners {
       continue;
     }
     const { name, host, port } = parsed.value;
-    const protocol = protocols.get(name) ?? (PROTOCOLS.includes(name) ? name : "PLAINTEXT");
+    const protocol = protocolOf(name, protocols);
     if (protocol !== "PLAINTEXT") {
       problems.push(
         `Cannot listen at "${text}": security protocol "${protocol}" is not served, only PLAINTEXT: take the listener out of "listeners" and "advertised.listeners"`,
@@ -113,6 +113,18 @@ export function parseListeners(settings: ListenerSettings): PlannedListeners {
   problems.push(...duplicateAddresses(found));
   return problems.length > 0 ? { ok: false, problems } : { ok: true, value: found };
 }
+
+/** Returns an error for each controller listener that asks for encryption or authentication, which connections between nodes lack. */
+export function controllerProtocolProblems(names: readonly string[], map: readonly string[]): readonly string[] {
+  const protocols = protocolsOf(map, []);
+  return names.filter((name) => protocolOf(name, protocols) !== "PLAINTEXT").map((name) => {
+    const why = `security protocol "${protocolOf(name, protocols)}" is not served, only PLAINTEXT`;
+    return `Cannot connect the nodes through listener "${name}": ${why}. On a trusted network, write ${name}:PLAINTEXT in "listener.security.protocol.map"`;
+  });
+}
+
+const protocolOf = (name: string, protocols: ReadonlyMap<string, string>): string =>
+  protocols.get(name) ?? (PROTOCOLS.includes(name) ? name : "PLAINTEXT");
 
 function protocolsOf(map: readonly string[], problems: string[]): ReadonlyMap<string, string> {
   const protocols = new Map<string, string>();

@@ -3,6 +3,7 @@
  * Precedence, highest first: flags, environment, properties file, defaults of the container image or package, built-in defaults.
  */
 import { unsupportedRule } from "./unsupported_settings.ts";
+import { controllerProtocolProblems } from "./listeners.ts";
 import { brokerSettingByName, suggestion, topicSettingByName } from "./names.ts";
 import { NodeSettings } from "./node_settings.ts";
 import { settingProblems, settingWarnings } from "./relations.ts";
@@ -75,12 +76,14 @@ export function loadSettings(texts: SettingTexts): LoadedSettings {
       errors.push(`Unknown setting "${counts!.written}" in ${where}${hint(name)}`);
     } else ignored.push({ name: counts!.written, where, group: "unknown", why: `no such setting${hint(name)}` });
   }
-  const controllerAddress = removeControllerListeners(given, final("controller.listener.names"));
+  const controllerNames = (final("controller.listener.names") ?? "").split(",").map((word) => word.trim().toUpperCase());
+  const controllerAddress = removeControllerListeners(given, controllerNames);
   const voters = (given.get("controller.quorum.voters") ?? "").split(",").length;
   if (voters > 1 && controllerAddress !== null && !given.has("peer.listener")) given.set("peer.listener", controllerAddress);
   for (const [name, value] of clusterDefaults(voters)) if (!given.has(name)) given.set(name, value);
   const { values } = new NodeSettings(given);
   const problems = settingProblems(values);
+  if (voters > 1) errors.push(...controllerProtocolProblems(controllerNames, values.listenerSecurityProtocolMap));
   if (voters > 1 && !given.has("node.id") && problems.length === 0) {
     errors.push('Cannot start a node of a cluster without its id: set "node.id" (--node-id) to its id in "controller.quorum.voters"');
   }
@@ -104,13 +107,12 @@ function hint(name: string): string {
  * Removes the controller listeners (those in "controller.listener.names") from the settings, because they are not meant for clients.
  * Returns the address of the first removed listener, or null.
  */
-function removeControllerListeners(given: Map<string, string>, controllers: string | undefined): string | null {
+function removeControllerListeners(given: Map<string, string>, names: readonly string[]): string | null {
   let removed: string | null = null;
-  const names = new Set((controllers ?? "").split(",").map((word) => word.trim().toUpperCase()));
   for (const name of ["listeners", "advertised.listeners"]) {
     const value = given.get(name);
     if (value === undefined) continue;
-    const isController = (address: string) => names.has(address.split("://")[0]!.trim().toUpperCase());
+    const isController = (address: string) => names.includes(address.split("://")[0]!.trim().toUpperCase());
     const addresses = value.split(",");
     if (name === "listeners") removed = addresses.find(isController)?.split("://")[1]?.trim() ?? null;
     given.set(name, addresses.filter((address) => !isController(address)).join(","));

@@ -175,6 +175,7 @@ describe("what Apache Kafka is started with", () => {
     expect(warnings(three, "offsets.topic.replication.factor=1")).toEqual([expect.stringContaining("groups stop when a node fails")]);
   });
 
+  const WITH_CONTROLLER = "node.id=1\nlisteners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER";
   const refused: readonly (readonly [what: string, line: string, message: string])[] = [
     ["a controller", "process.roles=controller", "Remove the nodes that are only controllers"],
     ["a broker of other controllers", "process.roles=broker", "name all brokers in controller.quorum.voters"],
@@ -194,6 +195,11 @@ describe("what Apache Kafka is started with", () => {
       "a SASL listener by the map",
       "listeners=OUT://:1\nadvertised.listeners=OUT://a:1\nlistener.security.protocol.map=OUT:SASL_SSL",
       'security protocol "SASL_SSL" is not served',
+    ],
+    [
+      "an SSL listener for the other nodes",
+      `${WITH_CONTROLLER}\ncontroller.quorum.voters=1@a:9093,2@b:9093,3@c:9093\nlistener.security.protocol.map=CONTROLLER:SSL`,
+      'security protocol "SSL" is not served',
     ],
     ["several directories", "log.dirs=/a,/b", "Barnabas stores all data in one directory"],
     ["tiered storage", "remote.log.storage.system.enable=true", "Barnabas has no remote storage"],

@@ -22,6 +22,8 @@ export interface ClusterAddresses {
   readonly listen: { readonly host: string; readonly port: number };
 }
 
+const ID_MAX = 2 ** 31 - 1;
+
 /** Parses the addresses of the cluster's nodes from the settings. The parsed value is null for a single node. Fails on the first error. */
 export function parseCluster({ nodeId, controllerQuorumVoters: texts, peerListener }: VoterSettings): Parsed<ClusterAddresses | null> {
   const problem = (message: string) => ({ ok: false as const, message });
@@ -34,6 +36,7 @@ export function parseCluster({ nodeId, controllerQuorumVoters: texts, peerListen
         `Invalid voter "${text}" in "controller.quorum.voters": write ID@HOST:PORT, with the address at which the other nodes reach it`,
       );
     }
+    if (Number(id) > ID_MAX) return problem(`Invalid voter "${text}" in "controller.quorum.voters": use an id from 0 to ${ID_MAX}`);
     const { host, port } = parsed.value;
     const same = voters.find((voter) => voter.id === Number(id) || (voter.host === host && voter.port === port));
     if (same !== undefined) {

@@ -186,6 +186,7 @@ describe("what Apache Kafka is started with", () => {
     ["a node without an id", "controller.quorum.voters=1@a:9093,2@b:9093", "without its id"],
     ["two voters with one address", "controller.quorum.voters=1@a:9093,2@a:9093", "the address of another voter"],
     ["an invalid voter", "controller.quorum.voters=a:9093", "write ID@HOST:PORT"],
+    ["a voter with too large an id", "node.id=1\ncontroller.quorum.voters=1@a:9093,2147483648@b:9093", "from 0 to 2147483647"],
     ["several controllers", "controller.quorum.bootstrap.servers=a:9093,b:9093", "it names several nodes"],
     ["the controller of another cluster", "controller.quorum.bootstrap.servers=a:9093", "would not join that cluster"],
     ["an authorizer", "authorizer.class.name=org.example.Acl", "Barnabas has no authorizer"],

@@ -37,6 +37,14 @@ function distance(a: string, b: string, limit: number): number {
   return row[b.length]!;
 }
 
+/** Largest edit distance of a misspelled name. Kafka's other settings differ more than this from all supported ones. */
+const MISSPELLED_DISTANCE_MAX = 3;
+
+/** Returns whether `name` is almost the name of a supported broker setting. */
+export const isMisspelled = (name: string): boolean =>
+  !brokerSettingByName.has(name) &&
+  brokerSettings.some((setting) => distance(name, setting.name, MISSPELLED_DISTANCE_MAX) <= MISSPELLED_DISTANCE_MAX);
+
 /** Returns `: did you mean "x"?`, or an empty string if no name is similar. */
 export function suggestion(name: string, known: Iterable<string>): string {
   const limit = Math.max(2, Math.floor(name.length / 4));

@@ -3,7 +3,7 @@
  * as with security settings, the broker refuses to start.
  */
 import { isLoopback, isWildcard, parseAddress } from "./listeners.ts";
-import { suggestion } from "./names.ts";
+import { isMisspelled, suggestion } from "./names.ts";
 
 /** Function that returns the configured value of another setting. */
 export type Given = (name: string) => string | undefined;
@@ -192,6 +192,8 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
 
 /** Returns the rule for a setting of Apache Kafka that Barnabas does not support; null for unknown names. */
 export function unsupportedRule(name: string): UnsupportedSetting | null {
+  // Many rules match a prefix that supported settings have too.
+  if (isMisspelled(name)) return null;
   return unsupportedSettings.find((rule) => rule.names.test(name)) ?? null;
 }
 

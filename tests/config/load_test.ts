@@ -56,6 +56,16 @@ describe("loadSettings()", () => {
     expect(seen).toBeGreaterThan(50);
   });
 
+  test.each([
+    ["controller.quorum.voter", "controller.quorum.voters"],
+    ["log.cleaner.min.compaction.lag", "log.cleaner.min.compaction.lag.ms"],
+    ["transaction.state.log.min.irs", "transaction.state.log.min.isr"],
+  ])("reports %s as misspelled, although unsupported settings begin in the same way", (name, meant) => {
+    const hint = `did you mean "${meant}"?`;
+    expect(errors({ flags: new Map([[name, "1"]]) })).toEqual([`Unknown setting "${name}" in the flags: ${hint}`]);
+    expect(loadSettings({ properties: `${name}=1` }).ignored).toMatchObject([{ why: `no such setting: ${hint}` }]);
+  });
+
   test("ignores unknown names in files and environment with a warning, refuses them as flags, and refuses all invalid values", () => {
     const loaded = loadSettings({
       properties: "num.partition=3\nnode.id=x",

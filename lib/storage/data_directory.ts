@@ -56,21 +56,21 @@ export async function claimDataDirectory(
       ...(found?.voters === undefined ? {} : { voters: found.voters }),
       directoryId,
     };
-    const save = () => replaceFile(io, directory, META_FILE, [new TextEncoder().encode(JSON.stringify(meta))], deadline);
+    const save = (deadline: Deadline) => replaceFile(io, directory, META_FILE, [new TextEncoder().encode(JSON.stringify(meta))], deadline);
     // Sync the parent directory before `meta.json` is created. Later starts find `meta.json` and skip this sync.
     if (found === null) await syncParent(io, directory, deadline);
     const isCurrent = found?.formatVersion === FORMAT_VERSION && found.clusterId === meta.clusterId && found.directoryId === directoryId;
-    if (!isCurrent) await save();
+    if (!isCurrent) await save(deadline);
     return {
       get meta() {
         return meta;
       },
       isNew: found === null,
-      async setClusterId(id) {
+      async setClusterId(id, deadline) {
         if (meta.clusterId === id) return;
         check(meta, directory, { nodeId, clusterId: id, voters });
         meta = { ...meta, clusterId: id, ...((voters?.length ?? 0) > 1 ? { voters: voters! } : {}) };
-        await save();
+        await save(deadline);
       },
       async verify(deadline) {
         const names = await io.disk.list(directory, deadline).catch((error: unknown) => {

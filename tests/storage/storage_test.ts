@@ -25,6 +25,20 @@ test("openStorage() rejects a directory that is in use, belongs to another node 
   await expect(openStorage(io, SETTINGS, "/other")).rejects.toThrow(DataDirectoryRefused);
 });
 
+test("storage.setClusterId() uses its own deadline, because the other nodes may start long after the directory was opened", async () => {
+  const disk = memory();
+  const storage = await openStorage(testIo(disk), { ...SETTINGS, voters: [1, 2, 3] }, DIRECTORY, false);
+  const rename = disk.rename.bind(disk);
+  const deadlines: unknown[] = [];
+  disk.rename = (from, to, used) => {
+    deadlines.push(used);
+    return rename(from, to, used);
+  };
+  await storage.setClusterId("one" as Uuid, LATER);
+  expect(deadlines).toEqual([LATER]);
+  await storage.close(LATER);
+});
+
 test("openStorage() rejects the data of other voters", async () => {
   const io = testIo(memory());
   const open = (directory: string, voters: readonly number[]) => openStorage(io, { ...SETTINGS, voters }, directory);

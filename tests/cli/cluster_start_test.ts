@@ -37,6 +37,9 @@ test("prepareNodes() avoids ports that are in use, and keeps free ports and the 
   expect(changed[0]!.ports).toEqual(first!.ports);
   expect(changed[1]!.ports.peers).not.toBe(second!.ports.peers);
   expect(await fileOf(directory, 3).text()).toContain(`2@127.0.0.1:${changed[1]!.ports.peers},`);
+  const rewritten = await fileOf(directory, 1).text();
+  expect(rewritten).toContain("\nnum.partitions=7\n");
+  expect(rewritten.match(/^(?:#|controller\.quorum\.voters=)/gm)).toHaveLength(2);
 });
 
 test("cluster start refuses while a node is still running, and keeps its ports", async () => {

@@ -34,7 +34,8 @@ export const hasUsualPorts = ({ id, ports }: LocalNode): boolean =>
  */
 export async function prepareNodes(io: Io, host: HostProcess, directory: string): Promise<readonly LocalNode[]> {
   const ids = Array.from({ length: NODES }, (_, at) => at + 1);
-  const stored = await Promise.all(ids.map((id) => storedPorts(host, `${directory}/node-${id}`)));
+  const texts = await Promise.all(ids.map((id) => storedProperties(host, `${directory}/node-${id}`)));
+  const stored = ids.map((id, at) => storedPorts(texts[at]!, `${directory}/node-${id}`));
   const taken: (() => void)[] = [];
   const nodes: LocalNode[] = [];
   let isUnchanged = true;
@@ -50,8 +51,10 @@ export async function prepareNodes(io: Io, host: HostProcess, directory: string)
     nodes.push({ id, ports: ports as Ports, path: `${directory}/node-${id}` });
   }
   for (const release of taken) release();
-  // If no port has changed, keep the files: the user may have added settings.
-  if (!isUnchanged) { for (const node of nodes) await host.writeText(`${node.path}.properties`, propertiesOf(node, nodes)); }
+  if (isUnchanged) return nodes;
+  for (const [at, node] of nodes.entries()) {
+    await host.writeText(`${node.path}.properties`, propertiesOf(node, nodes) + texts[at]!.replace(GENERATED_LINES, ""));
+  }
   return nodes;
 }
 
@@ -70,9 +73,13 @@ export async function runningNodes(io: Io, directory: string): Promise<readonly 
   return running;
 }
 
+/** The lines that `propertiesOf` writes. All other lines are the user's. */
+const GENERATED_LINES =
+  /^(?:# Node \d+ of a cluster|[ \t]*(?:node\.id|controller\.quorum\.voters|listeners|admin\.listener|log\.dirs)[ \t=:]).*\r?\n?/gm;
+
 function propertiesOf({ id, ports, path }: LocalNode, nodes: readonly LocalNode[]): string {
   const voters = nodes.map((node) => `${node.id}@${addressOf(node.ports.peers)}`).join(",");
-  return `# Node ${id} of a cluster on this machine. "barnabas cluster start" writes this file again if a port is in use.
+  return `# Node ${id} of a cluster on this machine. "barnabas cluster start" writes the next five lines again if a port is in use.
 node.id=${id}
 controller.quorum.voters=${voters}
 listeners=PLAINTEXT://${addressOf(ports.kafka)}
@@ -81,12 +88,16 @@ log.dirs=${path.replaceAll("\\", "\\\\")}
 `;
 }
 
-/** Reads a node's ports from its properties file. Returns null if the file is missing or was written for a different data directory. */
-async function storedPorts(host: HostProcess, path: string): Promise<Ports | null> {
-  const text = await host.readText(`${path}.properties`).catch((error: { readonly code?: string }) => {
+/** Returns the content of a node's properties file, or an empty text if the file is missing. */
+function storedProperties(host: HostProcess, path: string): Promise<string> {
+  return host.readText(`${path}.properties`).catch((error: { readonly code?: string }) => {
     if (error.code === "ENOENT") return "";
     throw error;
   });
+}
+
+/** Returns the ports in a node's properties file, or null if the file lacks one or was written for a different data directory. */
+function storedPorts(text: string, path: string): Ports | null {
   const values = new Map(parseProperties(text).lines.map(({ name, value }) => [name, value]));
   if (values.get("log.dirs") !== path) return null;
   const portOf = (address: string | undefined): number | null => {

@@ -247,8 +247,14 @@ async function read(
   try {
     while (!context.interrupted.aborted) {
       const records = await polled(context, consumer, reading.skipErrors);
-      const complete = new Set(records.map(keyOf).filter((key) => !unprinted.has(key)));
-      for (const key of complete) unprinted.add(key);
+      const complete = new Set<string>();
+      for (const record of records) {
+        const key = keyOf(record);
+        if (unprinted.has(key)) continue;
+        unprinted.add(key);
+        complete.add(key);
+        printer.startAt(record);
+      }
       for (const record of records) {
         if (progress.records === count || record.offset >= (stops?.get(keyOf(record)) ?? Infinity)) {
           complete.delete(keyOf(record));

@@ -219,6 +219,20 @@ describe("with --group", () => {
     expect(committed).toEqual([3]);
   });
 
+  test("commits the first received offset of a partition of which it prints nothing", async () => {
+    const other = { ...PARTITION, partition: 1 };
+    for (const [writesMax, expected] of [[Infinity, { 0: 3, 1: 7 }], [0, { 0: 2, 1: 7 }]] as const) {
+      const { consumer, withOptions } = scripted([[record(2), { ...record(7), ...other }, { ...record(8), ...other }]]);
+      const committed: Record<number, number> = {};
+      const commit: ConsumerApi["commit"] = async (rows) => rows?.forEach(({ partition, offset }) => committed[partition] = offset);
+      const position = ({ partition }: TopicPartition) => partition === 0 ? 3 : 9;
+      const both = { ...consumer, assignment: [PARTITION, other], position, commit };
+      const world = { admin, consumer: both, onConsumer: withOptions, writesMax };
+      await runWith(world, "consume", "t", "-g", "g", "--from", "latest", "-f", "-n", "1");
+      expect(committed).toEqual(expected);
+    }
+  });
+
   test("and --follow, reports once that it cannot join the group", async () => {
     let now = 0;
     let tick = () => {};

@@ -26,6 +26,14 @@ export class Printer {
     return this.#sink.length >= BUFFER_BYTES;
   }
 
+  /**
+   * Makes `record` the offset to commit until a record of its partition is flushed. All earlier records of the partition must be flushed.
+   * Without this offset, a group that has no commit yet would skip the record with --from latest.
+   */
+  startAt({ topic, partition, offset }: IncomingRecord): void {
+    this.#flushed.set(`${topic}/${partition}`, { topic, partition, offset });
+  }
+
   print(record: IncomingRecord): void {
     this.#write(record, this.#sink);
     const { topic, partition, offset } = record;

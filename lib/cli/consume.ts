@@ -243,6 +243,7 @@ async function read(
     total: count,
   });
   let movedAt = clock.mono();
+  const furthest = new Map<string, number>();
   const reports = stops === null ? reportLasting(context, reading.errors) : null;
   try {
     while (!context.interrupted.aborted) {
@@ -268,9 +269,9 @@ async function read(
       for (const key of complete) unprinted.delete(key);
       if (progress.records === count) return;
       await between();
-      // The timeout starts only now, because a slow reader of the output can block the loop for any time.
-      if (records.length > 0) movedAt = clock.mono();
       if (stops === null) continue;
+      // The timeout starts only now, because a slow reader of the output can block the loop for any time.
+      if (hasAdvanced(consumer, furthest) || records.length > 0) movedAt = clock.mono();
       if (isDone(consumer, stops) && await isAssigned()) return;
       if (clock.mono() - movedAt > context.clients.timeoutMs) {
         throw new CommandFailed([stalled(consumer, context.clients.timeoutMs, isolation), ...reading.errors.lines(consumer)].join("\n"));
@@ -315,6 +316,18 @@ function stalled(consumer: ConsumerApi, timeoutMs: number, isolation: Reading["i
   return `Cannot read to the end: no records arrived for ${durationText(timeoutMs)}${
     where === "" ? ", and the group assigned no partition to this consumer" : ` (${where})`
   }${advice}`;
+}
+
+/** Returns whether a position is beyond the one in `furthest`, and updates `furthest`. Aborted records also move a position. */
+function hasAdvanced(consumer: ConsumerApi, furthest: Map<string, number>): boolean {
+  let advanced = false;
+  for (const partition of consumer.assignment) {
+    const position = consumer.position(partition) ?? 0;
+    if (position <= (furthest.get(keyOf(partition)) ?? 0)) continue;
+    furthest.set(keyOf(partition), position);
+    advanced = true;
+  }
+  return advanced;
 }
 
 /** Returns whether all assigned partitions are read up to their stop offset. Pauses each partition that has reached its stop offset. */

@@ -330,3 +330,12 @@ test("does not count the time that a slow reader of the output takes as a timeou
     code: 0,
   });
 });
+
+test("does not time out while it skips aborted records", async () => {
+  let position = 0;
+  const clock = { mono: () => position * 20_000, wall: () => 0 };
+  const command = consumeWith((context) => ({ ...context, io: { ...context.io, clock } }));
+  const consumer = { ...scripted([]).consumer, position: () => position, poll: async () => ++position === 4 ? [record(3)] : [] };
+  const ended = await runWith({ admin, consumer, command }, "t", "--isolation", "read_committed", "--timeout", "30s", "-q");
+  expect(ended).toEqual({ out: "v3\n", error: "", code: 0 });
+});

@@ -3,6 +3,7 @@
  * terminal. Escapes control characters in names from the cluster.
  */
 import type { HostProcess } from "../io/real/process.ts";
+import { isBrokenPipe } from "./errors.ts";
 
 export interface OutputOptions {
   readonly json: boolean;
@@ -36,9 +37,16 @@ export class Output {
     return this.#options.quiet;
   }
 
-  /** Prints the command's result. With --json, prints `value` as JSON. Otherwise prints the string that `text` returns. */
+  /**
+   * Prints the command's result. With --json, prints `value` as JSON. Otherwise prints the string that `text` returns. Ignores a closed
+   * pipe, so that the command still reports its failures and exits with their code.
+   */
   async result(value: unknown, text: () => string): Promise<void> {
-    await this.data(this.#options.json ? `${visibleJson(JSON.stringify(value, null, 2))}\n` : text());
+    try {
+      await this.data(this.#options.json ? `${visibleJson(JSON.stringify(value, null, 2))}\n` : text());
+    } catch (error) {
+      if (!isBrokenPipe(error)) throw error;
+    }
   }
 
   /** Writes to standard output. @throws {Error} with code `EPIPE` if the reader has closed the pipe. */

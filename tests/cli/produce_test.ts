@@ -183,6 +183,13 @@ describe("with a fake producer", () => {
     expect(ended).toMatchObject({ code: 1, error: "Error: Cannot write line 1 of standard input: too large\n" });
   });
 
+  test("reports a rejected record also if standard output is closed", async () => {
+    const given = world(() => Promise.reject(new KafkaError("MESSAGE_TOO_LARGE", "too large")));
+    const ended = await runWith({ ...given, writesMax: 0 }, "produce", "t", "v", "--json");
+    expect(ended).toEqual({ code: 1, out: "", error: "Error: Cannot write argument 1: too large\n" });
+    expect(await runWith({ ...world(async () => 0), writesMax: 0 }, "produce", "t", "v", "--json")).toMatchObject({ code: 0 });
+  });
+
   test("stops reading at the first failure", async () => {
     const values: unknown[] = [];
     const given = world(async ({ value }) => {

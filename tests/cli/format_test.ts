@@ -77,7 +77,13 @@ describe("compileFormat()", () => {
     });
   }
 
-  test("unescaped() reads the same escapes", () => expect(unescaped("a\\tb\\x3a")).toBe("a\tb:"));
+  test("unescaped() reads the same escapes", () => expect(unescaped("a\\tb\\x3a")).toEqual(bytes("a\tb:")));
+
+  test("\\xNN is one byte, and other text is UTF-8", () => {
+    const expected = Uint8Array.of(0x80, ...bytes("ä😀"), 0xff);
+    expect(print("\\x80ä😀\\xff")).toEqual(expected);
+    expect(unescaped("\\x80ä😀\\xff")).toEqual(expected);
+  });
 });
 
 test("ByteSink keeps all bytes in order for random sizes", () => {

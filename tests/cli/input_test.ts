@@ -47,14 +47,16 @@ describe("recordsOf()", () => {
   });
 
   test("splits key and value at the first separator", async () => {
-    expect(pairs(await read("k:v:w\n:x\n", { keySeparator: ":" }))).toEqual([["k", "v:w"], ["", "x"]]);
-    expect(pairs(await read("k→v\n", { keySeparator: "→" }))).toEqual([["k", "v"]]);
-    expect(read("a:b\nno\n", { keySeparator: ":" })).rejects.toThrow('Cannot use line 2 of "f": It has no ":" between key and value');
+    expect(pairs(await read("k:v:w\n:x\n", { keySeparator: Buffer.from(":") }))).toEqual([["k", "v:w"], ["", "x"]]);
+    expect(pairs(await read("k→v\n", { keySeparator: Buffer.from("→") }))).toEqual([["k", "v"]]);
+    expect(read("a:b\nno\n", { keySeparator: Buffer.from(":") })).rejects.toThrow(
+      'Cannot use line 2 of "f": It has no ":" between key and value',
+    );
   });
 
   test("converts the null text to a null value", async () => {
     expect(values(await read("a\nNULL\n", { nullValue: "NULL" }))).toEqual(["a", null]);
-    expect(pairs(await read("k:\n", { nullValue: "", keySeparator: ":" }))).toEqual([["k", null]]);
+    expect(pairs(await read("k:\n", { nullValue: "", keySeparator: Buffer.from(":") }))).toEqual([["k", null]]);
   });
 
   test.each(["json", "kcat"] as const)("refuses a %s line that is not UTF-8, instead of changing its bytes", async (format) => {
@@ -64,7 +66,7 @@ describe("recordsOf()", () => {
 
   test("reads base64, hex and raw", async () => {
     expect(values(await read("aGk=\n", { format: "base64" }))).toEqual(["hi"]);
-    expect(pairs(await read("6b:6869\n", { format: "hex", keySeparator: ":" }))).toEqual([["k", "hi"]]);
+    expect(pairs(await read("6b:6869\n", { format: "hex", keySeparator: Buffer.from(":") }))).toEqual([["k", "hi"]]);
     expect(values(await read("a\nb\n", { format: "raw" }))).toEqual(["a\nb\n"]);
     expect(read("aGk=\n!\n", { format: "base64" })).rejects.toThrow('Cannot use line 2 of "f": The text is not base64');
     expect(read("6\n", { format: "hex" })).rejects.toThrow("The text is not hexadecimal");
@@ -75,5 +77,5 @@ describe("recordsOf()", () => {
 test("recordsOfArguments() gives each its number", () => {
   const records = [...recordsOfArguments(["a", "k=v"], { ...PLAIN, keySeparator: null })].flat();
   expect(records.map(({ where }) => where())).toEqual(["argument 1", "argument 2"]);
-  expect(() => [...recordsOfArguments(["a"], { ...PLAIN, keySeparator: ":" })]).toThrow("Cannot use argument 1: It has no");
+  expect(() => [...recordsOfArguments(["a"], { ...PLAIN, keySeparator: Buffer.from(":") })]).toThrow("Cannot use argument 1: It has no");
 });

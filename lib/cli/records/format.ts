@@ -29,14 +29,14 @@ export function compileFormat(format: string, { safe }: FormatOptions): RecordWr
   let text = "";
   const flush = () => {
     if (text === "") return;
-    const fixed = new TextEncoder().encode(text);
+    const fixed = unescaped(text);
     parts.push((_, sink) => sink.bytes(fixed));
     text = "";
   };
   for (let at = 0; at < format.length; at++) {
     if (format[at] === "\\") {
-      const { character, length } = escaped(format, at);
-      text += character;
+      const { length } = escaped(format, at);
+      text += format.slice(at, at + length);
       at += length - 1;
     } else if (format[at] === "%" && format[at + 1] === "%") {
       text += "%";
@@ -96,28 +96,26 @@ function field(format: string, at: number, bytes: WriteBytes): RecordWriter {
 
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", t: "\t", r: "\r", "0": "\0", "\\": "\\" };
 
-/** Returns the character of the escape sequence at `at`. @throws {UsageError} */
-function escaped(text: string, at: number): { readonly character: string; readonly length: number } {
+/** Returns the byte of the escape sequence at `at`. @throws {UsageError} */
+function escaped(text: string, at: number): { readonly byte: number; readonly length: number } {
   const hex = /^\\x([0-9a-fA-F]{2})/.exec(text.slice(at, at + 4));
-  if (hex) return { character: String.fromCharCode(parseInt(hex[1]!, 16)), length: 4 };
+  if (hex) return { byte: parseInt(hex[1]!, 16), length: 4 };
   const character = ESCAPES[text[at + 1] ?? ""];
   if (character === undefined) {
     throw new UsageError(`Invalid text "${text}": unknown "\\${text[at + 1] ?? ""}"; accepted are \\n \\t \\r \\0 \\\\ \\xNN`);
   }
-  return { character, length: 2 };
+  return { byte: character.charCodeAt(0), length: 2 };
 }
 
-/** Replaces escape sequences in the text of a flag. @throws {UsageError} */
-export function unescaped(text: string): string {
-  let out = "";
-  for (let at = 0; at < text.length; at++) {
-    if (text[at] !== "\\") {
-      out += text[at];
-      continue;
-    }
-    const { character, length } = escaped(text, at);
-    out += character;
-    at += length - 1;
+/** Returns the bytes of the text of a flag: one for each escape sequence, and UTF-8 for the rest. @throws {UsageError} */
+export function unescaped(text: string): Uint8Array {
+  const encoder = new TextEncoder();
+  const parts: Uint8Array[] = [];
+  let from = 0;
+  for (let at = text.indexOf("\\"); at >= 0; at = text.indexOf("\\", from)) {
+    const { byte, length } = escaped(text, at);
+    parts.push(encoder.encode(text.slice(from, at)), Uint8Array.of(byte));
+    from = at + length;
   }
-  return out;
+  return new Uint8Array(Buffer.concat([...parts, encoder.encode(text.slice(from))]));
 }

@@ -16,7 +16,7 @@ export interface InputRecord {
 export interface InputOptions {
   readonly format: InputFormat;
   /** Separator between key and value of a line; null if lines contain only values. */
-  readonly keySeparator: string | null;
+  readonly keySeparator: Uint8Array | null;
   /** Input text that stands for a null value, so that tombstones can be sent. Null if there is no such text. */
   readonly nullValue: string | null;
 }
@@ -111,7 +111,7 @@ function lineReader({ format, keySeparator, nullValue }: InputOptions): ReadLine
   return (line) => {
     if (separator === null) return { value: value(line) };
     const at = Buffer.from(line.buffer, line.byteOffset, line.length).indexOf(separator);
-    if (at < 0) throw new CommandFailed(`It has no "${keySeparator}" between key and value`);
+    if (at < 0) throw new CommandFailed(`It has no "${separator.toString()}" between key and value`);
     return { key: decode(line.subarray(0, at)), value: value(line.subarray(at + separator.length)) };
   };
 }

@@ -136,7 +136,7 @@ function check({ about, bytes }: Input): void {
     }
     case "input":
       try {
-        const options = { format: about["format"] as (typeof INPUT_FORMATS)[number], keySeparator: ":", nullValue: "null" };
+        const options = { format: about["format"] as (typeof INPUT_FORMATS)[number], keySeparator: Buffer.from(":"), nullValue: "null" };
         for (const some of recordsOfArguments([text], options)) for (const { where } of some) where();
       } catch (error) {
         if (!(error instanceof CommandFailed)) throw error;

@@ -3,6 +3,7 @@
  * while a broker uses the directory.
  */
 import type { Io } from "../io/mod.ts";
+import { counted } from "./values.ts";
 
 export interface DataListing {
   readonly path: string;
@@ -19,7 +20,7 @@ export interface DataListing {
   readonly problems: readonly string[];
 }
 
-/** Maximum number of listed files. Further files are only counted. */
+/** Maximum number of listed files. Further files count only toward `fileCount` and `totalBytes`. */
 const FILES_MAX = 20_000;
 const META_BYTES_MAX = 64 * 1024;
 /** Size of the checksum with which the files `meta.json` and `checkpoint` begin. */
@@ -29,13 +30,13 @@ export async function listData(io: Io, directory: string, timeoutMs: number): Pr
   const deadline = io.deadlines.in("debug.data", timeoutMs);
   const files: { path: string; bytes: number | null }[] = [];
   const problems: string[] = [];
-  let fileCount = 0;
+  const unlisted: string[] = [];
   let totalBytes = 0;
   const noted = async <T>(what: string, look: () => Promise<T>): Promise<T | null> => {
     try {
       return await look();
     } catch (error) {
-      problems.push(`${what}: ${error instanceof Error ? error.message : String(error)}`);
+      problems.push(`${what}: ${messageOf(error)}`);
       return null;
     }
   };
@@ -54,25 +55,35 @@ export async function listData(io: Io, directory: string, timeoutMs: number): Pr
         await walk(`${path}/${name}`, inner);
         continue;
       }
-      fileCount++;
-      if (files.length >= FILES_MAX) continue;
+      if (files.length >= FILES_MAX) {
+        unlisted.push(`${path}/${name}`);
+        continue;
+      }
       const bytes = await noted(`look at ${inner}`, () => sizeOf(`${path}/${name}`));
       totalBytes += bytes ?? 0;
       files.push({ path: inner, bytes });
     }
   };
   await walk(directory, "");
-  return {
-    path: directory,
-    meta: await noted("read meta.json", async () => JSON.parse(await head(io, `${directory}/meta.json`, deadline))),
-    checkpoint: await noted("read checkpoint", async () => checkpointHead(await head(io, `${directory}/checkpoint`, deadline))),
-    totalBytes,
-    fileCount,
-    disk: await noted("ask for free space", () => io.disk.space(directory, deadline)),
-    files,
-    problems,
-  };
+  const meta: unknown = await noted("read meta.json", async () => JSON.parse(await head(io, `${directory}/meta.json`, deadline)));
+  const checkpoint = await noted("read checkpoint", async () => checkpointHead(await head(io, `${directory}/checkpoint`, deadline)));
+  const disk = await noted("ask for free space", () => io.disk.space(directory, deadline));
+  // The unlisted files come last, because they can use up the time until the deadline.
+  let unreadable = 0;
+  let cause = "";
+  for (const path of unlisted) {
+    try {
+      totalBytes += await sizeOf(path);
+    } catch (error) {
+      unreadable++;
+      cause ||= messageOf(error);
+    }
+  }
+  if (unreadable > 0) problems.push(`look at ${counted(unreadable, "unlisted file")}: ${cause}`);
+  return { path: directory, meta, checkpoint, totalBytes, fileCount: files.length + unlisted.length, disk, files, problems };
 }
+
+const messageOf = (error: unknown): string => error instanceof Error ? error.message : String(error);
 
 /** Returns up to `META_BYTES_MAX` bytes from the start of a file as text, skipping the leading checksum. */
 async function head(io: Io, path: string, deadline: Parameters<Io["disk"]["list"]>[1]): Promise<string> {

@@ -3,7 +3,10 @@ import { afterAll, beforeAll, expect, setDefaultTimeout, spyOn, test } from "bun
 import { mkdir, mkdtemp, readdir, readFile, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { listData } from "../../lib/cli/data_listing.ts";
 import { tarOf } from "../../lib/cli/tar.ts";
+import type { Io } from "../../lib/io/mod.ts";
+import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import { runWith } from "./fake.ts";
 
 setDefaultTimeout(60_000);
@@ -105,6 +108,20 @@ test("debug bundle does not overwrite files, and fails without a broker or data 
   expect(again).toMatchObject({ code: 1, error: expect.stringContaining('Cannot write "down.tar.gz": the file already exists') });
   const nowhere = await run(["debug", "bundle", "--data", "nowhere", "--admin", "none"]);
   expect(nowhere).toMatchObject({ code: 1, error: expect.stringContaining('Cannot find a node: "nowhere" holds no data') });
+});
+
+test("listData() adds the sizes of the files that it does not list, and reports unreadable ones in one line", async () => {
+  const disk = {
+    list: async () => Array.from({ length: 20_005 }, (_, at) => ({ name: String(at), kind: "file" })),
+    open: async (path: string) => {
+      if (path === "d/20001" || path === "d/20002") throw new Error("deleted");
+      return { size: async () => 10, close: async () => undefined };
+    },
+  };
+  const io = { ...createMemoryIo({ onFatal: () => undefined }), disk } as unknown as Io;
+  const { files, fileCount, totalBytes, problems } = await listData(io, "d", 60_000);
+  expect([files.length, fileCount, totalBytes]).toEqual([20_000, 20_005, 200_030]);
+  expect(problems.filter((problem) => problem.startsWith("look at"))).toEqual(["look at 2 unlisted files: deleted"]);
 });
 
 test("tarOf() creates an archive that tar can read, and rejects long names", () => {

@@ -49,6 +49,12 @@ describe("SendWindow", () => {
     expect(window.isFull).toBe(false);
   });
 
+  test("counts headers that are given as an object", () => {
+    const window = new SendWindow<string>(slowProducer().producer, () => undefined, { records: 1000, bytes: 100 });
+    window.send({ topic: "t", value: null, headers: { a: new Uint8Array(96), b: "v", c: null } }, "one");
+    expect(window.isFull).toBe(true);
+  });
+
   test("keeps the first failure with its position, and counts the others", async () => {
     const { producer, sent } = slowProducer();
     const window = new SendWindow<string>(producer, () => undefined);

@@ -105,12 +105,13 @@ export class SendWindow<Mark> {
   }
 }
 
-function sizeOf({ key, value }: OutgoingRecord): number {
+function sizeOf({ key, value }: Pick<OutgoingRecord, "key" | "value">): number {
   return (key?.length ?? 0) + (value?.length ?? 0);
 }
 
-function headerBytes({ headers }: OutgoingRecord): number {
+function headerBytes({ headers = [] }: OutgoingRecord): number {
+  const list = Array.isArray(headers) ? headers : Object.entries(headers).map(([key, value]) => ({ key, value }));
   let bytes = 0;
-  if (Array.isArray(headers)) { for (const { key, value } of headers) bytes += key.length + (value?.length ?? 0); }
+  for (const header of list) bytes += sizeOf(header);
   return bytes;
 }

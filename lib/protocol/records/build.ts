@@ -60,11 +60,15 @@ function sealed(bytes: Uint8Array, payload: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** Returns the records of a batch as decompressed bytes. @throws {CorruptRecords} @throws {DecompressionLimitExceeded} */
-export function recordsPayload(bytes: Uint8Array, at: number, header: BatchHeader, maxOutputBytes: number): Uint8Array {
+/**
+ * Returns the records of a batch as decompressed bytes.
+ * @param strict see `decompress`.
+ * @throws {CorruptRecords} @throws {DecompressionLimitExceeded}
+ */
+export function recordsPayload(bytes: Uint8Array, at: number, header: BatchHeader, maxOutputBytes: number, strict = false): Uint8Array {
   const codec = compressionOf(header);
   if (codec === null) throw new CorruptRecords(`Cannot decompress batch: its codec ${header.attributes & 7} is unknown`);
-  return decompress(codec, bytes.subarray(at + BATCH_HEADER_BYTES, at + LOG_OVERHEAD_BYTES + header.batchLength), maxOutputBytes);
+  return decompress(codec, bytes.subarray(at + BATCH_HEADER_BYTES, at + LOG_OVERHEAD_BYTES + header.batchLength), maxOutputBytes, strict);
 }
 
 export interface DecodedRecord {

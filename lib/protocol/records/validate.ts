@@ -118,7 +118,7 @@ export function validateProduceBatch(bytes: Uint8Array, rules: BatchRules, conte
     // Producers retry this error on the same leader, as they do if the disk is overloaded.
     if (budget.bytesLeft <= 0) return refuse("NOT_ENOUGH_REPLICAS", "The earlier batches of the request took too long to validate");
     try {
-      const payload = codec === "none" ? bytes : decompressed(bytes, header, decompressedBytesMax(rules), budget);
+      const payload = codec === "none" ? bytes : decompressed(bytes, header, decompressedBytesMax(rules), budget, codec === target);
       const found = inspectRecords(payload, codec === "none" ? BATCH_HEADER_BYTES : 0, header, asks);
       budget.bytesLeft -= found.badRecords.length * BAD_RECORD_COST_BYTES;
       if (found.badTimestamps) return refuse("INVALID_TIMESTAMP", timestampRefusal(asks), found.badRecords);
@@ -149,9 +149,9 @@ export function validateProduceBatch(bytes: Uint8Array, rules: BatchRules, conte
 }
 
 /** Decompresses the records of a batch and subtracts the cost from `budget`. A failure costs as much as the largest output. */
-function decompressed(bytes: Uint8Array, header: BatchHeader, bytesMax: number, budget: ValidationBudget): Uint8Array {
+function decompressed(bytes: Uint8Array, header: BatchHeader, bytesMax: number, budget: ValidationBudget, strict: boolean): Uint8Array {
   budget.bytesLeft -= DECODER_COST_BYTES + bytesMax;
-  const payload = recordsPayload(bytes, 0, header, bytesMax);
+  const payload = recordsPayload(bytes, 0, header, bytesMax, strict);
   budget.bytesLeft += bytesMax - payload.length;
   return payload;
 }

@@ -14,6 +14,9 @@ const BLOCK_MAX_BYTES = [0, 0, 0, 0, 64 << 10, 256 << 10, 1 << 20, 4 << 20];
 const UNCOMPRESSED_BLOCK = 0x80000000;
 const BLOCK_BYTES = 64 << 10;
 const MATCH_MIN_BYTES = 4;
+/** LZ4 requires that a block ends with five literal bytes, and that no match starts in the last twelve. */
+const LAST_LITERAL_BYTES = 5;
+const LAST_MATCH_MARGIN_BYTES = 12;
 
 const corrupt = (problem: string): never => {
   throw new CorruptRecords(`Cannot decompress lz4: ${problem}`);
@@ -24,8 +27,12 @@ function uint32le(bytes: Uint8Array, at: number): number {
   return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
 }
 
-/** Decompresses LZ4 frame data. @throws {CorruptRecords} @throws {DecompressionLimitExceeded} */
-export function decompressLz4(bytes: Uint8Array, maxOutputBytes: number): Uint8Array {
+/**
+ * Decompresses the first LZ4 frame. Like Java, ignores any further frames.
+ * @param strict whether to reject data that Java or librdkafka cannot read.
+ * @throws {CorruptRecords} @throws {DecompressionLimitExceeded}
+ */
+export function decompressLz4(bytes: Uint8Array, maxOutputBytes: number, strict: boolean): Uint8Array {
   if (uint32le(bytes, 0) !== MAGIC) corrupt("the data does not start with an LZ4 frame header");
   const flags = bytes[4] ?? 0;
   if (flags >> 6 !== 1) corrupt(`frame version ${flags >> 6} is not supported`);
@@ -37,6 +44,8 @@ export function decompressLz4(bytes: Uint8Array, maxOutputBytes: number): Uint8A
   // The first Kafka clients with LZ4 included the magic number in this checksum. They used message format v0, which is not supported, so
   // only the correct checksum is accepted.
   if (((xxhash32(bytes.subarray(4, headEnd)) >>> 8) & 0xff) !== bytes[headEnd]) corrupt("the checksum of the frame header is wrong");
+  if (strict && (flags & 0x02 || bytes[5]! & 0x8f)) corrupt("a reserved bit in the frame header is set");
+  if (strict && !(flags & 0x20)) corrupt("the blocks are linked, but Java clients read only independent blocks");
 
   const output = new BoundedOutput("lz4", Math.min(bytes.length * 3, maxOutputBytes), maxOutputBytes);
   let at = headEnd + 1;
@@ -47,23 +56,35 @@ export function decompressLz4(bytes: Uint8Array, maxOutputBytes: number): Uint8A
     const size = sizeField & ~UNCOMPRESSED_BLOCK;
     if (size > blockMaxBytes || size > bytes.length - at) corrupt(`a block has the length ${size}`);
     const block = bytes.subarray(at, at + size);
+    const blockStart = output.length;
     if (sizeField >>> 31) output.append(block);
-    else decompressBlock(block, output, blockMaxBytes);
+    else decompressBlock(block, output, blockMaxBytes, strict);
     at += size;
     if (blockChecksum) {
       if (uint32le(bytes, at) !== xxhash32(block)) corrupt("a block's checksum is wrong");
       at += 4;
     }
+    if (strict && output.length === blockStart && uint32le(bytes, at) !== 0) corrupt("Java clients cannot read past an empty block");
   }
   if (contentChecksum && uint32le(bytes, at) !== xxhash32(output.result())) corrupt("the content's checksum is wrong");
+  if (strict && at + (contentChecksum ? 4 : 0) < bytes.length) corrupt("more data follows the frame, which librdkafka cannot read");
+  if (strict && hasContentSize) {
+    // 0 means that the size is unknown.
+    const declared = uint32le(bytes, 6) + uint32le(bytes, 10) * 2 ** 32;
+    if (declared !== 0 && declared !== output.length) corrupt(`the frame declares ${declared} bytes, but contains ${output.length}`);
+  }
   return output.result();
 }
 
 /**
  * Decompresses a block and appends the result to `output`. A block may refer to data of earlier blocks, so `output` must contain them all.
  */
-function decompressBlock(block: Uint8Array, output: BoundedOutput, blockMaxBytes: number): void {
+function decompressBlock(block: Uint8Array, output: BoundedOutput, blockMaxBytes: number, strict: boolean): void {
   const blockEnd = output.length + blockMaxBytes;
+  const historyStart = strict ? output.length : 0;
+  // Other decoders measure the margin from the maximum size of a block, not from its actual end.
+  const matchStartMax = strict ? blockEnd - LAST_MATCH_MARGIN_BYTES : blockEnd;
+  let matchEnd = -1;
   let at = 0;
   const extended = (nibble: number): number => {
     let length = nibble;
@@ -82,21 +103,22 @@ function decompressBlock(block: Uint8Array, output: BoundedOutput, blockMaxBytes
     if (literals > block.length - at || output.length + literals > blockEnd) corrupt("a block has too many literal bytes");
     output.append(block.subarray(at, at + literals));
     at += literals;
-    if (at >= block.length) return;
+    if (at >= block.length) break;
     const distance = block[at]! | ((block[at + 1] ?? 0) << 8);
     at += 2;
     const length = extended(token & 15) + MATCH_MIN_BYTES;
-    if (distance === 0 || distance > output.length) {
-      corrupt(`a match refers to data ${distance} bytes back, but there are only ${output.length}`);
+    if (distance === 0 || distance > output.length - historyStart) {
+      corrupt(`a match refers to data ${distance} bytes back, but there are only ${output.length - historyStart}`);
     }
-    if (output.length + length > blockEnd) corrupt("a block exceeds its maximum size");
+    if (output.length > matchStartMax || output.length + length > blockEnd) corrupt("a block exceeds its maximum size");
     output.reserve(length);
     const { bytes } = output;
     const from = output.length - distance;
     if (distance >= length) bytes.copyWithin(output.length, from, from + length);
     else for (let i = 0; i < length; i++) bytes[output.length + i] = bytes[from + i]!;
-    output.length += length;
+    matchEnd = output.length += length;
   }
+  if (strict && matchEnd >= 0 && output.length - matchEnd < LAST_LITERAL_BYTES) corrupt("a block does not end with five literal bytes");
 }
 
 export function compressLz4(bytes: Uint8Array): Uint8Array {
@@ -122,9 +144,8 @@ export function compressLz4(bytes: Uint8Array): Uint8Array {
 function compressBlock(block: Uint8Array, into: Uint8Array, table: Int32Array): number {
   table.fill(-1);
   const limit = block.length - 1;
-  // LZ4 requires that a block ends with five literal bytes, and that no match starts in the last twelve.
-  const matchStartMax = block.length - 12;
-  const matchEndMax = block.length - 5;
+  const matchStartMax = block.length - LAST_MATCH_MARGIN_BYTES;
+  const matchEndMax = block.length - LAST_LITERAL_BYTES;
   let out = 0;
   let anchor = 0;
   const emit = (literalEnd: number, distance: number, length: number): boolean => {

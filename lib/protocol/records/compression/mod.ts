@@ -47,16 +47,17 @@ function translated(codec: string, maxOutputBytes: number, cause: unknown): Erro
 /**
  * Decompresses record data. A truncated zstd stream can return short or empty output without an error, so the caller must check the number
  * of records.
+ * @param strict whether to reject LZ4 and Snappy data that Java or librdkafka consumers cannot read. For a batch that is stored as sent.
  * @throws {CorruptRecords} @throws {DecompressionLimitExceeded}
  */
-export function decompress(codec: CompressionType, bytes: Uint8Array, maxOutputBytes: number): Uint8Array {
+export function decompress(codec: CompressionType, bytes: Uint8Array, maxOutputBytes: number, strict = false): Uint8Array {
   switch (codec) {
     case "none":
       return bytes;
     case "snappy":
-      return decompressSnappy(bytes, maxOutputBytes);
+      return decompressSnappy(bytes, maxOutputBytes, strict);
     case "lz4":
-      return decompressLz4(bytes, maxOutputBytes);
+      return decompressLz4(bytes, maxOutputBytes, strict);
     case "gzip":
     case "zstd":
       requireCompression(codec);

@@ -71,14 +71,20 @@ function decompressBlock(block: Uint8Array, maxOutputBytes: number): Uint8Array 
 
 /**
  * Decompresses Snappy data, with or without xerial's framing.
+ * @param strict whether to reject concatenated xerial streams. Java reads them, but librdkafka does not.
  * @throws {CorruptRecords}
  * @throws {DecompressionLimitExceeded} if the output would exceed `maxOutputBytes`. Checked before allocating.
  */
-export function decompressSnappy(bytes: Uint8Array, maxOutputBytes: number): Uint8Array {
+export function decompressSnappy(bytes: Uint8Array, maxOutputBytes: number, strict: boolean): Uint8Array {
   if (!isXerial(bytes)) return decompressBlock(bytes, maxOutputBytes);
   const output = new BoundedOutput("snappy", Math.min(bytes.length * 4, maxOutputBytes), maxOutputBytes);
   let at = XERIAL_HEAD.length;
   while (at < bytes.length) {
+    if (bytes[at] === XERIAL_HEAD[0] && isXerial(bytes.subarray(at))) {
+      if (strict) throw new CorruptRecords("Cannot decompress snappy: a second stream follows the first, which librdkafka cannot read");
+      at += XERIAL_HEAD.length;
+      continue;
+    }
     const size = at + 4 <= bytes.length ? readInt32(bytes, at) : -1;
     if (size <= 0 || size > bytes.length - at - 4) {
       throw new CorruptRecords(`Cannot decompress snappy: block at ${at} has the length ${size}`);

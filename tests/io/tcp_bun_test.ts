@@ -31,6 +31,20 @@ test("dial() resolves a host name for each connection, and uses the addresses th
   expect([await hostOf(one!), await hostOf(other!), await hostOf(one!)]).toEqual(["127.0.0.1", OTHER, "127.0.0.1"]);
 });
 
+test.each([
+  ["the caller has given up", ["127.0.0.1"], true],
+  ["another address was faster", ["127.0.0.1", "127.0.0.1"], false],
+])("dial() closes a new connection without an uncaught error if %s", async (_, hosts, isAbandoned) => {
+  const tcp = bunTcp(null, new HostNames(() => Promise.resolve(hosts)));
+  const closed = Promise.withResolvers<unknown>();
+  const listener = await tcp.listen({ host: "127.0.0.1", port: 0 }, (socket) => ({ ...accept(socket), onClose: closed.resolve }));
+  open.push(listener);
+  let opened = 0;
+  void tcp.dial({ host: "late.test", port: listener.address.port }, (socket) => (opened++, accept(socket)), () => isAbandoned);
+  await closed.promise;
+  expect(opened).toBe(isAbandoned ? 0 : 1);
+});
+
 test("dial() fails if the host name does not resolve", async () => {
   const missing = Object.assign(new Error("not found"), { code: "DNS_ENOTFOUND" });
   const tcp = bunTcp(null, new HostNames(() => Promise.reject(missing)));

@@ -76,8 +76,9 @@ const CALLBACKS = {
   binaryType: "uint8array" as const,
   data: (bun: Bun.Socket<BunSocket>, chunk: Uint8Array) => bun.data.onData(chunk),
   drain: (bun: Bun.Socket<BunSocket>) => bun.data.onDrain(),
-  close: (bun: Bun.Socket<BunSocket>, error?: Error) => bun.data.onClosed(error ?? null),
-  error: (bun: Bun.Socket<BunSocket>, error: Error) => bun.data.onError(error),
+  // `data` is undefined if `dial` has closed a connection that it no longer needs.
+  close: (bun: Bun.Socket<BunSocket>, error?: Error) => bun.data?.onClosed(error ?? null),
+  error: (bun: Bun.Socket<BunSocket>, error: Error) => bun.data?.onError(error),
 };
 
 class BunSocket implements Socket {

@@ -8,6 +8,7 @@ import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import { TopicNameLog } from "../../lib/storage/mod.ts";
 import { configureLog } from "../../lib/telemetry/mod.ts";
 import { TestCluster } from "../support/cluster.ts";
+import { useSteadyClock } from "../support/steady_clock.ts";
 import { runWith } from "./fake.ts";
 import { start } from "./program.ts";
 
@@ -45,6 +46,7 @@ async function createOrders(cluster: TestCluster) {
 }
 
 test("topic list, topic describe and cluster info show a partition whose only log is offline", async () => {
+  using _clock = useSteadyClock();
   await using cluster = await TestCluster.start({ nodes: 1 });
   const { log, cli } = await createOrders(cluster);
   expect((await cli("topic", "list")).out).not.toContain("offline");
@@ -102,6 +104,7 @@ test("a line from before the metadata is available gets its topic name later", (
 });
 
 test("consume names the error that the broker kept returning", async () => {
+  using _clock = useSteadyClock();
   await using cluster = await TestCluster.start({ nodes: 1 });
   const { log, cli } = await createOrders(cluster);
   await damage(cluster, log, 2, 67);

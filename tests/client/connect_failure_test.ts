@@ -1,12 +1,18 @@
 /** `connect` of all clients if no Kafka broker answers, or if the transaction coordinator is unavailable. */
-import { expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Admin, Consumer, KafkaError, Producer } from "../../mod.ts";
 import { errorCode, FindCoordinator, InitProducerId, type KafkaErrorName, Metadata } from "../../lib/protocol/mod.ts";
+import { useSteadyClock } from "../support/steady_clock.ts";
 import { type Script, ScriptedBroker, topicRow } from "./scripted_broker.ts";
 
 /** Much shorter than all other timeouts: `connect` may not wait for those. */
 const connectTimeoutMs = 1_000;
 const LISTENER = "Check that the port belongs to a Kafka listener without TLS and SASL";
+
+// The errors describe how far a client has come when its time is over.
+let clock: Disposable;
+beforeAll(() => void (clock = useSteadyClock()));
+afterAll(() => clock[Symbol.dispose]());
 
 async function failureOf(connecting: Promise<AsyncDisposable>): Promise<KafkaError> {
   const error = await connecting.then((client) => client[Symbol.asyncDispose](), (error: unknown) => error);

@@ -6,6 +6,7 @@ import type { RunningNode } from "../../lib/node.ts";
 import { Metadata } from "../../lib/protocol/mod.ts";
 import type { Storage } from "../../lib/storage/mod.ts";
 import { Broker } from "../../mod.ts";
+import { useSteadyClock } from "../support/steady_clock.ts";
 import { TestClient } from "./client.ts";
 
 test("/livez is available from the start, and /readyz says why the node is not ready", async () => {
@@ -32,6 +33,7 @@ test("/livez is available from the start, and /readyz says why the node is not r
 });
 
 test("a stopping node first changes /readyz, keeps serving for shutdown.delay.ms, and then ends", async () => {
+  using _clock = useSteadyClock();
   const broker = await Broker.start({
     storage: "memory",
     topics: ["orders"],

@@ -1,14 +1,18 @@
 /**
  * A cluster of several nodes in this process, for tests. Disks are in memory. Clients connect to free ports on the loopback address. The nodes reach
- * each other under host names that exist only here, so that no port must be known before the start.
+ * each other under host names that exist only here, so that no port must be known before the start. The nodes share a `SteadyClock`, so that a
+ * stall of this process causes no election and fences no broker.
  */
 import { loadSettings, NodeSettings } from "../../lib/config/mod.ts";
+import { createCpu } from "../../lib/io/cpu.ts";
 import { type Address, createDeadlines, type Disk, type Io, IoFailed, type Net, type Socket, type Timer } from "../../lib/io/mod.ts";
 import { createMemoryDisk, createMemoryIo, type MemoryDisk } from "../../lib/io/memory/mod.ts";
+import { createRealNet } from "../../lib/io/real/net.ts";
 import { type BootTopic, type RunningNode, startNode } from "../../lib/node.ts";
 import type { MetadataImage } from "../../lib/state/mod.ts";
 import { freePort } from "./free_ports.ts";
 import { guardedDisk } from "./guarded_disk.ts";
+import { SteadyClock } from "./steady_clock.ts";
 
 const DISK_BYTES = 1 << 30;
 const PEER_PORT = 9093;
@@ -34,6 +38,7 @@ interface Member {
 }
 
 export class TestCluster implements AsyncDisposable {
+  readonly #clock = new SteadyClock();
   readonly #members = new Map<number, Member>();
   readonly #settings: Readonly<Record<string, string>>;
   readonly #topics: readonly BootTopic[];
@@ -101,7 +106,7 @@ export class TestCluster implements AsyncDisposable {
     ]);
     const { given, errors } = loadSettings({ flags });
     if (errors.length > 0) throw new Error(errors.join("; "));
-    const process = member.process = new Process(member, this.#peerPorts, (why) => this.#failed(`Node ${id}: ${why}`));
+    const process = member.process = new Process(member, this.#clock, this.#peerPorts, (why) => this.#failed(`Node ${id}: ${why}`));
     const config = new NodeSettings(given);
     const running = await startNode({ io: process.io, config, directory: "memory", inMemory: true, topics: this.#topics });
     member.address = running.listeners[0]!.bound;
@@ -173,6 +178,7 @@ export class TestCluster implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const id of this.ids) this.kill(id);
+    this.#clock[Symbol.dispose]();
     if (this.failures.length > 0) throw new Error(this.failures.join("\n"));
   }
 
@@ -192,12 +198,17 @@ class Process {
   /** Resolves when the disk can write. */
   #diskResponds = Promise.resolve();
 
-  constructor(member: Pick<Member, "disk" | "isDiskFull">, peerPorts: Map<string, number>, onFatal: (why: string) => void) {
+  constructor(
+    member: Pick<Member, "disk" | "isDiskFull">,
+    clock: SteadyClock,
+    peerPorts: Map<string, number>,
+    onFatal: (why: string) => void,
+  ) {
     const real = createMemoryIo({ onFatal: (_code, why) => void (this.#isKilled || onFatal(why)) });
     const timers = {
       after: (ms: number, fire: () => void, keepsAlive?: boolean): Timer => {
         if (this.#isKilled) return { cancel() {} };
-        const timer = real.timers.after(ms, () => {
+        const timer = clock.after(ms, () => {
           this.#timers.delete(timer);
           fire();
         }, keepsAlive);
@@ -208,15 +219,18 @@ class Process {
       precisely: (ms: number, fire: () => void) => real.timers.precisely(ms, () => void (this.#isKilled || fire())),
     };
     const disk = guardedDisk(this.#whileAlive(member.disk), { change: (work) => this.#diskResponds.then(work), read: (work) => work() });
+    const deadlines = createDeadlines(clock, timers);
     this.io = {
       ...real,
+      clock,
       timers,
-      deadlines: createDeadlines(real.clock, timers),
+      deadlines,
+      cpu: createCpu(deadlines),
       disk: {
         ...disk,
         space: async (path, deadline) => member.isDiskFull ? { totalBytes: DISK_BYTES, freeBytes: 0 } : await disk.space(path, deadline),
       },
-      net: this.#net(real.net, peerPorts),
+      net: this.#net(createRealNet(deadlines, null), peerPorts),
     };
   }
 

@@ -1,6 +1,6 @@
 /** Creates topics, and finds the leaders, with the project's own protocol module. Works with any Kafka cluster. */
 import { ask, send } from "../../../bench/support/wire.ts";
-import { CreateTopics, DescribeQuorum, ListOffsets, Metadata } from "../../../lib/protocol/mod.ts";
+import { CreateTopics, DescribeCluster, DescribeQuorum, errorName, ListOffsets, Metadata } from "../../../lib/protocol/mod.ts";
 import type { Cluster } from "./nodes.ts";
 
 interface Partition {
@@ -37,10 +37,14 @@ export async function createTopic(cluster: Cluster, name: string, partitions: nu
     assignments: [],
     configs: [{ name: "min.insync.replicas", value: "2" }],
   }];
+  let attempts = 0;
   await eventually(`topic ${name}`, async () => {
+    const isRetry = attempts++ > 0;
     const request = { topics, timeoutMs: 5_000, validateOnly: false };
     const reply = await ask<{ topics: { errorCode: number; errorMessage: string }[] }>(cluster.address(node), CreateTopics, 7, request);
     const { errorCode, errorMessage } = reply.topics[0]!;
+    // An earlier attempt may have timed out and still created the topic.
+    if (isRetry && errorName(errorCode) === "TOPIC_ALREADY_EXISTS") return true;
     if (errorCode !== 0) throw new Error(errorMessage);
     return true;
   });
@@ -51,6 +55,13 @@ export async function partitionsOf(cluster: Cluster, node: number, topic: string
   const request = { topics: [{ name: topic }], allowAutoTopicCreation: false, includeTopicAuthorizedOperations: false };
   const reply = await ask<{ topics: { errorCode: number; partitions: Partition[] }[] }>(cluster.address(node), Metadata, 9, request);
   return reply.topics[0]!.partitions;
+}
+
+/** Returns the ids of the brokers that are not fenced, as one node knows them. */
+export async function brokersOf(cluster: Cluster, node: number): Promise<readonly number[]> {
+  const request = { includeClusterAuthorizedOperations: false };
+  const { brokers } = await ask<{ brokers: { brokerId: number }[] }>(cluster.address(node), DescribeCluster, 0, request);
+  return brokers.map(({ brokerId }) => brokerId);
 }
 
 /** Waits until all replicas of the topics are in sync. */

@@ -1,7 +1,7 @@
 /** A cluster with producers and a consumer group, and the faults that it must survive. */
 import { type Checked, checkTopic, unreadBy } from "./check.ts";
 import { type Client, groupMember, javaProducer, librdkafkaProducer, type Place } from "./clients.ts";
-import { allInSync, askForEnds, createTopic, eventually, metadataLeader, partitionsOf } from "./metadata.ts";
+import { allInSync, askForEnds, brokersOf, createTopic, eventually, metadataLeader, partitionsOf } from "./metadata.ts";
 import { type BarnabasCluster, type Cluster, NODES } from "./nodes.ts";
 
 export const PARTITIONS = 3;
@@ -154,8 +154,12 @@ export const stallDisk: Fault<BarnabasCluster> = async (cluster, node, observe) 
   cluster.disk(node).arm("stallAll", 0);
   await observe();
   cluster.disk(node).disarm();
-  // After about 10 seconds, the node may be just ending itself.
-  await Promise.race([cluster.ended(node), Bun.sleep(1_000)]);
+  // After about 10 seconds, the node may be just ending itself. Otherwise it asks to be unfenced once its writes have completed.
+  const other = node % NODES.length + 1;
+  await eventually(
+    `the end or the return of node ${node}`,
+    async () => !cluster.isRunning(node) || (await brokersOf(cluster, other)).includes(node) ? true : null,
+  );
   if (!cluster.isRunning(node)) await cluster.start(node);
 };
 

@@ -119,7 +119,8 @@ describe.each([["growing", false], ["preallocated", true]])("with a %s WAL file"
     async () => {
       await start();
       await inject("error=EIO");
-      const { exitCode } = await tryProduce(101, 200, 2_000);
+      // kcat gives up when its only broker has ended.
+      const { exitCode } = await tryProduce(101, 200);
       expect(exitCode).not.toBe(0);
       expect(await broker.exited).toBe(70);
       expect(await Bun.file(join(directory, "stderr.log")).text()).toContain("outcome of pending writes is unknown");
@@ -146,7 +147,7 @@ describe.each([["growing", false], ["preallocated", true]])("with a %s WAL file"
   test("a disk that hangs for longer than wal.sync.exit.ms ends the node with exit code 70", async () => {
     await start("--set", "wal.sync.exit.ms=2000");
     await inject("delay_enter=6000000:when=1");
-    void tryProduce(101, 101, 1_000);
+    expect((await tryProduce(101, 101)).exitCode).not.toBe(0);
     expect(await broker.exited).toBe(70);
     broker = await launch(directory);
     expect((await readable()).slice(0, 100)).toEqual(lines(1, 100).split("\n"));
@@ -155,11 +156,14 @@ describe.each([["growing", false], ["preallocated", true]])("with a %s WAL file"
   test("a full disk blocks producers but not readers, and the node recovers when there is space again", async () => {
     await start();
     const fault = await inject("error=ENOSPC");
-    const { exitCode } = await tryProduce(101, 110, 2_000);
-    expect(exitCode).not.toBe(0);
+    // This write lets the node detect the full disk. With a short timeout, a slow kcat could give up before it has sent anything.
+    const blocked = tryProduce(101, 101);
     expect(await readyUntil(503)).toContain("full");
+    expect((await tryProduce(102, 110, 2_000)).exitCode).not.toBe(0);
     expect(await readable()).toEqual(lines(1, 100).split("\n"));
+    expect(Bun.peek.status(blocked)).toBe("pending");
     await fault.stop();
+    expect((await blocked).exitCode).toBe(0);
     await readyUntil(200);
     await produce(201, 210);
     expect((await readable()).slice(-10)).toEqual(lines(201, 210).split("\n"));

@@ -3,7 +3,7 @@
  * in use, read-only, from another node or from a newer version. A real client checks that all acknowledged records remain.
  */
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { chmod, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { chmod, mkdtemp, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createRealIo } from "../../lib/io/real/mod.ts";
 import { crc32c, encodeBatch, ListOffsets, Produce, ZERO_UUID } from "../../lib/protocol/mod.ts";
@@ -105,7 +105,9 @@ test("removing the data directory ends the node with exit code 70 and a reason, 
   const node = await mustStart(directory, { flags: TOPIC });
   const honest = new HonestClient(node.port, "honest");
   await honest.goesOn(20);
-  await rm(join(directory, "data"), { recursive: true });
+  // Rename it first: the removal would fail if the node created a file meanwhile.
+  await rename(join(directory, "data"), join(directory, "removed"));
+  await rm(join(directory, "removed"), { recursive: true });
   await honest.goesOn(20);
   // If no checkpoint was due before the stop, the final one finds that the directory is missing.
   expect(await node.stop()).toBe(70);

@@ -7,6 +7,7 @@ import { chmod, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Admin, Consumer, Producer } from "../../mod.ts";
+import { eventually } from "../crash/cluster/metadata.ts";
 import { freePort } from "../support/free_ports.ts";
 import { linesUntil } from "../support/lines.ts";
 
@@ -80,7 +81,11 @@ async function check(name: string, services: Readonly<Record<string, Service>>):
     expect(started.map(({ found }) => found)).toEqual(children.map(() => true));
     const bootstrapServers = Object.keys(services).map((host) => addresses.of(host, 9092));
     await using admin = await Admin.connect({ bootstrapServers });
-    const { clusterId, nodes } = await admin.describeCluster();
+    // The node that answers may not have applied all registrations yet, and a slow broker is fenced for a moment.
+    const { clusterId, nodes } = await eventually("all brokers", async () => {
+      const described = await admin.describeCluster();
+      return described.nodes.length === children.length ? described : null;
+    });
     expect(nodes.map(({ id, host, port }) => [id, `${host}:${port}`])).toEqual(bootstrapServers.map((address, at) => [at + 1, address]));
     await admin.createTopics([{ name: "orders", partitions: 3, replicationFactor: 3 }]);
     await using producer = await Producer.connect({ bootstrapServers });

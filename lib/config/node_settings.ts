@@ -51,7 +51,9 @@ export class NodeSettings {
 
   /** Replaces all overrides. @param own overrides of this broker. @param ofAll overrides that apply to all brokers. */
   override(own: ReadonlyMap<string, string>, ofAll: ReadonlyMap<string, string>): void {
-    [this.#dynamic, this.#dynamicDefault] = [own, ofAll];
+    // Older versions could store this setting for a single broker. The controller ignores such a value, so the broker must ignore it too.
+    this.#dynamic = new Map([...own].filter(([name]) => name !== CLUSTER_WIDE));
+    this.#dynamicDefault = ofAll;
     this.#refresh();
     for (const listener of [...this.#listeners]) listener();
   }

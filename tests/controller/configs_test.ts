@@ -63,6 +63,12 @@ describe("a change of min.insync.replicas", () => {
     expect(eligibleCount()).toBe(2);
   });
 
+  test("for a single broker, stored by an older version, affects neither the leader nor the controller", () => {
+    const settings = new NodeSettings(new Map([[NAME, "2"]]));
+    settings.override(new Map([[NAME, "1"]]), new Map());
+    expect([settings.values.minInsyncReplicas, metadataRules(settings).minInSync(new Map(), new Map())]).toEqual([2, 2]);
+  });
+
   test("is refused for a single broker", async () => {
     const { apply, fenceTwo, eligibleCount } = await startWithTopic();
     await fenceTwo();

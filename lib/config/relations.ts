@@ -32,13 +32,14 @@ export function settingProblems(settings: BrokerSettings): readonly string[] {
   return problems;
 }
 
+/** Returns whether listeners on these two hosts need different ports. */
+const hostsOverlap = (a: string, b: string): boolean => a === b || isWildcard(a) || isWildcard(b);
+
 /** Returns an error for each client or admin listener that uses the port reserved for traffic between nodes. */
 function peerProblems({ listeners, adminListener }: BrokerSettings, { listen: { host, port } }: ClusterAddresses): readonly string[] {
   return [...listeners, adminListener].flatMap((text) => {
     const parsed = parseAddress(text);
-    if (!parsed.ok || parsed.value.port !== port) return [];
-    const { host: other } = parsed.value;
-    if (other !== host && !isWildcard(other) && !isWildcard(host)) return [];
+    if (!parsed.ok || parsed.value.port !== port || !hostsOverlap(parsed.value.host, host)) return [];
     return [
       `Cannot listen for other nodes at "${
         formatAddress(host, port)
@@ -56,7 +57,7 @@ function adminProblems({ adminListener, listeners }: BrokerSettings): readonly s
   const { host, port } = parsed.value;
   const taken = listeners.some((text) => {
     const other = parseAddress(text);
-    return other.ok && port !== 0 && other.value.port === port && other.value.host === host;
+    return other.ok && port !== 0 && other.value.port === port && hostsOverlap(other.value.host, host);
   });
   return taken ? [`Cannot use "admin.listener=${formatAddress(host, port)}": a Kafka listener has this address`] : [];
 }
@@ -80,6 +81,6 @@ export function settingWarnings(settings: BrokerSettings): readonly string[] {
   one("default.replication.factor", settings.defaultReplicationFactor, "topics without an explicit replication factor cannot be created");
   one("offsets.topic.replication.factor", settings.offsetsTopicReplicationFactor, "groups cannot commit offsets");
   one("transaction.state.log.replication.factor", settings.transactionStateLogReplicationFactor, "producers cannot use transactions");
-  one("min.insync.replicas", settings.minInsyncReplicas, "producers cannot write with acks=all");
+  one("min.insync.replicas", settings.minInsyncReplicas, "writes with acks=all succeed with only one copy");
   return warnings;
 }

@@ -166,6 +166,8 @@ describe("relations of settings", () => {
     ["no data directory", { "log.dirs": "" }, '"log.dirs": accepted is the path of a directory'],
     ["an admin listener with a name", { "admin.listener": "A://127.0.0.1:1" }, '"admin.listener": accepted is host:port'],
     ["the same address for Kafka clients and the HTTP API", { "admin.listener": "127.0.0.1:9092" }, "a Kafka listener has this address"],
+    ["a wildcard admin listener on the Kafka port", { "admin.listener": "0.0.0.0:9092" }, "a Kafka listener has this address"],
+    ["a wildcard Kafka listener on the admin port", { "listeners": "A://:9644" }, "a Kafka listener has this address"],
     ["session timeouts that cross", { "group.min.session.timeout.ms": "7", "group.max.session.timeout.ms": "6" }, "it is above"],
     ["a short session", { "group.consumer.session.timeout.ms": "10000" }, 'it is below "group.consumer.min.session.timeout.ms=45000"'],
     ["a slow heartbeat", { "group.consumer.heartbeat.interval.ms": "20000" }, 'is above "group.consumer.max.heartbeat.interval.ms=15000"'],
@@ -189,7 +191,7 @@ describe("relations of settings", () => {
     const flags = new Map([["offsets.topic.replication.factor", "3"], ["min.insync.replicas", "2"]]);
     expect(loadSettings({ flags }).warnings).toEqual([
       '"offsets.topic.replication.factor" is 3 and there is one node: groups cannot commit offsets, set it to 1',
-      '"min.insync.replicas" is 2 and there is one node: producers cannot write with acks=all, set it to 1',
+      '"min.insync.replicas" is 2 and there is one node: writes with acks=all succeed with only one copy, set it to 1',
     ]);
   });
 });

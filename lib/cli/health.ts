@@ -1,5 +1,5 @@
 /** `barnabas health`: a readiness check for containers and scripts. Uses HTTP by default, or the Kafka protocol with --bootstrap. */
-import { parseAddress } from "../config/mod.ts";
+import { loadSettings, parseAddress } from "../config/mod.ts";
 import { adminUrl } from "./admin_url.ts";
 import type { Context } from "./context.ts";
 import { command } from "./declare.ts";
@@ -20,7 +20,8 @@ is healthy if it responds, has a controller, and all partitions have a leader.`,
       type: "string",
       value: "URL",
       env: "BARNABAS_ADMIN_URL",
-      help: "URL or HOST:PORT of the HTTP admin API; default from BARNABAS_ADMIN_LISTENER, or http://127.0.0.1:9644",
+      help:
+        "URL or HOST:PORT of the HTTP admin API; default from BARNABAS_ADMIN_LISTENER or KAFKA_ADMIN_LISTENER, or http://127.0.0.1:9644",
     },
     "bootstrap": { type: "string", short: "b", value: "HOST:PORT", help: "check these brokers over the Kafka protocol instead of HTTP" },
     "timeout": { type: "duration", default: "5s", help: "timeout of the check" },
@@ -31,7 +32,7 @@ is healthy if it responds, has a controller, and all partitions have a leader.`,
     { command: "barnabas health --bootstrap kafka.example:9092", does: "any Kafka cluster" },
   ],
   async run(context, { flags }) {
-    const url = () => flags.url === null ? defaultUrl(context.host.env["BARNABAS_ADMIN_LISTENER"]) : givenUrl(flags.url);
+    const url = () => flags.url === null ? defaultUrl(context.host.env) : givenUrl(flags.url);
     const reasons = flags.bootstrap === null ? await byHttp(context, url(), flags.timeout) : await byWire(context);
     const { out } = context;
     await out.result({ status: reasons.length === 0 ? "ok" : "unavailable", reasons }, () => reasons.length === 0 ? "ok\n" : "");
@@ -41,9 +42,13 @@ is healthy if it responds, has a controller, and all partitions have a leader.`,
 });
 
 /** Returns the admin URL of the broker in this container. Uses the loopback address if the broker listens on all interfaces. */
-function defaultUrl(listener: string | undefined): string {
-  const parsed = parseAddress(listener || "127.0.0.1:9644");
-  if (!parsed.ok) throw new CommandFailed(`BARNABAS_ADMIN_LISTENER is not an address: ${parsed.message}`, ExitCode.config);
+function defaultUrl(env: Context["host"]["env"]): string {
+  const listener = loadSettings({ env }).given.get("admin.listener") ?? "127.0.0.1:9644";
+  if (listener === "none") {
+    throw new CommandFailed('The HTTP admin API is off ("admin.listener=none"): check the broker with --bootstrap', ExitCode.config);
+  }
+  const parsed = parseAddress(listener);
+  if (!parsed.ok) throw new CommandFailed(`"admin.listener" is not an address: ${parsed.message}`, ExitCode.config);
   return adminUrl(parsed.value);
 }
 

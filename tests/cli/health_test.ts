@@ -23,3 +23,17 @@ test.each(["a", "a:65536", "http://", "PLAINTEXT://a:1"])("health --url rejects 
     code: 64,
   });
 });
+
+test.each([
+  [{ KAFKA_ADMIN_LISTENER: "0.0.0.0:7" }, 7],
+  [{ KAFKA_ADMIN_LISTENER: "0.0.0.0:7", BARNABAS_ADMIN_LISTENER: "0.0.0.0:8" }, 8],
+])("health with the environment %j queries port %d", async (env, port) => {
+  expect((await runWith({ env }, "health")).error).toContain(`"http://127.0.0.1:${port}/readyz"`);
+});
+
+test("health suggests --bootstrap if the admin API is turned off", async () => {
+  expect(await runWith({ env: { KAFKA_ADMIN_LISTENER: "none" } }, "health")).toMatchObject({
+    error: expect.stringContaining("--bootstrap"),
+    code: 78,
+  });
+});

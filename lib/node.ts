@@ -355,10 +355,11 @@ function refuseOtherCluster(controller: NodeController, wanted: Uuid | null, dir
 
 /** Validates the topics to create at startup, and returns one message per problem. Called before the node opens any file. */
 export function bootTopicProblems(topics: readonly BootTopic[], settings: BrokerSettings): readonly string[] {
-  return topics.flatMap(({ name, partitions, configs }) => {
+  return topics.flatMap(({ name, partitions, configs }, at) => {
     const limit = settings.maxPartitionsPerTopic;
     return [
       topicNameProblem(name),
+      topics.findIndex((other) => other.name === name) < at ? "Cannot create a topic more than once" : null,
       partitions === 0 || partitions > limit
         ? `Cannot create ${partitions} partitions: the number must be from 1 to ${limit} ("max.partitions.per.topic")`
         : null,

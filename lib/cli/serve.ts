@@ -107,7 +107,7 @@ function stopAsked(host: HostProcess): Promise<void> {
 const DISK_ERRORS: ReadonlySet<string> = new Set(["EIO", "ENOSPC", "EDQUOT"]);
 
 /** Prints why the broker cannot start and what to do, and exits. */
-function refuse(host: HostProcess, error: unknown, config: NodeSettings): never {
+export function refuse(host: Pick<HostProcess, "writeError" | "exit">, error: unknown, config: NodeSettings): never {
   if (error instanceof SettingsRefused) {
     host.writeError(`${error.message}\n`);
     host.exit(ExitCode.config);
@@ -117,7 +117,15 @@ function refuse(host: HostProcess, error: unknown, config: NodeSettings): never 
     host.exit(error.cause instanceof IoFailed && DISK_ERRORS.has(error.cause.code) ? ExitCode.internal : ExitCode.config);
   }
   if (error instanceof DeadlineExceeded) {
-    host.writeError(`Cannot start: ${error.message}. The disk does not respond: check the system log, then start the broker again\n`);
+    const isLocal = config.values.controllerQuorumVoters.length <= 1 || error.target.includes("/");
+    const advice = isLocal
+      ? "The disk does not respond: check the system log"
+      : "Check that the other nodes run, that they can reach this node, and that all disks respond";
+    host.writeError(`Cannot start: ${error.message}. ${advice}, then start the broker again\n`);
+    host.exit(ExitCode.internal);
+  }
+  if (error instanceof Error && error.name === "NotController") {
+    host.writeError(`Cannot start: ${error.message}\n`);
     host.exit(ExitCode.internal);
   }
   if (error instanceof CorruptLog) {
@@ -126,14 +134,14 @@ function refuse(host: HostProcess, error: unknown, config: NodeSettings): never 
   }
   if (error instanceof IoFailed) {
     host.writeError(`${error.message}${adviceFor(error, config)}\n`);
-    host.exit(ExitCode.config);
+    host.exit(DISK_ERRORS.has(error.code) ? ExitCode.internal : ExitCode.config);
   }
   host.writeError(`Cannot start: ${error instanceof Error ? error.stack ?? error.message : String(error)}\n`);
   return host.exit(ExitCode.internal);
 }
 
 /** Returns advice for an address or a directory that the broker cannot use. */
-function adviceFor({ code, target }: IoFailed, { values }: NodeSettings): string {
+function adviceFor({ op, code, target }: IoFailed, { values }: NodeSettings): string {
   const cluster = parseCluster(values);
   const listen = cluster.ok && cluster.value !== null ? cluster.value.listen : null;
   const isForPeers = listen !== null && target === formatAddress(listen.host, listen.port);
@@ -151,7 +159,9 @@ function adviceFor({ code, target }: IoFailed, { values }: NodeSettings): string
         ? `: this machine does not have the address that node ${values.nodeId} has in the list of voters. If it is correct for the other nodes, set "peer.listener" to an address of this machine`
         : ": this machine does not have this address";
     case "EACCES":
-      return `: this user may not use it (data directory "${values.logDirs}")`;
+      return op.startsWith("listen")
+        ? ": this user may not listen there. A port below 1024 needs root or the capability CAP_NET_BIND_SERVICE"
+        : `: this user may not use it (data directory "${values.logDirs}")`;
     default:
       return "";
   }

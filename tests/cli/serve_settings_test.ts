@@ -35,6 +35,12 @@ describe("serveSettings()", () => {
     ]);
   });
 
+  test("refuses a topic that is named twice", async () => {
+    expect((await settings(["--topic", "a", "--topic", "b", "--topic", "a:2"])).problems).toEqual([
+      'Cannot create a topic more than once (topic "a")',
+    ]);
+  });
+
   test("refuses non-loopback addresses without --insecure, from all sources", async () => {
     const env = {
       KAFKA_LISTENERS: "PLAINTEXT://:9092",

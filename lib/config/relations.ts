@@ -33,7 +33,9 @@ export function settingProblems(settings: BrokerSettings): readonly string[] {
 }
 
 /** Returns whether listeners on these two hosts need different ports. */
-const hostsOverlap = (a: string, b: string): boolean => a === b || isWildcard(a) || isWildcard(b);
+const hostsOverlap = (a: string, b: string): boolean => a === b || covers(a, b) || covers(b, a);
+/** Returns whether a listener on `host` also listens on `other`. The IPv4 wildcard covers no IPv6 address. */
+const covers = (host: string, other: string): boolean => isWildcard(host) && (host.includes(":") || !other.includes(":"));
 
 /** Returns an error for each client or admin listener that uses the port reserved for traffic between nodes. */
 function peerProblems({ listeners, adminListener }: BrokerSettings, { listen: { host, port } }: ClusterAddresses): readonly string[] {
@@ -76,11 +78,12 @@ export function settingWarnings(settings: BrokerSettings): readonly string[] {
   }
   const warnings: string[] = [];
   const one = (name: string, value: number, what: string) => {
-    if (value > 1) warnings.push(`"${name}" is ${value} and there is one node: ${what}, set it to 1`);
+    if (value > 1) warnings.push(`"${name}" is ${value} and there is one node: ${what}`);
   };
-  one("default.replication.factor", settings.defaultReplicationFactor, "topics without an explicit replication factor cannot be created");
-  one("offsets.topic.replication.factor", settings.offsetsTopicReplicationFactor, "groups cannot commit offsets");
-  one("transaction.state.log.replication.factor", settings.transactionStateLogReplicationFactor, "producers cannot use transactions");
-  one("min.insync.replicas", settings.minInsyncReplicas, "writes with acks=all succeed with only one copy");
+  one("default.replication.factor", settings.defaultReplicationFactor, "new topics must ask for one replica. Set it to 1");
+  const noEffect = "it has no effect, because each partition has only one replica";
+  one("offsets.topic.replication.factor", settings.offsetsTopicReplicationFactor, noEffect);
+  one("transaction.state.log.replication.factor", settings.transactionStateLogReplicationFactor, noEffect);
+  one("min.insync.replicas", settings.minInsyncReplicas, noEffect);
   return warnings;
 }

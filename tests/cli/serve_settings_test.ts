@@ -90,7 +90,7 @@ describe("settingsReport()", () => {
       "  num.network.threads                 line 3 of the properties file: threads: one event loop serves all clients; queued.max.request.bytes and connection.requests.max limit its work",
       '  num.partition                       line 2 of the properties file: unknown: no such setting: did you mean "num.partitions"?',
       "Warnings (1):",
-      '  "offsets.topic.replication.factor" is 3 and there is one node: groups cannot commit offsets, set it to 1',
+      '  "offsets.topic.replication.factor" is 3 and there is one node: it has no effect, because each partition has only one replica',
       "The broker can start with these settings",
       "",
     ]);

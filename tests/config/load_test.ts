@@ -187,11 +187,18 @@ describe("relations of settings", () => {
   for (const [what, flags, message] of refused) {
     test(`refuse ${what}`, () => expect(errors({ flags: new Map(Object.entries(flags)) }).join()).toContain(message));
   }
+  test("accept an IPv6 admin listener on the port of the IPv4 wildcard", () => {
+    expect(
+      errors({
+        flags: new Map([["listeners", "A://0.0.0.0:9092"], ["advertised.listeners", "A://a:9092"], ["admin.listener", "[::1]:9092"]]),
+      }),
+    ).toEqual([]);
+  });
   test("warn about replication settings that a single broker cannot satisfy", () => {
     const flags = new Map([["offsets.topic.replication.factor", "3"], ["min.insync.replicas", "2"]]);
     expect(loadSettings({ flags }).warnings).toEqual([
-      '"offsets.topic.replication.factor" is 3 and there is one node: groups cannot commit offsets, set it to 1',
-      '"min.insync.replicas" is 2 and there is one node: writes with acks=all succeed with only one copy, set it to 1',
+      '"offsets.topic.replication.factor" is 3 and there is one node: it has no effect, because each partition has only one replica',
+      '"min.insync.replicas" is 2 and there is one node: it has no effect, because each partition has only one replica',
     ]);
   });
 });

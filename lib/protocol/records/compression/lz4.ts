@@ -28,7 +28,7 @@ function uint32le(bytes: Uint8Array, at: number): number {
 }
 
 /**
- * Decompresses the first LZ4 frame. Like Java, ignores any further frames.
+ * Decompresses the first LZ4 frame. Unless `strict` is set, ignores any further frames, as Java does.
  * @param strict whether to reject data that Java or librdkafka cannot read.
  * @throws {CorruptRecords} @throws {DecompressionLimitExceeded}
  */
@@ -77,7 +77,8 @@ export function decompressLz4(bytes: Uint8Array, maxOutputBytes: number, strict:
 }
 
 /**
- * Decompresses a block and appends the result to `output`. A block may refer to data of earlier blocks, so `output` must contain them all.
+ * Decompresses a block and appends the result to `output`. Unless `strict` is set, a block may refer to data of earlier blocks, so `output`
+ * must contain them all.
  */
 function decompressBlock(block: Uint8Array, output: BoundedOutput, blockMaxBytes: number, strict: boolean): void {
   const blockEnd = output.length + blockMaxBytes;
@@ -110,7 +111,8 @@ function decompressBlock(block: Uint8Array, output: BoundedOutput, blockMaxBytes
     if (distance === 0 || distance > output.length - historyStart) {
       corrupt(`a match refers to data ${distance} bytes back, but there are only ${output.length - historyStart}`);
     }
-    if (output.length > matchStartMax || output.length + length > blockEnd) corrupt("a block exceeds its maximum size");
+    if (output.length + length > blockEnd) corrupt("a block exceeds its maximum size");
+    if (output.length > matchStartMax) corrupt("a match starts in the last twelve bytes of a full block");
     output.reserve(length);
     const { bytes } = output;
     const from = output.length - distance;

@@ -278,6 +278,5 @@ function describe(log: PartitionLog): Record<string, unknown> {
  * missed them, it would keep deleted keys and open transactions forever (decision 32).
  */
 function partitionSettings(settings: TopicConfig, { replicas, isr }: PartitionImage): TopicConfig {
-  const keepsTombstones = settings.log.cleanupPolicy.compact && isr.length < replicas.length;
-  return keepsTombstones ? { ...settings, log: { ...settings.log, keepsTombstones } } : settings;
+  return isr.length < replicas.length ? { ...settings, log: { ...settings.log, keepsTombstones: true } } : settings;
 }

@@ -26,7 +26,9 @@ def produce():
         if error is not None:
             print(f"failed {error}", flush=True)
             return
-        sys.stdout.write(f"ack {message.partition()} {message.offset()} {message.value().split(b' ')[0].decode()}\n")
+        # librdkafka has no offset for a record whose request failed, if the success of a later request proves that it was written.
+        offset = -1 if message.offset() is None else message.offset()
+        sys.stdout.write(f"ack {message.partition()} {offset} {message.value().split(b' ')[0].decode()}\n")
 
     sequence = 0
     while not select.select([sys.stdin], [], [], 0)[0]:

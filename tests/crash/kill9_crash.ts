@@ -45,8 +45,10 @@ class Acknowledged {
   }
 
   #line(line: string): void {
-    const [kind, partition, offset, sequence] = line.split(" ");
+    const [kind, partition, reported, sequence] = line.split(" ");
     if (kind === "ack") {
+      // The log has every sequence number once and in order, so a record with an unknown offset must be at this one.
+      const offset = reported === "-1" ? sequence : reported;
       const known = this.byPartition[Number(partition)]!;
       if (known.has(Number(offset))) this.problems.push(`offset ${offset} of partition ${partition} was acknowledged twice`);
       known.set(Number(offset), Number(sequence));

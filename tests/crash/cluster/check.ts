@@ -12,7 +12,7 @@ export interface Checked {
   readonly misplaced: number;
 }
 
-/** Reads all records. Throws if a record was acknowledged at an offset that now has another one. */
+/** Reads all records, and prints each acknowledged record that is not at its offset. */
 export async function checkTopic({ cluster, topic, partitions }: Place, producer: Progress): Promise<Checked> {
   const env = { BOOTSTRAP: cluster.bootstrap, TOPIC: topic, PARTITIONS: String(partitions) };
   const script = join(import.meta.dir, "client.py");
@@ -35,8 +35,12 @@ export async function checkTopic({ cluster, topic, partitions }: Place, producer
   for (const [partition, records] of producer.records.entries()) {
     const withoutOffset = producer.withoutOffset[partition]!;
     acknowledged += records.size + withoutOffset.size;
-    for (const [offset, sequence] of records) if (found[partition]!.get(offset) !== sequence) lost++;
-    for (const sequence of withoutOffset) if (!seen[partition]!.has(sequence)) lost++;
+    const missing = [
+      ...[...records].filter(([offset, sequence]) => found[partition]!.get(offset) !== sequence),
+      ...[...withoutOffset].filter((sequence) => !seen[partition]!.has(sequence)).map((sequence) => [-1, sequence]),
+    ];
+    for (const [offset, sequence] of missing) console.error(`Lost: record ${sequence} of ${topic}:${partition}, acknowledged at ${offset}`);
+    lost += missing.length;
   }
   return { acknowledged, lost, duplicates, misplaced };
 }

@@ -2,7 +2,7 @@
 REQUEST_TIMEOUT_MS is the time after which producers repeat a request.
 
 produce: an idempotent producer that sends one record to each partition every INTERVAL_MS, and never gives up. Prints `ack <partition> <offset> <sequence>
-<time>` for each acknowledged record. The time is in milliseconds since 1970. A line on standard input makes it flush and exit.
+<time>` for each acknowledged record. An unknown offset is -1. The time is in milliseconds since 1970. A line on standard input makes it flush and exit.
 group: a member of a consumer group. Prints `read <partition> <offset> <sequence> <time>`. A line on standard input makes it leave and exit.
 consume: reads all records up to the high watermarks, and prints them like `group`.
 """
@@ -34,7 +34,9 @@ def produce():
         if error is not None:
             print(f"failed {error}", flush=True)
             return
-        sys.stdout.write(f"ack {message.partition()} {message.offset()} {message.value().decode()} {time.time() * 1000:.1f}\n")
+        # librdkafka has no offset for a record whose request failed, if the success of a later request proves that it was written.
+        offset = -1 if message.offset() is None else message.offset()
+        sys.stdout.write(f"ack {message.partition()} {offset} {message.value().decode()} {time.time() * 1000:.1f}\n")
 
     interval = int(os.environ["INTERVAL_MS"]) / 1000
     sequence = 0

@@ -22,7 +22,7 @@ export class Progress {
   readonly name: string;
   /** Sequence numbers by partition and offset. */
   readonly records: readonly Map<number, number>[];
-  /** Sequence numbers of acknowledged records with an unknown offset, by partition. A new leader does not report the offset of a repeated record. */
+  /** Sequence numbers of acknowledged records with an unknown offset, by partition. Clients do not always learn the offset after a failover. */
   readonly withoutOffset: readonly Set<number>[];
   readonly problems: string[] = [];
   #lastAt: number[];
@@ -133,8 +133,9 @@ function start(
 function handleLine(line: string, progress: Progress): void {
   const [kind, ...values] = line.split(" ");
   const [partition, offset, sequence, at] = values.map(Number) as [number, number, number, number];
-  if (kind === "ack" || kind === "read") progress.add(partition, offset, sequence, at);
-  else if (line !== "done 0") progress.problem(line);
+  if ((kind === "ack" || kind === "read") && [partition, offset, sequence, at].every(Number.isFinite)) {
+    progress.add(partition, offset, sequence, at);
+  } else if (line !== "done 0") progress.problem(line);
 }
 
 const environment = ({ cluster, topic, partitions, requestTimeoutMs }: Place) => ({

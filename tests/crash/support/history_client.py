@@ -55,7 +55,7 @@ def produce(client, topic, partitions, idempotent, timeout_ms):
             if error is not None and error.name() not in GIVEN_UP:
                 print(f"{client}: {error.name()} {error.str()}", file=sys.stderr, flush=True)
             say(**invocation, kind="produced", completedAt=now(), outcome="ok" if error is None else "unknown",
-                offset=message.offset() if error is None else -1)
+                offset=-1 if error is not None or message.offset() is None else message.offset())
         return on_delivery
 
     sequence = 0

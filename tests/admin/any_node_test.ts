@@ -1,19 +1,9 @@
 /** HTTP requests that concern other nodes than the one that receives them, on three real nodes in this process. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { TestCluster } from "../support/cluster.ts";
+import { type Answer, ask } from "./ask_node.ts";
 
 setDefaultTimeout(60_000);
-
-// deno-lint-ignore no-explicit-any -- each path has another shape
-type Answer = { readonly status: number; readonly body: any };
-
-async function ask(cluster: TestCluster, node: number, method: string, path: string, body?: unknown): Promise<Answer> {
-  const reply = await fetch(`http://127.0.0.1:${cluster.node(node).adminAddress!.port}/v1${path}`, {
-    method,
-    ...(body !== undefined && { headers: { "content-type": "application/json" }, body: JSON.stringify(body) }),
-  });
-  return { status: reply.status, body: await reply.json() };
-}
 
 /** Repeats a request while its status is 503, for example because a partition is still being opened. */
 async function askWhenReady(...request: Parameters<typeof ask>): Promise<Answer> {

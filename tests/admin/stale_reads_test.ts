@@ -3,21 +3,11 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import type { ProducerId } from "../../lib/protocol/mod.ts";
 import { Admin, Producer } from "../../mod.ts";
 import { TestCluster } from "../support/cluster.ts";
+import { ask } from "./ask_node.ts";
 
 setDefaultTimeout(60_000);
 
 const SETTINGS = { "admin.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1" };
-
-// deno-lint-ignore no-explicit-any -- each path has another shape
-type Answer = { readonly status: number; readonly body: any };
-
-async function ask(cluster: TestCluster, node: number, method: string, path: string, body?: unknown): Promise<Answer> {
-  const reply = await fetch(`http://127.0.0.1:${cluster.node(node).adminAddress!.port}/v1${path}`, {
-    method,
-    ...(body !== undefined && { headers: { "content-type": "application/json" }, body: JSON.stringify(body) }),
-  });
-  return { status: reply.status, body: await reply.json() };
-}
 
 const leaderOf = (cluster: TestCluster, topic: string, node = 1): number =>
   cluster.node(node).controller.image.topics.get(topic)!.partitions[0]!.leader;

@@ -273,13 +273,12 @@ export async function startNode(
     // Watch the disk before registering: from then on, producers may have to wait for this node.
     if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId, config });
     await unlessInterrupted(membership.register(registration, deadline));
+    storage.beginBackgroundWork(); // Clients can write from now on, and the wait for other brokers below may be long.
     if (isReplacement) logCopying(io.clock, controller, nodeId);
     // In a new cluster, the brokers for the other replicas of the topics may not have registered yet.
     const hasAllTopics = topics.every(({ name }) => controller.image.topics.has(name));
     const brokersNeeded = hasAllTopics ? 0 : Math.min(settings.defaultReplicationFactor, voters.length);
-    const mustWait = links !== null && controller.image.brokers.size < brokersNeeded;
-    if (mustWait) storage.beginBackgroundWork(); // The wait may be long, and clients can already write.
-    if (mustWait) await unlessInterrupted(links.waitForBrokers(brokersNeeded));
+    if (links !== null && controller.image.brokers.size < brokersNeeded) await unlessInterrupted(links.waitForBrokers(brokersNeeded));
     deadline = io.deadlines.in("start", START_MS);
     await unlessInterrupted(createMissing(controller, topics, deadline));
 
@@ -288,7 +287,6 @@ export async function startNode(
     const peerConnectionsCreated = () => links?.network.connectionsCreated ?? 0;
     admin?.serve({ services, server, readiness, logs, peerConnectionsCreated, followerLags });
     readiness.phase = "serving";
-    if (!mustWait) storage.beginBackgroundWork();
     return new RunningNode({
       services,
       storage,

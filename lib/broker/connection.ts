@@ -5,7 +5,7 @@
  * Source: docs/architecture.md "Produce", HAZARDS N2, N3, N7.
  */
 import type { Piece, Socket, SocketHandler, TimerHandle } from "../io/mod.ts";
-import { FrameError, REQUEST_BYTES_MIN } from "../protocol/mod.ts";
+import { FrameError, Produce, REQUEST_BYTES_MIN } from "../protocol/mod.ts";
 import { FrameMemoryExceeded, FrameReader, type FrameSink } from "./frame_reader.ts";
 import type { ConnectionState, SharedResources } from "./connection_types.ts";
 import type { ConnectionInfo } from "./handler.ts";
@@ -20,6 +20,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   readonly replies: ReplyWriter;
   readonly unansweredAppends = new UnansweredAppends(() => this.replies.open());
   latestApiKey = -1;
+  /** True once the client has sent a Produce request on this connection. */
+  isProducer = false;
   /** If true, the connection closes as soon as it finishes answering a request and has no others pending. Set by `KafkaServer.release`. */
   closesWhenIdle = false;
   readonly #shared: SharedResources;
@@ -113,6 +115,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
 
   onFrame(frame: Piece): void {
     this.#shared.router.route(frame, this);
+    this.isProducer ||= this.latestApiKey === Produce.key;
   }
 
   shouldStop(): boolean {

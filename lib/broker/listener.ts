@@ -11,7 +11,6 @@ import {
   newScratch,
   type Socket,
 } from "../io/mod.ts";
-import { Produce } from "../protocol/mod.ts";
 import { Connection } from "./connection.ts";
 import type { ConnectionState, SharedResources } from "./connection_types.ts";
 import type { AnyHandler } from "./handler.ts";
@@ -179,11 +178,11 @@ export class KafkaServer {
   /**
    * Stops accepting connections, and closes each open one the next time it finishes its pending requests. Resolves when all connections are
    * closed, or at the deadline.
-   * @param producersMs time for which a connection stays open if its latest request was Produce.
+   * @param producersMs time for which the connections of producers stay open.
    */
   async release(deadline: Deadline, producersMs: number): Promise<void> {
     this.#refuseAll();
-    for (const connection of this.#connections) connection.closesWhenIdle = connection.latestApiKey !== Produce.key;
+    for (const connection of this.#connections) connection.closesWhenIdle = !connection.isProducer;
     const timer = this.#io.timers.after(producersMs, () => {
       for (const connection of this.#connections) connection.closesWhenIdle = true;
     });

@@ -716,6 +716,8 @@ test("KafkaServer.release() closes a connection after its next reply, but lets a
     return [producer.isClosed, other.isClosed];
   };
   expect(await sendRequests()).toEqual([false, false]);
+  producer.deliver(echoRequest(1, "now"));
+  await time.settle();
   const released = server.release({ op: "test", at: Infinity }, 60);
   time.advance(59);
   expect(await sendRequests()).toEqual([false, true]);

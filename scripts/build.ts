@@ -3,7 +3,6 @@
  * systems, and with `npm run build -- --jit`, it contains bytecode and Bun's JIT compiler. See docs/decisions/33.
  */
 import { mkdir, stat } from "node:fs/promises";
-import { parseArgs } from "node:util";
 import { precompiledCodecs } from "./build_codecs.ts";
 
 /** The executable must not read `.env` or `bunfig.toml` from the directory in which it is started. */
@@ -16,7 +15,13 @@ const aheadOfTime = {
 };
 const justInTime = { compile: executable, bytecode: true, minify: { syntax: true, whitespace: true } };
 
-const { values: { jit } } = parseArgs({ options: { jit: { type: "boolean", default: process.platform !== "linux" } } });
+const flags = process.argv.slice(2);
+const unknown = flags.find((flag) => flag !== "--jit");
+if (unknown !== undefined) {
+  console.error(`Unknown argument "${unknown}". The only option is --jit, which builds the executable with Bun's JIT compiler.`);
+  process.exit(2);
+}
+const jit = flags.includes("--jit") || process.platform !== "linux";
 await mkdir("dist", { recursive: true });
 await Bun.build({ entrypoints: ["main.ts"], ...jit ? justInTime : aheadOfTime });
 console.log(`${executable.outfile}: ${((await stat(executable.outfile)).size / 2 ** 20).toFixed(0)} MiB`);

@@ -10,14 +10,14 @@ import { type AssignorMember, type Claims, Draft, type PartitionAssignor } from 
  * Schema of the user data that `sticky` members send in JoinGroup. The data has no version field, so decoding tries version 1 (which adds
  * the generation) and then version 0.
  */
-const StickyUserData = message({
+export const StickyUserData = message({
   name: "StickyUserData",
   versions: [0, 1],
   fields: { previousAssignment: array({ topic: string, partitions: array(int32) }), generation: since(1, int32, -1) },
 });
 
 /** Schema of the user data that `cooperative-sticky` members send in JoinGroup. It contains only the member's generation. */
-const CooperativeUserData = message({ name: "CooperativeUserData", versions: [0, 0], fields: { generation: int32 } });
+export const CooperativeUserData = message({ name: "CooperativeUserData", versions: [0, 0], fields: { generation: int32 } });
 
 const NO_CLAIMS: Claims = { owned: new Map(), generation: -1 };
 

@@ -58,7 +58,7 @@ export function explainSettings(loaded: LoadedSettings, name?: string): readonly
   ];
 }
 
-/** Returns help text for a name that is neither a broker setting nor a topic setting in Barnabas, and whether Apache Kafka has it. */
+/** Returns help text for a name that is not a broker or topic setting of Barnabas. `isKafkas` is true if Apache Kafka knows the name. */
 export function explainUnknown(name: string): { readonly isKafkas: boolean; readonly text: string } {
   const setting = ([...groupSettings, ...clientMetricsSettings] as readonly Setting[]).find((one) => one.name === name);
   if (setting !== undefined) {

@@ -16,7 +16,7 @@ export interface Understood {
   readonly name: string;
   readonly value: string;
   readonly where: string;
-  /** Reason why configuring this setting makes no difference, for example that Barnabas always behaves as requested. Usually absent. */
+  /** Explains why the setting has no effect in Barnabas. Absent for settings that have an effect. */
   readonly note?: string;
 }
 

@@ -26,7 +26,7 @@ export class Membership {
   readonly #onReplaced: () => void;
   #brokerEpoch: number | null = null;
   #isAvailable = true;
-  /** True if the disk is full. The broker then asks to be fenced, but stays unfenced if a partition needs it for `min.insync.replicas`. */
+  /** True if the disk is full. The controller then fences this broker only if no partition would fall below `min.insync.replicas`. */
   #isFull = false;
   /**
    * True once this broker has been fenced at its own request because its disk is stalled. The local metadata cannot show this, since a node

@@ -15,7 +15,7 @@ export interface ControllerSettings {
   readonly driver: RaftDriverSettings;
   /** Feature levels of a new cluster. */
   readonly features: ReadonlyMap<string, number>;
-  /** Number of producer ids reserved by one entry (KIP-730). Unused ids of a block are lost when the node stops. */
+  /** Number of producer ids that a node reserves at a time (KIP-730). The unused ones are lost when the node stops. */
   readonly producerIdBlock: number;
   /**
    * Timeout for startup, which includes electing a leader and the first commit. Set it to Infinity to wait indefinitely for other nodes.

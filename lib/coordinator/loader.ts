@@ -33,7 +33,7 @@ export async function loadLog(
     if (!partition.isLeader) return false;
     if (partition.highWatermark <= offset) {
       onWait();
-      await moved(partition);
+      await nextChange(partition);
       continue;
     }
     const request = { fetchOffset: offset, maxBytes: bufferBytes, atLeastOne: true, reader: "consumer" } as const;
@@ -74,8 +74,8 @@ function joined(chunks: readonly Uint8Array[], byteLength: number): Uint8Array {
   return bytes;
 }
 
-/** Waits for the next change of the partition. */
-function moved(partition: Partition): Promise<void> {
+/** Waits until the partition's high watermark or another of its offsets changes, or until the partition closes. */
+function nextChange(partition: Partition): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const watching = partition.subscribe(() => {
     watching.cancel();

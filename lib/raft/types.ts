@@ -19,7 +19,7 @@ export interface HardState {
   readonly term: number;
   readonly votedFor: NodeId | null;
   readonly commit: number;
-  /** Random id that this node uses while it is a non-voting learner (`founding.ts`). Absent if the node may vote. */
+  /** Present while this node is a learner, which may not vote. A random number that identifies its current disk (see `founding.ts`). */
   readonly learnerId?: number;
 }
 

@@ -15,8 +15,8 @@ export class FollowerProgress {
   sentHighWatermark = -1;
   sentLogStart = -1;
   /**
-   * Whether the leader knows up to which offset both logs are equal. Until then, it waits for the response to each request before it sends
-   * the next one.
+   * True once the leader knows up to which offset the follower's log matches its own. While false, the leader sends only one request at a
+   * time.
    */
   isMatched = false;
   /**

@@ -1,6 +1,7 @@
 /**
- * Monitors the free disk space of the data directory (HAZARDS W3). Storage rejects producers while free space is below the minimum.
- * The monitor checks after at most 16 MiB written, and also at intervals, because other programs can fill the disk. It deletes nothing.
+ * Monitors the free disk space of the data directory. Storage rejects producers while free space is below the minimum.
+ * The monitor checks at least once per 16 MiB of writes. It also checks at intervals, because other programs can fill the disk.
+ * Source: HAZARDS W3.
  */
 import { type Io, type Timer } from "../io/mod.ts";
 import type { StorageSettings } from "./settings.ts";

@@ -229,7 +229,10 @@ class Replay {
     });
   }
 
-  /** Replays the entries of a frame that belong to logs. If the frame stays in memory, its appends are only collected. */
+  /**
+   * Replays the partition entries of a WAL frame, and skips its Raft entries. If the frame stays in memory, its appends are queued, and
+   * `applyCollected` applies them later.
+   */
   async frame({ entries, batches, staysValid, header: { sequence } }: ScannedFrame): Promise<void> {
     // Entries that cannot be applied synchronously: the first one that changes files, and all later ones.
     let waiting: LogWalEntry[] | null = null;

@@ -113,7 +113,7 @@ export interface PartitionLog extends TopicIdPartition {
 
   /**
    * Checks the sequence number of a batch with a producer id. Also considers appended batches that are not durable yet. Changes nothing.
-   * @param isNewEpoch whether the producer gets a new epoch for each transaction.
+   * @param isNewEpoch true if the producer bumps its epoch for each transaction (KIP-890). Each transaction must then start at sequence 0.
    */
   checkSequence(batch: Uint8Array, isNewEpoch?: boolean): SequenceCheck;
   /** Returns whether a transaction marker can be appended. */

@@ -14,7 +14,7 @@ export class LogRing {
     this.#charsMax = charsMax;
   }
 
-  /** Adds a line without its line break. Truncates a line that is longer than the buffer. */
+  /** Adds a line, which must not end with a line break. Truncates a line that is longer than the buffer. */
   push(line: string): void {
     const kept = line.slice(0, this.#charsMax);
     this.#lines.push(kept);

@@ -16,8 +16,8 @@ export interface Call<T> {
   /** Executes the call and returns its result. @throws {IoFailed} the error that the process gets. */
   readonly effect: () => T;
   /**
-   * Called instead of `effect` if the process is killed or the power fails during the call. Applies a random part of the effect. Default:
-   * no effect.
+   * Runs instead of `effect` if a crash or power loss interrupts the system call. Applies a random part of the change. If absent, an
+   * interrupted system call changes nothing.
    */
   readonly onInterrupt?: ((draws: Draws, kind: EndKind) => void) | undefined;
 }

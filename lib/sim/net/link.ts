@@ -97,7 +97,7 @@ export class Link {
     this.#throttles = 0;
   }
 
-  /** Remembers data that a network cut has stopped, and calls its `retry` after the cut. */
+  /** Holds back a transfer during a network cut. Calls `stalled.retry` when the network is healed. */
   stall(stalled: Transfer): void {
     this.#stalled.add(stalled);
   }

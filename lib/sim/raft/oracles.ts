@@ -51,8 +51,8 @@ export class Oracles implements DiskObserver {
   /** All entries that were ever on a disk, by index and term. `before` is the term of the previous entry. */
   readonly #knownEntries = new Map<number, { readonly entry: Entry; readonly before: number }>();
   /**
-   * Terms of the entries that leaders have sent, indexed as `[leader's term][entry index]`. Holds only the last entry of each message.
-   * Used to check that a follower really has the entry that it acknowledges.
+   * Records the last entry of each append message, to check that a follower really has the entry that it acknowledges.
+   * `#sentTerms[leaderTerm][index]` is the term of that entry.
    */
   readonly #sentTerms: number[][] = [];
   /** Highest term of each node, according to its messages. It must never decrease. */
@@ -69,7 +69,7 @@ export class Oracles implements DiskObserver {
   #termMax = 0;
   /** The newest term with a leader. */
   #newestTerm = 0;
-  /** Null if all nodes may have faults. */
+  /** Checks that a single faulty node cannot depose a healthy leader. Null if more than one node may have faults. */
   #stability: LeaderStability | null;
 
   /** @param flappingNode id of the only node with faults. 0 if all nodes may have faults. */

@@ -1,6 +1,4 @@
-/**
- * Uses the Raft log store as the controller of a broker does: stores entries, votes and snapshots, and sometimes replaces the last entries.
- */
+/** Imitates the controller's use of the Raft log store. Stores entries, votes and snapshots, and sometimes replaces the last entries. */
 import { EXIT_SOFTWARE } from "../../io/mod.ts";
 import { nodeId } from "../../protocol/mod.ts";
 import type { Entry } from "../../raft/types.ts";

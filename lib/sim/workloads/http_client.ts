@@ -10,7 +10,7 @@ import { knob } from "./knobs.ts";
 const BASE = "http://node1:9644";
 const TRIES_MAX = 5;
 const PAUSE_MS = 100;
-/** Problem type in the HTTP error response if the broker is still executing an earlier request with the same idempotency key. */
+/** The `type` field of the HTTP error that means: an earlier request with the same idempotency key is still running. */
 const KEY_IN_USE = "/v1/docs#problem-key-in-use";
 
 // deno-lint-ignore no-explicit-any -- the type of a body depends on the operation

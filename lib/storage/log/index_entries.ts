@@ -63,7 +63,7 @@ export class SegmentIndex {
   abortedCrc = 0;
   /** Content of the files, or null if it is not in memory. */
   loaded: LoadedIndex | null = null;
-  /** Offset entries that are not in the file yet. Relative offset and position alternate. */
+  /** Offset entries that are not in the file yet, as a flat list: `[relativeOffset, position, relativeOffset, position, …]`. */
   #newOffsets: number[] = [];
   #newTimes: TimeEntry[] = [];
   /** Aborted transactions that are not in the `.txnindex` file yet. Losing one would let consumers read aborted records. */
@@ -95,7 +95,7 @@ export class SegmentIndex {
   get hasAborted(): boolean {
     return this.abortedCount > 0 || this.#newAborted.length > 0;
   }
-  /** Whether all entries are in memory. */
+  /** Whether all entries are in memory: the index files are either loaded or empty. */
   get isComplete(): boolean {
     return this.loaded !== null || this.offsetCount === 0 && this.abortedCount === 0;
   }

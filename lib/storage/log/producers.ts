@@ -228,7 +228,7 @@ export class ProducerStates {
   }
 
   /**
-   * Drops the producer state that is only needed to roll back below the high watermark, because committed records are never truncated.
+   * Drops the rollback state for offsets below the high watermark. Those records are committed, so they are never truncated.
    * Call this whenever the high watermark or the log end changes.
    */
   committed(highWatermark: number, logEnd: number): void {

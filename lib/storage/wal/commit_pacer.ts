@@ -30,7 +30,7 @@ export class CommitPacer {
   #endedAt = 0;
   #appends = 0;
 
-  /** @param resume called when a commit that `isTooEarly` delayed may start. */
+  /** @param resume called when a delayed commit may start. */
   constructor(io: Pick<Io, "clock" | "timers" | "coveragePoint">, resume: () => void) {
     this.#io = io;
     this.#resume = resume;

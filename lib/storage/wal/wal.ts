@@ -56,7 +56,7 @@ export interface WalHost {
 
 /** Preallocation starts only once the first WAL file reaches this size, so that an idle node never writes 64 MiB of zeros. */
 const PREPARE_FROM_BYTES = 1024 * 1024;
-/** How full the current WAL file must be before the next one is put in place. Set high, because an extra file slows down crash recovery. */
+/** The next WAL file is made ready once the current file is this full. Doing so earlier would give crash recovery an extra file to read. */
 const READY_FROM_SHARE = 15 / 16;
 
 /**

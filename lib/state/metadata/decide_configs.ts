@@ -3,7 +3,7 @@ import { MIN_IN_SYNC_CONFIG } from "../../protocol/mod.ts";
 import type { Decision } from "../machine.ts";
 import { withoutEligible } from "./decide_brokers.ts";
 import { type ConfigOperation, type ConfigsToChange, done, refused, type Row } from "./commands.ts";
-import { ConfigBudget } from "./config_budget.ts";
+import { ConfigBudget, configBytesOf } from "./config_budget.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataRules } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
@@ -23,25 +23,28 @@ export function changeConfigs(
 ): Decision<MetadataRecord, readonly Row<null>[]> {
   const records: MetadataRecord[] = [];
   const seen = new Set<string>();
-  const budget = new ConfigBudget();
+  const budget = new ConfigBudget(state.configBytes);
   let resources = state.configured("group").length + state.configured("client-metrics").length;
   const rows = requests.map((request): Row<null> => {
     const key = `${request.type} ${request.name}`;
     if (seen.has(key)) return refused("INVALID_REQUEST", `${cannot(request)}: the request names it more than once`);
     seen.add(key);
-    const changes = resourceRefusal(state, request) ?? changesOf(state, request, rules);
-    if (!changes.ok) return changes;
-    if (changes.value.length > 0) {
-      const tooLarge = budget.take(cannot(request), request.name, changes.value);
+    const after = resourceRefusal(state, request) ?? configsAfter(state, request, rules);
+    if (!after.ok) return after;
+    const before = state.configs(request.type, request.name);
+    const changes = changesBetween(before, after.value);
+    if (changes.length > 0) {
+      const addedBytes = configBytesOf(request.name, after.value) - configBytesOf(request.name, before);
+      const tooLarge = budget.take(cannot(request), request.name, changes, addedBytes);
       if (tooLarge !== null) return tooLarge;
-      const isNew = (request.type === "group" || request.type === "client-metrics") && state.configs(request.type, request.name).size === 0;
+      const isNew = (request.type === "group" || request.type === "client-metrics") && before.size === 0;
       if (isNew && ++resources > RESOURCES_MAX) {
         return refused(
           "POLICY_VIOLATION",
           `${cannot(request)}: ${RESOURCES_MAX} groups and client metrics resources already have settings`,
         );
       }
-      records.push({ type: "configsChanged", resource: request.type, name: request.name, changes: changes.value });
+      records.push({ type: "configsChanged", resource: request.type, name: request.name, changes });
     }
     return done(null);
   });
@@ -85,8 +88,8 @@ function resourceRefusal(state: MetadataState, request: ConfigsToChange): Row<ne
   return null;
 }
 
-/** Returns the overrides that actually change. Omits operations that set the current value again. */
-function changesOf(state: MetadataState, request: ConfigsToChange, rules: MetadataRules): Row<Changes> {
+/** Returns all overrides of the resource after the request. */
+function configsAfter(state: MetadataState, request: ConfigsToChange, rules: MetadataRules): Row<ReadonlyMap<string, string>> {
   const before = state.configs(request.type, request.name);
   const after = new Map(request.replaceAll ? [] : before);
   const named = new Set<string>();
@@ -101,9 +104,13 @@ function changesOf(state: MetadataState, request: ConfigsToChange, rules: Metada
     else after.set(operation.name, value.value);
   }
   const problem = rules.checkConfigs(request.type, after);
-  if (problem !== null) return refused("INVALID_CONFIG", problem);
+  return problem === null ? done(after) : refused("INVALID_CONFIG", problem);
+}
+
+/** Returns the overrides that actually change. Omits operations that set the current value again. */
+function changesBetween(before: ReadonlyMap<string, string>, after: ReadonlyMap<string, string>): Changes {
   const keys = new Set([...before.keys(), ...after.keys()]);
-  return done([...keys].filter((key) => before.get(key) !== after.get(key)).map((key) => [key, after.get(key) ?? null] as const));
+  return [...keys].filter((key) => before.get(key) !== after.get(key)).map((key) => [key, after.get(key) ?? null] as const);
 }
 
 function valueAfter(

@@ -3,7 +3,7 @@ import { type NodeId, nodeId, type Uuid, ZERO_UUID } from "../../protocol/mod.ts
 import type { Decision } from "../machine.ts";
 import { isActive } from "./decide_brokers.ts";
 import { done, type PartitionsToAdd, refused, type Row, type TopicKey, type TopicToCreate } from "./commands.ts";
-import { ConfigBudget } from "./config_budget.ts";
+import { ConfigBudget, configBytesOf } from "./config_budget.ts";
 import type { BrokerImage, PartitionImage, TopicImage } from "./image.ts";
 import { newPartition, place, withEligibleReplicas } from "./placement.ts";
 import type { MetadataRecord } from "./records.ts";
@@ -16,7 +16,7 @@ type Placed = Row<readonly PartitionImage[]>;
 
 export function createTopics(state: MetadataState, topics: readonly TopicToCreate[], rules: MetadataRules): Rows {
   const planned = new PlannedTopics(state, rules);
-  const budget = new ConfigBudget();
+  const budget = new ConfigBudget(state.configBytes);
   // Returns whether the first attempt of a repeated request has created the topic, and the topic was deleted since. It must not be created
   // again, because brokers delete the logs of this topic id.
   const wasDeleted = ({ topicId }: { readonly topicId: Uuid }) => state.deletedTopics.has(topicId);
@@ -30,8 +30,10 @@ export function createTopics(state: MetadataState, topics: readonly TopicToCreat
     if (!configs.ok) return configs;
     const partitions = topic.assignments.length > 0 ? manual(state, topic) : automatic(state, topic, rules, planned);
     if (!partitions.ok) return partitions;
+    // Groups and transactions need their internal topics, even if other settings have used up the limit.
+    const addedBytes = isInternalTopic(topic.name) ? 0 : configBytesOf(topic.name, configs.value);
     const limit = limitRefusal(topic.name, partitions.value.length, partitions.value.length, planned, rules) ??
-      budget.take(`Cannot create "${topic.name}"`, topic.name, configs.value);
+      budget.take(`Cannot create "${topic.name}"`, topic.name, configs.value, addedBytes);
     if (limit !== null) return limit;
     const { name, topicId } = topic;
     if (!isDeleted) planned.add(name, partitions.value.length);

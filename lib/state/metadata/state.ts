@@ -3,6 +3,7 @@
  * immutable, so clones of the state can share them.
  */
 import { type NodeId, type ProducerId, producerId, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
+import { configBytesOf } from "./config_budget.ts";
 import { DeltaRecorder } from "./delta.ts";
 import type { BrokerImage, ConfigResourceType, MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "./image.ts";
 import type { MetadataRecord } from "./records.ts";
@@ -27,6 +28,7 @@ export class MetadataState implements MetadataImage {
   #configs = new Map<ConfigResourceType, Map<string, ReadonlyMap<string, string>>>();
   #features = new Map<string, number>();
   #partitionCount = 0;
+  #configBytes = 0;
   #nextProducerId: ProducerId = producerId(0);
   #brokerEpoch = 0;
   #delta = new DeltaRecorder();
@@ -45,6 +47,10 @@ export class MetadataState implements MetadataImage {
   }
   get partitionCount(): number {
     return this.#partitionCount;
+  }
+  /** Total size of the config overrides of all resources, including topics. */
+  get configBytes(): number {
+    return this.#configBytes;
   }
   get deletedTopics(): ReadonlySet<Uuid> {
     return this.#deletedTopics;
@@ -128,6 +134,7 @@ export class MetadataState implements MetadataImage {
     copy.#configs = new Map([...this.#configs].map(([type, byName]) => [type, new Map(byName)]));
     copy.#features = new Map(this.#features);
     copy.#partitionCount = this.#partitionCount;
+    copy.#configBytes = this.#configBytes;
     copy.#nextProducerId = this.#nextProducerId;
     copy.#brokerEpoch = this.#brokerEpoch;
     return copy;
@@ -138,6 +145,7 @@ export class MetadataState implements MetadataImage {
     this.#names.set(topic.topicId, topic.name);
     this.#folded.set(fold(topic.name), topic.name);
     this.#partitionCount += topic.partitions.length;
+    this.#configBytes += configBytesOf(topic.name, topic.configs);
     this.#delta.created(topic);
   }
 
@@ -153,6 +161,7 @@ export class MetadataState implements MetadataImage {
     this.#names.delete(topicId);
     this.#folded.delete(fold(topic.name));
     this.#partitionCount -= topic.partitions.length;
+    this.#configBytes -= configBytesOf(topic.name, topic.configs);
     this.#delta.deleted(topic);
   }
 
@@ -179,7 +188,8 @@ export class MetadataState implements MetadataImage {
   }
 
   #changeConfigs(type: ConfigResourceType, name: string, changes: readonly (readonly [string, string | null])[]): void {
-    const configs = new Map(this.configs(type, name));
+    const before = this.configs(type, name);
+    const configs = new Map(before);
     for (const [key, value] of changes) {
       if (value === null) configs.delete(key);
       else configs.set(key, value);
@@ -194,6 +204,7 @@ export class MetadataState implements MetadataImage {
       if (configs.size === 0) byName.delete(name);
       else byName.set(name, configs);
     }
+    this.#configBytes += configBytesOf(name, configs) - configBytesOf(name, before);
     this.#delta.configs(type, name);
   }
 

@@ -286,3 +286,44 @@ describe("the size of a Raft entry", () => {
     expect([reply[0], reply.at(-1)]).toMatchObject([{ ok: true }, refusal]);
   });
 });
+
+describe("the total size of the settings", () => {
+  const long = "v".repeat(32_000);
+  const refusal = { error: "POLICY_VIOLATION", message: expect.stringContaining("delete or shorten other settings") };
+  const set = (type: "topic" | "group", name: string, value: string | null) =>
+    ({ type, name, replaceAll: false, operations: [{ name: "a", operation: value === null ? "delete" : "set", value }] }) as const;
+  const change = (state: MetadataState, ...changes: ReturnType<typeof set>[]) => run(state, { kind: "changeConfigs", changes }).reply;
+  const withSetting = (name: string, at: number) => topic(name, at, { configs: [{ name: "a", value: long }] });
+
+  /** Returns a state with a topic and `count` groups, each with one long setting. 8,386 groups leave no room for another one. */
+  function withGroups(count: number): MetadataState {
+    const state = withBrokers(1);
+    run(state, { kind: "createTopics", topics: [withSetting("t", 1)] });
+    for (let at = 0; at < count; at++) state.replay({ type: "configsChanged", resource: "group", name: `g${at}`, changes: [["a", long]] });
+    return state;
+  }
+
+  test("is limited across requests and within one request", () => {
+    const state = withGroups(8_385);
+    expect(change(state, set("group", "x", long), set("group", "y", long))).toMatchObject([{ ok: true }, refusal]);
+    expect(change(state.clone(), set("group", "y", long))).toMatchObject([refusal]);
+    expect(run(state, { kind: "createTopics", topics: [withSetting("u", 2)] }).reply).toMatchObject([refusal]);
+    run(state, { kind: "deleteTopics", topics: [{ name: "t" }] });
+    expect(run(state, { kind: "createTopics", topics: [withSetting("u", 2)] }).reply).toMatchObject([{ ok: true }]);
+    expect(change(state, set("topic", "u", null), set("group", "y", long))).toMatchObject([{ ok: true }, { ok: true }]);
+  });
+
+  test("may be above the limit, and then allows internal topics and all changes that add nothing", () => {
+    const state = withGroups(9_000);
+    const changes = [set("group", "g0", null), set("group", "g1", "short"), set("topic", "t", long.toUpperCase()), set("group", "x", "1")];
+    expect(change(state, ...changes)).toMatchObject([{ ok: true }, { ok: true }, { ok: true }, refusal]);
+    const topics = [topic("plain", 2), withSetting("__consumer_offsets", 3)];
+    expect(run(state, { kind: "createTopics", topics }).reply).toMatchObject([{ ok: true }, { ok: true }]);
+  });
+
+  test("is the same after a snapshot", () => {
+    const state = withGroups(3);
+    change(state, set("group", "g0", null), set("group", "g1", "ä"), set("topic", "t", "b"));
+    expect([state.configBytes, decodeSnapshot(encodeSnapshot(state), 0).configBytes]).toEqual([32_011, 32_011]);
+  });
+});

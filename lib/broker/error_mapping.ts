@@ -7,7 +7,7 @@
  * `InvariantBroken` is never translated: it stops the node.
  * Source: the error handling of Kafka's clients and group coordinator, HAZARDS W1.
  */
-import { NotController } from "../controller/mod.ts";
+import { CommandTooLarge, NotController } from "../controller/mod.ts";
 import { Closed, DeadlineExceeded, InvariantBroken, IoFailed, Overloaded } from "../io/mod.ts";
 import type { KafkaErrorName } from "../protocol/mod.ts";
 import { RecordsNotDeletable } from "../replication/mod.ts";
@@ -53,6 +53,7 @@ export function kafkaErrorOf(error: unknown, family: ApiFamily = "other"): Kafka
   if (error instanceof InvariantBroken) throw error;
   if (error instanceof OffsetOutOfRange) return "OFFSET_OUT_OF_RANGE";
   if (error instanceof NotController && !error.outcomeUnknown && family !== "coordinator") return "NOT_CONTROLLER";
+  if (error instanceof CommandTooLarge && !error.outcomeUnknown) return "POLICY_VIOLATION";
   if (error instanceof RecordsNotDeletable) return "POLICY_VIOLATION";
   return CODES[failureOf(error)][family];
 }
@@ -91,6 +92,7 @@ export function isUnexpected(error: unknown): boolean {
 
 function failureOf(error: unknown): Failure {
   if (error instanceof DeadlineExceeded || error instanceof StorageFenced || error instanceof NotController) return "unknownOutcome";
+  if (error instanceof CommandTooLarge) return "unknownOutcome";
   if (error instanceof Overloaded) return "overloaded";
   if (error instanceof DiskFull) return "diskFull";
   if (error instanceof CorruptLog) return "corrupt";

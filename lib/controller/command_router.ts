@@ -41,6 +41,7 @@ export class CommandRouter {
    * @param onReply called when a remote leader has replied, before this node waits to apply the result.
    * @throws {NotController} if no leader is available before the deadline, or if this node stops.
    * @throws {Overloaded}
+   * @throws {CommandTooLarge}
    * @throws {DeadlineExceeded} The outcome is then unknown.
    */
   async run<Kind extends MetadataCommand["kind"]>(

@@ -11,3 +11,12 @@ export class NotController extends Error {
     super(`Cannot change the metadata on this node: ${reason}${outcomeUnknown ? ", the outcome is unknown" : ""}`);
   }
 }
+
+/** A command for the controller on another node, or the reply, exceeds the size limit of a message between nodes. */
+export class CommandTooLarge extends Error {
+  override readonly name = "CommandTooLarge";
+  constructor(part: "request" | "reply", bytesMax: number, readonly outcomeUnknown: boolean) {
+    const reason = `the ${part} exceeds the limit of ${bytesMax} bytes for messages between nodes`;
+    super(`Cannot change the metadata: ${reason}${outcomeUnknown ? ", the outcome is unknown" : ""}. Use several smaller requests`);
+  }
+}

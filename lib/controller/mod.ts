@@ -8,7 +8,7 @@ import type { ControllerSettings } from "./settings.ts";
 
 export type * from "./types.ts";
 export type { Peers } from "./peers.ts";
-export { NotController } from "./errors.ts";
+export { CommandTooLarge, NotController } from "./errors.ts";
 export { NodeController } from "./node_controller.ts";
 export { defaultRaftDriverSettings, RaftDriver, type RaftDriverSettings, type RaftHost } from "./raft_driver.ts";
 export { Isolation } from "./isolation.ts";

@@ -6,7 +6,7 @@ import { type Deadline, DeadlineExceeded, Overloaded } from "../io/mod.ts";
 import { decode, DecodeError, type NodeId, nodeId, type Reader, type RequestPrefix } from "../protocol/mod.ts";
 import { decodeCommand, decodeReply, encodeCommand, encodeReply, type MetadataCommand, type MetadataReplies } from "../state/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
-import { NotController } from "./errors.ts";
+import { CommandTooLarge, NotController } from "./errors.ts";
 import type { IncomingConnection, PurposeHandler } from "./peers/incoming.ts";
 import { Command, DescribeQuorum } from "./peers/messages.ts";
 import type { OutgoingConnection } from "./peers/outgoing.ts";
@@ -33,16 +33,21 @@ export interface CommandExecutor {
 const PURPOSE = "commands";
 /** Longest timeout that fits into the int32 field of a forwarded command. A longer configured timeout is reduced to this value. */
 const BUDGET_MS_MAX = 2 ** 31 - 1;
+/** Space in a message for the header and for all fields except the command or the reply. */
+const ENVELOPE_BYTES = 64;
 const log = logOf("controller");
 
 export class RemoteCommands implements PurposeHandler {
   readonly #network: PeerNetwork;
   readonly #connections = new Map<NodeId, OutgoingConnection>();
+  /** Maximum size of a command or a reply. The receiver of a larger one would close the connection, which all commands share. */
+  readonly #bytesMax: number;
   #executor: CommandExecutor | null = null;
 
   /** Sets up the connections that carry commands to and from the other nodes. Call this before `network.start`. */
   constructor(network: PeerNetwork) {
     this.#network = network;
+    this.#bytesMax = network.context.settings.messageBytesMax - ENVELOPE_BYTES;
     network.handle(PURPOSE, this);
     for (const voter of network.others) {
       const connection = network.connectTo(voter, PURPOSE, { onOpen: () => this.#executor?.onConnected(), onWritable() {}, onClose() {} });
@@ -59,6 +64,7 @@ export class RemoteCommands implements PurposeHandler {
    * Sends a command to the controller and waits for the reply.
    * @throws {NotController} if the node cannot be reached or is not the controller.
    * @throws {Overloaded}
+   * @throws {CommandTooLarge}
    * @throws {DeadlineExceeded} The outcome is then unknown.
    */
   send<Kind extends MetadataCommand["kind"]>(
@@ -72,11 +78,15 @@ export class RemoteCommands implements PurposeHandler {
     if (connection?.isOpen !== true) return Promise.reject(new NotController(controller, false));
     const budgetMs = Math.min(BUDGET_MS_MAX, Math.max(1, Math.floor(deadline.at - clock.mono())));
     const draft = { isDryRun, budgetMs, command: encodeCommand(command) };
+    if (draft.command.length > this.#bytesMax) {
+      return Promise.reject(new CommandTooLarge("request", this.#bytesMax, "isRetry" in command && command.isRetry === true));
+    }
     return deadlines.call<Executed<Kind>>(deadline, `node ${controller}`, (resolver) => {
       connection.request(Command, draft, ({ failure, isUnknown, leader, index, reply }) => {
         if (failure === null) return resolver.resolve({ index, reply: decodeReply(reply) as MetadataReplies[Kind] });
         if (failure === "overloaded") return resolver.reject(new Overloaded("metadata proposals", 0));
         if (failure === "deadline") return resolver.reject(new DeadlineExceeded(deadline.op, "metadata", budgetMs));
+        if (failure === "too large") return resolver.reject(new CommandTooLarge("reply", this.#bytesMax, isUnknown));
         if (failure === "failed") {
           return resolver.reject(new Error(`Cannot change the metadata: see the log of node ${controller} for the cause`));
         }
@@ -128,7 +138,9 @@ export class RemoteCommands implements PurposeHandler {
     try {
       const deadline = this.#network.context.io.deadlines.in("forwarded command", budgetMs);
       const { reply, index } = await this.#executor.execute(decodeCommand(bytes), isDryRun, deadline);
-      return { ...refusal, failure: null, index, reply: encodeReply(reply) };
+      const encoded = encodeReply(reply);
+      if (encoded.length > this.#bytesMax) return { ...refusal, failure: "too large", isUnknown: !isDryRun };
+      return { ...refusal, failure: null, index, reply: encoded };
     } catch (error) {
       if (error instanceof NotController) {
         return { ...refusal, failure: "not controller", isUnknown: error.outcomeUnknown, leader: error.leader ?? -1 };

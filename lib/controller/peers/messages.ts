@@ -139,7 +139,7 @@ export const Command = api(
     versions,
     flexible: 0,
     fields: {
-      /** Why the command has failed: "not controller", "overloaded", "deadline" or "failed". Null if it has succeeded. */
+      /** Why the command has failed: "not controller", "overloaded", "deadline", "too large" (the reply) or "failed". Null if it has succeeded. */
       failure: nullable(string),
       /** Whether the command may have been executed despite the failure. */
       isUnknown: bool,

@@ -102,6 +102,9 @@ const GZIP_CASES: readonly Case[] = [
 const zstdFrame = (header: Part, ...blocks: readonly Part[]) => joined(uint32le(0xfd2fb528), header, ...blocks);
 const rawBlock = (bytes: Part, isLast: boolean) => joined(uint32le(bytes.length << 3 | Number(isLast)).slice(0, 3), bytes);
 const STREAMED = [rawBlock(SMALL, false), rawBlock([], true)];
+const withWindow = (descriptor: number) => zstdFrame([0x80, descriptor, ...uint32le(SMALL.length)], rawBlock(SMALL, true));
+/** A skippable frame that ends just before the end of Java's input buffer. */
+const LONG_SKIPPABLE = joined(uint32le(0x184d2a50), uint32le(131_040), zeros(131_040));
 const HAS_ZSTD = typeof zlib.zstdCompressSync === "function";
 
 const ZSTD_CASES: readonly Case[] = !HAS_ZSTD ? [] : [
@@ -113,6 +116,8 @@ const ZSTD_CASES: readonly Case[] = !HAS_ZSTD ? [] : [
   ["a truncated checksum", "both", "zstd", zstdFrame([4, 0x58], rawBlock(SMALL, true), [])],
   ["bytes after the frame", "both", "zstd", joined(compress("zstd", SMALL), zeros(3))],
   ["a larger content size", "librdkafka", "zstd", zstdFrame([0x80, 0x58, ...uint32le(0x7f000000)], ...STREAMED)],
+  ["a window of 128 MiB", null, "zstd", withWindow(0x88)],
+  ["a window of 256 MiB after a long skippable frame", "Java", "zstd", joined(LONG_SKIPPABLE, withWindow(0x90))],
 ];
 
 function batchWith(codec: Codec, data: Uint8Array): Uint8Array {

@@ -11,6 +11,8 @@ const FLAG = { checksum: 4, singleSegment: 0x20 } as const;
 const DICTIONARY_ID_BYTES = [0, 1, 2, 4];
 /** Type of a block that repeats one byte. */
 const RLE_BLOCK = 1;
+/** Descriptor of a window of 128 MiB. Streaming decoders accept a larger window only if the whole frame happens to be in their buffer. */
+const WINDOW_DESCRIPTOR_MAX = 0x88;
 
 const corrupt = (why: string) => new CorruptRecords(`Cannot decompress zstd: ${why}`);
 
@@ -38,7 +40,8 @@ export function checkZstdFrames(bytes: Uint8Array, outputBytes: number): void {
     if (magic !== MAGIC) throw corrupt("other data follows the last frame");
     const flags = readUint(1);
     const isSingleSegment = (flags & FLAG.singleSegment) !== 0;
-    skip((isSingleSegment ? 0 : 1) + DICTIONARY_ID_BYTES[flags & 3]!);
+    if (!isSingleSegment && readUint(1) > WINDOW_DESCRIPTOR_MAX) throw corrupt("the window is larger than 128 MiB");
+    skip(DICTIONARY_ID_BYTES[flags & 3]!);
     const sizeBytes = flags >> 6 === 0 ? Number(isSingleSegment) : 1 << (flags >> 6);
     declaredBytes += readUint(sizeBytes) + (sizeBytes === 2 ? 256 : 0);
     hasUnknownSize ||= sizeBytes === 0;

@@ -20,6 +20,10 @@ export class ClassicGroup {
   readonly pendingJoin = new Map<string, Expiry<TimerTarget>>();
   /** Members of this generation that have not sent SyncGroup yet. */
   readonly pendingSync = new Set<string>();
+  /** Former ids of static members that the log may still contain, each with the state of the write that removes it. */
+  readonly formerIds = new Map<string, "writing" | "failed">();
+  /** Whether the rebalance would be complete if `formerIds` were empty. */
+  waitsForFormerIds = false;
   generation = 0;
   /** Generation whose assignment is being written to `__consumer_offsets`, or -1. */
   assigning = -1;

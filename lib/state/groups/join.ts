@@ -7,7 +7,7 @@ import { expiry } from "./expiry_queue.ts";
 import { ClassicGroup } from "./group.ts";
 import { EMPTY_BYTES, type Member, sameProtocols } from "./member.ts";
 import { completeIfAllJoined, currentGeneration, emptyGroup, rebalanceOrComplete, removeMember, removePendingMember } from "./rebalance.ts";
-import { appendGroup, storeRemoval } from "./save.ts";
+import { appendGroup, storeRemoval, trackFormerId } from "./save.ts";
 import { joinRefused, type StepContext, syncRefused, type TimerTarget } from "./state.ts";
 import type { JoinCommand } from "./types.ts";
 
@@ -156,7 +156,9 @@ function replaceStatic(context: StepContext, group: ClassicGroup, old: Member, c
   }
 
   // The other members are not affected: only the new id is stored, without a rebalance.
+  const formerIdWritten = trackFormerId(group, old.memberId);
   appendGroup(context, group, group.store((each) => each.assignment), (later, error) => {
+    formerIdWritten(later, error);
     // Stop if the member was removed or replaced during the write, or if a rebalance has started. The request then already has a reply.
     if (group.member(member.memberId) !== member || member.awaitingJoin !== command.requestId || group.state !== "Stable") return;
     later.keepAlive(member);
@@ -170,6 +172,7 @@ function replaceStatic(context: StepContext, group: ClassicGroup, old: Member, c
     group.update(member, { protocols, rebalanceTimeoutMs, sessionTimeoutMs }, command.requestId);
     later.answerJoin(group, member, joinRefused(error, ""));
     later.cancel(member.session);
+    group.formerIds.delete(old.memberId);
     later.keepAlive(group.replaceStatic(member, old.memberId));
   });
 }

@@ -4,7 +4,7 @@
  */
 import type { ClassicGroup } from "./group.ts";
 import { EMPTY_BYTES, type Member } from "./member.ts";
-import { appendGroup, storeRemoval } from "./save.ts";
+import { appendGroup, retryFormerIds, storeRemoval } from "./save.ts";
 import { joinRefused, type StepContext, syncRefused } from "./state.ts";
 import type { JoinReply, StoredGroup } from "./types.ts";
 
@@ -84,6 +84,7 @@ export function rebalanceAfterRemoval(context: StepContext, group: ClassicGroup)
 
 export function completeJoin(context: StepContext, group: ClassicGroup): void {
   context.cancel(group.joinTimer);
+  group.waitsForFormerIds = false;
   for (const member of [...group.members]) {
     // Static members stay until their session expires, even if they did not rejoin in time (KIP-345).
     if (member.awaitingJoin === null && member.instanceId === null) removeMember(context, group, member);
@@ -92,6 +93,12 @@ export function completeJoin(context: StepContext, group: ClassicGroup): void {
     // All remaining members are static and have not joined. Wait until they join or their sessions expire.
     context.schedule(group.joinTimer, group.rebalanceTimeoutMs);
     return;
+  }
+  if (group.size > 0 && group.formerIds.size > 0) {
+    // A static member must not learn its new id yet. A new coordinator could still load the former id, and would fence the new one.
+    group.waitsForFormerIds = true;
+    group.initialDelay = null;
+    return retryFormerIds(context, group);
   }
   group.startGeneration(context.now.wall);
   if (group.state === "Empty") {

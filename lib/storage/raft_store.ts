@@ -76,7 +76,7 @@ export class StoredRaft implements RaftStore {
     );
     const wasDiskFull = this.#isDiskFull(); // Space may become free just before the deadline, too late for this write.
     try {
-      await this.#io.deadlines.guard(deadline, "wal", written);
+      await this.#io.deadlines.guard(deadline, { path: "wal" }, written);
     } catch (error) {
       // The WAL retries its commits until there is space, so a full disk shows up here as a timeout.
       if (!(error instanceof DeadlineExceeded && (wasDiskFull || this.#isDiskFull()))) throw error;

@@ -319,6 +319,15 @@ describe("PageCacheDisk faults", () => {
     expect(one.sim.isDurable(formatRecordId(1))).toBe(true);
   });
 
+  test("a sync whose deadline passes behind two stalled syncs reports a timeout of the disk", () => {
+    const { one, file } = prepared(1);
+    one.apply({ kind: "syncStalls", forMs: 5000 });
+    for (let at = 0; at < 2; at++) one.watch(file.sync(one.deadline()));
+    const queued = one.watch(file.sync(one.deadline(1000)));
+    one.pass(2000);
+    expect(queued.error).toMatchObject({ name: "DeadlineExceeded", isOnDisk: true });
+  });
+
   test("syncLies: syncs succeed, but nothing is durable until a sync after the fault", () => {
     const { one, file } = prepared(1);
     one.write(file, formatRecordId(1));

@@ -1,7 +1,9 @@
 /** Raft's recovered state after a crash, for example when a snapshot from another node had replaced uncommitted entries. */
 import { expect, test } from "bun:test";
+import { createDeadlines } from "../../lib/io/mod.ts";
 import type { Entry, NodeId } from "../../lib/raft/types.ts";
 import { openStorage } from "../../lib/storage/mod.ts";
+import { ManualTime } from "../io/manual_time.ts";
 import { faultyDisk } from "./faulty_disk.ts";
 import { deadline, DIRECTORY, memory, SETTINGS, testIo } from "./setup.ts";
 
@@ -67,4 +69,15 @@ test("a checkpoint saves only Raft's durable state, not writes in progress", asy
   await faulty.kill();
   const again = await openStorage(testIo(faultyDisk(disk)), SETTINGS, DIRECTORY);
   expect([again.raft.recovered.hardState?.term, show(again.raft.recovered.entries)]).toEqual([1, "1@1 2@1"]);
+});
+
+test("raft.persist() reports a timeout as one of the disk", async () => {
+  const faulty = faultyDisk(memory());
+  const time = new ManualTime();
+  const io = { ...testIo(faulty), deadlines: createDeadlines(time.clock, time.timers) };
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  await faulty.kill();
+  const failure = storage.raft.persist(null, [entry(1, 1)], io.deadlines.in("test", 100)).catch((error: unknown) => error);
+  time.advance(1000);
+  expect(await failure).toMatchObject({ name: "DeadlineExceeded", isOnDisk: true });
 });

@@ -155,9 +155,7 @@ export class NodeStorage implements Storage {
     };
   }
 
-  /**
-   * Statistics of the buffer pool, for detecting leaks: no buffer may be in use once storage is closed and all read results are released.
-   */
+  /** Statistics of the buffer pool, to detect leaks: no buffer may be in use once storage is closed and all reads are released. */
   get buffers(): BufferPoolStats {
     return this.#logDependencies.pool.stats;
   }
@@ -251,13 +249,17 @@ export class NodeStorage implements Storage {
       mayCommit: () => !this.#writeback.isFull && !this.#checkpoint.isOverdue,
       excessBytes: () => this.#writeback.excessBytes + this.#checkpoint.excessBytes,
       committed: (bytes, appends, bypassedBytes) => {
+        this.#pendingDeletions.walIsOutOfSpace(false);
         this.#space.wrote(bytes + bypassedBytes);
         this.#checkpoint.committed(bytes, appends);
       },
       writeBypassingWal: (group) => largeCommits.writeBypassingWal(group),
       refusesAppends: () => this.#space.isFull,
       writeBack: () => this.#worksInBackground && this.#writeback.look(),
-      outOfSpace: () => this.#space.ranOut(),
+      outOfSpace: () => {
+        this.#pendingDeletions.walIsOutOfSpace(true);
+        this.#space.ranOut();
+      },
       healthChanged: () => this.#healthChanged(),
     });
     this.#writeback.endRecovery();

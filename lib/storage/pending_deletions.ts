@@ -41,6 +41,7 @@ export class PendingDeletions {
   #stopWaiting: (() => void) | null = null;
   #stopped = false;
   #isFull = false;
+  #isWalOutOfSpace = false;
 
   constructor(io: Io, log: StorageLog, topicsDirectory: string, logs: LogTable) {
     this.#io = io;
@@ -77,14 +78,20 @@ export class PendingDeletions {
 
   /**
    * Waits until all deletions of logs so far are durable. Only one caller may wait at a time.
-   * Does not wait while the disk is full, because the WAL may need the space that the caller's checkpoint frees.
+   * Does not wait while the WAL has no space for a commit, because the WAL may need the space that the caller's checkpoint frees.
    */
   whenRecorded(): Promise<void> {
     return new Promise((resolve, reject) => {
-      if (this.#isFull) return resolve();
+      if (this.#isWalOutOfSpace) return resolve();
       this.#stopWaiting = resolve;
       this.#recorded.then(resolve, (error: unknown) => error instanceof Closed ? resolve() : reject(error));
     });
+  }
+
+  /** Sets whether the latest commit of the WAL has failed for lack of space. On a disk that is only nearly full, commits still succeed. */
+  walIsOutOfSpace(isOutOfSpace: boolean): void {
+    this.#isWalOutOfSpace = isOutOfSpace;
+    if (isOutOfSpace) this.#stopWaiting?.();
   }
 
   /** Calls `remove` after the delay, unless storage is closed earlier. The timer does not keep the process running. */
@@ -105,7 +112,6 @@ export class PendingDeletions {
   diskIsFull(isFull: boolean): void {
     this.#isFull = isFull;
     if (!isFull) return;
-    this.#stopWaiting?.();
     for (const [timer, begin] of [...this.#waiting]) {
       timer.cancel();
       begin();

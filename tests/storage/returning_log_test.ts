@@ -1,7 +1,7 @@
 /** A log that is deleted and created again under the same id, as when a replica moves away and soon returns. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { Closed, type Disk, IoFailed, nextTurn } from "../../lib/io/mod.ts";
+import { Closed, type Disk, IoFailed, nextTurn, unpooled } from "../../lib/io/mod.ts";
 import { patchBaseOffset, patchLeaderEpoch } from "../../lib/protocol/records/mod.ts";
 import { type NodeStorage, openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";
@@ -278,4 +278,53 @@ test("inspect() of a new log keeps the files of its predecessor until that delet
   expect((await inner.list(storage.log(id(1).topicId, 0)!.store.directory, deadline(io))).length).toBeGreaterThan(0);
   await kill();
   await expectAfterStart(inner, ["old", "older"]);
+});
+
+/** Opens storage on a disk that is nearly full, with a log of two records. Each write to the WAL first waits for `wal.beforeWrite`. */
+async function onFullDisk() {
+  const inner = memory();
+  const faulty = faultyDisk(inner);
+  const wal = { beforeWrite: (): Promise<void> => Promise.resolve() };
+  const guarded = guardedDisk(faulty, { change: (work) => work(), read: (work) => work() });
+  const io = testIo({
+    ...guarded,
+    space: () => Promise.resolve({ totalBytes: 1e9, freeBytes: 10 }),
+    async open(path, options, soon) {
+      const file = await guarded.open(path, options, soon);
+      return path.endsWith(".wal") ? { ...file, write: (...all) => wal.beforeWrite().then(() => file.write(...all)) } : file;
+    },
+  });
+  const storage = await openStorage(io, { ...SETTINGS, minFreeBytes: 1e6 }, DIRECTORY);
+  const log = storage.createLog(id(1), SMALL);
+  const appendInternal = (value: string) => log.append(batch(value), unpooled, 0, 1000, true);
+  for (const value of ["old", "older"]) appendInternal(value);
+  await durable(log);
+  await storage.checkpoint();
+  expect(storage.health.state).toBe("full");
+  return { io, storage, inner, kill: faulty.kill, wal, appendInternal };
+}
+
+test("a checkpoint on a nearly full disk waits until the deletion of a log is durable", async () => {
+  const { io, storage, inner, kill, wal, appendInternal } = await onFullDisk();
+  const holdWrite = () => new Promise<() => void>((held) => wal.beforeWrite = () => new Promise((resume) => held(resume)));
+  appendInternal("last");
+  const resumeAppend = await holdWrite();
+  storage.deleteLog(id(1), deadline(io)).catch(() => {});
+  void storage.checkpoint();
+  for (let i = 0; i < 100; i++) await nextTurn(io);
+  resumeAppend();
+  await holdWrite();
+  await kill();
+  await expectAfterStart(inner, ["old", "older", "last"]);
+});
+
+test("a checkpoint does not wait for the deletion of a log if the WAL has no space for it", async () => {
+  const { io, storage, wal } = await onFullDisk();
+  wal.beforeWrite = () => Promise.reject(new IoFailed("write", "wal", "ENOSPC"));
+  const deleted = storage.deleteLog(id(1), deadline(io));
+  await storage.checkpoint();
+  await storage.checkpoint();
+  wal.beforeWrite = () => Promise.resolve();
+  await deleted;
+  await storage.close(deadline(io));
 });

@@ -15,6 +15,7 @@ export interface LeaderRecords {
   readonly logStartOffset: number;
   readonly records: Uint8Array;
   readonly outOfSyncEpoch?: number;
+  readonly purgeOffset?: number;
 }
 
 const BUSY: CopyResult = { result: "busy", endOffset: -1, epoch: -1 };
@@ -63,8 +64,9 @@ export class FollowerLog {
   /**
    * Appends the leader's records, skipping those that the local log already has. Does not wait for the disk.
    * If the result is `copied`, the local log matches the leader's log up to the returned `endOffset`.
+   * @param mayEmpty whether this replica may discard its log and copy the partition again. False if it may become leader.
    */
-  copy(leader: LeaderRecords, lease: Lease): CopyResult {
+  copy(leader: LeaderRecords, lease: Lease, mayEmpty = false): CopyResult {
     if (this.#isChanging) return BUSY;
     // A damaged log may have lost records. The leader must not count this follower as a replica that has them.
     if (this.#hasFailed || this.#log.offlineReason !== null) {
@@ -72,8 +74,10 @@ export class FollowerLog {
       return FAILED;
     }
     const { startOffset, records } = leader;
+    if (mayEmpty && this.#mustStartAgain(leader)) return this.#startAgain();
     const difference = this.#differenceBefore(leader);
     if (difference !== null) return difference;
+    if (this.#isEmpty) this.#log.purgeOffset = leader.purgeOffset ?? 0;
     if (!areIntact(records)) {
       const { topicId, partition, logEndOffset } = this.#log;
       log("error", "Received damaged records from the leader of a partition. The leader sends them again", {
@@ -96,6 +100,28 @@ export class FollowerLog {
       endOffset = lastOffsetOf(records, at) + 1;
     }
     return { result: "copied", endOffset, epoch: -1 };
+  }
+
+  get #isEmpty(): boolean {
+    return this.#log.logStartOffset === this.#log.logEndOffset;
+  }
+
+  /** Returns whether it is unsafe to continue the local log with this leader's records, even if the leader epochs match. */
+  #mustStartAgain({ logStartOffset, purgeOffset = 0 }: LeaderRecords): boolean {
+    const { purgeOffset: ownPurgeOffset, logEndOffset } = this.#log;
+    // One log may still have a value or an aborted record, while the other has already removed its tombstone or marker (decision 32).
+    if (!this.#isEmpty) return purgeOffset !== ownPurgeOffset && logEndOffset < Math.max(purgeOffset, ownPurgeOffset);
+    // A log that was emptied has no epochs. It cannot tell if a leader has written new records below its start after an unclean election.
+    return this.#log.latestEpoch < 0 && logStartOffset < this.#log.logStartOffset;
+  }
+
+  /** Empties the log. Truncates to 0, because a truncation to the log start would keep the transactions that are open there. */
+  #startAgain(): CopyResult {
+    return this.#change(
+      "Copying a partition again from its start, because the local log does not fit the log of the new leader",
+      0,
+      () => this.#log.truncateTo(0, this.#io.deadlines.in("replica.truncate", CHANGE_MS)),
+    );
   }
 
   /** Returns null if the local log matches the leader's log below `startOffset`. Otherwise returns the response for the leader. */

@@ -250,6 +250,7 @@ export class FollowerSender {
       highWatermark,
       records: read.byteLength === 0 ? NO_RECORDS : read.chunks,
       outOfSyncEpoch: outOfSyncEpochOf(partition.image),
+      purgeOffset: partition.purgeOffset,
     };
     return { item, read };
   }
@@ -258,8 +259,7 @@ export class FollowerSender {
   #hasNews({ partition, progress }: Followed): boolean {
     const { highWatermark, logStartOffset, logEndOffset, image } = partition;
     if (progress.isMatched) return progress.sentHighWatermark < highWatermark || progress.sentLogStart < logStartOffset;
-    // The logs of a new topic are empty everywhere. Thousands of topics may be created at once, so do not compare them before the first
-    // append.
+    // The logs of a new topic are all empty. Thousands of topics may be created at once, so compare them only after the first append.
     return logEndOffset > 0 || !image.isr.includes(this.id);
   }
 

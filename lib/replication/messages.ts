@@ -27,6 +27,8 @@ export const Replicate = api(
         records,
         /** The leader's partition epoch if a replica is out of sync, and so may lack records below `highWatermark`. Otherwise -1. */
         outOfSyncEpoch: tagged(0, 2, int32, -1),
+        /** The leader's log may lack tombstones and transaction markers below this offset. See `PartitionLog.purgeOffset`. */
+        purgeOffset: tagged(1, 3, int64, 0),
       }),
     },
   }),

@@ -39,9 +39,7 @@ export class LocalPartition implements Partition {
   readonly #tombstones: TombstoneRetention;
   readonly #listener: ReplicationListener | null;
   #image: PartitionImage;
-  /**
-   * Metadata update that arrived during a log truncation. It is applied afterward, so that a replica never becomes leader mid-truncation.
-   */
+  /** Metadata update that arrived during a log truncation. Applied afterward, so that a replica never becomes leader mid-truncation. */
   #nextImage: PartitionImage | null = null;
   /** Log end offset at the start of the current leader epoch. All records committed in earlier epochs are below this offset. */
   #epochStart = 0;
@@ -114,6 +112,9 @@ export class LocalPartition implements Partition {
   }
   get logEndOffset(): number {
     return this.#log.logEndOffset;
+  }
+  get purgeOffset(): number {
+    return this.#log.purgeOffset;
   }
   get sizeBytes(): number {
     return this.#log.sizeBytes;
@@ -255,7 +256,7 @@ export class LocalPartition implements Partition {
     if (leaderEpoch < this.leaderEpoch || this.isLeader) return { result: "outdated", endOffset: -1, epoch: this.leaderEpoch };
     this.#tombstones.leaderReported(leader.outOfSyncEpoch);
     const endBefore = this.#log.logEndOffset;
-    const copied = this.#followerLog.copy(leader, lease);
+    const copied = this.#followerLog.copy(leader, lease, this.#state.mayEmptyLog(endBefore, highWatermark));
     if (copied.result === "copied") {
       if (this.#log.logEndOffset > endBefore) this.#readableBytes.appended(this.#log.logEndOffset, leader.records.length);
       this.#step({ kind: "leaderCommitted", highWatermark, end: copied.endOffset });

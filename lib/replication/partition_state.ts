@@ -72,6 +72,8 @@ export class PartitionState {
    */
   #hasEligibleReplicas = false;
   #replicaCount = 0;
+  /** Whether this node has been in the ISR or ELR, or has copied from the leader, at any time in this leader epoch. */
+  #mayBeElected = false;
   #minInsyncReplicas: number;
   #durableEnd = 0;
   /**
@@ -128,6 +130,7 @@ export class PartitionState {
         this.#setAwaited(this.#inSyncFollowers);
         return this.#commit();
       case "leaderCommitted":
+        this.#mayBeElected = true;
         return this.#followLeader(Math.min(input.highWatermark, input.end));
       case "laterEpoch":
         if (input.leaderEpoch <= this.#leaderEpoch) return NOTHING;
@@ -159,6 +162,14 @@ export class PartitionState {
     return this.#followerEnds.get(follower) ?? null;
   }
 
+  /**
+   * Returns whether this follower may empty its log, because it cannot become leader with its current records. The metadata alone does not
+   * tell: as soon as the follower has reported records, the leader may add it to the ISR.
+   */
+  mayEmptyLog(logEndOffset: number, leaderHighWatermark: number): boolean {
+    return logEndOffset < leaderHighWatermark || !this.#mayBeElected;
+  }
+
   /** Returns why this node refuses an append, or null if it accepts it. */
   refusalOf(acks: -1 | 0 | 1): { readonly error: KafkaErrorName; readonly why: string } | null {
     if (!this.#isLeader) return { error: "NOT_LEADER_OR_FOLLOWER", why: "this node is not its leader" };
@@ -181,7 +192,11 @@ export class PartitionState {
 
   #changeMetadata({ leader, leaderEpoch, partitionEpoch, isr, elr, replicas }: PartitionImage): PartitionChange {
     if (leaderEpoch < this.#leaderEpoch) return NOTHING;
-    if (leaderEpoch > this.#leaderEpoch) this.#followerEnds.clear();
+    if (leaderEpoch > this.#leaderEpoch) {
+      this.#followerEnds.clear();
+      this.#mayBeElected = false;
+    }
+    this.#mayBeElected ||= isr.includes(this.#nodeId) || elr.includes(this.#nodeId);
     this.#inSyncCount = isr.length;
     this.#hasEligibleReplicas = elr.length > 0;
     this.#inSyncFollowers = isr.filter((id) => id !== this.#nodeId);

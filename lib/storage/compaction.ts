@@ -40,7 +40,10 @@ export interface CompactionPlan {
 const ENTRY_BYTES = 64;
 const WRITE_BYTES = 1024 * 1024;
 
-/** Selects the segments to compact. Returns null if no compaction is due, for example because too few records are new. */
+/**
+ * Selects the segments to compact, and advances the log's purge offset. Returns null if no compaction is due, for example because too few
+ * records are new.
+ */
 export function planCompaction(log: StoredLog, nowMs: number): CompactionPlan | null {
   const { cleanupPolicy, minCompactionLagMs, maxCompactionLagMs, minCleanableDirtyRatio } = log.settings;
   if (!cleanupPolicy.compact || log.offlineReason !== null || log.isClosed) return null;
@@ -62,7 +65,10 @@ export function planCompaction(log: StoredLog, nowMs: number): CompactionPlan | 
     oldestDirty = minInt64(oldestDirty, segment.firstTimestamp);
   }
   const isDue = dirtyBytes > 0 && (dirtyBytes / bytes >= minCleanableDirtyRatio || subtractInt64(nowMs, oldestDirty) > maxCompactionLagMs);
-  return isDue ? { log, segments, endOffset, truncations: log.truncations } : null;
+  if (!isDue) return null;
+  // The checkpoint before the compaction makes the new offset durable before any tombstone below it is removed.
+  if (!log.settings.keepsTombstones) log.purgeOffset = Math.max(log.purgeOffset, log.cleanedTo);
+  return { log, segments, endOffset, truncations: log.truncations };
 }
 
 /** Rewrites the planned segments. Takes the log offline if a segment is missing or damaged, and leaves that segment unchanged. */

@@ -108,7 +108,7 @@ export class CompactionFilter {
 
   /** Returns whether the tombstones or the marker of a batch with a delete horizon can be removed. */
   #isExpired(header: BatchHeader): boolean {
-    return this.#nowMs >= header.baseTimestamp && !this.#log.settings.keepsTombstones;
+    return this.#nowMs >= header.baseTimestamp && header.baseOffset < this.#log.purgeOffset && !this.#log.settings.keepsTombstones;
   }
 
   get #horizonMs(): number {

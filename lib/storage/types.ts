@@ -102,6 +102,11 @@ export interface PartitionLog extends TopicIdPartition {
    * Saved in each checkpoint, so it can be slightly behind after a restart.
    */
   readonly highWatermark: number;
+  /**
+   * Compaction removes tombstones and transaction markers only below this offset, and has already removed the records that they cancel.
+   * A follower sets it to the leader's value when it begins to copy the log. Saved in each checkpoint, and 0 after the log was emptied.
+   */
+  purgeOffset: number;
   /** Latest leader epoch of the records, -1 if there is none. */
   readonly latestEpoch: number;
   readonly sizeBytes: number;

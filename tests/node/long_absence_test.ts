@@ -1,7 +1,8 @@
-/** A node that is away for longer than `delete.retention.ms`, while the others compact their logs. */
+/** A node that is away for longer than `delete.retention.ms` or loses its disk, while the others compact their logs. */
 import { expect, spyOn, test } from "bun:test";
 import { Admin, Consumer, Producer } from "../../lib/connect.ts";
-import type { ReplicaSet } from "../../lib/replication/mod.ts";
+import { batchSize, nodeId } from "../../lib/protocol/mod.ts";
+import { LocalPartition, type ReplicaSet } from "../../lib/replication/mod.ts";
 import type { MetadataImage } from "../../lib/state/mod.ts";
 import type { NodeStorage } from "../../lib/storage/mod.ts";
 import { TestCluster } from "../support/cluster.ts";
@@ -43,6 +44,36 @@ function delayMetadata(cluster: TestCluster, id: number): () => void {
     apply.mockRestore();
     for (const [delta, image] of changes) partitions.apply(delta, image);
   };
+}
+
+/** Starts node 3 with a new disk, and lets it copy only the first batch. Followers copy nothing more until the result is disposed. */
+async function copyFirstBatch(cluster: TestCluster): Promise<Disposable> {
+  await cluster.stop(3);
+  cluster.replaceDisk(3);
+  const { copy } = LocalPartition.prototype;
+  const copied = Promise.withResolvers<void>();
+  const spy = spyOn(LocalPartition.prototype, "copy").mockImplementation(function (this: LocalPartition, epoch, committed, leader, lease) {
+    if (this.logEndOffset > 0) return { result: "busy", endOffset: -1, epoch: -1 };
+    if (leader.records.length === 0) return copy.call(this, epoch, committed, leader, lease);
+    const result = copy.call(
+      this,
+      epoch,
+      committed,
+      { ...leader, records: leader.records.subarray(0, batchSize(leader.records, 0)) },
+      lease,
+    );
+    if (result.result === "copied") this.whenCopied(result.endOffset, 0, () => copied.resolve());
+    return result;
+  });
+  await cluster.start(3);
+  await copied.promise;
+  return spy;
+}
+
+/** Stops node 2 as soon as node 3 has copied the rest from it. Node 3 then leads. */
+async function finishCopy(cluster: TestCluster): Promise<void> {
+  await cluster.until((image) => stateOf(image).leader === 2 && stateOf(image).isr.includes(nodeId(3)));
+  await cluster.stop(2);
 }
 
 /** Returns the committed records as "key=value", without the fillers. */
@@ -111,5 +142,46 @@ test("an abort marker stays until a node that was away has copied it", async () 
   await compact(cluster, [1, 2]);
 
   await bringBack(cluster);
+  expect(await read(cluster)).toEqual(["bob=committed"]);
+});
+
+test.each(["keeps running", "restarts", "crashes"])("a node with a new disk that %s gets no deleted key from two leaders", async (fate) => {
+  await using cluster = await TestCluster.start({ nodes: 5 });
+  await createTopic(cluster, [1, 2, 3], { "min.insync.replicas": "1" });
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
+  await producer.send({ topic: "users", key: "ada", value: "secret", timestamp: 1 });
+  await producer.send({ topic: "users", key: "ada", value: null, timestamp: 1 });
+  await compact(cluster, [2]);
+  {
+    using _paused = await copyFirstBatch(cluster);
+    if (fate === "restarts") await cluster.stop(3);
+    if (fate === "crashes") cluster.kill(3);
+    if (fate !== "keeps running") await cluster.start(3);
+    await cluster.stop(1);
+  }
+  await finishCopy(cluster);
+  expect(await read(cluster)).toEqual([]);
+});
+
+test("a node with a new disk gets no aborted record without its marker from two leaders", async () => {
+  await using cluster = await TestCluster.start({ nodes: 5 });
+  await createTopic(cluster, [1, 2, 3], { "min.insync.replicas": "1" });
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers, transactionalId: "signup" });
+  const aborted = producer.transaction(async (transaction) => {
+    await transaction.send({ topic: "users", key: "ada", value: "aborted", timestamp: 1 });
+    throw new Error("Give up");
+  });
+  await expect(aborted).rejects.toThrow("Give up");
+  await producer.transaction((transaction) => transaction.send({ topic: "users", key: "bob", value: "committed", timestamp: 1 }));
+  await compact(cluster, [2]);
+  // Node 2 must still know after a crash that it has removed the marker.
+  cluster.kill(2);
+  await cluster.start(2);
+  await cluster.until((image) => stateOf(image).isr.length === 3);
+  {
+    using _paused = await copyFirstBatch(cluster);
+    await cluster.stop(1);
+  }
+  await finishCopy(cluster);
   expect(await read(cluster)).toEqual(["bob=committed"]);
 });

@@ -15,8 +15,8 @@ function setUp(epochs: readonly (readonly [epoch: number, ...offsets: number[]])
   log.sync();
   let changes = 0;
   const follower = new FollowerLog(timeOnly(new ManualTime()), log, () => changes++);
-  const copy = (leader: Partial<LeaderRecords>) =>
-    follower.copy({ startOffset: 0, previousEpoch: -1, logStartOffset: 0, records: new Uint8Array(0), ...leader }, unpooled);
+  const copy = (leader: Partial<LeaderRecords>, mayEmpty = false) =>
+    follower.copy({ startOffset: 0, previousEpoch: -1, logStartOffset: 0, records: new Uint8Array(0), ...leader }, unpooled, mayEmpty);
   return { log, follower, copy, changes: () => changes };
 }
 const settled = async (): Promise<void> => {
@@ -91,6 +91,24 @@ describe("FollowerLog.copy()", () => {
     expect(copy(next)).toEqual({ result: "copied", endOffset: 4, epoch: -1 });
     expect(log.epochAt(3)).toBe(2);
   });
+
+  test.each([
+    { first: 9, second: 9, mayEmpty: true, logEndOffset: 3 },
+    { first: 0, second: 2, mayEmpty: true, logEndOffset: 3 },
+    { first: 0, second: 3, mayEmpty: true, logEndOffset: 0 },
+    { first: 9, second: 0, mayEmpty: true, logEndOffset: 0 },
+    { first: 0, second: 9, mayEmpty: false, logEndOffset: 3 },
+  ])(
+    "starts again only if the purge offset changes before the log has reached it: %j",
+    async ({ first, second, mayEmpty, logEndOffset }) => {
+      const { log, copy } = setUp([]);
+      copy({ records: records(1, 0, 1), purgeOffset: first }, true);
+      copy({ startOffset: 2, previousEpoch: 1, records: records(1, 2), purgeOffset: second }, mayEmpty);
+      await settled();
+      expect(log.logEndOffset).toBe(logEndOffset);
+      expect(copy({ records: records(1, 0, 1, 2, 3), purgeOffset: second }, mayEmpty).endOffset).toBe(4);
+    },
+  );
 
   test("refuses damaged records, so that the leader sends them again", () => {
     const { log, copy } = setUp([[1, 0, 1]]);

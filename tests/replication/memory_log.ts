@@ -47,6 +47,7 @@ export class MemoryLog implements PartitionLog {
   logStartOffset = 0;
   logEndOffset = 0;
   durableEndOffset = 0;
+  purgeOffset = 0;
   #committedEnd = 0;
   closed = false;
   offlineReason: string | null = null;
@@ -223,6 +224,7 @@ export class MemoryLog implements PartitionLog {
   }
 
   async truncateTo(offset: number): Promise<void> {
+    if (offset <= this.logStartOffset) this.purgeOffset = 0;
     while (this.batches.length > 0 && this.batches.at(-1)!.last >= offset) this.logEndOffset = this.batches.pop()!.base;
     if (offset < this.logStartOffset) {
       this.batches.length = 0;

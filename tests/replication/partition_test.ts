@@ -342,3 +342,19 @@ test("LocalPartition.isHighWatermarkCurrent is false on a new leader until all e
   partition.followerDurable(two, 1);
   expect([partition.isHighWatermarkCurrent, partition.highWatermark]).toEqual([true, 1]);
 });
+
+test.each([
+  ["an in-sync replica", { isr: [nodeId(1), nodeId(2)] }, ["copied", 7]],
+  ["an eligible leader replica", { isr: [nodeId(2)], elr: [nodeId(1)] }, ["copied", 7]],
+  ["any other replica", { isr: [nodeId(2)] }, ["busy", 0]],
+])(
+  "LocalPartition.copy() starts an emptied log again only on a replica that cannot be elected: %s",
+  async (_, more, wanted) => {
+    const state = { leader: 2, replicas: [nodeId(1), nodeId(2)], isr: [nodeId(2)] };
+    const { log, partition } = setUp({ state });
+    await log.resetTo(7);
+    partition.update(partitionState({ ...state, ...more, leaderEpoch: 5, partitionEpoch: 1 }));
+    const { result } = partition.copy(5, 7, { startOffset: 7, previousEpoch: 4, logStartOffset: 3, records: new Uint8Array(0) }, unpooled);
+    expect<unknown>([result, log.logEndOffset]).toEqual(wanted);
+  },
+);

@@ -107,6 +107,7 @@ test("compaction keeps the last committed batch, so that a truncation does not m
   await storage.maintain();
   // This replica copies the tombstone with its delete horizon, and then a record that will never be committed.
   const copy = storage.createLog(id(2), logSettings({ ...COMPACT, segmentMs: HOUR }));
+  copy.purgeOffset = log.logEndOffset;
   copy.appendCopy(await readAll(io, log), unpooled, 0);
   await durable(copy);
   io.clock.pass(2 * HOUR);

@@ -213,6 +213,7 @@ test("compaction keeps the last batch of a log, because followers and consumers 
   await storage.maintain();
   // A replica that copies the tombstone later may remove it at once.
   const copy = storage.createLog(id(2), logSettings({ ...COMPACT, segmentMs: HOUR }));
+  copy.purgeOffset = log.logEndOffset;
   copy.appendCopy(await readAll(io, log), unpooled, 0);
   await durable(copy);
   io.clock.pass(2 * HOUR);

@@ -154,6 +154,7 @@ export class LogRepair {
     const log = this.#log;
     const { isRecovering } = log.phase;
     log.phase.truncated(offset);
+    if (offset <= log.start) log.purgeOffset = 0;
     const isBelowStart = offset < log.start;
     while (log.segments.length > 0 && (isBelowStart || log.segments.at(-1)!.base >= offset && log.segments.length > 1)) {
       const segment = log.segments.pop()!;

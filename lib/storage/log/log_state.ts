@@ -44,6 +44,7 @@ export interface SerializedLog {
   /** Absent in checkpoints written by older Barnabas versions. */
   readonly highWatermark?: number;
   readonly cleanedTo?: number;
+  readonly purgeOffset?: number;
   readonly sparseTo?: number;
   readonly rebuiltTo?: number;
   readonly epochs: readonly (readonly [number, number])[];
@@ -83,6 +84,8 @@ export class LogState {
   committedEnd = 0;
   /** End offset up to which compaction has processed the log. */
   cleanedTo = 0;
+  /** Compaction removes tombstones and transaction markers only below this offset. */
+  purgeOffset = 0;
   /** Below this offset, the log may have gaps left by compaction, either on this node or on the leader that it replicated from. */
   sparseTo = 0;
   /**
@@ -167,6 +170,7 @@ export class LogState {
   resetTo(offset: number): readonly Segment[] {
     const { segments } = this;
     this.segments = [];
+    this.purgeOffset = 0;
     this.start = this.end = this.durableEnd = offset;
     this.epochs.truncate(0);
     this.producers.clear();
@@ -255,9 +259,7 @@ export class LogState {
   /** Runs `work`, which replaces segment files. Readers wait until it ends. */
   replaceFiles(work: () => Promise<void>): Promise<void> {
     const replacing = work();
-    const done = () => {
-      this.#filesReplaced = null;
-    };
+    const done = () => void (this.#filesReplaced = null);
     this.#filesReplaced = replacing.then(done, done);
     return replacing;
   }
@@ -306,6 +308,7 @@ export class LogState {
       end,
       highWatermark: this.highWatermark,
       cleanedTo: this.cleanedTo,
+      purgeOffset: this.purgeOffset,
       sparseTo: this.sparseTo,
       rebuiltTo: this.rebuiltTo,
       epochs: this.epochs.serialize(this.start, end),
@@ -318,9 +321,10 @@ export class LogState {
   }
 
   restore(saved: SerializedLog): void {
-    const { start, end, highWatermark, cleanedTo, sparseTo, rebuiltTo, epochs, producers, segments } = saved;
+    const { start, end, highWatermark, cleanedTo, purgeOffset, sparseTo, rebuiltTo, epochs, producers, segments } = saved;
     this.committedEnd = highWatermark ?? 0;
     this.cleanedTo = cleanedTo ?? 0;
+    this.purgeOffset = purgeOffset ?? 0;
     this.sparseTo = sparseTo ?? 0;
     this.rebuiltTo = rebuiltTo ?? 0;
     this.start = start;

@@ -38,7 +38,7 @@ import { TailWriter } from "./tail_writer.ts";
 export class StoredLog implements PartitionLog, Participant {
   readonly topicId: Uuid;
   readonly partition: number;
-  readonly walId: Uint8Array;
+  readonly walId = new Uint8Array(20);
   readonly store: SegmentStore;
   /** Repairs the log during recovery. Once the log is in use, call `truncateTo` and `inspect` instead. */
   readonly repair: LogRepair;
@@ -60,7 +60,6 @@ export class StoredLog implements PartitionLog, Participant {
     this.#dependencies = dependencies;
     this.topicId = topicId;
     this.partition = partition;
-    this.walId = new Uint8Array(20);
     this.walId.set(uuidToBytes(topicId));
     writeInt32(this.walId, 16, partition);
     this.store = new SegmentStore(dependencies, directory, exists);
@@ -87,9 +86,14 @@ export class StoredLog implements PartitionLog, Participant {
   get offlineReason(): string | null {
     return this.#state.phase.offlineReason;
   }
-  /** End offset up to which compaction has processed the log. */
   get cleanedTo(): number {
     return this.#state.cleanedTo;
+  }
+  get purgeOffset(): number {
+    return this.#state.purgeOffset;
+  }
+  set purgeOffset(offset: number) {
+    this.#state.purgeOffset = offset;
   }
   get latestEpoch(): number {
     return this.#state.epochs.latest;
@@ -109,7 +113,6 @@ export class StoredLog implements PartitionLog, Participant {
   get segments(): readonly Segment[] {
     return this.#state.segments;
   }
-  /** Returns the offset range and the leader epochs that every batch of the segment must match. */
   boundsOf(segment: Segment): SegmentBounds {
     return this.#state.boundsOf(segment);
   }
@@ -295,8 +298,7 @@ export class StoredLog implements PartitionLog, Participant {
   inTurn<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#turn.then(work);
     // Errors go to the caller only. The next operation runs in any case.
-    const ignore = () => undefined;
-    this.#turn = done.then(ignore, ignore);
+    this.#turn = done.then(() => {}, () => {});
     return done;
   }
 

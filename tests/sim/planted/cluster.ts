@@ -110,8 +110,8 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "compaction removes tombstones that an absent replica lacks",
     tier,
-    file: "lib/replication/tombstone_retention.ts",
-    line: "{ ...settings, keepsTombstones: true }",
-    wrong: "{ ...settings, keepsTombstones: false }",
+    file: "lib/storage/compaction_filter.ts",
+    line: " && header.baseOffset < this.#log.purgeOffset && !this.#log.settings.keepsTombstones",
+    wrong: "",
   },
 ];

@@ -179,13 +179,16 @@ export const PLANTED: readonly PlantedBug[] = [
     ),
     script: "tests/sim/scripts/storage/compaction_stopped_between_groups.json",
   },
-  bug(
-    "compaction removes tombstones without removing their keys",
-    "compaction_filter.ts",
-    "    if (header.baseOffset >= this.#coveredTo) return whole(bytes, at);\n",
-    "",
-    4_000,
-  ),
+  {
+    ...bug(
+      "compaction removes tombstones without removing their keys",
+      "compaction_filter.ts",
+      "    if (header.baseOffset >= this.#coveredTo) return whole(bytes, at);\n",
+      "",
+      4_000,
+    ),
+    also: [{ file: "lib/storage/compaction_filter.ts", line: " && header.baseOffset < this.#log.purgeOffset", wrong: "" }],
+  },
   bug(
     "a tombstone is removed too early",
     "compaction_filter.ts",

@@ -12,6 +12,7 @@ import type { CopyResult } from "./messages.ts";
 export interface LeaderRecords {
   readonly startOffset: number;
   readonly previousEpoch: number;
+  readonly startEpoch?: number;
   readonly logStartOffset: number;
   readonly records: Uint8Array;
   readonly outOfSyncEpoch?: number;
@@ -87,6 +88,9 @@ export class FollowerLog {
       });
       return BUSY;
     }
+    // The leader may have no batch to compare at `startOffset`, because its log ends there or was compacted. After an unclean election,
+    // the local records there may even be below the high watermark.
+    if (startOffset < this.#log.logEndOffset && this.#endsBeforeEpoch(leader.startEpoch ?? -1)) return this.#truncateTo(startOffset);
     let endOffset = startOffset;
     for (let at = 0; at < records.length; at += batchSize(records, at)) {
       const baseOffset = baseOffsetOf(records, at);
@@ -155,6 +159,15 @@ export class FollowerLog {
     const offset = baseOffsetOf(records, at);
     const epoch = leaderEpochOf(records, at);
     return offset >= this.#log.logStartOffset ? this.#log.epochAt(offset) === epoch : this.#mayPrecedeStart(epoch);
+  }
+
+  /**
+   * Returns whether all local records are from epochs before `epoch`. Returns false if the log knows no epoch.
+   * Uses only the latest epoch: in a copy of a compacted log, the epoch of an offset without a record may be too low.
+   */
+  #endsBeforeEpoch(epoch: number): boolean {
+    const { latestEpoch } = this.#log;
+    return latestEpoch >= 0 && latestEpoch < epoch;
   }
 
   /** Returns whether the records that this log has deleted may include some of this leader epoch. */

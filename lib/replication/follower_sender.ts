@@ -246,6 +246,7 @@ export class FollowerSender {
       leaderEpoch,
       startOffset: next,
       previousEpoch: next <= logStartOffset ? -1 : partition.epochAt(next - 1),
+      startEpoch: progress.isMatched ? -1 : partition.epochAt(next),
       logStartOffset,
       highWatermark,
       records: read.byteLength === 0 ? NO_RECORDS : read.chunks,
@@ -309,8 +310,7 @@ export class FollowerSender {
   #received(followed: Followed, rewinds: number, logStart: number, result: CopyResult): void {
     const { partition, progress } = followed;
     if (this.#followed.get(partition) !== followed) return;
-    const epochEnd = (epoch: number): number => partition.epochEnd(epoch).endOffset;
-    if (!progress.received(rewinds, result, partition.logStartOffset, epochEnd, logStart)) return;
+    if (!progress.received(rewinds, result, partition.logStartOffset, (epoch) => partition.epochEnd(epoch).endOffset, logStart)) return;
     if (result.result === "copied") {
       followed.isTooSlow &&= progress.durableEnd < partition.highWatermark;
       this.#events.progressed(partition, this.id, progress);

@@ -29,6 +29,8 @@ export const Replicate = api(
         outOfSyncEpoch: tagged(0, 2, int32, -1),
         /** The leader's log may lack tombstones and transaction markers below this offset. See `PartitionLog.purgeOffset`. */
         purgeOffset: tagged(1, 3, int64, 0),
+        /** Leader epoch of `startOffset` in the leader's log, even if it has no record there. -1 once the logs are known to match. */
+        startEpoch: tagged(2, 3, int32, -1),
       }),
     },
   }),

@@ -140,8 +140,14 @@ export class FollowerLog {
         () => this.#log.resetTo(firstOffset, this.#io.deadlines.in("replica.restart", CHANGE_MS)),
       );
     }
-    // Records below the log start of either node were committed, so both logs had the same ones. But after an unclean election, the leader
-    // may have written new records below this node's log start.
+    // The leader has deleted records that this log never had. The local records in their place have left wrong producer states, such as a
+    // transaction that never ends. Shorten the log, so that the next request empties it.
+    if (firstOffset > 0 && startOffset === logStartOffset) {
+      const hasLaterEpoch = records.length > 0 && this.#log.epochAt(firstOffset - 1) > leaderEpochOf(records, 0);
+      if (hasLaterEpoch || this.#endsBeforeEpoch(previousEpoch)) return this.#truncateTo(firstOffset - 1);
+    }
+    // Other records below the log start of either node count as equal. But after an unclean election, the leader may have written new
+    // records below this node's log start.
     const wasDeleted = startOffset <= logStartOffset || startOffset <= ownStart && this.#mayPrecedeStart(previousEpoch);
     if (firstOffset <= logEndOffset && wasDeleted) return null;
     if (startOffset <= logEndOffset && this.#log.epochAt(startOffset - 1) === previousEpoch) return null;

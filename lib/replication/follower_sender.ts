@@ -245,7 +245,7 @@ export class FollowerSender {
       partition: partition.partition,
       leaderEpoch,
       startOffset: next,
-      previousEpoch: next <= logStartOffset ? -1 : partition.epochAt(next - 1),
+      previousEpoch: partition.epochAt(next - 1),
       startEpoch: progress.isMatched ? -1 : partition.epochAt(next),
       logStartOffset,
       highWatermark,

@@ -20,7 +20,7 @@ export const Replicate = api(
         leaderEpoch: int32,
         /** The follower's expected log end offset. `records` start at this offset, or later if compaction has left a gap. */
         startOffset: int64,
-        /** Leader epoch of the record before `startOffset`, or -1 if the leader's log begins there. */
+        /** Leader epoch of the record before `startOffset`, even if that record is deleted. -1 if unknown. */
         previousEpoch: int32,
         logStartOffset: int64,
         highWatermark: int64,

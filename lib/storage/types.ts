@@ -172,7 +172,7 @@ export interface PartitionLog extends TopicIdPartition {
   maxTimestamp(endOffset: number, deadline: Deadline): Promise<TimestampOffset | null>;
   /** Returns the largest epoch that is not above `leaderEpoch`, and its end offset (KIP-101, KIP-279). */
   epochEnd(leaderEpoch: number): EpochEnd;
-  /** Returns the leader epoch in which `offset` was written, or -1 if unknown. */
+  /** Returns the leader epoch in which `offset` was written, or -1 if unknown. Also knows the epoch of the last deleted record. */
   epochAt(offset: number): number;
   producers(): readonly ActiveProducer[];
   /**

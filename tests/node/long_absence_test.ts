@@ -1,10 +1,12 @@
 /** A node that is away for longer than `delete.retention.ms` or loses its disk, while the others compact their logs. */
 import { expect, spyOn, test } from "bun:test";
 import { Admin, Consumer, Producer } from "../../lib/connect.ts";
+import { unpooled } from "../../lib/io/mod.ts";
 import { batchSize, nodeId } from "../../lib/protocol/mod.ts";
 import { LocalPartition, type ReplicaSet } from "../../lib/replication/mod.ts";
 import type { MetadataImage } from "../../lib/state/mod.ts";
 import type { NodeStorage } from "../../lib/storage/mod.ts";
+import { batch } from "../replication/partition_setup.ts";
 import { TestCluster } from "../support/cluster.ts";
 
 const PARTITION = { topic: "users", partition: 0 };
@@ -183,5 +185,33 @@ test("a node with a new disk gets no aborted record without its marker from two 
     await cluster.stop(1);
   }
   await finishCopy(cluster);
+  expect(await read(cluster)).toEqual(["bob=committed"]);
+});
+
+test("a former leader forgets an open transaction if it has another record in place of the deleted marker", async () => {
+  await using cluster = await TestCluster.start();
+  await createTopic(cluster, [3, 1, 2], { "cleanup.policy": "delete" });
+  const partitionOn = (id: number) => cluster.node(id).services.partitions.byName("users", 0)!;
+  const deadline = () => cluster.node(1).services.io.deadlines.in("test", 30_000);
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers, transactionalId: "signup" });
+  await producer.transaction(async (transaction) => {
+    await transaction.send({ topic: "users", key: "ada", value: "deleted" });
+    // Only node 3 gets this record. The other nodes get the marker at its offset.
+    cluster.isolate(3);
+    expect(partitionOn(3).append(batch(1), unpooled, { acks: 1, internal: true }).ok).toBe(true);
+    await new Promise((acknowledged) => partitionOn(3).whenAcknowledged(1, 1, deadline(), { acknowledged }, 0));
+    cluster.kill(3);
+  });
+  await using other = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
+  await new Promise<void>((resolve) => {
+    const check = () => partitionOn(1).lastStableOffset === 2 && resolve();
+    partitionOn(1).subscribe(check);
+    check();
+  });
+  await other.send({ topic: "users", key: "bob", value: "committed" });
+  await partitionOn(1).deleteRecords(2, deadline());
+
+  await bringBack(cluster);
+  expect(partitionOn(3).lastStableOffset).toBe(3);
   expect(await read(cluster)).toEqual(["bob=committed"]);
 });

@@ -110,6 +110,15 @@ describe("FollowerLog.copy()", () => {
     },
   );
 
+  for (const [age, ownEpoch] of [["an earlier", 1], ["a later", 3]] as const) {
+    test(`starts again at the leader's log start if its record before that offset has ${age} epoch`, async () => {
+      const { log, copy } = setUp([[1, 0], [ownEpoch, 1, 2]]);
+      const next = { startOffset: 3, logStartOffset: 3, previousEpoch: 2, records: records(2, 3) };
+      while (copy(next).result === "busy") await settled();
+      expect([log.logStartOffset, log.logEndOffset, log.epochAt(3)]).toEqual([3, 4, 2]);
+    });
+  }
+
   test("refuses damaged records, so that the leader sends them again", () => {
     const { log, copy } = setUp([[1, 0, 1]]);
     const next = { startOffset: 2, previousEpoch: 1, records: records(1, 2, 3) };

@@ -147,7 +147,7 @@ export class MemoryLog implements PartitionLog {
   async resetTo(offset: number): Promise<void> {
     await this.truncateTo(this.logStartOffset);
     this.logStartOffset = this.logEndOffset = this.durableEndOffset = offset;
-    this.#epochs.trim(offset);
+    this.#epochs.truncate(0);
   }
 
   /** Returns the log as it is after a crash: without the records that are not durable. */
@@ -197,7 +197,7 @@ export class MemoryLog implements PartitionLog {
   }
 
   epochEnd(leaderEpoch: number): EpochEnd {
-    return this.#epochs.end(leaderEpoch, this.logEndOffset);
+    return this.#epochs.end(leaderEpoch, this.logStartOffset, this.logEndOffset);
   }
 
   epochAt(offset: number): number {

@@ -29,6 +29,6 @@ export function misplaced(bounds: SegmentBounds, bytes: Uint8Array, at: number, 
   if (!follows) return `the batch has offset ${base}, expected ${bounds.isDense ? "" : "at least "}${expected}`;
   const epoch = bounds.epochs.at(base);
   const found = leaderEpochOf(bytes, at);
-  // The epoch is -1 (unknown) before the log start, where the epoch history begins.
+  // The epoch is -1 (unknown) for deleted records, which the epoch history no longer covers.
   return epoch < 0 || epoch === found ? null : `the batch has leader epoch ${found}, expected ${epoch}`;
 }

@@ -22,8 +22,11 @@ export class EpochHistory {
     while (this.#entries.length > 0 && this.#entries.at(-1)!.start >= offset) this.#entries.pop();
   }
 
-  /** Removes the epochs that end at or before `offset`, the new log start. */
-  trim(offset: number): void {
+  /**
+   * Removes the epochs of deleted records, except that of the last one. A follower needs this epoch to check its records below `logStart`.
+   */
+  trim(logStart: number): void {
+    const offset = logStart - 1;
     let covering = 0;
     while (covering + 1 < this.#entries.length && this.#entries[covering + 1]!.start <= offset) covering++;
     this.#entries.splice(0, covering);
@@ -35,12 +38,13 @@ export class EpochHistory {
    * Returns the largest epoch in this log that is at most `epoch`, with its end offset. The current epoch ends at the log end.
    * Followers and consumers use the result to find where their log diverges from this one.
    */
-  end(epoch: number, logEndOffset: number): EpochEnd {
+  end(epoch: number, logStartOffset: number, logEndOffset: number): EpochEnd {
     if (epoch < 0) return { leaderEpoch: -1, endOffset: -1 };
     const later = this.#entries.findIndex((entry) => entry.epoch > epoch);
     const next = later < 0 ? this.#entries.length : later;
     // If all known epochs are later, the requested one ended where the first known epoch starts.
-    return { leaderEpoch: this.#entries[next - 1]?.epoch ?? epoch, endOffset: this.#entries[next]?.start ?? logEndOffset };
+    const endOffset = Math.max(logStartOffset, this.#entries[next]?.start ?? logEndOffset);
+    return { leaderEpoch: this.#entries[next - 1]?.epoch ?? epoch, endOffset };
   }
 
   /** Returns the epoch of the record at `offset`, or -1 if unknown. */

@@ -237,7 +237,7 @@ export class StoredLog implements PartitionLog, Participant {
   }
 
   epochEnd(leaderEpoch: number): EpochEnd {
-    return this.#state.epochs.end(leaderEpoch, this.#state.end);
+    return this.#state.epochs.end(leaderEpoch, this.#state.start, this.#state.end);
   }
 
   epochAt(offset: number): number {

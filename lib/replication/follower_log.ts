@@ -90,7 +90,8 @@ export class FollowerLog {
     }
     // The leader may have no batch to compare at `startOffset`, because its log ends there or was compacted. After an unclean election,
     // the local records there may even be below the high watermark.
-    if (startOffset < this.#log.logEndOffset && this.#endsBeforeEpoch(leader.startEpoch ?? -1)) return this.#truncateTo(startOffset);
+    const hasStaleEnd = startOffset < this.#log.logEndOffset && this.#endsBeforeEpoch(leader.startEpoch ?? -1);
+    if (hasStaleEnd) return this.#removeFrom(startOffset, mayEmpty);
     let endOffset = startOffset;
     for (let at = 0; at < records.length; at += batchSize(records, at)) {
       const baseOffset = baseOffsetOf(records, at);
@@ -98,9 +99,9 @@ export class FollowerLog {
       const unknown = Math.max(endOffset, this.#log.highWatermark);
       // The leader has no records between `unknown` and this batch, because compaction has removed them. This log still has records there.
       // Remove them unless they are committed: they may come from an earlier leader.
-      if (unknown < Math.min(baseOffset, logEndOffset)) return this.#truncateTo(unknown);
+      if (unknown < Math.min(baseOffset, logEndOffset)) return this.#removeFrom(unknown, mayEmpty);
       if (baseOffset >= logEndOffset) return this.#append(at === 0 ? records : records.subarray(at), lease);
-      if (lastOffsetOf(records, at) >= logEndOffset || !this.#has(records, at)) return this.#truncateTo(baseOffset);
+      if (lastOffsetOf(records, at) >= logEndOffset || !this.#has(records, at)) return this.#removeFrom(baseOffset, mayEmpty);
       endOffset = lastOffsetOf(records, at) + 1;
     }
     return { result: "copied", endOffset, epoch: -1 };
@@ -201,6 +202,14 @@ export class FollowerLog {
       return name === "KAFKA_STORAGE_ERROR" ? FAILED : BUSY;
     }
     return { result: "copied", endOffset: this.#log.logEndOffset, epoch: -1 };
+  }
+
+  /**
+   * Removes the records from `offset` on. After an unclean election, compaction may already have used these records to replace older
+   * values that the leader still has. The replica then copies the whole log again.
+   */
+  #removeFrom(offset: number, mayEmpty: boolean): CopyResult {
+    return mayEmpty && offset < this.#log.cleanedTo ? this.#startAgain() : this.#truncateTo(offset);
   }
 
   #truncateTo(offset: number): CopyResult {

@@ -128,3 +128,16 @@ test("a former leader removes the lost records at offsets that the new leader ha
   await bringBackFirst(cluster);
   expect(await batchesOn(cluster, 1)).toEqual([0, 4]);
 });
+
+test("a former leader copies a value again that it has compacted in favour of a lost one", async () => {
+  await using cluster = await start({ "cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0", "segment.ms": "1" });
+  await send(cluster, ["ada", "bob"]);
+  await cluster.stop(2);
+  await send(cluster, ["ada"]);
+  await (cluster.node(1).services.storage as NodeStorage).maintain();
+  await cluster.stop(1);
+  await electSecond(cluster);
+
+  await bringBackFirst(cluster);
+  expect(await batchesOn(cluster, 1)).toEqual([0, 1]);
+});

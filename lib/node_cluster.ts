@@ -174,7 +174,7 @@ export function clusterLinks(
 /** Reason that is passed to `KafkaServer.refuseClients` while the disk is stalled. */
 export const DISK_STALLED = "the disk does not respond, and other brokers have taken over";
 const OUTDATED = "this broker cannot reach the controller, so its metadata is outdated";
-const ISOLATED = "this broker is cut off from the other nodes";
+const ISOLATED = "this broker is cut off from the controller";
 
 export interface HealthDependencies {
   readonly storage: Pick<Storage, "health" | "onHealth">;

@@ -1,6 +1,6 @@
 /**
- * Detects when a network partition cuts this node off from the majority of voters. The broker must then make its clients switch to other
- * nodes. If they stayed, they would keep getting stale metadata and their requests would time out.
+ * Detects when a network partition cuts this node off from the majority of voters, or only from the Raft leader. The broker must then make
+ * its clients switch to other nodes. If they stayed, they would keep getting stale metadata and their requests would time out.
  */
 import type { Io, Timer } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
@@ -13,16 +13,22 @@ export interface IsolationOptions {
     isConnected(node: NodeId): boolean;
     /** Returns true unless the node is known to be down. */
     mayRun(node: NodeId): boolean;
+    /** Returns true if the node has reported a leader since this node last heard from one. */
+    reportsLeader(node: NodeId): boolean;
   };
   readonly onChange: (isIsolated: boolean) => void;
 }
 
 /** Time between two checks while there is no leader. */
 const CHECK_MS = 200;
+/** Time for which other nodes must report a leader before this node counts as cut off from it. That leader may have just failed. */
+const MISSED_LEADER_MS = 400;
 
 export class Isolation {
   readonly #options: IsolationOptions;
   #isIsolated = false;
+  /** Time since which other nodes have a leader although this node has none. Infinity if that is not the case. */
+  #missesLeaderSince = Infinity;
   #timer: Timer | null = null;
 
   constructor(options: IsolationOptions) {
@@ -39,7 +45,10 @@ export class Isolation {
     const others = voters.filter((id) => id !== own);
     const hasMajority = 2 * (1 + others.filter((id) => peers.isConnected(id)).length) > voters.length;
     const othersMayHaveLeader = 2 * others.filter((id) => peers.mayRun(id)).length > voters.length;
-    const isIsolated = leader === null && !hasMajority && othersMayHaveLeader;
+    const now = io.clock.mono();
+    const missesLeader = leader === null && others.some((id) => peers.reportsLeader(id) && peers.isConnected(id));
+    this.#missesLeaderSince = missesLeader ? Math.min(this.#missesLeaderSince, now) : Infinity;
+    const isIsolated = leader === null && !hasMajority && othersMayHaveLeader || now - this.#missesLeaderSince >= MISSED_LEADER_MS;
     if (leader === null) this.#timer = io.timers.after(CHECK_MS, () => this.#check());
     if (isIsolated === this.#isIsolated) return;
     this.#isIsolated = isIsolated;

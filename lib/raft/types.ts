@@ -134,6 +134,8 @@ export type Message =
     readonly isEmpty?: boolean;
     /** Whether the sender has entries, but is still a learner. Only in replies to pre-votes, and only used for log messages. */
     readonly isCopying?: boolean;
+    /** Whether the sender is the leader or has just heard from it. Only in replies to pre-votes. Has no effect on the election. */
+    readonly hasLeader?: boolean;
   })
   | (MessageBase & {
     readonly kind: "append";

@@ -8,7 +8,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   raft: [122, 131, 317, 5117, 100894, 1795289553036, 1795313957265, 1798280108045],
   metadata: [122, 131, 317, 1795289553036],
   peers: [],
-  failover: [1798274987121],
+  failover: [1798274987121, 1798318801380],
   cluster: [
     18,
     45,

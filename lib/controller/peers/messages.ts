@@ -188,7 +188,14 @@ export const VoteReply = message({
   apiKey: 10_003,
   versions,
   flexible: 0,
-  fields: { isPreVote: bool, term: int64, granted: bool, isEmpty: bool, isCopying: tagged(0, 1, bool, false) },
+  fields: {
+    isPreVote: bool,
+    term: int64,
+    granted: bool,
+    isEmpty: bool,
+    isCopying: tagged(0, 1, bool, false),
+    hasLeader: tagged(1, 3, bool, false),
+  },
 });
 
 export const Append = message({

@@ -56,8 +56,8 @@ function bodyOf(apiKey: number, version: number, reader: Reader, from: NodeId, t
     case TimeoutNow.apiKey:
       return { kind: "timeoutNow", from, to, ...decode(TimeoutNow, version, reader) };
     case VoteReply.apiKey: {
-      const { isPreVote, isEmpty, isCopying, ...fields } = decode(VoteReply, version, reader);
-      const flags = { ...(isEmpty ? { isEmpty } : {}), ...(isCopying ? { isCopying } : {}) };
+      const { isPreVote, isEmpty, isCopying, hasLeader, ...fields } = decode(VoteReply, version, reader);
+      const flags = { ...(isEmpty ? { isEmpty } : {}), ...(isCopying ? { isCopying } : {}), ...(hasLeader ? { hasLeader } : {}) };
       return { kind: isPreVote ? "preVoteReply" : "voteReply", from, to, ...fields, ...flags };
     }
     case Append.apiKey: {

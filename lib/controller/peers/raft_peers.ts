@@ -18,6 +18,8 @@ export class RaftPeers implements Peers, PurposeHandler {
   readonly #onDown: ((node: NodeId) => void)[] = [];
   /** For each node that has replied to a pre-vote, the state of its Raft log at its latest reply. */
   readonly #logs = new Map<NodeId, ReportedLog>();
+  /** Nodes whose latest message has said that they have a leader. Cleared when this node hears from a leader itself. */
+  readonly #withLeader = new Set<NodeId>();
   /** Called after each reply to a pre-vote. */
   onPreVoteReply: () => void = () => {};
   #receive: ((message: Message) => void) | null = null;
@@ -56,6 +58,11 @@ export class RaftPeers implements Peers, PurposeHandler {
   /** Returns true unless the node is known to be down. */
   mayRun(node: NodeId): boolean {
     return this.#peers.get(node)?.connection.isPeerRunning ?? false;
+  }
+
+  /** Returns true if the node has reported a leader since this node last heard from one. */
+  reportsLeader(node: NodeId): boolean {
+    return this.#withLeader.has(node);
   }
 
   /** Returns why other nodes cannot be reached, and what to do about it. */
@@ -101,6 +108,9 @@ export class RaftPeers implements Peers, PurposeHandler {
 
   #deliver(peer: Peer, message: Message): void {
     peer.messagesReceived++;
+    if (message.kind === "preVoteReply" && message.hasLeader) this.#withLeader.add(message.from);
+    else if (message.kind !== "append") this.#withLeader.delete(message.from);
+    else if (this.#withLeader.size > 0) this.#withLeader.clear();
     this.#receive?.(message);
     if (message.kind !== "preVoteReply") return;
     this.#logs.set(message.from, message.isEmpty ? "empty" : message.isCopying ? "copying" : "voting");

@@ -55,6 +55,7 @@ async function copyFirstBatch(cluster: TestCluster): Promise<Disposable> {
   const { copy } = LocalPartition.prototype;
   const copied = Promise.withResolvers<void>();
   const spy = spyOn(LocalPartition.prototype, "copy").mockImplementation(function (this: LocalPartition, epoch, committed, leader, lease) {
+    if (this.topic !== "users") return copy.call(this, epoch, committed, leader, lease);
     if (this.logEndOffset > 0) return { result: "busy", endOffset: -1, epoch: -1 };
     if (leader.records.length === 0) return copy.call(this, epoch, committed, leader, lease);
     const result = copy.call(

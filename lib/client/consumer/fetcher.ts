@@ -217,12 +217,7 @@ export class Fetcher {
     const { io, settings } = this.#context;
     partition.highWatermark = row.highWatermark;
     partition.lastStableOffset = row.lastStableOffset < 0 ? null : row.lastStableOffset;
-    if (row.divergingEpoch.endOffset >= 0) {
-      partition.checkedEpoch = -1;
-      this.#context.resolvePositions();
-      return;
-    }
-    // The leader accepted the position: otherwise it would have returned a diverging epoch.
+    // A fetch is sent only for a position that is valid in the request's leader epoch.
     partition.checkedEpoch = Math.max(partition.checkedEpoch, target.leaderEpoch);
     const bytes = row.records;
     if (row.preferredReadReplica >= 0 && row.preferredReadReplica !== partition.route?.leader) {

@@ -243,6 +243,8 @@ export class PositionResolver {
           if (partition === undefined || before === undefined || partition.seekCount !== before.seekCount) continue;
           // The application has read buffered records of a later epoch meanwhile. The end of the earlier epoch says nothing about them.
           if (partition.epoch !== before.positionEpoch) continue;
+          // A fetch that was already waiting has returned records from this leader. They may be newer than `endOffset`.
+          if (partition.checkedEpoch >= before.epoch) continue;
           if (errorCode !== 0) complete = this.#onPartitionError(partition, errorName(errorCode), "check the position in") && complete;
           else if (endOffset < 0 || leaderEpoch < 0) {
             this.reset(partition, `its log has no records of leader epoch ${partition.epoch} any more`);

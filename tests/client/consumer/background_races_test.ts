@@ -55,3 +55,40 @@ test("a lookup of committed offsets that gets no response does not delay other p
   expect(reader.position(T0)).toBe(0);
   await sought;
 });
+
+test("records that arrive while the position is being validated are not mistaken for a truncation", async () => {
+  await using setup = start();
+  const { time, cluster, reader } = setup;
+  const append = (baseOffset: number) => {
+    const records = [{ key: null, value: null, timestamp: 0 }];
+    cluster.partitions[0]!.batches.push(encodeBatch({ baseOffset, leaderEpoch: 5, records }));
+    cluster.wake();
+  };
+  const pollOffsets = async () => {
+    await time.settle();
+    const polled = reader.poll(0);
+    await time.settle();
+    return (await polled).map(({ offset }) => offset);
+  };
+  append(0);
+  reader.assign([T0]);
+  expect(await pollOffsets()).toEqual([0]);
+
+  // As in an eager rebalance, the partition is revoked and assigned again while a fetch for offset 1 waits at the broker.
+  const committed = { partitionIndex: 0, committedOffset: 1, committedLeaderEpoch: 5, metadata: "", errorCode: 0 };
+  cluster.on["OffsetFetch"] = () => ({ groups: [{ groupId: "g", errorCode: 0, topics: [{ name: "t", partitions: [committed] }] }] });
+  const validation = Promise.withResolvers<unknown>();
+  cluster.on["OffsetForLeaderEpoch"] = () => validation.promise;
+  await time.settle();
+  reader.assign([]);
+  reader.assign([T0]);
+  await time.settle();
+  expect(cluster.requestsOf("OffsetForLeaderEpoch")).toHaveLength(1);
+  append(1);
+  expect(await pollOffsets()).toEqual([1]);
+
+  validation.resolve({ topics: [{ topic: "t", partitions: [{ partition: 0, errorCode: 0, leaderEpoch: 5, endOffset: 1 }] }] });
+  await time.settle();
+  expect(reader.position(T0)).toBe(2);
+  expect(await pollOffsets()).toEqual([]);
+});

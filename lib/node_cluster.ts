@@ -173,8 +173,9 @@ export function clusterLinks(
 
 /** Reason that is passed to `KafkaServer.refuseClients` while the disk is stalled. */
 export const DISK_STALLED = "the disk does not respond, and other brokers have taken over";
-const OUTDATED = "this broker cannot reach the controller, so its metadata is outdated";
-const ISOLATED = "this broker is cut off from the controller";
+const CHECK_NETWORK = "Check the network between this node and the other nodes";
+const OUTDATED = `other brokers have newer metadata, and the controller's update has not arrived. ${CHECK_NETWORK}`;
+const ISOLATED = `this broker cannot reach the controller. ${CHECK_NETWORK}`;
 
 export interface HealthDependencies {
   readonly storage: Pick<Storage, "health" | "onHealth">;
@@ -194,7 +195,15 @@ export interface HealthDependencies {
  */
 export function followHealth({ storage, controller, membership, server, links, nodeId, config }: HealthDependencies): void {
   const rules = metadataRules(config);
-  const refuse = (why: string) => (isRefused: boolean) => isRefused ? server.refuseClients(why) : server.acceptClients(why);
+  const refuse = (cause: string) => (isRefused: boolean): void => {
+    if (isRefused) {
+      log("warn", "Closing all client connections, so that clients use other brokers", { cause });
+      server.refuseClients(cause);
+    } else {
+      server.acceptClients(cause);
+      if (server.refusal === null) log("info", "Accepting clients again");
+    }
+  };
   links.replicator.onOutdated = refuse(OUTDATED);
   new Isolation({ io: links.network.context.io, controller, peers: links.raft, onChange: refuse(ISOLATED) });
   const isSpared = () => storage.health.state === "full" && canBeSpared(controller.image, nodeId, rules);

@@ -1,14 +1,18 @@
 /**
  * Detects when a network partition cuts this node off from the majority of voters, or only from the Raft leader. The broker must then make
  * its clients switch to other nodes. If they stayed, they would keep getting stale metadata and their requests would time out.
+ *
+ * This check works without traffic. `OutdatedMetadata` uses the leader epochs in replication traffic, and needs no election timeout.
  */
 import type { Io, Timer } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
 import type { NodeController } from "./node_controller.ts";
 
 export interface IsolationOptions {
-  readonly io: Io;
-  readonly controller: NodeController;
+  readonly io: Pick<Io, "clock" | "timers">;
+  readonly controller: Pick<NodeController, "isClosed" | "onLeaderChanged"> & {
+    readonly core: { readonly id: NodeId; readonly leader: NodeId | null; readonly status: { readonly voters: readonly NodeId[] } };
+  };
   readonly peers: {
     isConnected(node: NodeId): boolean;
     /** Returns true unless the node is known to be down. */

@@ -167,6 +167,8 @@ export class Consumer implements ConsumerApi {
 
   pause(partitions: readonly TopicPartition[]): void {
     for (const partition of partitions) this.#expectAssigned(partition, "pause").isPaused = true;
+    // The buffers of these partitions may have stopped the fetching of others.
+    this.#fetcher.wake();
   }
 
   resume(partitions: readonly TopicPartition[]): void {

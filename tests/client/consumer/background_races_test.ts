@@ -9,6 +9,10 @@ import { io } from "../setup.ts";
 import { FakeCluster } from "./fake_cluster.ts";
 
 const T0 = { topic: "t", partition: 0 };
+const T1 = { topic: "t", partition: 1 };
+
+const batchAt = (baseOffset: number, leaderEpoch = 5) =>
+  encodeBatch({ baseOffset, leaderEpoch, records: [{ key: null, value: null, timestamp: 0 }] });
 
 function start(options: Partial<ConsumerOptions> = {}, cpu: Io["cpu"] = io.cpu) {
   const time = new ManualTime();
@@ -18,7 +22,14 @@ function start(options: Partial<ConsumerOptions> = {}, cpu: Io["cpu"] = io.cpu) 
   cluster.on["OffsetCommit"] = () => ({ topics: [] });
   const common = { bootstrapServers: "fake:1", groupId: "g", autoCommitIntervalMs: null, autoOffsetReset: "earliest" } as const;
   const reader: ConsumerApi = openConsumer(manual, { ...common, ...options }, cluster);
-  return { time, cluster, reader, [Symbol.asyncDispose]: () => reader.close() };
+  /** Lets the background work finish, and returns the buffered records. */
+  const poll = async () => {
+    await time.settle();
+    const polled = reader.poll(0);
+    await time.settle();
+    return await polled;
+  };
+  return { time, cluster, reader, poll, [Symbol.asyncDispose]: () => reader.close() };
 }
 
 test("commit() leaves out the records that a running poll has not returned yet", async () => {
@@ -48,7 +59,7 @@ test("a lookup of committed offsets that gets no response does not delay other p
   await using setup = start();
   const { time, cluster, reader } = setup;
   cluster.on["OffsetFetch"] = () => new Promise(() => {});
-  reader.assign([T0, { topic: "t", partition: 1 }]);
+  reader.assign([T0, T1]);
   await time.settle();
   const sought = reader.seek(T0, "earliest");
   await time.settle();
@@ -58,18 +69,12 @@ test("a lookup of committed offsets that gets no response does not delay other p
 
 test("records that arrive while the position is being validated are not mistaken for a truncation", async () => {
   await using setup = start();
-  const { time, cluster, reader } = setup;
+  const { time, cluster, reader, poll } = setup;
   const append = (baseOffset: number) => {
-    const records = [{ key: null, value: null, timestamp: 0 }];
-    cluster.partitions[0]!.batches.push(encodeBatch({ baseOffset, leaderEpoch: 5, records }));
+    cluster.partitions[0]!.batches.push(batchAt(baseOffset));
     cluster.wake();
   };
-  const pollOffsets = async () => {
-    await time.settle();
-    const polled = reader.poll(0);
-    await time.settle();
-    return (await polled).map(({ offset }) => offset);
-  };
+  const pollOffsets = async () => (await poll()).map(({ offset }) => offset);
   append(0);
   reader.assign([T0]);
   expect(await pollOffsets()).toEqual([0]);
@@ -91,4 +96,15 @@ test("records that arrive while the position is being validated are not mistaken
   await time.settle();
   expect(reader.position(T0)).toBe(2);
   expect(await pollOffsets()).toEqual([]);
+});
+
+test("pause() of a partition with a full buffer lets the other partitions of its broker continue", async () => {
+  await using setup = start({ partitionBytes: 1 });
+  const { time, cluster, reader, poll } = setup;
+  cluster.partitions[0]!.batches.push(batchAt(0));
+  reader.assign([T0, T1]);
+  await time.settle();
+  cluster.partitions[1]!.batches.push(batchAt(0));
+  reader.pause([T0]);
+  expect(await poll()).toMatchObject([T1]);
 });

@@ -202,8 +202,7 @@ export class Fetcher {
       for (const row of partitions) {
         const target = session.target(topic, topicId as Uuid, row.partitionIndex);
         const partition = target && this.#context.assigned().get(keyOf(target));
-        // Ignore the response if the partition was revoked, reassigned or moved by a seek since the request.
-        if (partition === undefined || target === undefined || partition.fetchOffset !== target.fetchOffset) continue;
+        if (partition === undefined || target === undefined || !isCurrent(target, partition)) continue;
         const error = errorName(row.errorCode);
         if (error === "NONE" && topicId !== ZERO_UUID) partition.topicId = topicId as Uuid;
         if (error === "NONE") this.#onRecords(partition, target, row);
@@ -239,7 +238,7 @@ export class Fetcher {
 
   #onPartitionError(node: number, partition: AssignedPartition, target: FetchTarget, row: Row, error: KafkaErrorName, reply: Reply): void {
     const { cluster, io, settings } = this.#context;
-    const wasReplica = partition.replica?.node === node;
+    const wasReplica = node !== partition.route?.leader;
     partition.replica = null;
     partition.pausedUntil = io.clock.mono() + settings.client.retryBackoffMs;
     if (error === "OFFSET_OUT_OF_RANGE") {
@@ -279,6 +278,11 @@ export class Fetcher {
     if (broker === undefined) this.#brokers.set(node, broker = { session: new FetchSession(), isBusy: false, failures: 0, pausedUntil: 0 });
     return broker;
   }
+}
+
+/** Returns false if the partition has moved to another offset, leader epoch or topic id since `target` was requested. */
+function isCurrent(target: FetchTarget, { fetchOffset, route }: AssignedPartition): boolean {
+  return fetchOffset === target.fetchOffset && route?.leaderEpoch === target.leaderEpoch && route.topicId === target.topicId;
 }
 
 function targetOf(partition: AssignedPartition, maxBytes: number): FetchTarget[] {

@@ -148,6 +148,8 @@ export class PositionResolver {
       else {
         partition.route = { leader: view.leader, leaderEpoch: view.leaderEpoch, topicId: found.topicId as Uuid };
         this.#checkTopicId(partition, partition.route.topicId);
+        // A position without an epoch is not validated, so nothing would show that the new leader lacks the buffered records.
+        if (partition.epoch < 0 && view.leaderEpoch > partition.checkedEpoch) partition.discard();
         if (view.leader < 0) complete = false;
       }
       if (partition.route !== null && partition.route.leader >= 0) continue;

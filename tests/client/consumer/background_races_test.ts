@@ -3,13 +3,14 @@ import { expect, test } from "bun:test";
 import { openConsumer } from "../../../lib/client/mod.ts";
 import type { ConsumerApi, ConsumerOptions } from "../../../lib/client/types.ts";
 import { createDeadlines, type Io } from "../../../lib/io/mod.ts";
-import { encodeBatch, type OffsetCommitRequest } from "../../../lib/protocol/mod.ts";
+import { encodeBatch, errorCode, type OffsetCommitRequest } from "../../../lib/protocol/mod.ts";
 import { ManualTime } from "../../io/manual_time.ts";
 import { io } from "../setup.ts";
 import { FakeCluster } from "./fake_cluster.ts";
 
 const T0 = { topic: "t", partition: 0 };
 const T1 = { topic: "t", partition: 1 };
+const EMPTY_ROW = { partitionIndex: 0, errorCode: 0, highWatermark: 0, lastStableOffset: 0, abortedTransactions: [], records: null };
 
 const batchAt = (baseOffset: number, leaderEpoch = 5) =>
   encodeBatch({ baseOffset, leaderEpoch, records: [{ key: null, value: null, timestamp: 0 }] });
@@ -107,4 +108,70 @@ test("pause() of a partition with a full buffer lets the other partitions of its
   cluster.partitions[1]!.batches.push(batchAt(0));
   reader.pause([T0]);
   expect(await poll()).toMatchObject([T1]);
+});
+
+test("OFFSET_OUT_OF_RANGE from a follower does not reset the position, even if the follower is no longer preferred", async () => {
+  await using setup = start({ autoOffsetReset: "latest", rackId: "r2" });
+  const { time, cluster, reader } = setup;
+  cluster.partitions[0]!.batches.push(batchAt(0), batchAt(1));
+  const follower = Promise.withResolvers<unknown>();
+  cluster.onRow = (row) => ({ ...row, records: null, preferredReadReplica: 2 });
+  cluster.on["Fetch"] = (_, node) => node === 2 ? follower.promise : undefined;
+  reader.assign([T0]);
+  await reader.seek(T0, 1);
+  await time.settle();
+
+  cluster.on["Fetch"] = () => new Promise(() => {});
+  reader.assign([]);
+  reader.assign([T0]);
+  await reader.seek(T0, 1);
+  await time.settle();
+  follower.resolve({
+    errorCode: 0,
+    responses: [{ topic: "t", partitions: [{ ...EMPTY_ROW, errorCode: errorCode("OFFSET_OUT_OF_RANGE") }] }],
+  });
+  await time.settle();
+  expect(reader.position(T0)).toBe(1);
+});
+
+test("a late fetch response from a replaced leader does not hide the records of the new leader", async () => {
+  await using setup = start();
+  const { time, cluster, reader, poll } = setup;
+  const oldLeader = Promise.withResolvers<unknown>();
+  cluster.on["Fetch"] = (_, node) => node === 1 ? oldLeader.promise : undefined;
+  reader.assign([T0]);
+  await time.settle();
+
+  // After an unclean election, the new leader does not have the record of the old one.
+  Object.assign(cluster.partitions[0]!, { leader: 2, leaderEpoch: 7 });
+  reader.assign([]);
+  reader.assign([T0]);
+  await time.settle();
+  oldLeader.resolve({ errorCode: 0, responses: [{ topic: "t", partitions: [{ ...EMPTY_ROW, highWatermark: 1, records: batchAt(0) }] }] });
+  await time.settle();
+  cluster.partitions[0]!.batches.push(batchAt(0, 7));
+  cluster.wake();
+  expect(await poll()).toMatchObject([{ offset: 0, leaderEpoch: 7 }]);
+});
+
+/** Moves partition 0 to node 2, which has `batches` as its log. Epoch 5 ends at `endOffset` there. */
+function electUncleanly(cluster: FakeCluster, endOffset: number, batches: Uint8Array[]): void {
+  Object.assign(cluster.partitions[0]!, { leader: 2, leaderEpoch: 7, batches });
+  const currentLeader = { leaderId: 2, leaderEpoch: 7 };
+  cluster.onRow = (row, node) =>
+    node === 1 ? { ...row, errorCode: errorCode("NOT_LEADER_OR_FOLLOWER"), records: null, currentLeader } : undefined;
+  cluster.on["OffsetForLeaderEpoch"] = () => ({
+    topics: [{ topic: "t", partitions: [{ partition: 0, errorCode: 0, leaderEpoch: 5, endOffset }] }],
+  });
+  cluster.wake();
+}
+
+test("records that were buffered before the first read do not hide the records of a new leader", async () => {
+  await using setup = start();
+  const { time, cluster, reader, poll } = setup;
+  cluster.partitions[0]!.batches.push(batchAt(0));
+  reader.assign([T0]);
+  await time.settle();
+  electUncleanly(cluster, 0, [batchAt(0, 7), batchAt(1, 7)]);
+  expect(await poll()).toMatchObject([{ offset: 0, leaderEpoch: 7 }, { offset: 1, leaderEpoch: 7 }]);
 });

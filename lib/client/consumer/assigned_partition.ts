@@ -45,7 +45,7 @@ export class AssignedPartition implements TopicPartition {
   /** Offset to commit: all records before it are processed. Null if the position is not known yet. */
   committable: number | null = null;
   committableEpoch = -1;
-  /** The group's committed offset for this partition, as last written or read by this consumer. */
+  /** The group's committed offset for this partition, as last written or read by this consumer. Null after a seek. */
   committedOffset: number | null = null;
   /** The batch whose records are currently being returned. */
   opened: OpenedBatch | null = null;
@@ -88,9 +88,19 @@ export class AssignedPartition implements TopicPartition {
     this.#epoch = leaderEpoch;
     this.committable = offset;
     this.committableEpoch = leaderEpoch;
+    this.committedOffset = null;
     // A newer leader may have a different log: validate the position again.
     this.checkedEpoch = -1;
     this.discard();
+  }
+
+  /** Moves the position back to the end of a truncated log. Earlier records that are not processed yet stay uncommitted. */
+  truncateTo(offset: number, leaderEpoch: number): void {
+    const { committable, committableEpoch } = this;
+    this.moveTo(offset, leaderEpoch);
+    if (committable === null || committable >= offset) return;
+    this.committable = committable;
+    this.committableEpoch = committableEpoch;
   }
 
   /** Starts a seek to a target such as the end of the log. The target's offset is looked up before the next fetch. */
@@ -101,6 +111,7 @@ export class AssignedPartition implements TopicPartition {
     this.topicId = null;
     this.#epoch = -1;
     this.committable = null;
+    this.committedOffset = null;
     this.discard();
   }
 

@@ -85,6 +85,7 @@ export class CommitScheduler {
     const assignment = this.#context.assignment();
     const member = this.#context.member();
     const owned = rows.map((row) => assignment.get(row));
+    const seekCounts = owned.map((partition) => partition?.seekCount);
     const generation = member?.committer.generation;
     // Wait only now, so that a rebalance during the wait is noticed.
     await this.#previousCommit;
@@ -115,7 +116,8 @@ export class CommitScheduler {
     await commits.commit(rows, currentCommitter, onError, deadline);
     rows.forEach((row, i) => {
       const assigned = owned[i];
-      if (assigned !== undefined) assigned.committedOffset = row.offset;
+      // The position after a seek must be committed even if it is equal, because other commits from before the seek may follow this one.
+      if (assigned !== undefined && assigned.seekCount === seekCounts[i]) assigned.committedOffset = row.offset;
     });
   }
 

@@ -264,7 +264,7 @@ export class PositionResolver {
   }
 
   #onTruncated(partition: AssignedPartition, endOffset: number, leaderEpoch: number): void {
-    if (this.#context.settings.autoOffsetReset !== "none") return partition.moveTo(endOffset, leaderEpoch);
+    if (this.#context.settings.autoOffsetReset !== "none") return partition.truncateTo(endOffset, leaderEpoch);
     this.reset(partition, `its log was truncated to offset ${endOffset}, below the position ${partition.position}`);
   }
 

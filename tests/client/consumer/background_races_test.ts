@@ -175,3 +175,41 @@ test("records that were buffered before the first read do not hide the records o
   electUncleanly(cluster, 0, [batchAt(0, 7), batchAt(1, 7)]);
   expect(await poll()).toMatchObject([{ offset: 0, leaderEpoch: 7 }, { offset: 1, leaderEpoch: 7 }]);
 });
+
+const committedOffsets = (cluster: FakeCluster) =>
+  cluster.requestsOf<OffsetCommitRequest>("OffsetCommit").map(({ draft }) => draft.topics[0]!.partitions[0]!.committedOffset);
+
+test("a truncation does not commit the records that the application is still processing", async () => {
+  await using setup = start({ autoCommitIntervalMs: 100 });
+  const { time, cluster, reader, poll } = setup;
+  cluster.partitions[0]!.batches.push(batchAt(0), batchAt(1), batchAt(2));
+  reader.assign([T0]);
+  expect(await poll()).toHaveLength(3);
+  electUncleanly(cluster, 2, [batchAt(0), batchAt(1)]);
+  await time.settle();
+  expect(reader.position(T0)).toBe(2);
+  time.advance(100);
+  await poll();
+  time.advance(100);
+  await time.settle();
+  expect(committedOffsets(cluster)).toEqual([0, 2]);
+});
+
+test("a seek back to the committed offset is committed if another commit is in flight", async () => {
+  await using setup = start({ autoCommitIntervalMs: 100 });
+  const { time, cluster, reader, poll } = setup;
+  cluster.partitions[0]!.batches.push(batchAt(0));
+  reader.assign([T0]);
+  await time.settle();
+  await reader.commit();
+  expect(await poll()).toHaveLength(1);
+  const response = Promise.withResolvers<unknown>();
+  cluster.on["OffsetCommit"] = () => response.promise;
+  const committed = reader.commit();
+  await reader.seek(T0, 0);
+  const closed = reader.close();
+  await time.settle();
+  response.resolve({ topics: [] });
+  await Promise.all([committed, closed]);
+  expect(committedOffsets(cluster)).toEqual([0, 1, 0]);
+});

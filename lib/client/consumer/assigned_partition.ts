@@ -39,6 +39,11 @@ export class AssignedPartition implements TopicPartition {
   pausedUntil = 0;
   highWatermark: number | null = null;
   lastStableOffset: number | null = null;
+  /**
+   * Whether the next fetch must start a new fetch session. Set by a seek: incremental responses leave out an idle partition, so its topic
+   * id and high watermark would stay unknown or old.
+   */
+  needsFullFetch = true;
   #position: number | null = null;
   /** Leader epoch of the record before the position, or -1 if unknown. */
   #epoch = -1;
@@ -85,6 +90,7 @@ export class AssignedPartition implements TopicPartition {
     this.seekTarget = null;
     this.#position = offset;
     this.topicId = null;
+    this.needsFullFetch = true;
     this.#epoch = leaderEpoch;
     this.committable = offset;
     this.committableEpoch = leaderEpoch;
@@ -109,6 +115,7 @@ export class AssignedPartition implements TopicPartition {
     this.seekTarget = sought;
     this.#position = null;
     this.topicId = null;
+    this.needsFullFetch = true;
     this.#epoch = -1;
     this.committable = null;
     this.committedOffset = null;

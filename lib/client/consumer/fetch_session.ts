@@ -89,7 +89,7 @@ export class FetchSession {
     this.#epoch = 0;
   }
 
-  /** Handles a fetch request that got no response. The next request replaces this session with a new one. */
+  /** Handles a lost or discarded response. The next request replaces this session with a new one. */
   lost(): void {
     this.#epoch = 0;
   }

@@ -164,6 +164,10 @@ export class Fetcher {
     const version = await cluster.versionOf(node, Fetch, deadline) ?? Fetch.maxVersion;
     const byTopicId = version >= TOPIC_IDS_SINCE && partitions.every(({ route }) => route !== null && route.topicId !== ZERO_UUID);
     const targets = partitions.flatMap((partition) => targetOf(partition, settings.partitionBytes));
+    for (const partition of partitions) {
+      if (partition.needsFullFetch) broker.session.lost();
+      partition.needsFullFetch = false;
+    }
     const request = broker.session.request(targets, byTopicId);
     return await cluster.call(node, Fetch, {
       maxWaitMs: settings.fetchMaxWaitMs,

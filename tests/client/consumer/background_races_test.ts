@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { openConsumer } from "../../../lib/client/mod.ts";
 import type { ConsumerApi, ConsumerOptions } from "../../../lib/client/types.ts";
 import { createDeadlines, type Io } from "../../../lib/io/mod.ts";
-import { encodeBatch, errorCode, type OffsetCommitRequest } from "../../../lib/protocol/mod.ts";
+import { encodeBatch, errorCode, type FetchRequest, type OffsetCommitRequest } from "../../../lib/protocol/mod.ts";
 import { ManualTime } from "../../io/manual_time.ts";
 import { io } from "../setup.ts";
 import { FakeCluster } from "./fake_cluster.ts";
@@ -212,4 +212,28 @@ test("a seek back to the committed offset is committed if another commit is in f
   response.resolve({ topics: [] });
   await Promise.all([committed, closed]);
   expect(committedOffsets(cluster)).toEqual([0, 1, 0]);
+});
+
+test("lag() is known for an idle partition that is assigned again during a fetch session", async () => {
+  await using setup = start();
+  const { time, cluster, reader } = setup;
+  // Like a broker, the cluster leaves an unchanged partition out of incremental responses.
+  cluster.on["Fetch"] = async ({ sessionEpoch, maxWaitMs }: FetchRequest) => {
+    await new Promise<void>((resolve) => time.timers.after(maxWaitMs, resolve));
+    return { errorCode: 0, sessionId: 9, responses: sessionEpoch === 0 ? [{ topic: "t", partitions: [EMPTY_ROW] }] : [] };
+  };
+  const lagAfterFetches = async () => {
+    for (let i = 0; i < 3; i++) {
+      await time.settle();
+      time.advance(500);
+    }
+    await time.settle();
+    return reader.lag(T0);
+  };
+  reader.assign([T0]);
+  expect(await lagAfterFetches()).toBe(0);
+  reader.assign([]);
+  reader.assign([T0]);
+  expect(await lagAfterFetches()).toBe(0);
+  expect(cluster.requestsOf<FetchRequest>("Fetch").filter(({ draft }) => draft.sessionEpoch === 0)).toHaveLength(2);
 });

@@ -1,10 +1,16 @@
 /** `Admin` against fake clusters: stale metadata, and a slow lookup of the controller. */
-import { expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { openAdmin } from "../../lib/client/mod.ts";
 import { CreateTopics, errorCode, Metadata } from "../../lib/protocol/mod.ts";
+import { useSteadyClock } from "../support/steady_clock.ts";
 import { FakeCluster } from "./consumer/fake_cluster.ts";
 import { ScriptedBroker } from "./scripted_broker.ts";
 import { io } from "./setup.ts";
+
+// A stall of the machine must not end a request's deadline.
+let steadyClock: Disposable;
+beforeAll(() => void (steadyClock = useSteadyClock()));
+afterAll(() => steadyClock[Symbol.dispose]());
 
 const [OLD_ID, NEW_ID] = ["ZWFybGllci10b3BpYy1pZA", "dGhpcy1vbmUtdG9waWNpZA"] as const;
 

@@ -1,9 +1,15 @@
 /** Transactions in `Admin`, against a fake cluster of two nodes. */
-import { expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { openAdmin } from "../../lib/client/mod.ts";
 import { errorCode, ZERO_UUID } from "../../lib/protocol/mod.ts";
+import { useSteadyClock } from "../support/steady_clock.ts";
 import { FakeCluster } from "./consumer/fake_cluster.ts";
 import { io } from "./setup.ts";
+
+// A stall of the machine must not end a request's deadline.
+let steadyClock: Disposable;
+beforeAll(() => void (steadyClock = useSteadyClock()));
+afterAll(() => steadyClock[Symbol.dispose]());
 
 const HOUR_MS = 3_600_000;
 const topic = "t";

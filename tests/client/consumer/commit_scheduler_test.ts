@@ -1,5 +1,5 @@
 /** Commits that overlap with a rebalance or with each other. */
-import { expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Assignment } from "../../../lib/client/consumer/assignment.ts";
 import { CommitScheduler } from "../../../lib/client/consumer/commit_scheduler.ts";
 import type { GroupMember } from "../../../lib/client/consumer/group_member.ts";
@@ -7,8 +7,14 @@ import { OffsetCommits } from "../../../lib/client/consumer/offset_commits.ts";
 import { consumerSettings } from "../../../lib/client/consumer/settings.ts";
 import { clientSettings } from "../../../lib/client/options.ts";
 import { errorCode, type KafkaErrorName, type OffsetCommitRequest } from "../../../lib/protocol/mod.ts";
+import { useSteadyClock } from "../../support/steady_clock.ts";
 import { io, soon } from "../setup.ts";
 import { FakeCluster } from "./fake_cluster.ts";
+
+// A stall of the machine must not end a poll, a retry or a deadline of the test.
+let clock: Disposable;
+beforeAll(() => void (clock = useSteadyClock()));
+afterAll(() => clock[Symbol.dispose]());
 
 const T0 = { topic: "t", partition: 0 };
 

@@ -32,7 +32,7 @@ export type FetchRow = FetchReply["responses"][number]["partitions"][number];
 type Script = (draft: never, node: number) => unknown;
 
 export class FakeCluster implements Cluster {
-  readonly options = clientSettings({ bootstrapServers: "fake:1", retryBackoffMs: 2, retryBackoffMaxMs: 10, requestTimeoutMs: 2_000 });
+  readonly options = clientSettings({ bootstrapServers: "fake:1", retryBackoffMs: 2, retryBackoffMaxMs: 10 });
   readonly partitions: FakePartition[];
   /** Custom responses by API name. */
   readonly on: Record<string, Script> = {};

@@ -1,5 +1,5 @@
 /** Fault injection: a consumer against a fake cluster that returns one kind of error at a time. */
-import { describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { KafkaError, openConsumer } from "../../../lib/client/mod.ts";
 import { encodeAssignment } from "../../../lib/client/consumer/member_data.ts";
 import type { ConsumerOptions } from "../../../lib/client/types.ts";
@@ -11,9 +11,15 @@ import {
   type NewBatch,
   type OffsetCommitRequest,
 } from "../../../lib/protocol/mod.ts";
+import { useSteadyClock } from "../../support/steady_clock.ts";
 import { io } from "../setup.ts";
 import { FakeCluster, type FetchRow } from "./fake_cluster.ts";
 import { bytes, pollUntil, take, textOf, valuesOf } from "./setup.ts";
+
+// A stall of the machine must not end a poll, a retry or a deadline of the test.
+let clock: Disposable;
+beforeAll(() => void (clock = useSteadyClock()));
+afterAll(() => clock[Symbol.dispose]());
 
 const T0 = { topic: "t", partition: 0 };
 

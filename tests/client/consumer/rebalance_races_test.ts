@@ -1,12 +1,18 @@
 /** Events that reach a member of a classic group before or while its rebalance callbacks run. */
-import { expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { encodeAssignment } from "../../../lib/client/consumer/member_data.ts";
 import { openConsumer } from "../../../lib/client/mod.ts";
 import type { ConsumerApi, ConsumerOptions } from "../../../lib/client/types.ts";
 import { errorCode, type KafkaErrorName } from "../../../lib/protocol/mod.ts";
+import { useSteadyClock } from "../../support/steady_clock.ts";
 import { io } from "../setup.ts";
 import { FakeCluster } from "./fake_cluster.ts";
 import { pollUntil } from "./setup.ts";
+
+// A stall of the machine must not end a poll, a retry or a deadline of the test.
+let clock: Disposable;
+beforeAll(() => void (clock = useSteadyClock()));
+afterAll(() => clock[Symbol.dispose]());
 
 const T0 = { topic: "t", partition: 0 };
 const T1 = { topic: "t", partition: 1 };

@@ -89,8 +89,8 @@ export class FetchSession {
     this.#epoch = 0;
   }
 
-  /** Handles a lost or discarded response. The next request replaces this session with a new one. */
-  lost(): void {
+  /** Makes the next request replace this session with a new one, for example because a response was lost. */
+  restart(): void {
     this.#epoch = 0;
   }
 

@@ -141,13 +141,13 @@ export class Fetcher {
     try {
       const reply = await this.#send(node, broker, partitions, maxBytes);
       if (this.#isStopped) return;
-      broker.failures = 0;
       const error = errorName(reply.errorCode);
-      if (error === "NONE") this.#onResponse(node, broker.session, reply);
-      else this.#onRequestRejected(broker, partitions, error);
+      if (error !== "NONE") return this.#onRequestRejected(broker, partitions, error);
+      broker.failures = 0;
+      this.#onResponse(node, broker.session, reply);
     } catch (error) {
       if (this.#isStopped) return;
-      broker.session.lost();
+      broker.session.restart();
       this.#backOff(broker, partitions);
       if (error instanceof KafkaError && error.retriable) reportRetry(this.#context, partitions, error);
       else this.#context.onError(error);
@@ -165,7 +165,7 @@ export class Fetcher {
     const byTopicId = version >= TOPIC_IDS_SINCE && partitions.every(({ route }) => route !== null && route.topicId !== ZERO_UUID);
     const targets = partitions.flatMap((partition) => targetOf(partition, settings.partitionBytes));
     for (const partition of partitions) {
-      if (partition.needsFullFetch) broker.session.lost();
+      if (partition.needsFullFetch) broker.session.restart();
       partition.needsFullFetch = false;
     }
     const request = broker.session.request(targets, byTopicId);
@@ -186,8 +186,8 @@ export class Fetcher {
     if (!failure.retriable) this.#context.onError(failure);
     // The broker may drop a fetch session at any time, so retry at once. After other errors, or if the retry fails as well, wait for the
     // backoff.
-    if (error === "FETCH_SESSION_ID_NOT_FOUND" && broker.failures === 0) return;
-    this.#backOff(broker, partitions);
+    if (error === "FETCH_SESSION_ID_NOT_FOUND" && broker.failures === 0) broker.failures++;
+    else this.#backOff(broker, partitions);
   }
 
   #backOff(broker: Broker, partitions: readonly AssignedPartition[]): void {
@@ -289,8 +289,9 @@ function isCurrent(target: FetchTarget, { fetchOffset, route }: AssignedPartitio
   return fetchOffset === target.fetchOffset && route?.leaderEpoch === target.leaderEpoch && route.topicId === target.topicId;
 }
 
+/** Returns no target if the partition's position or leader has become unknown while the request was being prepared. */
 function targetOf(partition: AssignedPartition, maxBytes: number): FetchTarget[] {
   const { topic, fetchOffset, route } = partition;
-  if (fetchOffset === null || route === null) return [];
+  if (fetchOffset === null || route === null || partition.needsCheck) return [];
   return [{ ...{ topic, topicId: route.topicId, leaderEpoch: route.leaderEpoch }, partition: partition.partition, fetchOffset, maxBytes }];
 }

@@ -71,6 +71,7 @@ export class PositionResolver {
     const { autoOffsetReset } = this.#context.settings;
     if (autoOffsetReset !== "none") return partition.seek(autoOffsetReset);
     const name = `${partition.topic}-${partition.partition}`;
+    partition.discard();
     this.#awaitingSeek.set(partition, partition.seekCount);
     this.#context.onError(
       new KafkaError(

@@ -237,3 +237,36 @@ test("lag() is known for an idle partition that is assigned again during a fetch
   expect(await lagAfterFetches()).toBe(0);
   expect(cluster.requestsOf<FetchRequest>("Fetch").filter(({ draft }) => draft.sessionEpoch === 0)).toHaveLength(2);
 });
+
+test("a broker that keeps rejecting fetch sessions is asked again once at once, and then after a backoff", async () => {
+  await using setup = start();
+  const { time, cluster, reader } = setup;
+  const rejection = { errorCode: errorCode("FETCH_SESSION_ID_NOT_FOUND"), sessionId: 0, responses: [] };
+  cluster.on["Fetch"] = () => cluster.requestsOf("Fetch").length < 10 ? rejection : undefined;
+  reader.assign([T0]);
+  await time.settle();
+  expect(cluster.requestsOf("Fetch")).toHaveLength(2);
+});
+
+test("buffered records that the leader has truncated are not returned after the error", async () => {
+  await using setup = start({ autoOffsetReset: "none" });
+  const { time, cluster, reader, poll } = setup;
+  cluster.partitions[0]!.batches.push(batchAt(0));
+  reader.assign([T0]);
+  await reader.seek(T0, 0);
+  expect(await poll()).toHaveLength(1);
+  cluster.partitions[0]!.batches.push(batchAt(1));
+  cluster.wake();
+  await time.settle();
+  const currentLeader = { leaderId: 2, leaderEpoch: 6 };
+  cluster.onRow = (row) => ({ ...row, errorCode: errorCode("NOT_LEADER_OR_FOLLOWER"), currentLeader });
+  cluster.on["OffsetForLeaderEpoch"] = () => ({
+    topics: [{ topic: "t", partitions: [{ partition: 0, errorCode: 0, leaderEpoch: 5, endOffset: 0 }] }],
+  });
+  cluster.wake();
+  await time.settle();
+  await expect(reader.poll(0)).rejects.toThrow("its log was truncated to offset 0");
+  const polled = reader.poll(0).catch(() => []);
+  await time.settle();
+  expect(await polled).toEqual([]);
+});

@@ -43,7 +43,7 @@ describe("FetchSession", () => {
         }
         expect(broker.known).toEqual(new Map(wanted.map(({ topic, partition, fetchOffset }) => [`${topic}/${partition}`, fetchOffset])));
         broker.epoch = request.sessionEpoch;
-        if (outcome === "lost") session.lost();
+        if (outcome === "lost") session.restart();
         else session.answered(outcome === "none" ? 0 : broker.id);
         const [first] = wanted;
         if (first) {
@@ -61,7 +61,7 @@ describe("FetchSession", () => {
     const next = session.request([target("a", 0, 5), target("a", 1, 0)], false);
     expect(next).toMatchObject({ sessionId: 7, sessionEpoch: 1, forgottenTopicsData: [] });
     expect(next.topics).toMatchObject([{ topic: "a", partitions: [{ partition: 0, fetchOffset: 5 }] }]);
-    session.lost();
+    session.restart();
     expect(session.request([target("a", 0, 5)], false)).toMatchObject({ sessionId: 7, sessionEpoch: 0, forgottenTopicsData: [] });
     session.refused("FETCH_SESSION_ID_NOT_FOUND");
     expect(session.request([target("a", 0, 5)], false)).toMatchObject({ sessionId: 0, sessionEpoch: 0 });

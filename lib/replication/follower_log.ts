@@ -1,23 +1,13 @@
 /**
  * Writes the records that a follower receives from the partition's leader into its log. If the two logs differ, removes the follower's
- * records from the first difference on. Sources: KIP-101, KIP-279 (comparing logs by leader epochs), Raft's thesis 3.5 (log matching).
+ * records from the first difference on. `copy_plan.ts` makes these decisions, and this file carries them out.
  */
 import type { Io, Lease } from "../io/mod.ts";
-import { baseOffsetOf, batchSize, hasValidCrc, lastOffsetOf, leaderEpochOf, wholeBatchAt } from "../protocol/mod.ts";
 import type { PartitionLog } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
+import { planCopy } from "./copy_plan.ts";
 import { appendRefusal } from "./errors.ts";
-import type { CopyResult } from "./messages.ts";
-
-export interface LeaderRecords {
-  readonly startOffset: number;
-  readonly previousEpoch: number;
-  readonly startEpoch?: number;
-  readonly logStartOffset: number;
-  readonly records: Uint8Array;
-  readonly outOfSyncEpoch?: number;
-  readonly purgeOffset?: number;
-}
+import type { CopyResult, LeaderRecords } from "./messages.ts";
 
 const BUSY: CopyResult = { result: "busy", endOffset: -1, epoch: -1 };
 const FAILED: CopyResult = { result: "failed", endOffset: -1, epoch: -1 };
@@ -74,113 +64,24 @@ export class FollowerLog {
       this.#hasFailed = false;
       return FAILED;
     }
-    const { startOffset, records } = leader;
-    if (mayEmpty && this.#mustStartAgain(leader)) return this.#startAgain();
-    const difference = this.#differenceBefore(leader);
-    if (difference !== null) return difference;
-    if (this.#isEmpty) this.#log.purgeOffset = leader.purgeOffset ?? 0;
-    if (!areIntact(records)) {
-      const { topicId, partition, logEndOffset } = this.#log;
-      log("error", "Received damaged records from the leader of a partition. The leader sends them again", {
-        topicId,
-        partition,
-        logEndOffset,
-      });
-      return BUSY;
+    const plan = planCopy(this.#log, leader, mayEmpty);
+    if (plan.purgeOffset !== undefined) this.#log.purgeOffset = plan.purgeOffset;
+    switch (plan.kind) {
+      case "append":
+        return this.#append(plan.at === 0 ? leader.records : leader.records.subarray(plan.at), lease);
+      case "present":
+        return { result: "copied", endOffset: plan.endOffset, epoch: -1 };
+      case "differs":
+        return { result: "differs", endOffset: plan.endOffset, epoch: plan.epoch };
+      case "truncate":
+        return this.#truncateTo(plan.offset);
+      case "reset":
+        return this.#resetTo(plan.offset);
+      case "startAgain":
+        return this.#startAgain();
+      case "damaged":
+        return this.#refuseDamaged();
     }
-    // The leader may have no batch to compare at `startOffset`, because its log ends there or was compacted. After an unclean election,
-    // the local records there may even be below the high watermark.
-    const hasStaleEnd = startOffset < this.#log.logEndOffset && this.#endsBeforeEpoch(leader.startEpoch ?? -1);
-    if (hasStaleEnd) return this.#removeFrom(startOffset, mayEmpty);
-    let endOffset = startOffset;
-    for (let at = 0; at < records.length; at += batchSize(records, at)) {
-      const baseOffset = baseOffsetOf(records, at);
-      const { logEndOffset } = this.#log;
-      const unknown = Math.max(endOffset, this.#log.highWatermark);
-      // The leader has no records between `unknown` and this batch, because compaction has removed them. This log still has records there.
-      // Remove them unless they are committed: they may come from an earlier leader.
-      if (unknown < Math.min(baseOffset, logEndOffset)) return this.#removeFrom(unknown, mayEmpty);
-      if (baseOffset >= logEndOffset) return this.#append(at === 0 ? records : records.subarray(at), lease);
-      if (lastOffsetOf(records, at) >= logEndOffset || !this.#has(records, at)) return this.#removeFrom(baseOffset, mayEmpty);
-      endOffset = lastOffsetOf(records, at) + 1;
-    }
-    return { result: "copied", endOffset, epoch: -1 };
-  }
-
-  get #isEmpty(): boolean {
-    return this.#log.logStartOffset === this.#log.logEndOffset;
-  }
-
-  /** Returns whether it is unsafe to continue the local log with this leader's records, even if the leader epochs match. */
-  #mustStartAgain({ logStartOffset, purgeOffset = 0 }: LeaderRecords): boolean {
-    const { purgeOffset: ownPurgeOffset, logEndOffset } = this.#log;
-    // One log may still have a value or an aborted record, while the other has already removed its tombstone or marker (decision 32).
-    if (!this.#isEmpty) return purgeOffset !== ownPurgeOffset && logEndOffset < Math.max(purgeOffset, ownPurgeOffset);
-    // A log that was emptied has no epochs. It cannot tell if a leader has written new records below its start after an unclean election.
-    return this.#log.latestEpoch < 0 && logStartOffset < this.#log.logStartOffset;
-  }
-
-  /** Empties the log. Truncates to 0, because a truncation to the log start would keep the transactions that are open there. */
-  #startAgain(): CopyResult {
-    return this.#change(
-      "Copying a partition again from its start, because the local log does not fit the log of the new leader",
-      0,
-      () => this.#log.truncateTo(0, this.#io.deadlines.in("replica.truncate", CHANGE_MS)),
-    );
-  }
-
-  /** Returns null if the local log matches the leader's log below `startOffset`. Otherwise returns the response for the leader. */
-  #differenceBefore({ startOffset, previousEpoch, logStartOffset, records }: LeaderRecords): CopyResult | null {
-    const { logEndOffset, logStartOffset: ownStart } = this.#log;
-    // `startOffset` may be in the middle of a batch, because the log start can be there. The first batch then begins earlier.
-    const firstOffset = records.length === 0 ? startOffset : Math.min(startOffset, baseOffsetOf(records));
-    if (firstOffset > logEndOffset && startOffset === logStartOffset) {
-      return this.#change(
-        "Copying a partition again from its start, because the leader has deleted the next records",
-        firstOffset,
-        () => this.#log.resetTo(firstOffset, this.#io.deadlines.in("replica.restart", CHANGE_MS)),
-      );
-    }
-    // The leader has deleted records that this log never had. The local records in their place have left wrong producer states, such as a
-    // transaction that never ends. Shorten the log, so that the next request empties it.
-    if (firstOffset > 0 && startOffset === logStartOffset) {
-      const hasLaterEpoch = records.length > 0 && this.#log.epochAt(firstOffset - 1) > leaderEpochOf(records, 0);
-      if (hasLaterEpoch || this.#endsBeforeEpoch(previousEpoch)) return this.#truncateTo(firstOffset - 1);
-    }
-    // Other records below the log start of either node count as equal. But after an unclean election, the leader may have written new
-    // records below this node's log start.
-    const wasDeleted = startOffset <= logStartOffset || startOffset <= ownStart && this.#mayPrecedeStart(previousEpoch);
-    if (firstOffset <= logEndOffset && wasDeleted) return null;
-    if (startOffset <= logEndOffset && this.#log.epochAt(startOffset - 1) === previousEpoch) return null;
-    const { leaderEpoch, endOffset } = this.#log.epochEnd(previousEpoch);
-    return { result: "differs", epoch: leaderEpoch, endOffset: Math.min(endOffset, startOffset, logEndOffset) };
-  }
-
-  /**
-   * Returns whether the local log already contains the leader's batch, that is, whether it has the same leader epoch at that offset.
-   *
-   * If the batch starts below the local log start, there is no local epoch to compare. The batch then counts as present if its epoch is at
-   * most that of the first local record.
-   */
-  #has(records: Uint8Array, at: number): boolean {
-    const offset = baseOffsetOf(records, at);
-    const epoch = leaderEpochOf(records, at);
-    return offset >= this.#log.logStartOffset ? this.#log.epochAt(offset) === epoch : this.#mayPrecedeStart(epoch);
-  }
-
-  /**
-   * Returns whether all local records are from epochs before `epoch`. Returns false if the log knows no epoch.
-   * Uses only the latest epoch: in a copy of a compacted log, the epoch of an offset without a record may be too low.
-   */
-  #endsBeforeEpoch(epoch: number): boolean {
-    const { latestEpoch } = this.#log;
-    return latestEpoch >= 0 && latestEpoch < epoch;
-  }
-
-  /** Returns whether the records that this log has deleted may include some of this leader epoch. */
-  #mayPrecedeStart(epoch: number): boolean {
-    const firstEpoch = this.#log.epochAt(this.#log.logStartOffset);
-    return firstEpoch < 0 || epoch <= firstEpoch;
   }
 
   /** Deletes the records below `offset`. Returns null if they are already deleted. */
@@ -204,20 +105,39 @@ export class FollowerLog {
     return { result: "copied", endOffset: this.#log.logEndOffset, epoch: -1 };
   }
 
-  /**
-   * Removes the records from `offset` on. After an unclean election, compaction may already have used these records to replace older
-   * values that the leader still has. The replica then copies the whole log again.
-   */
-  #removeFrom(offset: number, mayEmpty: boolean): CopyResult {
-    return mayEmpty && offset < this.#log.cleanedTo ? this.#startAgain() : this.#truncateTo(offset);
-  }
-
   #truncateTo(offset: number): CopyResult {
     return this.#change(
       "Removing records that the partition's new leader does not have",
       offset,
       () => this.#log.truncateTo(offset, this.#io.deadlines.in("replica.truncate", CHANGE_MS)),
     );
+  }
+
+  #resetTo(offset: number): CopyResult {
+    return this.#change(
+      "Copying a partition again from its start, because the leader has deleted the next records",
+      offset,
+      () => this.#log.resetTo(offset, this.#io.deadlines.in("replica.restart", CHANGE_MS)),
+    );
+  }
+
+  /** Empties the log. Truncates to 0, because a truncation to the log start would keep the transactions that are open there. */
+  #startAgain(): CopyResult {
+    return this.#change(
+      "Copying a partition again from its start, because the local log does not fit the log of the new leader",
+      0,
+      () => this.#log.truncateTo(0, this.#io.deadlines.in("replica.truncate", CHANGE_MS)),
+    );
+  }
+
+  #refuseDamaged(): CopyResult {
+    const { topicId, partition, logEndOffset } = this.#log;
+    log("error", "Received damaged records from the leader of a partition. The leader sends them again", {
+      topicId,
+      partition,
+      logEndOffset,
+    });
+    return BUSY;
   }
 
   #change(event: string, offset: number, change: () => Promise<void>): CopyResult {
@@ -234,11 +154,4 @@ export class FollowerLog {
     });
     return BUSY;
   }
-}
-
-/** Returns whether all batches are complete and have valid CRCs. TCP's own checksum misses some transmission errors. */
-function areIntact(records: Uint8Array): boolean {
-  let at = 0;
-  for (let size; (size = wholeBatchAt(records, at)) > 0; at += size) if (!hasValidCrc(records, at)) return false;
-  return at === records.length;
 }

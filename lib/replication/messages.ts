@@ -51,6 +51,17 @@ export const Replicate = api(
   }),
 );
 
+/** The fields of a `Replicate` request that describe the leader's log of one partition. */
+export interface LeaderRecords {
+  readonly startOffset: number;
+  readonly previousEpoch: number;
+  readonly startEpoch?: number;
+  readonly logStartOffset: number;
+  readonly records: Uint8Array;
+  readonly outOfSyncEpoch?: number;
+  readonly purgeOffset?: number;
+}
+
 /**
  * Results of a request for one partition:
  * - `copied`: the follower has all records of the leader below `endOffset` on its disk.

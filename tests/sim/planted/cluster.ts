@@ -95,9 +95,9 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a follower refuses records after a gap that compaction has left",
     tier,
-    file: "lib/replication/follower_log.ts",
-    line: "if (baseOffset >= logEndOffset) return this.#append(",
-    wrong: "if (baseOffset === logEndOffset) return this.#append(",
+    file: "lib/replication/copy_plan.ts",
+    line: "if (baseOffset >= logEndOffset) return at === 0",
+    wrong: "if (baseOffset === logEndOffset) return at === 0",
   },
   {
     name: "every change of min.insync.replicas clears the eligible replicas",

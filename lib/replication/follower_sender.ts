@@ -3,29 +3,26 @@
  * requests: it falls behind, and later receives the missing records from the segment files if they are no longer in memory.
  */
 import type { OutgoingConnection, PeerNetwork, Voter } from "../controller/peers/mod.ts";
-import type { Io, Lease, Timer } from "../io/mod.ts";
-import { type Draft, lastOffsetOf, type NodeId, wholeBatchAt } from "../protocol/mod.ts";
+import type { Io, Lease } from "../io/mod.ts";
+import type { NodeId } from "../protocol/mod.ts";
 import { OffsetOutOfRange } from "../storage/mod.ts";
 import type { LogRead } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { FollowerProgress } from "./follower_progress.ts";
 import { COPY_RESULTS, type CopyResult, Replicate } from "./messages.ts";
 import type { LocalPartition } from "./partition.ts";
+import { endOf, hasNews, itemOf, type ReplicateItem } from "./replicate_items.ts";
 import type { SenderSettings } from "./sender_settings.ts";
-import { outOfSyncEpochOf } from "./tombstone_retention.ts";
+import { SlowFollowerCheck, type SlowFollowerEvents } from "./slow_follower_check.ts";
 
 export const PURPOSE = "replication";
 
-export interface SenderEvents {
+export interface SenderEvents extends SlowFollowerEvents {
   /** Called when a follower has more records on its disk, or has deleted some. */
   progressed(partition: LocalPartition, follower: NodeId, progress: FollowerProgress): void;
   /** Called when the connection to a follower was lost. */
   lost(partition: LocalPartition, follower: NodeId): void;
-  /** Called when a follower has been behind for too long. */
-  tooSlow(partition: LocalPartition): void;
 }
-
-type Item = Draft<typeof Replicate.request>["partitions"][number];
 
 interface Followed {
   readonly partition: LocalPartition;
@@ -36,10 +33,6 @@ interface Followed {
   isReading: boolean;
   /** Nothing is sent or read for the partition before this time, because the follower was busy or an error occurred. */
   retryAt: number;
-  /** Whether the follower has been behind for too long, and has not caught up since. */
-  isTooSlow: boolean;
-  /** Time at which this node became the leader, or learned of the follower. */
-  readonly since: number;
 }
 
 /** The part of an in-flight replication request that belongs to one partition. */
@@ -52,7 +45,6 @@ interface Sent {
 
 const READ_MS = 30_000;
 const log = logOf("replication");
-const NO_RECORDS: readonly Uint8Array[] = [];
 
 export class FollowerSender {
   readonly id: NodeId;
@@ -65,6 +57,7 @@ export class FollowerSender {
   /** Partitions that are queued to read from their segment files, because the limit `settings.olderReads` was reached. */
   readonly #waitingToRead = new Set<Followed>();
   readonly #events: SenderEvents;
+  readonly #slowCheck: SlowFollowerCheck;
   #inFlightBytes = 0;
   #inFlightRequests = 0;
   /** Number of segment file reads that are in progress, or whose records have not been sent yet. */
@@ -73,11 +66,6 @@ export class FollowerSender {
   #diskReadsSent = 0;
   #isScheduled = false;
   #isSharingHighWatermarks = false;
-  /** Timer for the next check of the follower's lag. Null while the follower has all records. */
-  #lagTimer: Timer | null = null;
-  #isAwaitingConnection = false;
-  #isUnreachable = false;
-  #isAwaitingLeaseEnd = false;
 
   constructor(network: PeerNetwork, voter: Voter, settings: SenderSettings, events: SenderEvents) {
     this.id = voter.id;
@@ -86,12 +74,13 @@ export class FollowerSender {
     this.#events = events;
     this.#connection = network.connectTo(voter, PURPOSE, {
       onOpen: () => {
-        this.#isUnreachable = false;
+        this.#slowCheck.connected();
         this.#schedule();
       },
       onWritable: () => this.#schedule(),
       onClose: () => this.#lost(),
     });
+    this.#slowCheck = new SlowFollowerCheck(this.#io, settings, this.#connection, events);
   }
 
   /**
@@ -104,22 +93,15 @@ export class FollowerSender {
     this.forget(partition);
     const progress = new FollowerProgress(partition.logEndOffset);
     const { leaderEpoch } = partition;
-    const since = this.#io.clock.mono();
-    const followed = { partition, leaderEpoch, progress, since, diskRead: null, isReading: false, retryAt: 0, isTooSlow: false };
+    const followed = { partition, leaderEpoch, progress, diskRead: null, isReading: false, retryAt: 0 };
     this.#followed.set(partition, followed);
-    if (!this.#connection.isOpen) this.#awaitConnection();
-    this.#watchLag();
+    this.#slowCheck.watch(partition, progress);
     this.#add(followed);
   }
 
   /** Returns whether the follower has been behind or unreachable for too long. */
   isTooSlow(partition: LocalPartition): boolean {
-    const followed = this.#followed.get(partition);
-    if (!this.#isUnreachable && followed?.isTooSlow !== true) return false;
-    // The follower may have been the leader, and answer consumers until its lease ends. Nothing may be committed without it before.
-    if (followed === undefined || this.#io.clock.mono() >= followed.since + this.#settings.readLeaseMs) return true;
-    this.#awaitLeaseEnd();
-    return false;
+    return this.#slowCheck.isTooSlow(partition);
   }
 
   forget(partition: LocalPartition): void {
@@ -129,15 +111,13 @@ export class FollowerSender {
     this.#ready.delete(followed);
     this.#waitingToRead.delete(followed);
     this.#dropDiskRead(followed);
-    if (this.#followed.size > 0) return;
-    this.#lagTimer?.cancel();
-    this.#lagTimer = null;
+    this.#slowCheck.forget(partition);
   }
 
   appended(partition: LocalPartition): void {
     const followed = this.#followed.get(partition);
     if (followed === undefined) return;
-    if (this.#lagTimer === null) this.#watchLag();
+    this.#slowCheck.appended();
     this.#add(followed);
   }
 
@@ -175,7 +155,7 @@ export class FollowerSender {
       if (this.#inFlightRequests >= inFlightRequests || this.#inFlightBytes >= inFlightBytes) return;
       if (checked >= requestPartitions) return this.#schedule();
       const sent: Sent[] = [];
-      const items: Item[] = [];
+      const items: ReplicateItem[] = [];
       const leases: Lease[] = [];
       let byteLength = 0;
       for (const followed of this.#ready) {
@@ -198,7 +178,7 @@ export class FollowerSender {
     }
   }
 
-  #request(items: readonly Item[], byteLength: number, sent: readonly Sent[], leases: readonly Lease[]): void {
+  #request(items: readonly ReplicateItem[], byteLength: number, sent: readonly Sent[], leases: readonly Lease[]): void {
     this.#inFlightRequests++;
     this.#inFlightBytes += byteLength;
     this.#connection.request(
@@ -223,12 +203,11 @@ export class FollowerSender {
   }
 
   /** Returns the next records of a partition, or null if there is nothing to send now. */
-  #next(followed: Followed, maxBytes: number): { readonly item: Item; readonly read: LogRead } | null {
+  #next(followed: Followed, maxBytes: number): { readonly item: ReplicateItem; readonly read: LogRead } | null {
     const { partition, leaderEpoch, progress } = followed;
     if (partition.leaderEpoch !== leaderEpoch || !partition.isLeader || !progress.maySend) return null;
     if (followed.retryAt > this.#io.clock.mono()) return null;
-    const { next } = progress;
-    const read = followed.diskRead ?? partition.readRecent(next, maxBytes);
+    const read = followed.diskRead ?? partition.readRecent(progress.next, maxBytes);
     if (read === null) {
       this.#readFromDisk(followed, maxBytes);
       return null;
@@ -237,31 +216,10 @@ export class FollowerSender {
       followed.diskRead = null;
       this.#diskReads--;
     }
-    const { highWatermark, logStartOffset } = partition;
-    if (read.byteLength === 0 && !this.#hasNews(followed)) return null;
-    progress.sent(endOf(read, next), highWatermark, logStartOffset);
-    const item = {
-      topicId: partition.topicId,
-      partition: partition.partition,
-      leaderEpoch,
-      startOffset: next,
-      previousEpoch: partition.epochAt(next - 1),
-      startEpoch: progress.isMatched ? -1 : partition.epochAt(next),
-      logStartOffset,
-      highWatermark,
-      records: read.byteLength === 0 ? NO_RECORDS : read.chunks,
-      outOfSyncEpoch: outOfSyncEpochOf(partition.image),
-      purgeOffset: partition.purgeOffset,
-    };
+    if (read.byteLength === 0 && !hasNews(partition, progress, this.id)) return null;
+    const item = itemOf(partition, progress, read);
+    progress.sent(endOf(read, progress.next), partition.highWatermark, partition.logStartOffset);
     return { item, read };
-  }
-
-  /** Returns whether to send a request for this partition although there are no new records. */
-  #hasNews({ partition, progress }: Followed): boolean {
-    const { highWatermark, logStartOffset, logEndOffset, image } = partition;
-    if (progress.isMatched) return progress.sentHighWatermark < highWatermark || progress.sentLogStart < logStartOffset;
-    // The logs of a new topic are all empty. Thousands of topics may be created at once, so compare them only after the first append.
-    return logEndOffset > 0 || !image.isr.includes(this.id);
   }
 
   #readFromDisk(followed: Followed, maxBytes: number): void {
@@ -312,7 +270,7 @@ export class FollowerSender {
     if (this.#followed.get(partition) !== followed) return;
     if (!progress.received(rewinds, result, partition.logStartOffset, (epoch) => partition.epochEnd(epoch).endOffset, logStart)) return;
     if (result.result === "copied") {
-      followed.isTooSlow &&= progress.durableEnd < partition.highWatermark;
+      this.#slowCheck.progressed(partition);
       this.#events.progressed(partition, this.id, progress);
       if (progress.next < partition.logEndOffset || progress.sentLogStart < partition.logStartOffset) return this.#add(followed);
       // The next records will contain the new high watermark. If none follow soon, it is sent alone.
@@ -321,11 +279,7 @@ export class FollowerSender {
     this.#dropDiskRead(followed);
     if (result.result === "differs") return this.#add(followed);
     if (result.result === "outdated") partition.foundLaterEpoch(result.epoch);
-    if (result.result === "failed" && !followed.isTooSlow) {
-      // Report the follower at once, so that it leaves the in-sync replicas. Until then, producers wait for it.
-      followed.isTooSlow = true;
-      this.#events.tooSlow(partition);
-    }
+    if (result.result === "failed") this.#slowCheck.failed(partition);
     this.#retry(followed, result.result === "failed" ? this.#settings.failedRetryMs : this.#settings.retryMs);
   }
 
@@ -348,53 +302,6 @@ export class FollowerSender {
       this.#events.lost(partition, this.id);
       this.#ready.add(followed);
     }
-    this.#awaitConnection();
+    this.#slowCheck.disconnected();
   }
-
-  /** Waits `unreachableMs` for the connection to open. If it is still closed then, reports the follower as too slow for all partitions. */
-  #awaitConnection(): void {
-    if (this.#isAwaitingConnection) return;
-    this.#isAwaitingConnection = true;
-    this.#io.timers.after(this.#settings.unreachableMs, () => {
-      this.#isAwaitingConnection = false;
-      if (this.#connection.isOpen) return;
-      this.#isUnreachable = true;
-      for (const partition of this.#followed.keys()) this.#events.tooSlow(partition);
-    });
-  }
-
-  /** Delays `tooSlow` events by `readLeaseMs`, because the follower may be a former leader that still serves reads under its lease. */
-  #awaitLeaseEnd(): void {
-    if (this.#isAwaitingLeaseEnd) return;
-    this.#isAwaitingLeaseEnd = true;
-    this.#io.timers.after(this.#settings.readLeaseMs, () => {
-      this.#isAwaitingLeaseEnd = false;
-      for (const [partition, { isTooSlow }] of this.#followed) if (isTooSlow || this.#isUnreachable) this.#events.tooSlow(partition);
-    });
-  }
-
-  /** Regularly checks whether the follower is too slow, until it has all records. The interval is half of `lagMs`, as in Kafka. */
-  #watchLag(): void {
-    if (this.#lagTimer !== null || this.#settings.lagMs === Infinity) return;
-    this.#lagTimer = this.#io.timers.after(this.#settings.lagMs / 2, () => {
-      this.#lagTimer = null;
-      const now = this.#io.clock.mono();
-      for (const followed of this.#followed.values()) {
-        const { partition, progress } = followed;
-        const behindMs = partition.logEndOffset === 0 ? 0 : progress.behindMs(now, partition.logEndOffset);
-        if (progress.durableEnd < partition.logEndOffset) this.#watchLag();
-        if (behindMs < this.#settings.lagMs || followed.isTooSlow) continue;
-        followed.isTooSlow = true;
-        this.#events.tooSlow(partition);
-      }
-    });
-  }
-}
-
-/** Returns the offset after the last record in `chunks`, or `next` if `chunks` has no records. */
-function endOf({ chunks }: LogRead, next: number): number {
-  const last = chunks.at(-1);
-  let end = next;
-  if (last !== undefined) { for (let at = 0, size; (size = wholeBatchAt(last, at)) > 0; at += size) end = lastOffsetOf(last, at) + 1; }
-  return end;
 }

@@ -247,7 +247,7 @@ export class Checkpoint {
     // entries.
     const isUrgent = () => clean || this.isOverdue || this.#stopped;
     await flush(isUrgent());
-    for (const log of [...this.#changed]) await log.writeIndexes();
+    for (const log of [...this.#changed]) await log.syncs.writeIndexes();
     await this.#serializeInSteps();
     // Do not use `await` between these reads: the WAL position and the state of the logs must match.
     const wal = walPosition();
@@ -269,7 +269,7 @@ export class Checkpoint {
       if (behind !== undefined) throw new IoFailed("write", behind.log.store.directory, "ENOSPC");
       for (const log of changed) {
         if (this.#stopped && !clean && changed.length > settings.closingLogsMax) throw new Closed("storage");
-        await log.syncFiles();
+        await log.syncs.syncFiles();
       }
       await syncDirectories(changed);
       // The checkpoint omits deleted logs, or has not synced their files. If a crash undid a deletion, the log would return incomplete.

@@ -244,7 +244,7 @@ export class Writeback {
     if (this.#isRecovering || this.#writesMax > 1) return;
     const isPausing = this.#toFlush.size > 0 && !this.#isHurried;
     if (!isPausing && this.#io.clock.mono() - this.#syncedAt < SYNC_MS) return;
-    await log.syncFrom(SYNC_BYTES_MIN);
+    await log.syncs.syncFrom(SYNC_BYTES_MIN);
     this.#syncedAt = this.#io.clock.mono();
   }
 

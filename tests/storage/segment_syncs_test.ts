@@ -22,8 +22,8 @@ test("after a failed sync of a segment, no later one succeeds, because it could 
   append(log, batch("one"));
   await durable(log);
   await log.flush();
-  await expect(log.syncFrom(1)).rejects.toThrow("ENOSPC");
-  await expect(log.syncFiles()).rejects.toThrow("ENOSPC");
+  await expect(log.syncs.syncFrom(1)).rejects.toThrow("ENOSPC");
+  await expect(log.syncs.syncFiles()).rejects.toThrow("ENOSPC");
   expect(await storage.checkpoint().then(() => io.fatals.length)).toBe(1);
   await storage.close(deadline(io));
 });

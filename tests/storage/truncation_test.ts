@@ -291,9 +291,9 @@ test("a checkpoint during truncateTo() does not report a full disk", async () =>
   const truncated = log.truncateTo(2, LATER);
   await isTruncating;
   // A record of another log becomes durable between the two flushes of the checkpoint.
-  const writeIndexes = log.writeIndexes.bind(log);
-  log.writeIndexes = async () => {
-    log.writeIndexes = writeIndexes;
+  const writeIndexes = log.syncs.writeIndexes.bind(log.syncs);
+  log.syncs.writeIndexes = async () => {
+    log.syncs.writeIndexes = writeIndexes;
     append(other, batch("other"));
     await synced(other);
     await writeIndexes();

@@ -11,7 +11,7 @@ function logOn(disk: () => void) {
   const log = {
     hasUnwritten: true,
     writes: 0,
-    async syncFrom() {},
+    syncs: { async syncFrom() {} },
     async flushSome() {
       log.writes++;
       disk();

@@ -233,24 +233,6 @@ export class LogState {
     return { base: segment.base, end: this.endOf(segment), isDense, epochs: this.epochs };
   }
 
-  /** Runs `work` for each segment in order. Ignores errors if the segment or the log was deleted meanwhile. */
-  async eachSegment(work: (segment: Segment) => Promise<void>): Promise<void> {
-    for (const segment of [...this.segments]) {
-      if (this.phase.isClosed) return;
-      try {
-        await work(segment);
-      } catch (error) {
-        if (this.segments.includes(segment)) this.unlessClosed(error);
-      }
-    }
-  }
-
-  /** Rethrows `error` if the log is open. Ignores it if the log is closed, because the files may have been deleted. */
-  unlessClosed(error: unknown): void {
-    if (!this.phase.isClosed) throw error;
-    this.io.coveragePoint("storage.log.deleted_meanwhile");
-  }
-
   /** While compaction replaces segment files, a promise that resolves when it has finished. Otherwise null. Never rejects. */
   get filesReplaced(): Promise<void> | null {
     return this.#filesReplaced;

@@ -30,6 +30,7 @@ import type { LogDependencies } from "./log_dependencies.ts";
 import { LogReads } from "./log_reads.ts";
 import { LogRepair } from "./log_repair.ts";
 import { LogState, type SerializedLog } from "./log_state.ts";
+import { LogSyncs } from "./log_syncs.ts";
 import type { ProducerStates } from "./producers.ts";
 import { Segment } from "./segment.ts";
 import { SegmentStore } from "./segment_store.ts";
@@ -42,6 +43,7 @@ export class StoredLog implements PartitionLog, Participant {
   readonly store: SegmentStore;
   /** Repairs the log during recovery. Once the log is in use, call `truncateTo` and `inspect` instead. */
   readonly repair: LogRepair;
+  readonly syncs: LogSyncs;
   /** Sequence number of the last WAL frame included in the restored state, or -1. Recovery replays only later frames for this log. */
   recoveredTo = -1;
   groupCommit: GroupCommit | null = null;
@@ -67,6 +69,7 @@ export class StoredLog implements PartitionLog, Participant {
     this.#appends = new LogAppends(dependencies, this, this.#state);
     this.#reads = new LogReads(this.#state, dependencies.settings.decompressedBytesMax);
     this.repair = new LogRepair(this.#state, () => dependencies.changed(this));
+    this.syncs = new LogSyncs(this.#state, dependencies.syncs);
     this.#tailWriter = new TailWriter(dependencies, this.#state, this.store, this.repair);
     this.#changes = new LogChanges(dependencies, this, this.#state, this.repair, () => this.#tailWriter.writeAll());
   }
@@ -201,9 +204,8 @@ export class StoredLog implements PartitionLog, Participant {
     }
   }
 
-  async syncSegments(): Promise<void> {
-    await this.#state.eachSegment((segment) => this.store.sync(segment));
-    await this.store.syncNames().catch((error: unknown) => this.#state.unlessClosed(error));
+  syncSegments(): Promise<void> {
+    return this.syncs.syncSegments();
   }
 
   stateAt(end: number): string {
@@ -363,29 +365,6 @@ export class StoredLog implements PartitionLog, Participant {
   /** Takes the log offline if segment files are missing or too short, and removes unused files. Runs after startup. */
   inspect(): Promise<void> {
     return this.inTurn(() => this.repair.inspect());
-  }
-
-  /** Syncs the segment files and their directory. The WAL is then no longer needed for the records written so far. */
-  syncFiles(): Promise<void> {
-    return this.#dependencies.syncs.run(() => this.syncSegments());
-  }
-
-  /** Syncs the segment files in which at least `bytesMin` bytes are not synced yet. */
-  syncFrom(bytesMin: number): Promise<void> {
-    return this.#dependencies.syncs.run(() =>
-      this.#state.eachSegment(async (segment) => {
-        if (segment.written - segment.synced >= bytesMin) await this.store.sync(segment);
-      })
-    );
-  }
-
-  /** Writes new index entries to the index files, without a sync. Later calls of `serialize` include them. */
-  writeIndexes(): Promise<void> {
-    return this.#state.eachSegment(async (segment) => {
-      await this.store.index.write(segment, segment === this.#state.segments.at(-1));
-      // If the segment was deleted during the write, the write has created its index files again. Remove them.
-      if (!this.#state.segments.some(({ base }) => base === segment.base)) await this.store.removeIndexes(segment);
-    });
   }
 
   /** Runs background work on the files of this log. Ignores errors if the log was deleted meanwhile. */

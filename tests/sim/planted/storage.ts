@@ -31,7 +31,7 @@ export const PLANTED: readonly PlantedBug[] = [
     "return areValidEntries(entries, batches) ? { header, entries, batches, staysValid } : null;",
     "return { header, entries, batches, staysValid };",
   ),
-  bug("segments are not synced before the checkpoint", "checkpoint.ts", "        await log.syncFiles();\n", ""),
+  bug("segments are not synced before the checkpoint", "checkpoint.ts", "        await log.syncs.syncFiles();\n", ""),
   bug(
     "the directory entries of new segments are not synced",
     "log/segment_store.ts",
@@ -306,8 +306,8 @@ export const PLANTED: readonly PlantedBug[] = [
   ),
   bug(
     "a large commit writes to a file whose name is not durable",
-    "log/partition_log.ts",
-    "    await this.store.syncNames().catch((error: unknown) => this.#state.unlessClosed(error));\n",
+    "log/log_syncs.ts",
+    "    await this.#state.store.syncNames().catch((error: unknown) => this.#unlessClosed(error));\n",
     "",
   ),
   bug(
@@ -318,9 +318,9 @@ export const PLANTED: readonly PlantedBug[] = [
   ),
   bug(
     "a large commit syncs only the last segment, although older ones have records of the WAL",
-    "log/partition_log.ts",
-    "    await this.#state.eachSegment((segment) => this.store.sync(segment));\n",
-    "    await this.store.sync(this.#state.segments.at(-1)!);\n",
+    "log/log_syncs.ts",
+    "    await this.#eachSegment((segment) => this.#state.store.sync(segment));\n",
+    "    await this.#state.store.sync(this.#state.segments.at(-1)!);\n",
   ),
   bug("overlap: a log rolls during its truncation", "log/partition_log.ts", " || this.#state.phase.isTruncating", "", 2_000),
   bug("overlap: a read during a truncation reports damage", "log/log_reads.ts", " && segment.truncations === truncations", ""),

@@ -3,7 +3,7 @@
  * that a start with thousands of partitions does not need to open thousands of files.
  */
 import { type Deadline, type Io, nextTurn } from "../io/mod.ts";
-import type { SerializedLog } from "./log/log_state.ts";
+import type { SerializedLog } from "./log/serialized_log.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
 import type { WalPosition } from "./wal/frame.ts";
 

@@ -6,8 +6,9 @@
 import { type Deadline, type Io, IoFailed } from "../io/mod.ts";
 import type { Uuid } from "../protocol/ids.ts";
 import { readAll } from "./log/read_all.ts";
-import type { LogChange, SerializedLog } from "./log/log_state.ts";
+import type { LogChange } from "./log/log_state.ts";
 import type { StoredLog } from "./log/partition_log.ts";
+import type { SerializedLog } from "./log/serialized_log.ts";
 import type { Manifest } from "./manifest.ts";
 import type { StoredRaft } from "./raft_store.ts";
 import { forEachEntry, type LogStateEntry, type LogWalEntry } from "./wal/entry.ts";

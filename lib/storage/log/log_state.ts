@@ -4,7 +4,7 @@
  */
 import type { Io } from "../../io/mod.ts";
 import type { Uuid } from "../../protocol/ids.ts";
-import { type Int64, int64ToJson, maxInt64 } from "../../protocol/mod.ts";
+import { type Int64, maxInt64 } from "../../protocol/mod.ts";
 import {
   baseOffsetOf,
   isControl,
@@ -23,42 +23,17 @@ import { EpochHistory } from "./epochs.ts";
 import { reportOffline } from "./damage_reports.ts";
 import type { LogDependencies } from "./log_dependencies.ts";
 import { LogPhase } from "./log_phase.ts";
-import type { CommittedProducers, ProducerRow } from "./producer_rows.ts";
-import { type EndedRow, ProducerStates } from "./producers.ts";
+import { ProducerStates } from "./producers.ts";
 import { Segment, type SerializedSegment } from "./segment.ts";
 import type { SegmentStore } from "./segment_store.ts";
-import { Tail, type TailEntry } from "./tail.ts";
+import { type SerializedLog, serializeLog } from "./serialized_log.ts";
+import { Tail } from "./tail.ts";
 
 /** A change to the files of a log. The change is written to the WAL before the files are changed. */
 export type LogChange =
   | { readonly kind: "logStart" | "truncate"; readonly offset: number }
   /** Base offsets of the replaced segments, and the `SerializedSegment` of the new one as JSON. */
   | { readonly kind: "swap"; readonly replaced: readonly number[]; readonly segment: string };
-
-/** State of a log in the checkpoint. The fields have the same meaning as in `LogState`. */
-export interface SerializedLog {
-  readonly topicId: Uuid;
-  readonly partition: number;
-  readonly start: number;
-  readonly end: number;
-  /** Absent in checkpoints written by older Barnabas versions. */
-  readonly highWatermark?: number;
-  readonly cleanedTo?: number;
-  readonly purgeOffset?: number;
-  readonly sparseTo?: number;
-  readonly rebuiltTo?: number;
-  readonly epochs: readonly (readonly [number, number])[];
-  readonly producers: readonly ProducerRow[];
-  /** Producer states to which a truncation can roll back. Absent in checkpoints written by older Barnabas versions. */
-  readonly committedProducers?: CommittedProducers;
-  readonly endedTransactions?: readonly EndedRow[];
-  readonly segments: readonly SerializedSegment[];
-  /**
-   * The log change, such as a truncation, that was in progress when the checkpoint was written. Recovery completes it.
-   * Stored here because the WAL file that recorded the change may be reused after the checkpoint.
-   */
-  readonly pending?: LogChange;
-}
 
 export class LogState {
   readonly topicId: Uuid;
@@ -258,7 +233,7 @@ export class LogState {
 
   /** Returns the state for the checkpoint. Includes only records below `end`, which must be durable. */
   serialize(end = this.durableEnd): SerializedLog {
-    return this.#beforeTruncation ?? this.#serializeWith(this.producers.serialize(this.tail.baseOf(end)), end);
+    return this.#beforeTruncation ?? serializeLog(this, end, this.producers.serialize(this.tail.baseOf(end)), this.#pending);
   }
 
   /** Returns the result of `serialize` as JSON text. Reuses the text of unchanged producers. */
@@ -266,56 +241,8 @@ export class LogState {
     // Only checkpoints use the cache. For large commits, whose records are not durable yet, it was measured to be slower.
     const usesCache = this.#beforeTruncation === null && end === this.durableEnd && this.producers.size > 0;
     if (!usesCache) return JSON.stringify(this.serialize(end));
-    const text = JSON.stringify(this.#serializeWith([], end));
+    const text = JSON.stringify(serializeLog(this, end, [], this.#pending));
     return text.replace('"producers":[]', () => `"producers":${this.producers.toJson(this.tail.baseOf(end))}`);
-  }
-
-  #serializeWith(producers: readonly ProducerRow[], end: number): SerializedLog {
-    const firstLater = new Map<Segment, TailEntry>();
-    for (const entry of this.tail.pending()) {
-      if (entry.lastOffset >= end && !firstLater.has(entry.segment)) firstLater.set(entry.segment, entry);
-    }
-    const segments = this.segments.map((segment): SerializedSegment => {
-      const saved = segment.serialize(end);
-      const later = firstLater.get(segment);
-      if (later === undefined) return saved;
-      const [base, , , , firstTimestamp, ...index] = saved;
-      if (later.position === 0) return [base, 0, -1, -1, -1, ...index];
-      return [base, later.position, int64ToJson(later.maxBefore), later.maxOffsetBefore, firstTimestamp, ...index];
-    }).filter(([base, size], index) => size > 0 || index === 0 || base <= end);
-    return {
-      topicId: this.topicId,
-      partition: this.partition,
-      start: this.start,
-      end,
-      highWatermark: this.highWatermark,
-      cleanedTo: this.cleanedTo,
-      purgeOffset: this.purgeOffset,
-      sparseTo: this.sparseTo,
-      rebuiltTo: this.rebuiltTo,
-      epochs: this.epochs.serialize(this.start, end),
-      producers,
-      committedProducers: this.producers.serializeCommitted(),
-      endedTransactions: this.producers.serializeEnded(end),
-      segments,
-      ...this.#pending === null ? {} : { pending: this.#pending },
-    };
-  }
-
-  restore(saved: SerializedLog): void {
-    const { start, end, highWatermark, cleanedTo, purgeOffset, sparseTo, rebuiltTo, epochs, producers, segments } = saved;
-    this.committedEnd = highWatermark ?? 0;
-    this.cleanedTo = cleanedTo ?? 0;
-    this.purgeOffset = purgeOffset ?? 0;
-    this.sparseTo = sparseTo ?? 0;
-    this.rebuiltTo = rebuiltTo ?? 0;
-    this.start = start;
-    this.end = this.durableEnd = end;
-    this.epochs.restore(epochs);
-    this.producers.restore(producers, end, saved.committedProducers, saved.endedTransactions);
-    const nowMs = this.io.clock.wall();
-    this.segments = segments.map((saved) => Segment.restore(saved, nowMs));
-    for (const segment of this.segments) segment.made = segment.size > 0;
   }
 
   /**

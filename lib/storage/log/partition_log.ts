@@ -29,11 +29,12 @@ import { LogChanges } from "./log_changes.ts";
 import type { LogDependencies } from "./log_dependencies.ts";
 import { LogReads } from "./log_reads.ts";
 import { LogRepair } from "./log_repair.ts";
-import { LogState, type SerializedLog } from "./log_state.ts";
+import { LogState } from "./log_state.ts";
 import { LogSyncs } from "./log_syncs.ts";
 import type { ProducerStates } from "./producers.ts";
 import { Segment } from "./segment.ts";
 import { SegmentStore } from "./segment_store.ts";
+import { restoreLog, type SerializedLog } from "./serialized_log.ts";
 import { TailWriter } from "./tail_writer.ts";
 
 export class StoredLog implements PartitionLog, Participant {
@@ -290,7 +291,7 @@ export class StoredLog implements PartitionLog, Participant {
 
   /** Restores the log's state. @param recoveredTo number of the WAL frame that contained `saved`, or -1 if it came from a checkpoint. */
   restore(saved: SerializedLog, recoveredTo = -1): void {
-    this.#state.restore(saved);
+    restoreLog(this.#state, saved);
     this.recoveredTo = recoveredTo;
     // The checkpoint still has an older state.
     if (recoveredTo >= 0) this.#dependencies.changed(this);

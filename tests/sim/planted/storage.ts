@@ -84,8 +84,8 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   bug(
     "producers are forgotten by a restart",
-    "log/log_state.ts",
-    "    this.producers.restore(producers, end, saved.committedProducers, saved.endedTransactions);\n",
+    "log/serialized_log.ts",
+    "  log.producers.restore(producers, end, saved.committedProducers, saved.endedTransactions);\n",
     "",
   ),
   bug("a borrowed buffer is used without retaining it", "log/log_appends.ts", "      lease.retain();\n", ""),
@@ -222,8 +222,8 @@ export const PLANTED: readonly PlantedBug[] = [
   ),
   bug(
     "a restart forgets which transactions have an uncommitted marker",
-    "log/log_state.ts",
-    "      endedTransactions: this.producers.serializeEnded(end),\n",
+    "log/serialized_log.ts",
+    "    endedTransactions: log.producers.serializeEnded(end),\n",
     "",
   ),
   bug(
@@ -333,7 +333,7 @@ export const PLANTED: readonly PlantedBug[] = [
   ),
   bug(
     "overlap: a checkpoint has the timestamp of a batch that is not durable",
-    "log/log_state.ts",
+    "log/serialized_log.ts",
     "int64ToJson(later.maxBefore), later.maxOffsetBefore",
     "saved[2], saved[3]",
     2_000,

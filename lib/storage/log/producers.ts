@@ -5,6 +5,7 @@
 import type { Int64 } from "../../protocol/mod.ts";
 import { type BatchHeader, type EndTransactionMarker, isControl, isTransactional } from "../../protocol/records/mod.ts";
 import type { ActiveProducer, MarkerCheck, SequenceCheck, TransactionMarker } from "../types.ts";
+import { checkBatch, checkMarker } from "./producer_checks.ts";
 import { ProducerRowCache } from "./producer_row_cache.ts";
 import {
   type CommittedProducers,
@@ -19,7 +20,7 @@ import {
   startEpoch,
   withUnknownProducers,
 } from "./producer_rows.ts";
-import { addToSequence, isBetween } from "./sequences.ts";
+import { addToSequence } from "./sequences.ts";
 import { type EndedTransaction, UndecidedTransactions } from "./undecided_transactions.ts";
 
 /** An ended transaction in the checkpoint: producer id, first offset of the transaction, offset of its marker. */
@@ -60,71 +61,14 @@ export class ProducerStates {
     return this.#producers.size;
   }
 
-  /**
-   * Checks the producer epoch and sequence number of a batch.
-   * Skips the sequence check if the sequence is -1, as in the group coordinator's offset commits.
-   * @param isNewEpoch true if the producer bumps its epoch for each transaction (KIP-890). Each transaction must then start at sequence 0.
-   */
+  /** Checks the producer epoch and sequence number of a batch: see `checkBatch`. */
   check(batch: BatchHeader, isNewEpoch = false): SequenceCheck {
-    const producer = this.#producers.get(batch.producerId);
-    const { producerEpoch: epoch, baseSequence } = batch;
-    if (isNewEpoch && baseSequence > 0 && (producer === undefined || epoch === producer.epoch && producer.batches.length === 0)) {
-      return outOfOrder(batch, `the first batch of the transaction has sequence ${baseSequence}, not 0`);
-    }
-    if (producer === undefined) return APPEND;
-    if (epoch < producer.epoch) {
-      return { kind: "invalidEpoch", detail: `producer ${batch.producerId} has epoch ${producer.epoch}, the batch has ${epoch}` };
-    }
-    if (producer.transactionStart >= 0 && !isTransactional(batch)) {
-      return {
-        kind: "invalidTransaction",
-        detail: `producer ${batch.producerId} has an open transaction, and the batch does not belong to it`,
-      };
-    }
-    if (baseSequence < 0) return APPEND;
-    if (epoch > producer.epoch) {
-      return baseSequence === 0 ? APPEND : outOfOrder(batch, `the first batch of epoch ${epoch} has sequence ${baseSequence}, not 0`);
-    }
-    const lastSequence = addToSequence(baseSequence, batch.lastOffsetDelta);
-    for (const kept of producer.batches) {
-      if (kept.baseSequence === baseSequence && kept.lastSequence === lastSequence) {
-        return { kind: "duplicate", baseOffset: kept.baseOffset, lastOffset: kept.lastOffset, timestamp: kept.timestamp };
-      }
-    }
-    const last = producer.batches.at(-1);
-    // `last` is undefined if the log has only transaction markers of this producer. Its earlier batches are deleted, so their sequence
-    // numbers are unknown.
-    if (last === undefined || addToSequence(last.lastSequence, 1) === baseSequence) return APPEND;
-    // After a change of the leader, a client may send many new batches before it repeats the ones that the old leader has not answered.
-    // These are then older than the last five batches. If they were rejected, the client would repeat them until its delivery timeout.
-    const [oldest] = producer.batches;
-    const { firstSequence = oldest!.baseSequence } = producer;
-    if (isBetween(firstSequence, oldest!.baseSequence, baseSequence, batch.lastOffsetDelta)) {
-      return { kind: "duplicate", baseOffset: -1, lastOffset: oldest!.baseOffset - 1, timestamp: oldest!.timestamp };
-    }
-    return outOfOrder(batch, `the batch has sequence ${baseSequence}, expected ${addToSequence(last.lastSequence, 1)}`);
+    return checkBatch(this.#producers.get(batch.producerId), batch, isNewEpoch);
   }
 
   /** Checks the epochs of a transaction marker, and returns whether it can be appended. */
-  checkMarker({ producerId, producerEpoch, coordinatorEpoch, isNewEpoch }: TransactionMarker): MarkerCheck {
-    const producer = this.#producers.get(producerId);
-    if (producer === undefined) return { kind: "append", transaction: null };
-    const { epoch, transactionStart } = producer;
-    if (coordinatorEpoch < producer.coordinatorEpoch) {
-      return {
-        kind: "fencedCoordinator",
-        detail: `a coordinator with epoch ${producer.coordinatorEpoch} has replaced the one with ${coordinatorEpoch}`,
-      };
-    }
-    // If each transaction has its own epoch, the marker raises the epoch of the producer. If the producer already has the marker's epoch,
-    // and no open transaction, the log already has this marker (KIP-1228).
-    if (isNewEpoch && producerEpoch === epoch && transactionStart < 0) return { kind: "duplicate" };
-    if (producerEpoch < epoch || isNewEpoch && producerEpoch === epoch) {
-      return { kind: "invalidEpoch", detail: `producer ${producerId} has epoch ${epoch}, the marker has ${producerEpoch}` };
-    }
-    if (transactionStart < 0) return { kind: "append", transaction: null };
-    const firstOpenOffset = Math.min(this.#transactions.firstOpen(producerId), Number.MAX_SAFE_INTEGER);
-    return { kind: "append", transaction: { firstOffset: transactionStart, firstOpenOffset } };
+  checkMarker(marker: TransactionMarker): MarkerCheck {
+    return checkMarker(this.#producers.get(marker.producerId), marker, this.#transactions);
   }
 
   /** Returns whether the producer has an open transaction with this epoch. */
@@ -391,9 +335,3 @@ export class ProducerStates {
 }
 
 const lastOffsetOf = (producer: Producer | undefined): number => producer?.batches.at(-1)?.lastOffset ?? -1;
-
-const APPEND: SequenceCheck = { kind: "append" };
-
-function outOfOrder({ producerId }: BatchHeader, why: string): SequenceCheck {
-  return { kind: "outOfOrder", detail: `producer ${producerId}: ${why}` };
-}

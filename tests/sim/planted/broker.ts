@@ -47,13 +47,13 @@ export const PLANTED: readonly PlantedBug[] = [
   ),
   planted(
     "a gap between sequence numbers is accepted",
-    "lib/storage/log/producers.ts",
+    "lib/storage/log/producer_checks.ts",
     "if (last === undefined || addToSequence(last.lastSequence, 1) === baseSequence) return APPEND;",
     "if (last === undefined || addToSequence(last.lastSequence, 1) <= baseSequence) return APPEND;",
   ),
   planted(
     "an older epoch of a producer is not fenced",
-    "lib/storage/log/producers.ts",
+    "lib/storage/log/producer_checks.ts",
     "if (epoch < producer.epoch) {",
     "if (epoch < producer.epoch - 1) {",
   ),

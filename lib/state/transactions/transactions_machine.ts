@@ -9,7 +9,9 @@
  */
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { Now } from "../groups/types.ts";
-import { type Expiry, expiry, ExpiryQueue } from "../groups/expiry_queue.ts";
+import { ExpiryQueue } from "../groups/expiry_queue.ts";
+import { type Callback, contextAt, refuse, reply, replyTo, type StepContext, wait } from "./step_context.ts";
+import { markersOf, type Transaction, transactionOf } from "./transaction.ts";
 import {
   abandoned,
   completed,
@@ -27,57 +29,15 @@ import type {
   ClientCommand,
   EndCommand,
   InitCommand,
-  MarkersToWrite,
   StoredTransaction,
   TransactionPartitions,
   TransactionRecord,
-  TransactionReply,
   TransactionsCommand,
   TransactionsEffects,
 } from "./types.ts";
 
-/** Maximum number of requests that may wait for the same transaction to end. Normal producers stay far below this limit. */
-const WAITING_MAX = 100;
 /** Delay before a retry when the commit or abort of a transaction could not be written to `__transaction_state`. */
 const RETRY_MS = 1_000;
-
-type Callback = (context: StepContext, error: KafkaErrorName | null) => void;
-
-interface Transaction {
-  readonly transactionalId: string;
-  /** Latest state, which may not be durable yet. */
-  stored: StoredTransaction;
-  /** Latest state that is durable. Before the first successful write, the initial state. */
-  durable: StoredTransaction;
-  /**
-   * The producer's previous epoch, or -1. InitProducerId still accepts this epoch, because the response with the new epoch may have been
-   * lost. The field is not persisted, so the previous epoch is rejected after a coordinator failover.
-   */
-  lastProducerEpoch: number;
-  /** Id of the latest append that wrote this transaction's state to the log. */
-  lastToken: number;
-  /** Whether the tombstone is being written. */
-  isDeleting: boolean;
-  /**
-   * Whether the producer has already tried to commit this transaction while it was empty. The first attempt gets a retriable error, because
-   * the Java producer sometimes commits before sending its records. Later attempts get INVALID_TXN_STATE.
-   */
-  isCommittedEarly: boolean;
-  /** Commands that wait for the end of the transaction. */
-  readonly waiting: ClientCommand[];
-  readonly timer: Expiry<Transaction>;
-}
-
-interface StepContext {
-  readonly now: Now;
-  readonly records: TransactionRecord[];
-  readonly changed: Set<Transaction>;
-  readonly callbacks: Callback[];
-  readonly replies: { readonly requestId: number; readonly reply: TransactionReply }[];
-  readonly markers: MarkersToWrite[];
-  /** Replies and markers that can be sent before the records are durable: see `TransactionsAppend`. */
-  readonly early: { readonly replies: StepContext["replies"]; readonly markers: MarkersToWrite[] };
-}
 
 export interface TransactionSettings {
   /** Time after which an unused transactional id is deleted: `transactional.id.expiration.ms`. */
@@ -335,66 +295,4 @@ export class TransactionsMachine {
     }
     return { append, replies, markers, wakeAt: this.#timers.nextAt };
   }
-}
-
-const contextAt = (now: Now): StepContext => ({
-  now,
-  records: [],
-  changed: new Set(),
-  callbacks: [],
-  replies: [],
-  markers: [],
-  early: { replies: [], markers: [] },
-});
-
-function transactionOf(transactionalId: string, stored: StoredTransaction): Transaction {
-  const transaction: Partial<Transaction> = {
-    transactionalId,
-    stored,
-    durable: stored,
-    lastProducerEpoch: -1,
-    lastToken: 0,
-    isDeleting: false,
-    isCommittedEarly: false,
-    waiting: [],
-  };
-  return Object.assign(transaction, { timer: expiry(transaction as Transaction) }) as Transaction;
-}
-
-function wait(context: StepContext, { waiting }: Transaction, command: ClientCommand): void {
-  const { mono } = context.now;
-  const expired = waiting.length < WAITING_MAX ? -1 : waiting.findIndex(({ untilMs }) => untilMs <= mono);
-  if (expired >= 0) waiting.splice(expired, 1);
-  if (waiting.length >= WAITING_MAX) refuse(context, command, "CONCURRENT_TRANSACTIONS");
-  else waiting.push(command);
-}
-
-function refuse(context: StepContext, { requestId }: ClientCommand, error: KafkaErrorName): void {
-  context.replies.push({ requestId, reply: { error, producerId: -1, producerEpoch: -1 } });
-}
-
-function reply(
-  context: StepContext,
-  command: ClientCommand,
-  stored: StoredTransaction,
-  error: KafkaErrorName | null,
-  missing?: AddPartitionsCommand["partitions"],
-): void {
-  if (error !== null) return refuse(context, command, error);
-  context.replies.push(replyTo(command, stored, missing));
-}
-
-/** Returns a reply with the producer id and epoch that the client uses from now on. */
-function replyTo(
-  { requestId }: ClientCommand,
-  { producerId, producerEpoch, nextProducerId }: StoredTransaction,
-  missing?: AddPartitionsCommand["partitions"],
-): StepContext["replies"][number] {
-  const identity = nextProducerId < 0 ? { producerId, producerEpoch } : { producerId: nextProducerId, producerEpoch: 0 };
-  return { requestId, reply: { error: "NONE", ...identity, ...(missing && { missing }) } };
-}
-
-function markersOf({ transactionalId, stored }: Transaction): MarkersToWrite {
-  const { state, producerId, producerEpoch, partitions, version } = stored;
-  return { transactionalId, isCommit: state === "PrepareCommit", producerId, producerEpoch, isNewEpoch: version >= 2, partitions };
 }

@@ -2,14 +2,13 @@
 import type { Controller } from "../controller/types.ts";
 import { type Deadline, DeadlineExceeded, type Io, type Random } from "../io/mod.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
-import { type NodeId, nodeId, OFFSETS_TOPIC, toNumberOrInfinity, ZERO_UUID } from "../protocol/mod.ts";
+import { type NodeId, nodeId, OFFSETS_TOPIC } from "../protocol/mod.ts";
 import type { TransactionMarker } from "../protocol/records/mod.ts";
 import type { Partitions } from "../replication/types.ts";
 import { heartbeatRefused } from "../state/groups/mod.ts";
 import type {
   Command,
   CommitReply,
-  CommittedOffset,
   ConsumerGroupStateName,
   ConsumerHeartbeatReply,
   DeleteGroupsReply,
@@ -27,6 +26,7 @@ import type {
 } from "../state/groups/mod.ts";
 import type { MetadataDelta } from "../state/metadata/image.ts";
 import { type Log, logOf } from "../telemetry/mod.ts";
+import { fetchOffsets, lagOf } from "./committed_offsets.ts";
 import { type GroupHost, GroupShard } from "./group_shard.ts";
 import { InternalTopic } from "./internal_topic.ts";
 import { memberId } from "./member_id.ts";
@@ -39,7 +39,6 @@ import { TopicsOfGroups } from "./topics.ts";
 import type {
   Awaitable,
   CoordinatorSettings,
-  FetchedOffset,
   FetchedOffsets,
   GroupCoordinator,
   GroupStats,
@@ -216,38 +215,7 @@ export class Groups implements GroupCoordinator {
     if (typeof host === "string") return { error: host, topics: [] };
     if (requireStable) this.#deletions.flush(groupId, topics);
     if (requireStable && !await this.#isDrained(host, deadline)) return { error: "NOT_COORDINATOR", topics: [] };
-    const { groups } = host.shard;
-    const fetched = (topic: string, partition: number): FetchedOffset => {
-      const committed = groups.committed(groupId, topic, partition);
-      return {
-        partition,
-        committed: committed !== null && this.#isCurrent(topic, committed) ? committed : null,
-        isUndecided: requireStable && groups.isUndecided(groupId, topic, partition),
-      };
-    };
-    if (topics !== null) {
-      return {
-        error: "NONE",
-        topics: topics.map(({ topic, partitions }) => ({ topic, partitions: partitions.map((partition) => fetched(topic, partition)) })),
-      };
-    }
-    const all = new Map(
-      groups.allCommitted(groupId).map(({ topic, partitions }) => [topic, new Set(partitions.map(({ partition }) => partition))]),
-    );
-    for (const { topic, partition } of requireStable ? groups.undecided(groupId) : []) {
-      all.set(topic, (all.get(topic) ?? new Set()).add(partition));
-    }
-    const rows = Array.from(
-      all,
-      ([topic, partitions]) => ({ topic, partitions: Array.from(partitions, (partition) => fetched(topic, partition)) }),
-    );
-    return {
-      error: "NONE",
-      topics: rows.map(({ topic, partitions }) => ({
-        topic,
-        partitions: partitions.filter(({ committed, isUndecided }) => committed !== null || isUndecided),
-      })).filter(({ partitions }) => partitions.length > 0),
-    };
+    return fetchOffsets(host.shard.groups, this.#controller.image, groupId, topics, requireStable);
   }
 
   async endTransaction(partition: number, marker: TransactionMarker, deadline: Deadline): Promise<KafkaErrorName> {
@@ -323,20 +291,7 @@ export class Groups implements GroupCoordinator {
     deadline: Deadline,
   ): Promise<{ readonly error: KafkaErrorName; readonly partitions: readonly PartitionLag[] }> {
     const fetched = await this.fetch(groupId, null, true, deadline);
-    const partitions = fetched.topics.flatMap(({ topic, partitions }) =>
-      partitions.flatMap(({ partition, committed }): PartitionLag[] => {
-        if (committed === null || committed.offset < 0) return [];
-        const endOffset = this.#partitions.byName(topic, partition)?.highWatermark ?? null;
-        return [{
-          topic,
-          partition,
-          committed,
-          endOffset,
-          lag: endOffset === null ? null : Math.max(endOffset - toNumberOrInfinity(committed.offset), 0),
-        }];
-      })
-    );
-    return { error: fetched.error, partitions };
+    return { error: fetched.error, partitions: lagOf(fetched, this.#partitions) };
   }
 
   stats(): GroupStats {
@@ -371,14 +326,6 @@ export class Groups implements GroupCoordinator {
   ): Awaitable<Reply> {
     const host = this.#shards.host(groupId);
     return typeof host === "string" ? errorReply(host) : host.request(command, errorReply, timeoutError, deadline);
-  }
-
-  /**
-   * Returns false if the offset belongs to a deleted topic. Such an offset stays in the shard until its tombstone is durable, which can take
-   * seconds if a replica is down.
-   */
-  #isCurrent(topic: string, committed: CommittedOffset): boolean {
-    return committed.topicId === ZERO_UUID || committed.topicId === this.#controller.image.topics.get(topic)?.topicId;
   }
 
   async #isDrained(host: GroupHost, deadline: Deadline): Promise<boolean> {

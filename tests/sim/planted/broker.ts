@@ -122,9 +122,9 @@ function refuseCommit(`,
   {
     ...planted(
       "committed offsets of a deleted topic apply to a new one of the same name",
-      "lib/coordinator/groups.ts",
-      "return committed.topicId === ZERO_UUID || committed.topicId === this.#controller.image.topics.get(topic)?.topicId;",
-      "return committed.topicId === ZERO_UUID || this.#controller.image.topics.has(topic);",
+      "lib/coordinator/committed_offsets.ts",
+      "return committed.topicId === ZERO_UUID || committed.topicId === image.topics.get(topic)?.topicId;",
+      "return committed.topicId === ZERO_UUID || image.topics.has(topic);",
     ),
     also: [{ file: "lib/state/groups/groups_machine.ts", line: "        deleteTopicOffsets(context, command.topics);\n", wrong: "" }],
   },
@@ -144,8 +144,8 @@ function refuseCommit(`,
     ),
     // Reads would still hide these offsets.
     also: [{
-      file: "lib/coordinator/groups.ts",
-      line: "committed !== null && this.#isCurrent(topic, committed)",
+      file: "lib/coordinator/committed_offsets.ts",
+      line: "committed !== null && isCurrent(image, topic, committed)",
       wrong: "committed !== null",
     }],
     script: "tests/sim/scripts/broker/offset_outlives_its_topic.json",

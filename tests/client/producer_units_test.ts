@@ -146,6 +146,17 @@ test("a failed batch is retried alone, before later ones, with the same sequence
   expect(first).toBeDefined();
 });
 
+test("later batches cannot push a retried batch out of the five that the broker remembers", () => {
+  const { queue } = filled(8);
+  queue.acknowledge(queue.take(identity));
+  const [failed, written] = [queue.take(identity), queue.take(identity)];
+  queue.requeue(failed);
+  queue.acknowledge(written);
+  while (queue.isSendable(0)) queue.take(identity);
+  // If these responses are lost, the broker must still recognize the next retry of `failed`.
+  expect(queue.inFlight.at(-1)!.ordinal - failed.ordinal).toBeLessThan(5);
+});
+
 test("dropping a batch closes the sequence gap if it was not written, and starts a new epoch if it may have been", () => {
   for (const [mayBeWritten, head] of [[false, "7.0:2"], [true, "7.1:0"]] as const) {
     const { queue, batches: [, second, third] } = filled(3);

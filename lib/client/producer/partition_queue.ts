@@ -62,7 +62,9 @@ export class PartitionQueue {
     // A retried batch must be sent alone, to keep the order. The first batch of a new epoch must also be sent alone, because the broker
     // accepts any sequence number as the first.
     const isEpochKnown = this.#identity === null || this.#lastAcknowledged >= 0;
-    return first.tries === 0 && this.#reset === "none" && isEpochKnown;
+    // Count acknowledged batches after the oldest unfinished one, too. Apache Kafka recognizes a retry only among the last five batches.
+    const ahead = (first === this.open ? this.#nextOrdinal : first.ordinal) - Math.floor(this.inFlight[0]!.ordinal);
+    return first.tries === 0 && this.#reset === "none" && isEpochKnown && ahead < this.#inFlightMax;
   }
 
   /** Moves the open batch to `waiting`. The batch must be sealed. */

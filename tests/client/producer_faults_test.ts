@@ -3,12 +3,13 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { KafkaError, openProducer } from "../../lib/client/mod.ts";
 import type { ProducerApi, ProducerOptions } from "../../lib/client/mod.ts";
-import type { KafkaErrorName } from "../../lib/protocol/mod.ts";
+import { errorCode, InitProducerId, type KafkaErrorName } from "../../lib/protocol/mod.ts";
 import { createDeadlines } from "../../lib/io/mod.ts";
 import { Broker } from "../../mod.ts";
 import { recordsOf } from "../compat/barnabas_client/scenarios/support.ts";
 import { ManualTime } from "../io/manual_time.ts";
 import { type Fault, faultyIo } from "./faulty_net.ts";
+import { ScriptedBroker } from "./scripted_broker.ts";
 import { io } from "./setup.ts";
 
 const PARTITIONS = 2;
@@ -166,4 +167,14 @@ test("without idempotence records may be duplicated but none is lost", async () 
   const values = Array.from({ length: 20 }, (_, i) => `${i}`);
   await Promise.all(values.map((value) => producer.send({ topic: "orders", value })));
   expect([...new Set(await valuesOf(broker, "orders"))].toSorted((a, b) => Number(a) - Number(b))).toEqual(values);
+});
+
+test("a record fails at once if the broker refuses to give out a producer id", async () => {
+  using broker = await ScriptedBroker.start((asked, broker) => {
+    if (asked.api !== InitProducerId) return undefined;
+    return broker.reply(asked, { errorCode: errorCode("CLUSTER_AUTHORIZATION_FAILED"), producerId: -1, producerEpoch: -1 });
+  });
+  await using producer = openProducer(io, { bootstrapServers: broker.address, deliveryTimeoutMs: 10_000 });
+  await expect(producer.send({ topic: "t", value: "v" })).rejects.toMatchObject({ error: "CLUSTER_AUTHORIZATION_FAILED" });
+  expect(broker.of(InitProducerId)).toHaveLength(1);
 });

@@ -205,7 +205,11 @@ export class Sender {
       await this.#identity.renew(this.#io.deadlines.in("get a producer id", this.#settings.deliveryTimeoutMs));
     } catch (error) {
       const failure = asKafkaError(error);
-      for (const queue of this.#offered.keys()) for (const batch of [...queue.waiting]) this.#abandon(queue, batch, failure);
+      for (const [queue, topic] of [...this.#offered]) {
+        // Fail the open batch too. Otherwise it would repeat the request at once, and get the same error.
+        if (!failure.retriable) this.#callbacks.close(topic, queue);
+        for (const batch of [...queue.waiting]) this.#abandon(queue, batch, failure);
+      }
     }
     this.#isRenewing = false;
     this.#offerAgain();

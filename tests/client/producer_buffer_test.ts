@@ -31,3 +31,12 @@ test("many blocked records that fail in a row all get their error", async () => 
   await producer.flush();
   expect(refused).toBe(count);
 });
+
+test("flush() does not wait for lingerMs while records wait for space in the buffer", async () => {
+  await using broker = await Broker.start({ storage: "memory", topics: [{ name: "t", partitions: 1 }] });
+  const options = { bufferBytes: 1, lingerMs: 11_000, deliveryTimeoutMs: 10_000 };
+  await using producer = openProducer(io, { bootstrapServers: broker.bootstrapServers, ...options });
+  const sent = Promise.allSettled(["a", "b", "c"].map((value) => producer.send({ topic: "t", value })));
+  await producer.flush();
+  expect(await sent).toMatchObject([0, 1, 2].map((offset) => ({ value: { offset } })));
+});

@@ -235,6 +235,8 @@ export class Producer implements ProducerApi {
     this.#topics.refreshIfOld(topic);
     const batch = queue.open = new Batch(queue.topic, queue.partition, this.#settings.batchBytes, deadlineAt, this.#buffers);
     this.#lingerQueue.add(topic, queue, batch);
+    // Blocked records get space only after this batch is sent, so it must not wait for `lingerMs`.
+    if (this.#blocked.length > 0) this.#markDue(topic, queue);
     const timer = this.#io.deadlines.wake({ op: "deliver", at: deadlineAt }, () => this.#onTimeout(queue, batch));
     batch.whenSettled(() => {
       timer.cancel();

@@ -27,6 +27,7 @@ export function openCluster(io: Io, options: ClientOptions): Cluster {
 
 class Pool implements Cluster {
   readonly options: ClientSettings;
+  connectionFailures = 0;
   readonly #io: Io;
   readonly #context: ChannelContext;
   readonly #metadata: MetadataCache;
@@ -47,7 +48,10 @@ class Pool implements Cluster {
       settings,
       softwareVersion: VERSION,
       log: logOf("client"),
-      onUnreachable: () => this.#metadata.forgetNodes(),
+      onUnreachable: () => {
+        this.connectionFailures++;
+        this.#metadata.forgetNodes();
+      },
     };
     this.#metadata = new MetadataCache(
       {

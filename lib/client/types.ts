@@ -80,6 +80,8 @@ export interface CallOptions {
  */
 export interface Cluster extends AsyncDisposable {
   readonly options: Required<Omit<ClientOptions, "bootstrapServers">> & { readonly bootstrapServers: readonly string[] };
+  /** Number of connections so far that were lost or could not be opened. */
+  readonly connectionFailures: number;
   /** Connects to any broker and loads the list of brokers. Retries until the deadline. @throws {KafkaError} */
   connect(deadline: Deadline): Promise<void>;
   /**

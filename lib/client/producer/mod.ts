@@ -208,7 +208,11 @@ export class Producer implements ProducerApi {
     const topic = this.#topics.get(pending.record.topic);
     // If the metadata has just arrived, earlier records may still be pending. This one must not overtake them.
     if (topic.view === null || topic.pendingRecords.length > 0) topic.pendingRecords.push(pending);
-    else this.#addToBatch(pending, topic);
+    else if ((pending.record.partition ?? 0) >= topic.view.partitions.length) {
+      // The partition may have been added since the metadata was loaded.
+      topic.pendingRecords.push(pending);
+      void this.#topics.reload(topic);
+    } else this.#addToBatch(pending, topic);
   }
 
   #addToBatch(pending: PendingRecord, topic: Topic): void {

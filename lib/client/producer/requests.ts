@@ -70,15 +70,16 @@ export function rowsOf(batches: readonly OutgoingBatch[], { responses }: Produce
 
 /**
  * Returns whether the response has an older leader epoch than the client's metadata. This means that the broker was just elected leader and
- * has not learned of it yet.
+ * has not learned of it yet, or that the topic was created again.
  */
 export const hasStaleLeaderEpoch = ({ leaderEpoch }: OutgoingBatch, { currentLeader }: ProduceRow): boolean =>
   currentLeader.leaderEpoch >= 0 && currentLeader.leaderEpoch < leaderEpoch;
 
-/** Updates the metadata cache with the current leader from a Produce response. Returns false if the response names no leader. */
-export function learnLeader(cluster: Cluster, { topic, queue }: OutgoingBatch, row: ProduceRow, { nodeEndpoints }: ProduceReply): boolean {
+/** Updates the metadata cache with the current leader from a Produce response. Returns false if the response names no newer leader. */
+export function learnLeader(cluster: Cluster, outgoing: OutgoingBatch, row: ProduceRow, { nodeEndpoints }: ProduceReply): boolean {
+  const { topic, queue } = outgoing;
   const { leaderId, leaderEpoch } = row.currentLeader;
-  if (leaderId < 0 || leaderEpoch < 0) return false;
+  if (leaderId < 0 || leaderEpoch <= outgoing.leaderEpoch) return false;
   const node = nodeEndpoints.find(({ nodeId }) => nodeId === leaderId);
   const { host, port, rack } = node ?? { host: "", port: -1, rack: null };
   cluster.hintLeader(topic.name, queue.partition, leaderId, leaderEpoch, node === undefined ? null : { id: leaderId, host, port, rack });

@@ -259,8 +259,10 @@ export class Sender {
         return queue.requeue(batch, "identity");
       default:
         queue.requeue(batch);
-        if (hasStaleLeaderEpoch(outgoing, row)) this.#pauseFor(NEW_LEADER_MS * batch.tries, topic, queue, outgoing.leaderEpoch, false);
-        else if (error === "CONCURRENT_TRANSACTIONS") {
+        if (hasStaleLeaderEpoch(outgoing, row)) {
+          // If the error repeats, the client's metadata may belong to a deleted topic.
+          this.#pauseFor(NEW_LEADER_MS * batch.tries, topic, queue, outgoing.leaderEpoch, batch.tries > 1);
+        } else if (error === "CONCURRENT_TRANSACTIONS") {
           const ms = backoffMs(batch.tries, CONCURRENT_TRANSACTIONS, this.#io.random("client").float());
           this.#pauseFor(ms, topic, queue, outgoing.leaderEpoch, false);
         } else this.#pause(topic, queue, batch.tries, outgoing.leaderEpoch, !learnLeader(this.#cluster, outgoing, row, reply));

@@ -23,6 +23,8 @@ export class Topic {
   view: TopicView | null = null;
   /** Monotonic time at which the metadata was loaded. */
   loadedAt = -Infinity;
+  /** Value of `Cluster.connectionFailures` when the metadata was last checked. Used only with `acks` 0. */
+  connectionFailures = 0;
   readonly #settings: ProducerSettings;
   readonly #random: Random;
   readonly #scratch = Buffer.alloc(SCRATCH_BYTES);

@@ -41,10 +41,13 @@ export class Topics {
     return this.#known.get(name) ?? this.#create(name);
   }
 
-  /** Reloads the topic's metadata if it is old. */
+  /** Reloads the topic's metadata if it is old. With `acks` 0, also after a lost connection: a former leader gives no other sign. */
   refreshIfOld(topic: Topic): void {
     const now = this.#io.clock.mono();
-    if (now - topic.loadedAt <= this.#cluster.options.metadataMaxAgeMs) return;
+    if (this.#settings.acks === 0 && topic.connectionFailures !== this.#cluster.connectionFailures) {
+      topic.connectionFailures = this.#cluster.connectionFailures;
+      this.#cluster.forgetTopic(topic.name);
+    } else if (now - topic.loadedAt <= this.#cluster.options.metadataMaxAgeMs) return;
     topic.loadedAt = now;
     void this.refresh(topic);
   }
@@ -55,6 +58,19 @@ export class Topics {
       this.#update(topic, await this.#lookUp(topic.name));
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error;
+    }
+  }
+
+  /** Reloads the topic's metadata from a broker, and then adds the pending records to batches, even if the request has failed. */
+  async reload(topic: Topic): Promise<void> {
+    this.#cluster.forgetTopic(topic.name);
+    await this.refresh(topic);
+    this.#addPending(topic);
+  }
+
+  #addPending(topic: Topic): void {
+    for (let record = topic.pendingRecords.shift(); record !== null; record = topic.pendingRecords.shift()) {
+      this.#callbacks.addToBatch(record, topic);
     }
   }
 
@@ -76,9 +92,7 @@ export class Topics {
     try {
       const deadline = this.#io.deadlines.in(`find topic ${topic.name}`, budgetMs);
       this.#update(topic, await this.#cluster.retry(deadline, () => this.#lookUp(topic.name)));
-      for (let record = topic.pendingRecords.shift(); record !== null; record = topic.pendingRecords.shift()) {
-        this.#callbacks.addToBatch(record, topic);
-      }
+      this.#addPending(topic);
     } catch (error) {
       this.#known.delete(topic.name);
       topic.pendingRecords.failAll(

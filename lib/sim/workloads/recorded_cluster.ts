@@ -56,6 +56,9 @@ export function recordedCluster(client: Client, cluster: Cluster, recorders: Rec
   }) as Cluster["call"];
   return {
     options: cluster.options,
+    get connectionFailures() {
+      return cluster.connectionFailures;
+    },
     connect: (deadline) => cluster.connect(deadline),
     call,
     sendWithoutReply: (target, api, request, options) => cluster.sendWithoutReply(target, api, request, options),

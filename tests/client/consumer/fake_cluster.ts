@@ -33,6 +33,7 @@ type Script = (draft: never, node: number) => unknown;
 
 export class FakeCluster implements Cluster {
   readonly options = clientSettings({ bootstrapServers: "fake:1", retryBackoffMs: 2, retryBackoffMaxMs: 10 });
+  readonly connectionFailures = 0;
   readonly partitions: FakePartition[];
   /** Custom responses by API name. */
   readonly on: Record<string, Script> = {};

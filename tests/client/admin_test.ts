@@ -98,3 +98,25 @@ test("describeGroups() finds groups of the consumer protocol, too", async () => 
   });
   expect(found.get("missing")).toMatchObject({ ok: false, error: { error: "GROUP_ID_NOT_FOUND" } });
 });
+
+test("describeGroups() does not report a group as missing if its coordinator moves between the two requests", async () => {
+  const cluster = new FakeCluster(1);
+  cluster.featureLevel = () => Promise.resolve(1);
+  const common = { groupId: "g", errorMessage: null, members: [] };
+  cluster.on["DescribeGroups"] = () => ({ groups: [{ ...common, errorCode: 0, groupState: "Dead", protocolType: "", protocolData: "" }] });
+  const codes = [errorCode("NOT_COORDINATOR"), 0];
+  cluster.on["ConsumerGroupDescribe"] = () => ({
+    groups: [{ ...common, errorCode: codes.shift(), groupEpoch: 1, assignmentEpoch: 1, groupState: "Empty", assignorName: "uniform" }],
+  });
+  await using admin = openAdmin(io, { bootstrapServers: "fake:1" }, cluster);
+  expect((await admin.describeGroups(["g"])).get("g")).toMatchObject({ ok: true, value: { state: "Empty" } });
+});
+
+test("deleteTopics() looks up the controller again after NOT_CONTROLLER for a topic", async () => {
+  const cluster = new FakeCluster(1);
+  const codes = [errorCode("NOT_CONTROLLER"), errorCode("INVALID_REQUEST")];
+  cluster.forgetNodes = () => void codes.fill(0);
+  cluster.on["DeleteTopics"] = () => ({ responses: [{ name: "t", topicId: OLD_ID, errorCode: codes.shift(), errorMessage: null }] });
+  await using admin = openAdmin(io, { bootstrapServers: "fake:1" }, cluster);
+  expect((await admin.deleteTopics(["t"])).get("t")).toMatchObject({ ok: true });
+});

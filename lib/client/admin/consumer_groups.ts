@@ -1,8 +1,9 @@
 /** Describes groups that use the consumer protocol of KIP-848. */
 import type { Deadline } from "../../io/mod.ts";
-import { ConsumerGroupDescribe } from "../../protocol/mod.ts";
-import type { GroupDescription } from "../admin_types.ts";
+import { ConsumerGroupDescribe, errorName, type Infer } from "../../protocol/mod.ts";
+import type { GroupDescription, Outcome } from "../admin_types.ts";
 import type { Cluster } from "../types.ts";
+import { outcomeOf } from "./outcomes.ts";
 
 /** Describes those groups in `ids` that use the consumer protocol. Returns an empty map if the cluster does not support this protocol. */
 export async function describeConsumerGroups(
@@ -10,12 +11,21 @@ export async function describeConsumerGroups(
   coordinator: number,
   ids: readonly string[],
   deadline: Deadline,
-): Promise<ReadonlyMap<string, GroupDescription>> {
+): Promise<ReadonlyMap<string, Outcome<GroupDescription>>> {
   if (ids.length === 0 || await cluster.featureLevel(coordinator, "group.version", deadline) < 1) return new Map();
   const request = { groupIds: ids, includeAuthorizedOperations: false };
   const { groups } = await cluster.call(coordinator, ConsumerGroupDescribe, request, { deadline });
-  const found = groups.filter(({ errorCode }) => errorCode === 0);
-  return new Map(found.map(({ groupId, groupState, assignorName, members }) => [groupId, {
+  const found = groups.filter(({ errorCode }) => errorName(errorCode) !== "GROUP_ID_NOT_FOUND");
+  return new Map(found.map((row) => {
+    const action = `describe group "${row.groupId}"`;
+    return [row.groupId, outcomeOf(row.errorCode, action, row.errorMessage, () => descriptionOf(row, coordinator))];
+  }));
+}
+
+type GroupRow = Infer<typeof ConsumerGroupDescribe.response>["groups"][number];
+
+function descriptionOf({ groupId, groupState, assignorName, members }: GroupRow, coordinator: number): GroupDescription {
+  return {
     groupId,
     state: groupState,
     protocolType: "consumer",
@@ -28,5 +38,5 @@ export async function describeConsumerGroups(
       clientHost,
       assignment: topicPartitions.flatMap(({ topicName: topic, partitions }) => partitions.map((partition) => ({ topic, partition }))),
     })),
-  }]));
+  };
 }

@@ -51,7 +51,7 @@ export async function describeGroups(admin: AdminContext, ids: readonly string[]
     const consumerGroups = await describeConsumerGroups(cluster, node, others, deadline);
     return batch.map((id) => {
       const found = consumerGroups.get(id);
-      if (found !== undefined) return { ok: true, value: found };
+      if (found !== undefined) return found;
       const row = groups.find(({ groupId }) => groupId === id);
       const action = `describe group "${id}"`;
       if (row === undefined) return noAnswer(action);

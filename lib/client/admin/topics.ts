@@ -11,11 +11,14 @@ import type { AdminContext } from "./context.ts";
 import { type Again, byName, eachOutcome, failedWith, noAnswer, outcomeOf, succeeded } from "./outcomes.ts";
 
 /**
- * Returns whether to retry a failed request that changes a topic. A retry cannot apply the change twice: at worst it fails with an error
+ * Decides whether to retry a failed request that changes a topic. A retry cannot apply the change twice: at worst it fails with an error
  * such as "topic already exists".
  */
-const changeAgain: Again = ({ error }) =>
-  error === "NOT_CONTROLLER" || error === "THROTTLING_QUOTA_EXCEEDED" || error === "NETWORK_EXCEPTION";
+const changeAgain = ({ cluster }: AdminContext): Again => ({ error }) => {
+  // `atController` does not see the errors of single topics.
+  if (error === "NOT_CONTROLLER") cluster.forgetNodes();
+  return error === "NOT_CONTROLLER" || error === "THROTTLING_QUOTA_EXCEEDED" || error === "NETWORK_EXCEPTION";
+};
 /** Maximum time to wait until a change is visible in the metadata. */
 const VISIBLE_WITHIN_MS = 5_000;
 
@@ -38,7 +41,7 @@ export async function createTopics(
       if (row === undefined) return noAnswer<TopicView>(`create topic "${topic.name}"`);
       return outcomeOf(row.errorCode, `create topic "${topic.name}"`, row.errorMessage, () => leaderless(topic, row));
     });
-  }, changeAgain);
+  }, changeAgain(admin));
   for (const { name } of topics) cluster.forgetTopic(name);
   if (validateOnly) return byName(topics.map(({ name }) => name), created);
   const ids = new Map(created.flatMap((outcome) => outcome.ok ? [[outcome.value.name, outcome.value.topicId]] : []));
@@ -64,7 +67,7 @@ export async function deleteTopics(admin: AdminContext, names: readonly string[]
       const action = `delete topic "${name}"`;
       return row === undefined ? noAnswer(action) : outcomeOf(row.errorCode, action, row.errorMessage, () => undefined);
     });
-  }, changeAgain);
+  }, changeAgain(admin));
   for (const name of names) cluster.forgetTopic(name);
   return byName(names, outcomes);
 }
@@ -89,7 +92,7 @@ export async function createPartitions(
       const action = `add partitions to topic "${name}"`;
       return row === undefined ? noAnswer(action) : outcomeOf(row.errorCode, action, row.errorMessage, () => undefined);
     });
-  }, changeAgain);
+  }, changeAgain(admin));
   for (const name of names) cluster.forgetTopic(name);
   const grown = names.filter((_, i) => outcomes[i]!.ok);
   if (!validateOnly) await waitUntilVisible(admin, grown, (view) => view.partitions.length >= totals[view.name]!, VISIBLE_WITHIN_MS);

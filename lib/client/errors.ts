@@ -82,6 +82,12 @@ export function failureOf(code: number | KafkaErrorName, action: string, detail:
   return new KafkaError(error, `${why.startsWith("Cannot ") ? why : `Cannot ${action}: ${why}`} (${error})`);
 }
 
+/** Returns `error`, or a copy of it with another value of `isOutcomeUnknown`. */
+export const withOutcome = (error: KafkaError, isOutcomeUnknown: boolean): KafkaError =>
+  error.isOutcomeUnknown === isOutcomeUnknown
+    ? error
+    : new KafkaError(error.error, error.message, { cause: error.cause, retriable: error.retriable, isOutcomeUnknown });
+
 /** Converts an offset from a response to a number. @throws {KafkaError} if the offset is beyond 2^53, which no real log reaches. */
 export function exactOffset(offset: Int64, action: string): number {
   if (typeof offset === "number") return offset;

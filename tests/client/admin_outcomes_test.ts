@@ -1,9 +1,12 @@
 /** Tests the retries of requests with several items. */
 import { expect, test } from "bun:test";
 import { eachOutcome, failedWith } from "../../lib/client/admin/outcomes.ts";
-import { failureOf, inTime } from "../../lib/client/errors.ts";
-import type { Cluster } from "../../lib/client/mod.ts";
+import { failureOf, inTime, KafkaError } from "../../lib/client/errors.ts";
+import { type AdminApi, type Cluster, openAdmin } from "../../lib/client/mod.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
+import { errorCode } from "../../lib/protocol/mod.ts";
+import { FakeCluster } from "./consumer/fake_cluster.ts";
+import { io } from "./setup.ts";
 
 test("eachOutcome() keeps the error of an item if the deadline interrupts the lookup for its retry", async () => {
   const { deadlines } = createMemoryIo({ onFatal: () => {} });
@@ -15,4 +18,37 @@ test("eachOutcome() keeps the error of an item if the deadline interrupts the lo
     return [failedWith(failureOf("LEADER_NOT_AVAILABLE", "find an offset"))];
   });
   expect(outcomes).toMatchObject([{ error: { error: "LEADER_NOT_AVAILABLE" } }]);
+});
+
+const T0 = { topic: "t", partition: 0 };
+const errorOf = (outcome: unknown) => (outcome as { readonly error: unknown }).error;
+
+const CHANGES: Record<string, (admin: AdminApi) => Promise<unknown>> = {
+  CreateTopics: async (admin) => errorOf((await admin.createTopics([{ name: "t" }])).get("t")),
+  DeleteTopics: async (admin) => errorOf((await admin.deleteTopics(["t"])).get("t")),
+  CreatePartitions: async (admin) => errorOf((await admin.createPartitions({ t: 2 })).get("t")),
+  DeleteRecords: async (admin) => errorOf((await admin.deleteRecords([{ ...T0, offset: 1 }]))[0]),
+  OffsetDelete: async (admin) => errorOf((await admin.deleteGroupOffsets("g", [T0]))[0]),
+  ElectLeaders: (admin) => admin.electLeaders([T0]).catch((error) => error),
+  LeaveGroup: (admin) => admin.removeGroupMembers("g", [{ memberId: "m" }]).catch((error) => error),
+};
+
+for (const [api, change] of Object.entries(CHANGES)) {
+  test(`the outcome of ${api} is unknown only if an attempt got no response`, async () => {
+    for (const isOutcomeUnknown of [true, false]) {
+      const cluster = new FakeCluster(1);
+      cluster.retry = (_, attempt) => attempt().catch((error) => error.retriable ? attempt() : Promise.reject(error));
+      const errors = [new KafkaError("NETWORK_EXCEPTION", "The first attempt failed", { isOutcomeUnknown })];
+      cluster.on[api] = () => Promise.reject(errors.shift() ?? new KafkaError("NETWORK_EXCEPTION", "Cannot connect"));
+      await using admin = openAdmin(io, { bootstrapServers: "fake:1" }, cluster);
+      expect(await change(admin)).toMatchObject({ message: "Cannot connect", isOutcomeUnknown });
+    }
+  });
+}
+
+test("the outcome of an item is unknown if the broker reports REQUEST_TIMED_OUT", async () => {
+  const cluster = new FakeCluster(1);
+  cluster.on["CreatePartitions"] = () => ({ results: [{ name: "t", errorCode: errorCode("REQUEST_TIMED_OUT"), errorMessage: null }] });
+  await using admin = openAdmin(io, { bootstrapServers: "fake:1" }, cluster);
+  expect(await CHANGES["CreatePartitions"]!(admin)).toMatchObject({ error: "REQUEST_TIMED_OUT", isOutcomeUnknown: true });
 });

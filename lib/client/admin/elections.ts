@@ -1,12 +1,11 @@
 /** Elects partition leaders. Source: KIP-460. */
 import { ElectLeaders } from "../../protocol/mod.ts";
-import { expectNoError } from "../errors.ts";
 import { atController } from "../routes.ts";
 import type { PartitionOutcome } from "../admin_types.ts";
 import type { TopicPartition } from "../types.ts";
 import { byTopic } from "./at_leaders.ts";
 import type { AdminContext } from "./context.ts";
-import { outcomeOf } from "./outcomes.ts";
+import { outcomeOf, trackingAttempts } from "./outcomes.ts";
 
 const PREFERRED = 0;
 const UNCLEAN = 1;
@@ -19,7 +18,7 @@ export async function electLeaders(
 ): Promise<readonly PartitionOutcome<void>[]> {
   const { cluster } = admin;
   const deadline = admin.deadline("elect leaders");
-  return await atController(cluster, deadline, async () => {
+  const attempt = async () => {
     const reply = await cluster.call("controller", ElectLeaders, {
       electionType: isUnclean ? UNCLEAN : PREFERRED,
       topicPartitions: partitions === null
@@ -27,7 +26,8 @@ export async function electLeaders(
         : byTopic(partitions).map(([topic, rows]) => ({ topic, partitions: rows.map(({ partition }) => partition) })),
       timeoutMs: admin.brokerTimeoutMs(deadline),
     }, { deadline, minVersion: isUnclean ? 1 : 0 });
-    expectNoError(reply.errorCode, "elect leaders", null);
+    const whole = outcomeOf(reply.errorCode, "elect leaders", null, () => undefined);
+    if (!whole.ok) throw whole.error;
     return reply.replicaElectionResults.flatMap(({ topic, partitionResult }) =>
       partitionResult.map(({ partitionId: partition, errorCode, errorMessage }) => ({
         topic,
@@ -35,5 +35,6 @@ export async function electLeaders(
         ...outcomeOf(errorCode, `elect a leader of "${topic}-${partition}"`, errorMessage, () => undefined),
       }))
     );
-  });
+  };
+  return await trackingAttempts((track) => atController(cluster, deadline, () => track(attempt())));
 }

@@ -106,8 +106,8 @@ async function atGroup<Item extends TopicPartition>(
 ): Promise<readonly PartitionOutcome<void>[]> {
   const { cluster } = admin;
   const deadline = admin.deadline(`${verb} group offsets`);
-  const outcomes = await eachOutcome(cluster, deadline, items, async (pending) => {
-    const topics = await atCoordinator(cluster, "group", group, deadline, (node) => send(node, pending, deadline));
+  const outcomes = await eachOutcome(cluster, deadline, items, async (pending, track) => {
+    const topics = await atCoordinator(cluster, "group", group, deadline, (node) => track(send(node, pending, deadline)));
     const codes = new Map(
       topics.flatMap(({ name: topic, partitions }) =>
         partitions.map(({ partitionIndex: partition, errorCode }) => [partitionKey({ topic, partition }), errorCode] as const)

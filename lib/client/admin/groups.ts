@@ -13,7 +13,7 @@ import { atAllCoordinators } from "./at_all_coordinators.ts";
 import { atCoordinators } from "./at_coordinators.ts";
 import type { AdminContext } from "./context.ts";
 import { describeConsumerGroups } from "./consumer_groups.ts";
-import { byName, failedWith, noAnswer, outcomeOf } from "./outcomes.ts";
+import { byName, failedWith, noAnswer, outcomeOf, trackingAttempts } from "./outcomes.ts";
 
 const STATES_SINCE = 4;
 const TYPES_SINCE = 5;
@@ -85,7 +85,7 @@ export async function removeGroupMembers(
   if (members.length === 0) return [];
   const { cluster } = admin;
   const deadline = admin.deadline("remove group members");
-  const rows = await atCoordinator(cluster, "group", group, deadline, async (node) => {
+  const attempt = async (node: number) => {
     const reply = await cluster.call(node, LeaveGroup, {
       groupId: group,
       members: members.map(({ memberId = "", groupInstanceId = null }) => ({
@@ -95,14 +95,14 @@ export async function removeGroupMembers(
       })),
     }, { deadline, minVersion: SEVERAL_MEMBERS_SINCE });
     expectNoError(reply.errorCode, `remove members of group "${group}"`);
-    return reply.members;
-  });
-  // Results have the order of the request. They cannot be matched by name: the result for an instance id contains the member id.
-  return members.map(({ memberId, groupInstanceId }, i): Outcome<void> => {
-    const action = `remove member "${groupInstanceId ?? memberId}" of group "${group}"`;
-    const row = rows[i];
-    return row === undefined ? noAnswer(action) : outcomeOf(row.errorCode, action, null, () => undefined);
-  });
+    // Results have the order of the request. They cannot be matched by name: the result for an instance id contains the member id.
+    return members.map(({ memberId, groupInstanceId }, i): Outcome<void> => {
+      const action = `remove member "${groupInstanceId ?? memberId}" of group "${group}"`;
+      const row = reply.members[i];
+      return row === undefined ? noAnswer(action) : outcomeOf(row.errorCode, action, null, () => undefined);
+    });
+  };
+  return await trackingAttempts((track) => atCoordinator(cluster, "group", group, deadline, (node) => track(attempt(node))));
 }
 
 type GroupRow = Infer<typeof DescribeGroups.response>["groups"][number];

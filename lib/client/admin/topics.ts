@@ -29,13 +29,13 @@ export async function createTopics(
 ): Promise<ReadonlyMap<string, Outcome<TopicView>>> {
   const { cluster } = admin;
   const deadline = admin.deadline("create topics");
-  const created = await eachOutcome(cluster, deadline, topics, async (pending) => {
+  const created = await eachOutcome(cluster, deadline, topics, async (pending, track) => {
     const { topics: rows } = await atController(cluster, deadline, () =>
-      cluster.call("controller", CreateTopics, {
+      track(cluster.call("controller", CreateTopics, {
         topics: pending.map(draftOf),
         timeoutMs: admin.brokerTimeoutMs(deadline),
         validateOnly,
-      }, { deadline }));
+      }, { deadline })));
     return pending.map((topic) => {
       const row = rows.find(({ name }) => name === topic.name);
       if (row === undefined) return noAnswer<TopicView>(`create topic "${topic.name}"`);
@@ -55,13 +55,13 @@ export async function createTopics(
 export async function deleteTopics(admin: AdminContext, names: readonly string[]): Promise<ReadonlyMap<string, Outcome<void>>> {
   const { cluster } = admin;
   const deadline = admin.deadline("delete topics");
-  const outcomes = await eachOutcome(cluster, deadline, names, async (pending) => {
+  const outcomes = await eachOutcome(cluster, deadline, names, async (pending, track) => {
     const { responses } = await atController(cluster, deadline, () =>
-      cluster.call("controller", DeleteTopics, {
+      track(cluster.call("controller", DeleteTopics, {
         topics: pending.map((name) => ({ name, topicId: ZERO_UUID })),
         topicNames: pending,
         timeoutMs: admin.brokerTimeoutMs(deadline),
-      }, { deadline }));
+      }, { deadline })));
     return pending.map((name): Outcome<void> => {
       const row = responses.find((one) => one.name === name);
       const action = `delete topic "${name}"`;
@@ -80,13 +80,13 @@ export async function createPartitions(
   const { cluster } = admin;
   const deadline = admin.deadline("create partitions");
   const names = Object.keys(totals);
-  const outcomes = await eachOutcome(cluster, deadline, names, async (pending) => {
+  const outcomes = await eachOutcome(cluster, deadline, names, async (pending, track) => {
     const { results } = await atController(cluster, deadline, () =>
-      cluster.call("controller", CreatePartitions, {
+      track(cluster.call("controller", CreatePartitions, {
         topics: pending.map((name) => ({ name, count: totals[name]!, assignments: null })),
         timeoutMs: admin.brokerTimeoutMs(deadline),
         validateOnly,
-      }, { deadline }));
+      }, { deadline })));
     return pending.map((name): Outcome<void> => {
       const row = results.find((one) => one.name === name);
       const action = `add partitions to topic "${name}"`;

@@ -4,7 +4,7 @@
  */
 import type { Io } from "../../io/mod.ts";
 import { errorName, type KafkaErrorName, Metadata, Produce } from "../../protocol/mod.ts";
-import { failureOf, KafkaError } from "../errors.ts";
+import { failureOf, KafkaError, withOutcome } from "../errors.ts";
 import { backoffMs, CONCURRENT_TRANSACTIONS } from "../retry.ts";
 import type { Cluster } from "../types.ts";
 import { ProducerIdentity } from "./identity.ts";
@@ -321,8 +321,3 @@ export class Sender {
 /** Wraps errors that did not come from Kafka, for example a full request queue. */
 const asKafkaError = (error: unknown): KafkaError =>
   error instanceof KafkaError ? error : new KafkaError("UNKNOWN_SERVER_ERROR", `Cannot send: ${String(error)}`, { cause: error });
-
-const withOutcome = (error: KafkaError, isOutcomeUnknown: boolean): KafkaError =>
-  error.isOutcomeUnknown === isOutcomeUnknown
-    ? error
-    : new KafkaError(error.error, error.message, { cause: error.cause, retriable: error.retriable, isOutcomeUnknown });

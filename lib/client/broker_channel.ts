@@ -271,7 +271,9 @@ export class BrokerChannel implements ConnectionOwner {
   #watchIdle(): void {
     const connection = this.#connection;
     const { connectionsMaxIdleMs } = this.#settings;
-    this.#after(Math.max(1, this.#lastUsedAt + connectionsMaxIdleMs - this.io.clock.mono()), () => {
+    const remainingMs = this.#lastUsedAt + connectionsMaxIdleMs - this.io.clock.mono();
+    // If no time remains, a request still waits for its response. Check again after a whole period.
+    this.#after(remainingMs > 0 ? Math.max(1, remainingMs) : connectionsMaxIdleMs, () => {
       if (connection === null || connection !== this.#connection) return;
       const isIdle = this.load === 0 && this.io.clock.mono() >= this.#lastUsedAt + connectionsMaxIdleMs;
       if (!isIdle) return this.#watchIdle();

@@ -311,3 +311,19 @@ test("close() fails a call that waits for the backoff before a new connection", 
   await time.settle();
   expect(failure).toMatchObject({ message: "The client is closed", retriable: false });
 });
+
+test("a request that outlasts connectionsMaxIdleMs does not make the idle check poll", async () => {
+  using broker = await ScriptedBroker.start();
+  const { time, io: manual } = manualIo();
+  await using cluster = openCluster(manual, { bootstrapServers: broker.address, connectionsMaxIdleMs: 1_000 });
+  const waiting = listGroups(cluster, manual.deadlines.in("test", 20_000));
+  await broker.until(() => broker.of(ListGroups).length === 1);
+  const armedBefore = time.armed;
+  time.advance(5_000);
+  const armed = time.armed - armedBefore;
+  broker.later(broker.of(ListGroups)[0]!, groups);
+  await waiting;
+  expect(armed).toBeLessThan(10);
+  time.advance(1_000);
+  await broker.until(() => broker.openConnections === 0);
+});

@@ -2,6 +2,8 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { type Cluster, openAdmin, openProducer } from "../../lib/client/mod.ts";
+import type { PartitionQueue } from "../../lib/client/producer/partition_queue.ts";
+import { OpenTransaction, type TransactionContext } from "../../lib/client/producer/transaction.ts";
 import { TransactionRequests } from "../../lib/client/producer/transaction_requests.ts";
 import { AddOffsetsToTxn, AddPartitionsToTxn, EndTxn, errorCode, InitProducerId, TxnOffsetCommit } from "../../lib/protocol/mod.ts";
 import { Broker } from "../../mod.ts";
@@ -53,4 +55,24 @@ test("an abort that is fenced at its second attempt has a known outcome", async 
   } as unknown as Cluster;
   const ended = new TransactionRequests(cluster, "writer", 1_000).end({ producerId: 1, producerEpoch: 0 }, 2, false, soon());
   await expect(ended).rejects.toMatchObject({ isFenced: true, isOutcomeUnknown: false });
+});
+
+test("version 1: an aborted transaction does not retry AddPartitionsToTxn, which would open it again", async () => {
+  const backoff = Promise.withResolvers<void>();
+  let attempts = 0;
+  const resultsByPartition = [{ partitionErrorCode: errorCode("CONCURRENT_TRANSACTIONS") }];
+  const cluster = {
+    coordinator: () => Promise.resolve(1),
+    retry: (_: unknown, attempt: () => Promise<unknown>) => attempt().catch(() => backoff.promise.then(attempt)),
+    call: () => (attempts++, Promise.resolve({ resultsByTopicV3AndBelow: [{ resultsByPartition }] })),
+  } as unknown as Cluster;
+  const requests = new TransactionRequests(cluster, "writer", 1_000);
+  const context = { io, requests, timeoutMs: 10_000, discard: () => Promise.resolve() } as unknown as TransactionContext;
+  const transaction = new OpenTransaction(context, { producerId: 1, producerEpoch: 0 }, 1);
+  const added = new Promise<void>((resume) => transaction.isReady([{ topic: "t", partition: 0 } as PartitionQueue], resume));
+  await new Promise((resolve) => setImmediate(resolve));
+  await transaction.stop();
+  backoff.resolve();
+  await added;
+  expect(attempts).toBe(1);
 });

@@ -129,7 +129,7 @@ export class OpenTransaction implements Transaction, RecordOwner {
     const { io, requests, timeoutMs } = this.#context;
     this.#isAdding = true;
     try {
-      await requests.addPartitions(this.identity, queues, io.deadlines.in("add partitions", timeoutMs));
+      await requests.addPartitions(this.identity, queues, () => this.failure !== null, io.deadlines.in("add partitions", timeoutMs));
       for (const queue of queues) this.#partitions.add(queue);
     } catch (error) {
       this.fail(error instanceof KafkaError ? error : new KafkaError("UNKNOWN_SERVER_ERROR", String(error), { cause: error }));

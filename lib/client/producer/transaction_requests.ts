@@ -77,10 +77,20 @@ export class TransactionRequests {
     return { producerId, producerEpoch };
   }
 
-  /** Adds partitions to the transaction. Only version 1 of the transaction protocol needs this. */
-  async addPartitions(identity: Identity, partitions: readonly TopicPartition[], deadline: Deadline): Promise<void> {
+  /**
+   * Adds partitions to the transaction. Only version 1 of the transaction protocol needs this.
+   * @param hasFailed checked before each attempt. A request that follows the abort of a failed transaction would open a new one.
+   */
+  async addPartitions(
+    identity: Identity,
+    partitions: readonly TopicPartition[],
+    hasFailed: () => boolean,
+    deadline: Deadline,
+  ): Promise<void> {
     const topics = [...Map.groupBy(partitions, ({ topic }) => topic)];
-    await this.#send(`add partitions to a transaction of "${this.#id}"`, deadline, async (node) => {
+    const action = `add partitions to a transaction of "${this.#id}"`;
+    await this.#send(action, deadline, async (node) => {
+      if (hasFailed()) throw failureOf("INVALID_TXN_STATE", action, "the transaction has failed");
       const reply = await this.#cluster.call(node, AddPartitionsToTxn, {
         v3AndBelowTransactionalId: this.#id,
         v3AndBelowProducerId: identity.producerId,

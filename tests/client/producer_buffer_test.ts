@@ -40,3 +40,11 @@ test("flush() does not wait for lingerMs while records wait for space in the buf
   await producer.flush();
   expect(await sent).toMatchObject([0, 1, 2].map((offset) => ({ value: { offset } })));
 });
+
+test("sendAll() does not wait for lingerMs while it waits for space in the buffer", async () => {
+  await using broker = await Broker.start({ storage: "memory", topics: [{ name: "t", partitions: 1 }] });
+  const options = { bufferBytes: 1, lingerMs: 11_000, deliveryTimeoutMs: 10_000 };
+  await using producer = openProducer(io, { bootstrapServers: broker.bootstrapServers, ...options });
+  const sent = await producer.sendAll(["a", "b", "c"].map((value) => ({ topic: "t", value })));
+  expect(sent).toMatchObject([0, 1, 2].map((offset) => ({ offset })));
+});

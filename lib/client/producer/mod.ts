@@ -128,7 +128,7 @@ export class Producer implements ProducerApi {
     const add = (record: OutgoingRecord): Promise<void> | null => {
       if (!isArray) time = this.#sendTime();
       this.#add(record, time, deliveries, count++, owner);
-      return this.#isFull ? new Promise((resolve) => this.#onBufferSpace.push(resolve)) : null;
+      return this.#isFull ? this.#waitForBufferSpace() : null;
     };
     if (Symbol.iterator in records) {
       for (const record of records) {
@@ -147,6 +147,12 @@ export class Producer implements ProducerApi {
     }
     deliveries.finish(count);
     return await deliveries.result;
+  }
+
+  /** Waits until the buffer has space. Sends all open batches without waiting for `lingerMs`, to free that space. */
+  #waitForBufferSpace(): Promise<void> {
+    this.#markAllDue();
+    return new Promise((resolve) => this.#onBufferSpace.push(resolve));
   }
 
   async flush(): Promise<void> {
@@ -239,8 +245,8 @@ export class Producer implements ProducerApi {
     this.#topics.refreshIfOld(topic);
     const batch = queue.open = new Batch(queue.topic, queue.partition, this.#settings.batchBytes, deadlineAt, this.#buffers);
     this.#lingerQueue.add(topic, queue, batch);
-    // Blocked records get space only after this batch is sent, so it must not wait for `lingerMs`.
-    if (this.#blocked.length > 0) this.#markDue(topic, queue);
+    // Blocked records and `sendAll` calls get space only after this batch is sent, so it must not wait for `lingerMs`.
+    if (this.#blocked.length > 0 || this.#onBufferSpace.length > 0) this.#markDue(topic, queue);
     const timer = this.#io.deadlines.wake({ op: "deliver", at: deadlineAt }, () => this.#onTimeout(queue, batch));
     batch.whenSettled(() => {
       timer.cancel();

@@ -101,11 +101,13 @@ export class MetadataCache {
     this.#creatingLookups.inFlight.delete(name);
   }
 
-  hintLeader(topic: string, partition: number, leader: number, leaderEpoch: number): void {
-    const cached = this.#topics.get(topic);
-    const at = cached?.view.partitions.findIndex((view) => view.partition === partition) ?? -1;
-    const old = cached?.view.partitions[at];
-    if (cached === undefined || old === undefined || leaderEpoch <= old.leaderEpoch) return;
+  hintLeader(topic: Pick<TopicView, "name" | "topicId">, partition: number, leader: number, leaderEpoch: number): void {
+    const cached = this.#topics.get(topic.name);
+    // Ignore a late hint for a deleted topic. Its high epoch would make the metadata of the new topic look out of date.
+    if (cached === undefined || cached.view.topicId !== topic.topicId) return;
+    const at = cached.view.partitions.findIndex((view) => view.partition === partition);
+    const old = cached.view.partitions[at];
+    if (old === undefined || leaderEpoch <= old.leaderEpoch) return;
     cached.view = { ...cached.view, partitions: cached.view.partitions.with(at, { ...old, leader, leaderEpoch }) };
   }
 

@@ -127,7 +127,13 @@ class Pool implements Cluster {
     this.#metadata.forgetNodes();
   }
 
-  hintLeader(topic: string, partition: number, leader: number, leaderEpoch: number, node: ClusterNode | null): void {
+  hintLeader(
+    topic: Pick<TopicView, "name" | "topicId">,
+    partition: number,
+    leader: number,
+    leaderEpoch: number,
+    node: ClusterNode | null,
+  ): void {
     if (node !== null) this.#metadata.addNode(node);
     this.#metadata.hintLeader(topic, partition, leader, leaderEpoch);
   }

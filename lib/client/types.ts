@@ -108,7 +108,13 @@ export interface Cluster extends AsyncDisposable {
   forgetTopic(name: string): void;
   /** Marks the cached broker list and controller as stale. */
   forgetNodes(): void;
-  hintLeader(topic: string, partition: number, leader: number, leaderEpoch: number, node: ClusterNode | null): void;
+  hintLeader(
+    topic: Pick<TopicView, "name" | "topicId">,
+    partition: number,
+    leader: number,
+    leaderEpoch: number,
+    node: ClusterNode | null,
+  ): void;
   /** Finds the coordinator of a group or transactional id. @throws {KafkaError} */
   coordinator(type: "group" | "transaction", key: string, deadline: Deadline): Promise<number>;
   forgetCoordinator(type: "group" | "transaction", key: string): void;

@@ -21,3 +21,13 @@ test("a late response does not bring back the id of a deleted topic", async () =
   await listed;
   expect(await lookUp()).toMatchObject({ topicId: "new" });
 });
+
+test("a late leader hint for a deleted topic does not change a new topic with the same name", async () => {
+  const context = { deadlines: io.deadlines, mono: () => 0, maxAgeMs: 1_000, requestTimeoutMs: 10_000 };
+  const cache = new MetadataCache(context, () => Promise.resolve(replyWith("new")));
+  const lookUp = async () => (await cache.topics(["t"], soon(), false)).get("t");
+  await lookUp();
+  cache.hintLeader({ name: "t", topicId: "old" }, 0, 2, 9);
+  cache.forgetTopic("t");
+  expect(await lookUp()).toMatchObject({ partitions: [{ leader: 1, leaderEpoch: 0 }] });
+});

@@ -68,9 +68,10 @@ test("cluster.hintLeader() applies only a newer leader epoch, and older metadata
     return topic.partitions[0]!;
   };
   const { leader, leaderEpoch } = await leaderOf();
-  cluster.hintLeader("orders", 0, 77, leaderEpoch, null);
+  const orders = (await cluster.allTopics(soon())).find(({ name }) => name === "orders")!;
+  cluster.hintLeader(orders, 0, 77, leaderEpoch, null);
   expect(await leaderOf()).toMatchObject({ leader, leaderEpoch });
-  cluster.hintLeader("orders", 0, 77, leaderEpoch + 1, { id: 77, host: "localhost", port: 1, rack: null });
+  cluster.hintLeader(orders, 0, 77, leaderEpoch + 1, { id: 77, host: "localhost", port: 1, rack: null });
   expect(await leaderOf()).toMatchObject({ leader: 77, leaderEpoch: leaderEpoch + 1 });
   cluster.forgetTopic("orders");
   expect(await leaderOf()).toMatchObject({ leader: 77, leaderEpoch: leaderEpoch + 1 });

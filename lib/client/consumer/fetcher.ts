@@ -255,7 +255,8 @@ export class Fetcher {
     const { leaderId, leaderEpoch } = row.currentLeader;
     if (leaderId >= 0 && leaderEpoch > target.leaderEpoch) {
       const endpoint = reply.nodeEndpoints.find(({ nodeId }) => nodeId === leaderId);
-      cluster.hintLeader(partition.topic, partition.partition, leaderId, leaderEpoch, endpoint ? { id: leaderId, ...endpoint } : null);
+      const topic = { name: partition.topic, topicId: target.topicId };
+      cluster.hintLeader(topic, partition.partition, leaderId, leaderEpoch, endpoint ? { id: leaderId, ...endpoint } : null);
       partition.route = null;
       partition.pausedUntil = 0;
     } else this.#context.forgetRoute(partition);

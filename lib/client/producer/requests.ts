@@ -77,11 +77,12 @@ export const hasStaleLeaderEpoch = ({ leaderEpoch }: OutgoingBatch, { currentLea
 
 /** Updates the metadata cache with the current leader from a Produce response. Returns false if the response names no newer leader. */
 export function learnLeader(cluster: Cluster, outgoing: OutgoingBatch, row: ProduceRow, { nodeEndpoints }: ProduceReply): boolean {
-  const { topic, queue } = outgoing;
+  const { topic: { name }, topicId, queue } = outgoing;
   const { leaderId, leaderEpoch } = row.currentLeader;
   if (leaderId < 0 || leaderEpoch <= outgoing.leaderEpoch) return false;
   const node = nodeEndpoints.find(({ nodeId }) => nodeId === leaderId);
   const { host, port, rack } = node ?? { host: "", port: -1, rack: null };
-  cluster.hintLeader(topic.name, queue.partition, leaderId, leaderEpoch, node === undefined ? null : { id: leaderId, host, port, rack });
+  const leader = node === undefined ? null : { id: leaderId, host, port, rack };
+  cluster.hintLeader({ name, topicId }, queue.partition, leaderId, leaderEpoch, leader);
   return true;
 }

@@ -125,7 +125,7 @@ export class FakeCluster implements Cluster {
     this.forgotten.push(name);
   }
   forgetNodes(): void {}
-  hintLeader(_topic: string, partition: number, leader: number, leaderEpoch: number): void {
+  hintLeader(_topic: unknown, partition: number, leader: number, leaderEpoch: number): void {
     Object.assign(this.partitions[partition]!, { leader, leaderEpoch });
   }
   coordinator(): Promise<number> {

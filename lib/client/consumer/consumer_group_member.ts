@@ -187,7 +187,8 @@ export class ConsumerGroupMember implements Membership {
     }
     // Keep the ids of topics that are not revoked yet. If a heartbeat left them out, the coordinator would give them to another member.
     this.#topicIds = new Map([...[...this.#topicIds].filter(([name]) => this.session.holds(name)), ...found]);
-    const names = new Map(found.map(([name, topicId]) => [topicId, name]));
+    // Use the kept ids too. A broker with old metadata may not know a topic that this member already reads.
+    const names = new Map([...this.#topicIds].filter(([name]) => topics.includes(name)).map(([name, topicId]) => [topicId, name]));
     const assigned = new Map<string, readonly number[]>();
     for (const { topicId, partitions: ids } of partitions) {
       const name = names.get(topicId);

@@ -1,6 +1,6 @@
 /** A member with the consumer protocol against a scripted coordinator. The clock moves only when a test advances it. */
 import { expect, test } from "bun:test";
-import { openConsumer } from "../../../lib/client/mod.ts";
+import { KafkaError, openConsumer } from "../../../lib/client/mod.ts";
 import type { ConsumerApi, ConsumerOptions, TopicView } from "../../../lib/client/types.ts";
 import { createDeadlines } from "../../../lib/io/mod.ts";
 import { type ConsumerGroupHeartbeat, type Draft, errorCode, type KafkaErrorName, uuidFromBytes } from "../../../lib/protocol/mod.ts";
@@ -40,6 +40,7 @@ function start(answers: Answer[], options: Partial<ConsumerOptions> = {}) {
     await time.settle();
   };
   return {
+    cluster,
     reader,
     answers,
     advance,
@@ -86,4 +87,17 @@ test("assign() inside onRevoked replaces the rest of the rebalance", async () =>
   await member.advance(INTERVAL_MS);
   await member.poll();
   expect(member.reader.assignment).toEqual([T0]);
+});
+
+test("a member keeps its partitions if a broker does not know their topic yet", async () => {
+  const revoked: unknown[] = [];
+  await using member = start([{ t: [0] }], { onRevoked: (partitions) => void revoked.push(...partitions) });
+  member.reader.subscribe(["t"]);
+  await member.poll();
+  const unknown = new KafkaError("UNKNOWN_TOPIC_OR_PARTITION", "Cannot find the topic");
+  member.cluster.topics = () => Promise.resolve(new Map([["t", unknown]]));
+  member.answers.push({ t: [0, 1] });
+  await member.advance(INTERVAL_MS);
+  await member.poll();
+  expect(revoked).toEqual([]);
 });

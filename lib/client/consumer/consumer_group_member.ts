@@ -132,12 +132,15 @@ export class ConsumerGroupMember implements Membership {
     const { topics, owned, epoch, membershipId } = content;
     const isFull = topics !== null && owned !== null;
     const deadline = io.deadlines.in("heartbeat", Math.min(settings.sessionTimeoutMs, settings.client.requestTimeoutMs));
-    this.#mayBeMember = true;
-    const reply = await this.#ask(deadline, epoch, {
-      rebalanceTimeoutMs: isFull ? settings.maxPollIntervalMs : -1,
-      subscribedTopicNames: topics,
-      topicPartitions: owned && this.#withIds(owned),
+    const reply = await this.#coordinator.askIf(() => this.session.membershipId === membershipId, deadline, (node) => {
+      this.#mayBeMember = true;
+      return this.#send(node, deadline, epoch, {
+        rebalanceTimeoutMs: isFull ? settings.maxPollIntervalMs : -1,
+        subscribedTopicNames: topics,
+        topicPartitions: owned && this.#withIds(owned),
+      });
     });
+    if (reply === null) return true;
     const error = typeof reply === "string" ? reply : errorName(reply.errorCode);
     if (typeof reply !== "string" && error === "NONE") {
       this.#unreleasedSince = null;
@@ -231,18 +234,15 @@ export class ConsumerGroupMember implements Membership {
     if (!this.#mayBeMember) return;
     this.#mayBeMember = false;
     try {
-      await this.#ask(deadline, groupInstanceId === null ? LEAVE : LEAVE_TEMPORARILY);
+      await this.#coordinator.ask(deadline, (node) => this.#send(node, deadline, groupInstanceId === null ? LEAVE : LEAVE_TEMPORARILY));
     } catch (error) {
       this.#log("debug", "Cannot leave the group: its session will expire instead", { group: groupId, cause: String(error) });
     }
   }
 
-  #ask(deadline: Deadline, memberEpoch: number, changes: Partial<Request> = {}): Promise<Response | KafkaErrorName> {
+  #send(node: number, deadline: Deadline, memberEpoch: number, changes: Partial<Request> = {}): Promise<Response> {
     const { cluster, settings: { groupInstanceId, rackId }, groupId } = this.#context;
     const identity = { groupId, memberId: this.#memberId, memberEpoch, instanceId: groupInstanceId, rackId: rackId || null };
-    return this.#coordinator.ask(
-      deadline,
-      (node) => cluster.call(node, ConsumerGroupHeartbeat, { ...identity, ...changes }, { deadline, minVersion: VERSION_MIN }),
-    );
+    return cluster.call(node, ConsumerGroupHeartbeat, { ...identity, ...changes }, { deadline, minVersion: VERSION_MIN });
   }
 }

@@ -19,7 +19,7 @@ export class GroupCoordinator {
    * GROUP_AUTHORIZATION_FAILED.
    * @throws any other error.
    */
-  async ask<T extends object>(deadline: Deadline, send: (node: number) => Promise<T>): Promise<T | KafkaErrorName> {
+  async ask<T extends object | null>(deadline: Deadline, send: (node: number) => Promise<T>): Promise<T | KafkaErrorName> {
     const { cluster, groupId } = this.#context;
     try {
       return await send(await cluster.coordinator("group", groupId, deadline));
@@ -29,6 +29,18 @@ export class GroupCoordinator {
       if (error.error === "GROUP_AUTHORIZATION_FAILED") return error.error;
       throw error;
     }
+  }
+
+  /**
+   * Sends a request like `ask`, unless the member is closed or `isCurrent` returns false after the lookup of the coordinator. Returns null
+   * in that case. A join that follows the member's leave request would keep the member in the group until its session expires.
+   */
+  askIf<T extends object>(
+    isCurrent: () => boolean,
+    deadline: Deadline,
+    send: (node: number) => Promise<T>,
+  ): Promise<T | KafkaErrorName | null> {
+    return this.ask<T | null>(deadline, (node) => !this.isClosed && isCurrent() ? send(node) : Promise.resolve(null));
   }
 
   /** Removes the coordinator from the cache if the error suggests that it has moved. The next request looks it up again. */

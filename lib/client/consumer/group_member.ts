@@ -154,7 +154,8 @@ export class GroupMember implements Membership {
     const { io, settings, groupId } = this.#context;
     const { memberId } = this.session;
     const deadline = io.deadlines.in("join group", settings.maxPollIntervalMs + JOIN_GRACE_MS);
-    const reply = await this.#coordinator.ask(deadline, (node) =>
+    const isCurrent = () => this.session.stateVersion === stateVersion;
+    const reply = await this.#coordinator.askIf(isCurrent, deadline, (node) =>
       this.#context.cluster.call(node, JoinGroup, {
         groupId,
         sessionTimeoutMs: settings.sessionTimeoutMs,
@@ -165,6 +166,7 @@ export class GroupMember implements Membership {
         protocols: settings.assignors.map((name) => ({ name, metadata: this.#metadata(name, action) })),
         reason: action.reason,
       }, { deadline, channel: "group" }));
+    if (reply === null) return "NONE";
     if (typeof reply === "string") {
       this.session.joined(stateVersion, reply, null);
       return reply;

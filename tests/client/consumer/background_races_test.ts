@@ -270,3 +270,16 @@ test("buffered records that the leader has truncated are not returned after the 
   await time.settle();
   expect(await polled).toEqual([]);
 });
+
+test("a member of a classic group does not join if it has left during the lookup of the coordinator", async () => {
+  await using setup = start({ groupProtocol: "classic" });
+  const { time, cluster, reader, poll } = setup;
+  const lookup = Promise.withResolvers<number>();
+  cluster.coordinator = () => lookup.promise;
+  reader.subscribe(["t"]);
+  await poll();
+  reader.assign([]);
+  lookup.resolve(1);
+  await time.settle();
+  expect(cluster.requestsOf("JoinGroup")).toEqual([]);
+});

@@ -101,3 +101,17 @@ test("a member keeps its partitions if a broker does not know their topic yet", 
   await member.poll();
   expect(revoked).toEqual([]);
 });
+
+test("a member does not join if it has left during the lookup of the coordinator", async () => {
+  await using member = start([]);
+  const lookup = Promise.withResolvers<number>();
+  member.cluster.coordinator = () => lookup.promise;
+  member.reader.subscribe(["t"]);
+  await member.poll();
+  member.cluster.coordinator = () => Promise.resolve(1);
+  member.reader.assign([]);
+  await member.advance(0);
+  lookup.resolve(1);
+  await member.advance(0);
+  expect(member.heartbeats()).toEqual([]);
+});

@@ -48,8 +48,8 @@ export class ConsumerGroupMember implements Membership {
   #nextAt = -Infinity;
   /** Whether the coordinator may have registered this member, because a heartbeat was sent. If false, no leave request is needed. */
   #mayBeMember = false;
-  /** Monotonic time at which this member began waiting for another member to release the same instance id. Null if it is not waiting. */
-  #unreleasedSince: number | null = null;
+  /** The latest join that had to wait for another member to release the same instance id, and the monotonic time when the wait began. */
+  #unreleased: { readonly membershipId: number; readonly since: number } | null = null;
   #topicIds: ReadonlyMap<string, Uuid> = new Map();
   /** An assignment from the coordinator whose topic ids are not yet resolved to names. */
   #unresolved: { readonly membershipId: number; readonly partitions: TopicPartitions } | null = null;
@@ -143,14 +143,13 @@ export class ConsumerGroupMember implements Membership {
     if (reply === null) return true;
     const error = typeof reply === "string" ? reply : errorName(reply.errorCode);
     if (typeof reply !== "string" && error === "NONE") {
-      this.#unreleasedSince = null;
       if (!this.session.accepted(content, reply.memberEpoch)) return true;
       this.#schedule(reply.heartbeatIntervalMs);
       if (reply.assignment !== null) this.#unresolved = { membershipId, partitions: reply.assignment.topicPartitions };
       return true;
     }
     this.#coordinator.forgetAfter(error);
-    if (isTransient(error) || (error === "UNRELEASED_INSTANCE_ID" && this.#mayStillWait())) {
+    if (isTransient(error) || (error === "UNRELEASED_INSTANCE_ID" && this.#mayStillWait(membershipId))) {
       this.session.unanswered(content);
       return false;
     }
@@ -163,15 +162,15 @@ export class ConsumerGroupMember implements Membership {
    * Returns whether to retry a join that failed with UNRELEASED_INSTANCE_ID. Retrying helps if the member that holds the instance id has
    * crashed, because its session will soon expire.
    */
-  #mayStillWait(): boolean {
+  #mayStillWait(membershipId: number): boolean {
     const { io, settings: { sessionTimeoutMs, groupInstanceId }, groupId } = this.#context;
     const now = io.clock.mono();
-    if (this.#unreleasedSince === null) {
+    if (this.#unreleased?.membershipId !== membershipId) {
+      this.#unreleased = { membershipId, since: now };
       this.#log("warn", "Waiting to join the group, because another member has the same instance id", { group: groupId, groupInstanceId });
     }
-    this.#unreleasedSince ??= now;
     // Wait for twice the session timeout, because the broker may have a longer one than this client.
-    return now - this.#unreleasedSince < 2 * sessionTimeoutMs;
+    return now - this.#unreleased.since < 2 * sessionTimeoutMs;
   }
 
   /** Resolves an assignment's topic ids to names, and passes the assignment to `session`. Returns false if any id is still unknown. */

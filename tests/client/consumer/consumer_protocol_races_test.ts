@@ -115,3 +115,15 @@ test("a member does not join if it has left during the lookup of the coordinator
   await member.advance(0);
   expect(member.heartbeats()).toEqual([]);
 });
+
+test("a member that subscribes again after UNRELEASED_INSTANCE_ID waits for the instance id again", async () => {
+  await using member = start(Array(3).fill("UNRELEASED_INSTANCE_ID"), { groupInstanceId: "i", sessionTimeoutMs: 10_000 });
+  member.reader.subscribe(["t"]);
+  await Promise.all([member.reader.poll(1), member.advance(20_000)]);
+  await expect(member.poll()).rejects.toMatchObject({ error: "UNRELEASED_INSTANCE_ID" });
+  member.answers.push({ t: [0] });
+  member.reader.subscribe(["t"]);
+  await member.poll();
+  await member.poll();
+  expect(member.reader.assignment).toEqual([T0]);
+});

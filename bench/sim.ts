@@ -18,6 +18,7 @@ const REQUIRED: Readonly<Record<TierName, number | null>> = {
   metadata: null,
   peers: null,
   failover: null,
+  unclean: null,
 };
 const WARM_UP_SEED = 1_000_001;
 const seconds = Number(process.argv[2] ?? 20);

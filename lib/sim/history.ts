@@ -124,13 +124,21 @@ export interface CommittedOffsetSeen extends Operation, PartitionId {
   readonly offset: number;
 }
 
-/** A client changed a topic or deleted a group. */
+/** A client changed a topic or a partition, or deleted a group. */
 export interface Changed extends Operation {
   readonly kind: "changed";
-  readonly change: "createTopic" | "deleteTopic" | "createPartitions" | "alterConfig" | "deleteRecords" | "deleteGroup";
+  readonly change:
+    | "createTopic"
+    | "deleteTopic"
+    | "createPartitions"
+    | "alterConfig"
+    | "deleteRecords"
+    | "deleteGroup"
+    | "electUnclean"
+    | "abortHanging";
   /** Name of the topic, or of the group for `deleteGroup`. */
   readonly topic: string;
-  /** The partition for `deleteRecords`, or the requested partition count for `createTopic` and `createPartitions`. Otherwise 0. */
+  /** The changed partition, or the requested partition count for `createTopic` and `createPartitions`. Otherwise 0. */
   readonly partition: number;
   /**
    * The argument of the change:

@@ -17,6 +17,11 @@ export const TIERS: Readonly<Partial<Record<TierName, () => Promise<Tier>>>> = {
     await loadBroker();
     return (await import("./cluster/failover_tier.ts")).failoverTier;
   },
+  unclean: async () => {
+    const { loadBroker } = await import("./broker/tier.ts");
+    await loadBroker();
+    return (await import("./cluster/unclean_tier.ts")).uncleanTier;
+  },
   metadata: async () => (await import("./metadata/tier.ts")).metadataTier,
   peers: async () => (await import("./peers/tier.ts")).peersTier,
   raft: async () => (await import("./raft/tier.ts")).raftTier,

@@ -8,7 +8,7 @@ import { executable } from "../compat/support/broker.ts";
 
 const SOURCE = [process.execPath, join(import.meta.dir, "../../main.ts")];
 /** Number of seeds for each tier. Each tier takes a few seconds. */
-const SEEDS = { raft: 50, peers: 20, metadata: 20, storage: 30, broker: 30, cluster: 8, failover: 1 };
+const SEEDS = { raft: 50, peers: 20, metadata: 20, storage: 30, broker: 30, cluster: 8, failover: 1, unclean: 2 };
 const TIMEOUT_MS = 120_000;
 
 /** Returns the simulator's report, without the values that depend on the speed of the machine. */

@@ -20,6 +20,8 @@ import type { Workload, WorkloadContext } from "../workloads/types.ts";
 import { ClusterChecks } from "../cluster/checks.ts";
 import { injectOneAtATime } from "../cluster/one_at_a_time.ts";
 import { withOutdatedReads, withUnconfirmedDeletions } from "../cluster/outdated_reads.ts";
+import type { Isolation } from "../cluster/replica_records.ts";
+import { withUncleanElections } from "../cluster/unclean_elections.ts";
 import { heldForClients } from "./resource_leak_check.ts";
 import { networkOptionsOf } from "./knobs.ts";
 import { ADMIN_PORT, clientName, nodeName, PORT } from "./names.ts";
@@ -81,6 +83,11 @@ export class BrokerRun {
     return this.#plan.faults.some(({ kind }) => kind === "syncLies");
   }
 
+  /** True if the run has unclean elections. A record may then be acknowledged with one copy, and be lost later. */
+  get #isUnclean(): boolean {
+    return this.#plan.tier === "unclean";
+  }
+
   get #hasDrift(): boolean {
     return this.#plan.faults.some(({ kind }) => kind === "drift");
   }
@@ -131,7 +138,7 @@ export class BrokerRun {
   #judge(): void {
     const history = this.#clusterChecks === null
       ? this.#history
-      : withOutdatedReads(withUnconfirmedDeletions(this.#history, this.#equalAt), this.#equalAt, this.#hasDrift);
+      : withOutdatedReads(withUnconfirmedDeletions(withUncleanElections(this.#history), this.#equalAt), this.#equalAt, this.#hasDrift);
     for (const { workload } of this.#workloads) {
       for (const oracle of workload.oracles) {
         // Reading may fail at the end of the run if the disk has damaged the data. Records that were read must still be correct.
@@ -183,6 +190,8 @@ export class BrokerRun {
   #finish(reader: string): void {
     const all = this.#workloads.map(({ workload, context }) => this.#started(workload.finish(context, reader)));
     this.#until(`Reading everything (${reader})`, FINAL_READ_MS_MAX, () => all.every(({ isDone }) => isDone));
+    // The workload of this tier has now ended all transactions.
+    if (this.#isUnclean) this.#compareNodes("read_committed");
   }
 
   #awaitRecovery(): void {
@@ -192,7 +201,7 @@ export class BrokerRun {
   }
 
   /** Waits until all nodes of a cluster have the same metadata and records. Does nothing for a single broker. */
-  #compareNodes(): void {
+  #compareNodes(isolation: Isolation = "read_uncommitted"): void {
     const checks = this.#clusterChecks;
     if (checks === null) return;
     const difference = (): string | null => this.#nodes.areServing ? checks.differenceOf(this.#nodes.running) : "a node is starting";
@@ -210,7 +219,7 @@ export class BrokerRun {
       () => [difference() ?? "all nodes are equal"],
     );
     this.#equalAt = Math.min(this.#equalAt, this.#world.now);
-    const comparison = this.#started(checks.compareReplicas(this.#nodes.running, this.#history));
+    const comparison = this.#started(checks.compareReplicas(this.#nodes.running, withUncleanElections(this.#history), isolation));
     this.#until("Comparing all replicas", FINAL_READ_MS_MAX, () => comparison.isDone);
   }
 
@@ -269,7 +278,7 @@ export class BrokerRun {
         this.#recordIds.push(recordId);
         return recordId;
       },
-      isDurable: (recordId) => this.#hasFalseSyncs || this.#isDamaged || this.#nodes.isDurable(recordId),
+      isDurable: (recordId) => this.#hasFalseSyncs || this.#isDamaged || this.#isUnclean || this.#nodes.isDurable(recordId),
       count: (name, by = 1) => this.#count(name, by),
     };
   }

@@ -4,6 +4,8 @@
  * - A partition has only one leader per leader epoch.
  * - Only a broker with all committed records becomes leader.
  * - At the end of the run, all replicas are in sync and have the same committed records. None has a value of a deleted key.
+ *
+ * The topic of the workload `unclean` may lose committed records, so the checks that protect them skip this topic.
  */
 import type { RunningNode } from "../../node.ts";
 import type { NodeId } from "../../protocol/mod.ts";
@@ -11,8 +13,9 @@ import type { LocalPartition, Partition } from "../../replication/mod.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../../state/mod.ts";
 import type { History } from "../history.ts";
 import { byPartition, eventsOf } from "../oracles/facts.ts";
+import { UNCLEAN_TOPIC } from "../workloads/unclean.ts";
 import type { World } from "../world.ts";
-import { differenceInRecords, type Replica } from "./replica_records.ts";
+import { differenceInRecords, type Isolation, type Replica } from "./replica_records.ts";
 
 export class ClusterChecks {
   readonly #world: World;
@@ -49,7 +52,7 @@ export class ClusterChecks {
         const { partition, leader, leaderEpoch } = state;
         const before = this.#partitions.get(`${topicId}-${partition}`);
         if (before === state) continue;
-        const problem = problemOf(image, state) ?? (before === undefined ? null : problemOfChange(before, state));
+        const problem = problemOf(image, state) ?? (before === undefined || name === UNCLEAN_TOPIC ? null : problemOfChange(before, state));
         if (problem !== null) this.#world.fail(`in-sync replicas: ${name}-${partition} ${problem} after entry ${image.index}`);
         // Nodes apply metadata changes at different times, so an older state may be reported after a newer one.
         if (before === undefined || state.partitionEpoch > before.partitionEpoch) this.#partitions.set(`${topicId}-${partition}`, state);
@@ -70,7 +73,7 @@ export class ClusterChecks {
   checkCommitted(nodes: readonly RunningNode[]): void {
     for (const { services, controller } of nodes) {
       for (const partition of services.partitions.all() as Iterable<LocalPartition>) {
-        if (!partition.isLeader) continue;
+        if (!partition.isLeader || partition.topic === UNCLEAN_TOPIC) continue;
         const { topicId, leaderEpoch, highWatermark } = partition;
         const key = `${topicId}-${partition.partition}`;
         const seen = this.#highWatermarks.get(key);
@@ -132,11 +135,12 @@ export class ClusterChecks {
   }
 
   /** Checks that all replicas of each partition have the same records. */
-  async compareReplicas(nodes: readonly RunningNode[], history: History): Promise<void> {
+  async compareReplicas(nodes: readonly RunningNode[], history: History, isolation: Isolation): Promise<void> {
     const produced = byPartition(eventsOf(history, "produced"));
     for (const { name, topicId, partitions } of nodes[0]!.controller.image.topics.values()) {
       for (const { partition } of partitions) {
-        const difference = await differenceInRecords(replicasOf(topicId, partition, nodes), produced.get(`${name}-${partition}`) ?? []);
+        const replicas = replicasOf(topicId, partition, nodes);
+        const difference = await differenceInRecords(replicas, produced.get(`${name}-${partition}`) ?? [], isolation);
         if (difference !== null) this.#world.fail(`replicas: ${name}-${partition} ${difference}`);
       }
     }

@@ -1,6 +1,7 @@
 /** Compares the committed records of the replicas of a partition. Each replica deletes and compacts records on its own schedule. */
 import type { RunningNode } from "../../node.ts";
 import {
+  AbortedTransactions,
   batchSize,
   decodeBatch,
   type DecodedRecord,
@@ -17,6 +18,9 @@ import { returnedKeys } from "../oracles/deleted_keys.ts";
 const READ_BYTES = 1 << 20;
 const READ_MS = 30_000;
 
+/** The records to compare. Use `read_committed` only after all transactions have ended. */
+export type Isolation = "read_uncommitted" | "read_committed";
+
 export interface Replica {
   readonly node: RunningNode;
   readonly log: LocalPartition;
@@ -27,22 +31,38 @@ export interface Replica {
  * compacted topic the same latest value of each key, and no value that a tombstone has deleted.
  * @param produced the records that clients have sent to this partition.
  */
-export async function differenceInRecords(replicas: readonly Replica[], produced: readonly Produced[]): Promise<string | null> {
+export async function differenceInRecords(
+  replicas: readonly Replica[],
+  produced: readonly Produced[],
+  isolation: Isolation,
+): Promise<string | null> {
+  const isCommitted = isolation === "read_committed";
   const sizes = () => replicas.map(({ log }) => log.sizeBytes).join();
   const sizesBefore = sizes();
   const highestStart = () => Math.max(...replicas.map(({ log }) => log.logStartOffset));
   const from = highestStart();
-  const logs = await Promise.all(replicas.map((replica) => batchesOf(replica, from))).catch((error: unknown) => {
-    if (error instanceof OffsetOutOfRange && highestStart() > from) return [];
-    throw error;
-  });
+  const blocked = replicas.find(({ log }) => isCommitted && log.lastStableOffset < log.highWatermark);
+  if (blocked !== undefined) {
+    const { node, log: { lastStableOffset } } = blocked;
+    // An unclean election has lost the marker, and the leader cannot abort the transaction: it may never have had the deleted records.
+    if (from > 0 && lastStableOffset <= from) return null;
+    return `has an open transaction on node ${node.services.nodeId}, at offset ${lastStableOffset}`;
+  }
+  const logs = await Promise.all(replicas.map((replica) => (isCommitted ? visibleBatchesOf : batchesOf)(replica, from))).catch(
+    (error: unknown) => {
+      if (error instanceof OffsetOutOfRange && highestStart() > from) return [];
+      throw error;
+    },
+  );
   // Retention has deleted records during the reads.
-  if (highestStart() > from) return await differenceInRecords(replicas, produced);
+  if (highestStart() > from) return await differenceInRecords(replicas, produced, isolation);
   const isCompacted = replicas.some(({ log }) => log.settings.log.cleanupPolicy.compact);
   // The latest record of a key may be aborted, and only some of the replicas may have removed it.
-  if (isCompacted && logs.flat().some((batch) => isTransactional(readBatchHeader(batch, 0)))) return null;
+  if (isCompacted && !isCommitted && logs.flat().some((batch) => isTransactional(readBatchHeader(batch, 0)))) return null;
   // A read may have seen a value before compaction removed it, and then have missed its tombstone.
-  if (produced.some(({ isTombstone }) => isTombstone) && sizes() !== sizesBefore) return await differenceInRecords(replicas, produced);
+  if (produced.some(({ isTombstone }) => isTombstone) && sizes() !== sizesBefore) {
+    return await differenceInRecords(replicas, produced, isolation);
+  }
   const values = isCompacted ? logs.map((batches) => latestValues(batches, from)) : null;
   for (const [at, latest] of values?.entries() ?? []) {
     const [problem] = returnedKeys(produced, latest);
@@ -78,6 +98,24 @@ async function batchesOf({ node, log }: Replica, from: number): Promise<readonly
       });
     }
     read.lease.release();
+  }
+  return batches;
+}
+
+/** Reads the batches that a `read_committed` consumer would get from this replica, from `from` on. */
+async function visibleBatchesOf({ node, log }: Replica, from: number): Promise<readonly Uint8Array[]> {
+  const batches: Uint8Array[] = [];
+  for (let next = from; next < log.lastStableOffset;) {
+    const request = { fetchOffset: next, maxBytes: READ_BYTES, atLeastOne: true, reader: "committed" } as const;
+    const { records, abortedTransactions } = await log.read(request, node.services.io.deadlines.in("compare replicas", READ_MS));
+    const aborted = new AbortedTransactions(abortedTransactions ?? []);
+    for (const chunk of records.chunks) {
+      forEachBatch(chunk, (at) => {
+        if (aborted.isVisible(chunk, at)) batches.push(chunk.slice(at, at + batchSize(chunk, at)));
+        next = lastOffsetOf(chunk, at) + 1;
+      });
+    }
+    records.lease.release();
   }
   return batches;
 }

@@ -54,7 +54,7 @@ const TRANSACTIONS_CHANCE = 0.2;
  * Returns random replication settings: the defaults in half of the runs, otherwise small requests and short timeouts that make followers
  * lag.
  */
-function drawReplicationKnobs(draws: Draws): Plan["knobs"] {
+export function drawReplicationKnobs(draws: Draws): Plan["knobs"] {
   if (draws.chance(0.5)) return {};
   return {
     "replication.requestBytes": Math.ceil(draws.skewed(1, 10_000)),
@@ -115,7 +115,7 @@ function drawTombstones(draws: Draws, operations: number): Cleanup {
   };
 }
 
-function withRoom(knobs: Plan["knobs"]): Plan["knobs"] {
+export function withRoom(knobs: Plan["knobs"]): Plan["knobs"] {
   const windowMin = knobs["net.windowBytesMin"];
   return windowMin === undefined ? knobs : { ...knobs, "net.windowBytesMin": Math.max(windowMin, WINDOW_BYTES_MIN) };
 }

@@ -10,7 +10,7 @@ import { denseOffsets, monotonicEnds, monotonicLogs, oneRecordPerOffset } from "
 import { duplicates, inventedRecords, lostWrites, producerOrder, refusedWrites, singleInFlightOrder, unreadLogs } from "./records.ts";
 import { requestOrder } from "./request_order.ts";
 import { topicConfigs, topicLifecycle, topicLists } from "./topics.ts";
-import { committedReads, tornTransactions, transactionOffsets } from "./transactions.ts";
+import { committedReads, hangingTransactions, tornTransactions, transactionOffsets } from "./transactions.ts";
 
 export const ORACLES = {
   "lost-write": lostWrites,
@@ -39,6 +39,7 @@ export const ORACLES = {
   "torn-transaction": tornTransactions,
   "committed-reads": committedReads,
   "transaction-offsets": transactionOffsets,
+  "hanging-transaction": hangingTransactions,
 } as const satisfies Readonly<Record<string, Oracle>>;
 
 export type OracleName = keyof typeof ORACLES;

@@ -3,7 +3,7 @@
  * none do. Sources: KIP-98, Jepsen's `G1a` and `fractured read`.
  */
 import type { History, Oracle } from "../history.ts";
-import { byPartition, eventsOf, partitionName } from "./facts.ts";
+import { byPartition, changesOf, eventsOf, partitionName } from "./facts.ts";
 
 /** Checks that transactions are atomic: each final read at the end of the run must see all records of a transaction or none. */
 export const tornTransactions: Oracle = (history) => {
@@ -75,6 +75,13 @@ export const transactionOffsets: Oracle = (history) => {
     }
   }
   return problems;
+};
+
+/** Checks that a transaction hangs only in a partition with an unclean election, which may have lost the transaction's marker. */
+export const hangingTransactions: Oracle = (history) => {
+  const elected = new Set(changesOf(history, "electUnclean").map(partitionName));
+  return changesOf(history, "abortHanging").map(partitionName).filter((place) => !elected.has(place))
+    .map((place) => `${place}: a transaction stayed open, although the partition had no unclean election`);
 };
 
 const recordsByTransaction = (history: History) =>

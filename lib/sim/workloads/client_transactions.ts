@@ -3,18 +3,21 @@ import { KafkaError, openProducer, type ProducerApi, type Transaction } from "..
 import type { RequestOutcome } from "../history.ts";
 import type { Client } from "./client.ts";
 import { clientOptions, knob } from "./knobs.ts";
+import { drawKey } from "./producing.ts";
 import { RecordedTransaction } from "./recorded_transaction.ts";
 import type { Budget } from "./run_clients.ts";
 import type { TransactionalProducerOptions } from "./transactional_producer.ts";
-import { valueOf } from "./values.ts";
+import { tombstoneOf, valueOf } from "./values.ts";
 
 const RECORDS_MAX = 10;
+
+type Options = Omit<TransactionalProducerOptions, "isNewEpoch">;
 
 /** Thrown inside a transaction to abort it. */
 class Abort extends Error {}
 
 /** Runs transactions until `budget.left` has counted down to 0. Reopens the producer whenever it is fenced. */
-export async function runClientTransactions(client: Client, options: TransactionalProducerOptions, budget: Budget): Promise<void> {
+export async function runClientTransactions(client: Client, options: Options, budget: Budget): Promise<void> {
   const { context, draws, io } = client;
   const open = (): ProducerApi =>
     openProducer(io, {
@@ -46,7 +49,7 @@ export async function runClientTransactions(client: Client, options: Transaction
 
 async function write(
   client: Client,
-  { topic, partitions, group, nextOffset }: TransactionalProducerOptions,
+  { topic, partitions, group, nextOffset }: Options,
   recorded: RecordedTransaction,
   transaction: Transaction,
 ): Promise<void> {
@@ -56,8 +59,10 @@ async function write(
   if (offset !== null) recorded.addOffset(group, topic, offset);
   for (let left = 1 + draws.below(RECORDS_MAX); left > 0; left--) {
     const partition = draws.below(partitions);
-    const { recordId, setOffset } = recorded.addRecord(topic, partition);
-    const sent = transaction.send({ topic, partition, value: valueOf(recordId, draws.skewed(1, knob(context, "valueBytes"))) })
+    const keyed = drawKey(client);
+    const { recordId, setOffset } = recorded.addRecord(topic, partition, keyed);
+    const value = valueOf(recordId, draws.skewed(1, knob(context, "valueBytes")));
+    const sent = transaction.send({ topic, partition, key: keyed.key ?? null, ...keyed.isTombstone ? tombstoneOf(recordId) : { value } })
       .then(({ offset }) => setOffset(offset), (error: unknown) => {
         // Ignore the error here: the transaction itself will fail, and its caller handles that.
         if (!(error instanceof KafkaError)) throw error;

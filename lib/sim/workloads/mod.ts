@@ -11,6 +11,7 @@ import { steady } from "./steady.ts";
 import { topics } from "./topics.ts";
 import { transactions } from "./transactions.ts";
 import type { Workload } from "./types.ts";
+import { unclean } from "./unclean.ts";
 
 /** Workloads for a single broker. Most of them also work in a cluster. */
 export const WORKLOADS: ReadonlyMap<string, Workload> = new Map(
@@ -18,7 +19,7 @@ export const WORKLOADS: ReadonlyMap<string, Workload> = new Map(
 );
 
 /** Workloads that are never picked at random, unlike `WORKLOADS`. A plan must add them explicitly by name. */
-const OTHERS: readonly Workload[] = [elections, transactions, consumerGroups, steady, minInSync];
+const OTHERS: readonly Workload[] = [elections, transactions, consumerGroups, steady, minInSync, unclean];
 
 /** Returns a workload by name. @throws {RangeError} if it does not exist. */
 export function workloadOf(kind: string): Workload {

@@ -1,7 +1,7 @@
 /** Producers that send records with unique ids, and add the outcome of each record to the history. */
 import { KafkaError, openProducer, type ProducerApi, type ProducerOptions } from "../../client/mod.ts";
 import { COMPRESSION_TYPES, type CompressionType } from "../../protocol/mod.ts";
-import type { RequestOutcome } from "../history.ts";
+import type { Produced, RequestOutcome } from "../history.ts";
 import type { Draws } from "../random.ts";
 import { Violation } from "../world.ts";
 import { type Client, NO_RESTARTS } from "./client.ts";
@@ -59,6 +59,16 @@ function hurriedKnobs(draws: Draws, lingerMs: number): Knobs {
  * check.
  */
 export const isCompressed = (context: WorkloadContext): boolean => COMPRESSION_TYPES[knob(context, "compression")] !== "none";
+
+export type Keyed = Pick<Produced, "key" | "isTombstone">;
+
+/** Returns a random key for a record of a compacted topic, and whether the record deletes this key. Other topics need no key. */
+export function drawKey({ context, draws }: Client): Keyed {
+  const { compactedKeys = 0, tombstoneShare = 0 } = context.plan.knobs;
+  if (compactedKeys === 0) return {};
+  const key = `key${draws.below(compactedKeys)}`;
+  return tombstoneShare > 0 && draws.chance(tombstoneShare) ? { key, isTombstone: true } : { key };
+}
 
 /** Returns random guarantees for a producer: which acknowledgements it waits for, and whether it is idempotent. */
 function drawGuarantees(client: Client): Pick<ProducerOptions, "acks" | "idempotent"> {
@@ -129,10 +139,7 @@ export class RecordingProducer {
   async send(topic: string, partition: number): Promise<void> {
     const { context, draws } = this.#client;
     const recordId = context.nextRecordId();
-    // A compacted topic needs a key in every record.
-    const { compactedKeys = 0, tombstoneShare = 0 } = context.plan.knobs;
-    const compactedKey = compactedKeys > 0 ? `key${draws.below(compactedKeys)}` : null;
-    const isTombstone = compactedKey !== null && tombstoneShare > 0 && draws.chance(tombstoneShare);
+    const keyed = drawKey(this.#client);
     const event = {
       kind: "produced",
       topic,
@@ -140,16 +147,15 @@ export class RecordingProducer {
       recordId,
       idempotent: this.#isIdempotent,
       singleInFlight: this.#isSingleInFlight,
-      ...(compactedKey !== null && { key: compactedKey }),
-      ...(isTombstone && { isTombstone }),
+      ...keyed,
     } as const;
     const complete = this.#client.invoke((invocation) => ({ ...invocation, ...event, outcome: "unknown", offset: -1 }));
     const value = valueOf(recordId, draws.skewed(1, 2 * knob(context, "valueBytes")));
-    const key = compactedKey ?? (draws.chance(0.3) ? `key${draws.below(5)}` : null);
+    const key = keyed.key ?? (draws.chance(0.3) ? `key${draws.below(5)}` : null);
     let outcome: RequestOutcome = "ok";
     let offset = -1;
     try {
-      offset = (await this.#producer.send({ topic, partition, key, ...isTombstone ? tombstoneOf(recordId) : { value } })).offset;
+      offset = (await this.#producer.send({ topic, partition, key, ...keyed.isTombstone ? tombstoneOf(recordId) : { value } })).offset;
       if (!this.#isAcknowledged) outcome = "unknown";
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error;

@@ -4,6 +4,7 @@
  */
 import type { Committed, Produced, RequestOutcome } from "../history.ts";
 import type { Client } from "./client.ts";
+import type { Keyed } from "./producing.ts";
 
 export class RecordedTransaction {
   readonly #client: Client;
@@ -22,13 +23,13 @@ export class RecordedTransaction {
    * Adds a record to the transaction.
    * @returns `recordId`, a unique string to put in the record's value, and `setOffset`, to call when the record's offset is known.
    */
-  addRecord(topic: string, partition: number): { readonly recordId: string; setOffset(offset: number): void } {
+  addRecord(topic: string, partition: number, keyed: Keyed = {}): { readonly recordId: string; setOffset(offset: number): void } {
     const recordId = this.#client.context.nextRecordId();
     let known = -1;
     this.#recordIds.push(recordId);
     this.#add((outcome): Omit<Produced, keyof Invocation> => {
       const offset = outcome === "ok" ? known : -1;
-      return { kind: "produced", topic, partition, recordId, idempotent: true, transaction: this.#name, offset, outcome };
+      return { kind: "produced", topic, partition, recordId, idempotent: true, transaction: this.#name, offset, outcome, ...keyed };
     });
     return { recordId, setOffset: (offset) => void (known = offset) };
   }

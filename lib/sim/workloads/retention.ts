@@ -71,7 +71,8 @@ export const retention: Workload = {
   oracles: namedOracles([...RECORD_ORACLES, "read-of-deleted"]),
 };
 
-function configsFor(context: WorkloadContext): Readonly<Record<string, string>> {
+/** Returns the topic settings for retention and compaction. */
+export function configsFor(context: WorkloadContext): Readonly<Record<string, string>> {
   const given = [["retention.bytes", "retentionBytes"], ["retention.ms", "retentionMs"], ["segment.ms", "segmentMs"]] as const;
   const limits = given.filter(([, name]) => knob(context, name) > 0).map(([setting, name]) => [setting, String(knob(context, name))]);
   const { compactedKeys = 0, deleteRetentionMs } = context.plan.knobs;

@@ -45,7 +45,7 @@ export function planCopy(log: LogView, leader: LeaderRecords, mayEmpty: boolean)
   if (mayEmpty && mustStartAgain(log, leader)) return START_AGAIN;
   const difference = differenceBefore(log, leader);
   if (difference !== null) return difference;
-  let action = areIntact(leader.records) ? compareRecords(log, leader) : DAMAGED;
+  let action = areIntact(leader.records) ? compareRecords(log, leader, mayEmpty) : DAMAGED;
   // After an unclean election, compaction may already have used these records to replace older values that the leader still has.
   if (mayEmpty && action.kind === "truncate" && action.offset < log.cleanedTo) action = START_AGAIN;
   return isEmpty(log) ? { ...action, purgeOffset: leader.purgeOffset ?? 0 } : action;
@@ -82,7 +82,7 @@ function differenceBefore(log: LogView, { startOffset, previousEpoch, logStartOf
 }
 
 /** Compares the logs from `startOffset` on, and returns the action for the first batch that the local log does not have. */
-function compareRecords(log: LogView, { startOffset, startEpoch = -1, records }: LeaderRecords): CopyAction {
+function compareRecords(log: LogView, { startOffset, startEpoch = -1, records }: LeaderRecords, mayEmpty: boolean): CopyAction {
   const { logEndOffset, highWatermark } = log;
   // The leader may have no batch to compare at `startOffset`, because its log ends there or was compacted. After an unclean election,
   // the local records there may even be below the high watermark.
@@ -94,11 +94,21 @@ function compareRecords(log: LogView, { startOffset, startEpoch = -1, records }:
     // The leader has no records between `unknown` and this batch, because compaction has removed them. This log still has records there.
     // Remove them unless they are committed: they may come from an earlier leader.
     if (unknown < Math.min(baseOffset, logEndOffset)) return { kind: "truncate", offset: unknown };
+    const endsInGap = endOffset < logEndOffset && baseOffset >= logEndOffset;
+    if (endsInGap && !mayKeepEnd(log, leaderEpochOf(records, at), mayEmpty)) return { kind: "truncate", offset: endOffset };
     if (baseOffset >= logEndOffset) return at === 0 ? APPEND_ALL : { kind: "append", at };
     if (lastOffsetOf(records, at) >= logEndOffset || !hasBatch(log, records, at)) return { kind: "truncate", offset: baseOffset };
     endOffset = lastOffsetOf(records, at) + 1;
   }
   return { kind: "present", endOffset };
+}
+
+/**
+ * Returns whether the log may keep committed records at its end, where the leader's log has a gap. An unclean election may have lost them.
+ * The leader has certainly had them only if its next batch is from their epoch. A replica that may become leader keeps them in doubt.
+ */
+function mayKeepEnd({ latestEpoch }: LogView, nextEpoch: number, mayEmpty: boolean): boolean {
+  return mayEmpty ? latestEpoch === nextEpoch : latestEpoch <= nextEpoch;
 }
 
 /**

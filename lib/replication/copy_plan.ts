@@ -47,8 +47,13 @@ export function planCopy(log: LogView, leader: LeaderRecords, mayEmpty: boolean)
   if (difference !== null) return difference;
   let action = areIntact(leader.records) ? compareRecords(log, leader, mayEmpty) : DAMAGED;
   // After an unclean election, compaction may already have used these records to replace older values that the leader still has.
-  if (mayEmpty && action.kind === "truncate" && action.offset < log.cleanedTo) action = START_AGAIN;
+  if (mayEmpty && action.kind === "truncate" && action.offset < usedByCompaction(log)) action = START_AGAIN;
   return isEmpty(log) ? { ...action, purgeOffset: leader.purgeOffset ?? 0 } : action;
+}
+
+/** Returns the end of the records that compaction may have used. It also uses committed transaction markers after `cleanedTo`. */
+function usedByCompaction({ cleanedTo, highWatermark }: LogView): number {
+  return cleanedTo === 0 ? 0 : Math.max(cleanedTo, highWatermark);
 }
 
 /** Returns whether it is unsafe to continue the local log with this leader's records, even if the leader epochs match. */

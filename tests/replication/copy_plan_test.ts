@@ -74,6 +74,13 @@ const RULES: readonly (readonly [name: string, log: Log, leader: LeaderRecords, 
   ["truncates at a batch of another epoch", { cleanedTo: 2 }, from(2, 1, records(4, 2)), truncate(2)],
   ["truncates at a batch of a later epoch below the local log start", TRIMMED, from(1, 1, records(4, 1)), truncate(1)],
   ["starts again instead of truncating compacted records", { cleanedTo: 3 }, from(2, 1, records(4, 2)), truncate(2), AGAIN],
+  [
+    "starts again if compaction may have used a lost marker",
+    { cleanedTo: 1, highWatermark: 3 },
+    from(2, 1, records(4, 2)),
+    truncate(2),
+    AGAIN,
+  ],
 
   ["gives an empty log the leader's purge offset", EMPTY, from(0, -1, records(1, 0), PURGED), { ...append(), ...PURGED }],
   ["sets the purge offset even if the records are damaged", EMPTY, from(0, -1, wrongCrc, PURGED), { ...DAMAGED, ...PURGED }],

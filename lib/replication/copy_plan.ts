@@ -10,7 +10,7 @@ import type { LeaderRecords } from "./messages.ts";
 export type LogView = Readonly<
   Pick<
     PartitionLog,
-    "logStartOffset" | "logEndOffset" | "highWatermark" | "purgeOffset" | "cleanedTo" | "latestEpoch" | "epochAt" | "epochEnd"
+    "logStartOffset" | "logEndOffset" | "highWatermark" | "purgeOffset" | "sparseTo" | "latestEpoch" | "epochAt" | "epochEnd"
   >
 >;
 
@@ -47,13 +47,16 @@ export function planCopy(log: LogView, leader: LeaderRecords, mayEmpty: boolean)
   if (difference !== null) return difference;
   let action = areIntact(leader.records) ? compareRecords(log, leader, mayEmpty) : DAMAGED;
   // After an unclean election, compaction may already have used these records to replace older values that the leader still has.
-  if (mayEmpty && action.kind === "truncate" && action.offset < usedByCompaction(log)) action = START_AGAIN;
+  if (mayEmpty && action.kind === "truncate" && mayHaveUsed(log, action.offset)) action = START_AGAIN;
   return isEmpty(log) ? { ...action, purgeOffset: leader.purgeOffset ?? 0 } : action;
 }
 
-/** Returns the end of the records that compaction may have used. It also uses committed transaction markers after `cleanedTo`. */
-function usedByCompaction({ cleanedTo, highWatermark }: LogView): number {
-  return cleanedTo === 0 ? 0 : Math.max(cleanedTo, highWatermark);
+/**
+ * Returns whether compaction may have used records from `offset` on, here or on the node that this log was copied from.
+ * Compaction may use any committed record or transaction marker, even after the part that it has rewritten.
+ */
+function mayHaveUsed({ sparseTo, logStartOffset, highWatermark }: LogView, offset: number): boolean {
+  return sparseTo > logStartOffset && offset < highWatermark;
 }
 
 /** Returns whether it is unsafe to continue the local log with this leader's records, even if the leader epochs match. */

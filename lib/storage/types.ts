@@ -107,8 +107,8 @@ export interface PartitionLog extends TopicIdPartition {
    * A follower sets it to the leader's value when it begins to copy the log. Saved in each checkpoint, and 0 after the log was emptied.
    */
   purgeOffset: number;
-  /** End offset up to which compaction has processed the log. */
-  readonly cleanedTo: number;
+  /** Below this offset, the log may have gaps left by compaction, either on this node or on the leader that it replicated from. */
+  readonly sparseTo: number;
   /** Latest leader epoch of the records, -1 if there is none. */
   readonly latestEpoch: number;
   readonly sizeBytes: number;

@@ -11,7 +11,7 @@ function logOf({ epochs = [[1, 0], [3, 2]], logStartOffset = 0, logEndOffset = 4
   const history = new EpochHistory();
   history.restore(epochs);
   return {
-    ...{ logStartOffset, logEndOffset, highWatermark: 0, purgeOffset: 0, cleanedTo: 0, latestEpoch: history.latest, ...more },
+    ...{ logStartOffset, logEndOffset, highWatermark: 0, purgeOffset: 0, sparseTo: 0, latestEpoch: history.latest, ...more },
     epochAt: (offset) => history.at(offset),
     epochEnd: (epoch) => history.end(epoch, logStartOffset, logEndOffset),
   };
@@ -52,7 +52,12 @@ const RULES: readonly (readonly [name: string, log: Log, leader: LeaderRecords, 
 
   ["resets the log if the leader has deleted the next records", {}, fromLogStart(7, 3), reset(7)],
   ["resets the log to the batch that contains the leader's log start", {}, fromLogStart(7, 3, twoRecords(3, 6)), reset(6)],
-  ["truncates a later epoch before the leader's log start", { cleanedTo: 4 }, fromLogStart(3, 2, records(2, 3)), truncate(2)],
+  [
+    "truncates a later epoch before the leader's log start",
+    { sparseTo: 4, highWatermark: 4 },
+    fromLogStart(3, 2, records(2, 3)),
+    truncate(2),
+  ],
   ["truncates an earlier epoch before the leader's log start", {}, fromLogStart(4, 5), truncate(3)],
   ["counts other records below the leader's log start as equal", {}, fromLogStart(4, -1, records(3, 4)), append()],
   ["counts records below the local log start as equal", TRIMMED, from(1, 1, records(1, 1)), present(2)],
@@ -71,12 +76,18 @@ const RULES: readonly (readonly [name: string, log: Log, leader: LeaderRecords, 
   ["skips batches that the log has", {}, from(3, 3, records(3, 3, 4)), append(batch().length)],
   ["appends nothing if the log has all batches", {}, from(2, 1, records(3, 2)), present(3)],
   ["truncates at a batch that reaches beyond the log end", {}, from(3, 3, twoRecords(3, 3)), truncate(3)],
-  ["truncates at a batch of another epoch", { cleanedTo: 2 }, from(2, 1, records(4, 2)), truncate(2)],
+  ["truncates at a batch of another epoch", { sparseTo: 2, highWatermark: 2 }, from(2, 1, records(4, 2)), truncate(2)],
   ["truncates at a batch of a later epoch below the local log start", TRIMMED, from(1, 1, records(4, 1)), truncate(1)],
-  ["starts again instead of truncating compacted records", { cleanedTo: 3 }, from(2, 1, records(4, 2)), truncate(2), AGAIN],
+  [
+    "starts again instead of truncating compacted records",
+    { sparseTo: 3, highWatermark: 3 },
+    from(2, 1, records(4, 2)),
+    truncate(2),
+    AGAIN,
+  ],
   [
     "starts again if compaction may have used a lost marker",
-    { cleanedTo: 1, highWatermark: 3 },
+    { sparseTo: 1, highWatermark: 3 },
     from(2, 1, records(4, 2)),
     truncate(2),
     AGAIN,

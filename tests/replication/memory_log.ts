@@ -48,7 +48,7 @@ export class MemoryLog implements PartitionLog {
   logEndOffset = 0;
   durableEndOffset = 0;
   purgeOffset = 0;
-  readonly cleanedTo = 0;
+  readonly sparseTo = 0;
   #committedEnd = 0;
   closed = false;
   offlineReason: string | null = null;

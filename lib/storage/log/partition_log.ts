@@ -93,6 +93,9 @@ export class StoredLog implements PartitionLog, Participant {
   get cleanedTo(): number {
     return this.#state.cleanedTo;
   }
+  get sparseTo(): number {
+    return this.#state.sparseTo;
+  }
   get purgeOffset(): number {
     return this.#state.purgeOffset;
   }

@@ -15,7 +15,7 @@
  * 7. The runner (`runner.ts`) repeats this for many seeds. The shrinker (`shrink.ts`) reduces a failing plan to its essential parts, which
  *    are saved as a *script* (`script.ts`).
  *
- * There are seven kinds of simulation (*tiers*). Each runs another part of Barnabas:
+ * There are eight kinds of simulation (*tiers*). Each runs another part of Barnabas:
  *
  * | folder     | contents |
  * |------------|----------|
@@ -24,8 +24,8 @@
  * | `metadata` | tier: the cluster metadata on top of Raft |
  * | `storage`  | tier: partition logs and write-ahead log of one node, compared with the expected content |
  * | `broker`   | tier: a complete node with clients on other machines |
- * | `cluster`  | tiers `cluster` (three complete nodes with the same clients) and `failover` (clients continue while one node fails) |
- * | `workloads`, `oracles` | clients and invariants of the tiers broker, cluster and failover |
+ * | `cluster`  | tiers `cluster` (complete nodes with the same clients), `failover` (one node fails) and `unclean` (elections lose records) |
+ * | `workloads`, `oracles` | clients and invariants of the tiers broker, cluster, failover and unclean |
  * | `disk`, `net` | simulated disk with a page cache, simulated TCP network |
  *
  * docs/simulator.md describes the command line and how to add faults, workloads and oracles.

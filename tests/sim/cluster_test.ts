@@ -19,3 +19,10 @@ test("runs of a cluster are the same for the same plan", () => {
   const plan = tier.plan(5);
   expect(tier.run(plan).hash).toBe(tier.run(plan).hash);
 });
+
+test("the tier unclean has unclean elections and violates no invariant", async () => {
+  const unclean = await TIERS.unclean!();
+  const { violation, counts } = unclean.run(unclean.plan(4));
+  expect(violation).toBeNull();
+  expect(counts["electUnclean.ok"]).toBeGreaterThan(0);
+}, 60_000);

@@ -14,6 +14,7 @@ import type {
   Read,
 } from "../../lib/sim/mod.ts";
 import { withUnconfirmedDeletions } from "../../lib/sim/cluster/outdated_reads.ts";
+import { withUncleanElections } from "../../lib/sim/cluster/unclean_elections.ts";
 import { returnedKeys } from "../../lib/sim/oracles/deleted_keys.ts";
 import { judge, ORACLES } from "../../lib/sim/oracles/mod.ts";
 import { consumerWaits, producerWaits } from "../../lib/sim/oracles/waits.ts";
@@ -607,6 +608,13 @@ const CASES: Readonly<Record<string, Cases>> = {
       ),
     },
   },
+  "hanging-transaction": {
+    valid: { "after an unclean election": history(changed("electUnclean"), changed("abortHanging")) },
+    invalid: {
+      "after a refused election": history(changed("electUnclean", { outcome: "failed" }), changed("abortHanging")),
+      "in another partition": history(changed("electUnclean", { partition: 1 }), changed("abortHanging")),
+    },
+  },
   "transaction-offsets": {
     valid: {
       "with their records": history(
@@ -706,4 +714,26 @@ test("in a cluster, the log start may go back only if its deletion was not confi
   };
   expect(problemsAfter("unknown")).toEqual([]);
   expect(problemsAfter("ok")).toContainEqual(expect.stringContaining("had already seen 3"));
+});
+
+describe("withUncleanElections()", () => {
+  const problems = (...events: readonly HistoryEvent[]) =>
+    judge(withUncleanElections(history(...events))).map((text) => text.split(":")[0]);
+  const elected = changed("electUnclean");
+
+  test("allows the loss of records only before the last election", () => {
+    expect(problems(produced("a", 0), read("a", 0), elected, produced("b", 0), finalRead(["b"]))).toEqual([]);
+    expect(problems(elected, produced("a", 0), elected, finalRead([]))).toEqual([]);
+    expect(problems(elected, produced("a", 0), finalRead([]))).toContain("lost-write");
+  });
+
+  test("keeps earlier reads of records that were never written", () => {
+    expect(problems(read("a", 0), elected, finalRead([]))).toContain("invented-record");
+  });
+
+  test("does not let an earlier deletion remove later records", () => {
+    const before = [produced("a", 0), recordsDeleted(1), elected, produced("b", 0)];
+    expect(problems(...before, finalRead(["b"]))).toEqual([]);
+    expect(problems(...before, finalRead([], { logStart: 1 }))).toEqual(["log-start"]);
+  });
 });

@@ -15,7 +15,7 @@ export function withUncleanElections(history: History): History {
   const written = new Set(produced.map(({ recordId }) => recordId));
   const partitions = new Map([...elections].map(([place, all]) => {
     const electedAt = Math.max(...all.map(latestEffectAt));
-    const kept = produced.filter((event) => partitionName(event) === place && event.invokedAt > electedAt && event.offset >= 0);
+    const kept = produced.filter((event) => partitionName(event) === place && event.invokedAt >= electedAt && event.offset >= 0);
     return [place, { electedAt, firstKept: Math.min(...kept.map(({ offset }) => offset)) }];
   }));
   return history.flatMap((event): HistoryEvent | readonly HistoryEvent[] => {
@@ -23,7 +23,7 @@ export function withUncleanElections(history: History): History {
     if (partition === undefined) return event;
     if (event.kind === "finalRead") return { ...event, isStartOfOneReplica: true };
     if (event.kind === "logStartSeen") return [];
-    if (event.invokedAt > partition.electedAt) return event;
+    if (event.invokedAt >= partition.electedAt) return event;
     if (event.kind === "read") return written.has(event.recordId) ? [] : event;
     if (event.kind === "produced") return { ...event, outcome: "unknown" };
     if (event.kind !== "changed" || event.change !== "deleteRecords" || event.outcome === "failed") return event;

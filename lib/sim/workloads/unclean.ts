@@ -28,8 +28,6 @@ const ELECTION_TYPE = 1;
 const ELECTION_MS = 5_000;
 const POLL_MS = 200;
 const READ_PAUSE_MS = 1_500;
-/** Errors that prove that no election has happened. */
-const REFUSALS: ReadonlySet<string> = new Set(["ELECTION_NOT_NEEDED", "ELIGIBLE_LEADERS_NOT_AVAILABLE"]);
 
 export const unclean: Workload = {
   kind: KIND,
@@ -126,7 +124,9 @@ async function electLeaders(client: Client, isOver: () => boolean): Promise<void
 
 function outcomeOf({ errorCode, replicaElectionResults }: Infer<typeof ElectLeaders.response>): RequestOutcome {
   const error = errorName(errorCode || replicaElectionResults[0]!.partitionResult[0]!.errorCode);
-  return error === "NONE" ? "ok" : REFUSALS.has(error) ? "failed" : "unknown";
+  // The broker repeats the request if the controller changes. The first attempt may have elected a replica that has failed since.
+  if (error === "NONE" || error === "ELIGIBLE_LEADERS_NOT_AVAILABLE") return "ok";
+  return error === "ELECTION_NOT_NEEDED" ? "failed" : "unknown";
 }
 
 function outcomeOfError(error: unknown): RequestOutcome {

@@ -1,10 +1,10 @@
 /** A producer whose cached metadata is out of date. */
 import { expect, test } from "bun:test";
-import { openAdmin, openProducer } from "../../lib/client/mod.ts";
+import { openAdmin, openCluster, openProducer } from "../../lib/client/mod.ts";
 import { ApiVersions, errorCode, Metadata, Produce } from "../../lib/protocol/mod.ts";
 import { Broker } from "../../mod.ts";
 import { type Script, ScriptedBroker, served, stored, topicRow } from "./scripted_broker.ts";
-import { io } from "./setup.ts";
+import { io, soon } from "./setup.ts";
 
 const fast = { retryBackoffMs: 1, retryBackoffMaxMs: 2, idempotent: false };
 const [OLD_ID, NEW_ID] = ["AAAAAAAAAAAAAAAAAAAAAQ", "AAAAAAAAAAAAAAAAAAAAAg"] as const;
@@ -48,12 +48,17 @@ for (const oldEpoch of [0, 3]) {
   });
 }
 
-test("with acks 0, a producer finds the new leader after the old one has closed the connection", async () => {
+test("with acks 0, a producer sends no more records to a former leader after it has closed the connection", async () => {
   using move = await startMove({ topicId: OLD_ID, leaderEpoch: 0 }, { topicId: OLD_ID, leaderEpoch: 1 }, () => "close");
   const { first, second } = move;
-  await using producer = openProducer(io, { bootstrapServers: first.address, ...fast, acks: 0 });
-  while (second.of(Produce).length === 0 && first.of(Produce).length < MISDIRECTED_MAX) await producer.send({ topic: "t", value: "v" });
-  expect(second.of(Produce).length).toBeGreaterThan(0);
+  const cluster = openCluster(io, { bootstrapServers: first.address, ...fast });
+  await using producer = openProducer(io, { bootstrapServers: first.address, ...fast, acks: 0 }, cluster);
+  await producer.send({ topic: "t", value: "dropped" });
+  // This request follows on the same connection, so it ends only after the client has seen the connection close.
+  await Promise.allSettled([cluster.call(1, Metadata, { topics: [], allowAutoTopicCreation: false }, { deadline: soon() })]);
+  await producer.send({ topic: "t", value: "v" });
+  await Promise.race([first.until(() => first.of(Produce).length > 1), second.until(() => second.of(Produce).length > 0)]);
+  expect([first.of(Produce).length, second.of(Produce).length]).toEqual([1, 1]);
 });
 
 test("a producer sends to a partition that was added after it loaded the metadata", async () => {

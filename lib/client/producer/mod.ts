@@ -214,8 +214,7 @@ export class Producer implements ProducerApi {
     const topic = this.#topics.get(pending.record.topic);
     // If the metadata has just arrived, earlier records may still be pending. This one must not overtake them.
     if (topic.view === null || topic.pendingRecords.length > 0) topic.pendingRecords.push(pending);
-    else if ((pending.record.partition ?? 0) >= topic.view.partitions.length) {
-      // The partition may have been added since the metadata was loaded.
+    else if (this.#topics.needsReload(topic, pending.record.partition ?? 0)) {
       topic.pendingRecords.push(pending);
       void this.#topics.reload(topic);
     } else this.#addToBatch(pending, topic);

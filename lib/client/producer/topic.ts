@@ -23,7 +23,7 @@ export class Topic {
   view: TopicView | null = null;
   /** Monotonic time at which the metadata was loaded. */
   loadedAt = -Infinity;
-  /** Value of `Cluster.connectionFailures` when the metadata was last checked. Used only with `acks` 0. */
+  /** Value of `Cluster.connectionFailures` when the last reload of the metadata began. Used only with `acks` 0. */
   connectionFailures = 0;
   readonly #settings: ProducerSettings;
   readonly #random: Random;

@@ -41,13 +41,18 @@ export class Topics {
     return this.#known.get(name) ?? this.#create(name);
   }
 
-  /** Reloads the topic's metadata if it is old. With `acks` 0, also after a lost connection: a former leader gives no other sign. */
+  /** Returns whether a record for the partition must wait for `reload`. The topic's metadata must have been loaded. */
+  needsReload(topic: Topic, partition: number): boolean {
+    // The partition may have been added since the metadata was loaded.
+    if (partition >= topic.view!.partitions.length) return true;
+    // With `acks` 0, a former leader drops the records and closes the connection. It gives no other sign.
+    return this.#settings.acks === 0 && topic.connectionFailures !== this.#cluster.connectionFailures;
+  }
+
+  /** Reloads the topic's metadata if it is old. */
   refreshIfOld(topic: Topic): void {
     const now = this.#io.clock.mono();
-    if (this.#settings.acks === 0 && topic.connectionFailures !== this.#cluster.connectionFailures) {
-      topic.connectionFailures = this.#cluster.connectionFailures;
-      this.#cluster.forgetTopic(topic.name);
-    } else if (now - topic.loadedAt <= this.#cluster.options.metadataMaxAgeMs) return;
+    if (now - topic.loadedAt <= this.#cluster.options.metadataMaxAgeMs) return;
     topic.loadedAt = now;
     void this.refresh(topic);
   }
@@ -63,6 +68,7 @@ export class Topics {
 
   /** Reloads the topic's metadata from a broker, and then adds the pending records to batches, even if the request has failed. */
   async reload(topic: Topic): Promise<void> {
+    topic.connectionFailures = this.#cluster.connectionFailures;
     this.#cluster.forgetTopic(topic.name);
     await this.refresh(topic);
     this.#addPending(topic);

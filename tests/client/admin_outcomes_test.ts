@@ -52,3 +52,15 @@ test("the outcome of an item is unknown if the broker reports REQUEST_TIMED_OUT"
   await using admin = openAdmin(io, { bootstrapServers: "fake:1" }, cluster);
   expect(await CHANGES["CreatePartitions"]!(admin)).toMatchObject({ error: "REQUEST_TIMED_OUT", isOutcomeUnknown: true });
 });
+
+test("an unclean election of all partitions is repeated only if the first attempt had no effect", async () => {
+  for (const isOutcomeUnknown of [true, false]) {
+    const cluster = new FakeCluster(1);
+    cluster.retry = (_, attempt) => attempt().catch((error) => error.retriable ? attempt() : Promise.reject(error));
+    const errors = [new KafkaError("NETWORK_EXCEPTION", "The first attempt failed", { isOutcomeUnknown })];
+    cluster.on["ElectLeaders"] = () => errors.length > 0 ? Promise.reject(errors.shift()) : { errorCode: 0, replicaElectionResults: [] };
+    await using admin = openAdmin(io, { bootstrapServers: "fake:1" }, cluster);
+    const result = await admin.electLeaders(null, { isUnclean: true }).catch((error) => error);
+    expect(result).toMatchObject(isOutcomeUnknown ? { error: "NETWORK_EXCEPTION", isOutcomeUnknown } : []);
+  }
+});

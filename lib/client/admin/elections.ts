@@ -1,5 +1,6 @@
 /** Elects partition leaders. Source: KIP-460. */
 import { ElectLeaders } from "../../protocol/mod.ts";
+import { KafkaError } from "../errors.ts";
 import { atController } from "../routes.ts";
 import type { PartitionOutcome } from "../admin_types.ts";
 import type { TopicPartition } from "../types.ts";
@@ -36,5 +37,15 @@ export async function electLeaders(
       }))
     );
   };
-  return await trackingAttempts((track) => atController(cluster, deadline, () => track(attempt())));
+  // The response to a retry would omit the partitions that have lost records in the first attempt.
+  const mayRepeat = !isUnclean || partitions !== null;
+  return await trackingAttempts((track) =>
+    atController(cluster, deadline, () => track(mayRepeat ? attempt() : attempt().catch(stopIfUnknown)))
+  );
+}
+
+/** Rethrows the error of an attempt. Makes the error not retriable if the attempt may have taken effect. */
+function stopIfUnknown(cause: unknown): never {
+  if (!(cause instanceof KafkaError && cause.isOutcomeUnknown)) throw cause;
+  throw new KafkaError(cause.error, cause.message, { cause, retriable: false, isOutcomeUnknown: true });
 }

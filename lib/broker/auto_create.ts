@@ -26,14 +26,15 @@ export async function autoCreate(
     const topics = wanted.map((name) => ({ name, partitions: -1, replicationFactor: -1, assignments: [], configs: [] }));
     const rows = await controller.createTopics(topics, false, deadline);
     for (const [at, row] of rows.entries()) {
-      if (!row.ok && row.error !== "TOPIC_ALREADY_EXISTS") problems.set(wanted[at]!, row.error);
+      if (!row.ok && row.error !== "TOPIC_ALREADY_EXISTS") problems.set(wanted[at]!, metadataError(row.error));
     }
   } catch (error) {
-    const name = kafkaErrorOf(error);
-    // For temporary errors, return LEADER_NOT_AVAILABLE, so that clients repeat the metadata request.
-    for (const topic of wanted) {
-      problems.set(topic, name === "REQUEST_TIMED_OUT" || name === "NOT_CONTROLLER" ? "LEADER_NOT_AVAILABLE" : name);
-    }
+    const name = metadataError(kafkaErrorOf(error));
+    for (const topic of wanted) problems.set(topic, name);
   }
   return problems;
 }
+
+/** Replaces temporary errors with LEADER_NOT_AVAILABLE, so that clients repeat the metadata request. */
+const metadataError = (error: KafkaErrorName): KafkaErrorName =>
+  error === "REQUEST_TIMED_OUT" || error === "NOT_CONTROLLER" ? "LEADER_NOT_AVAILABLE" : error;

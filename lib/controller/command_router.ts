@@ -22,6 +22,10 @@ export interface CommandRouterOptions {
 /** Maximum delay before a failed command is retried. A new leader or a new connection usually triggers the retry sooner. */
 const RETRY_MS = 100;
 
+/** Returns false for an unclean election of all partitions: the reply to a retry would omit those that have already lost records. */
+const mayRepeat = (command: MetadataCommand): boolean =>
+  command.kind !== "electLeaders" || !command.isUnclean || command.partitions !== null;
+
 export class CommandRouter {
   readonly #options: CommandRouterOptions;
   /** One callback per pending `#until` call. `changed()` runs the callbacks to recheck whether each wait is over. */
@@ -39,7 +43,7 @@ export class CommandRouter {
    * @param isDryRun if true, validates the command without executing it (`validate_only`).
    * @param untilVisible if false, does not wait for this node to apply the result. Pass false if the local disk may hang.
    * @param onReply called when a remote leader has replied, before this node waits to apply the result.
-   * @throws {NotController} if no leader is available before the deadline, or if this node stops.
+   * @throws {NotController} if no leader is available before the deadline, if this node stops, or if the command must not be repeated.
    * @throws {Overloaded}
    * @throws {CommandTooLarge}
    * @throws {DeadlineExceeded} The outcome is then unknown.
@@ -68,7 +72,8 @@ export class CommandRouter {
       } catch (error) {
         // Callers take `Overloaded` to mean that nothing has changed. If an earlier attempt may have succeeded, try again instead.
         if (!(error instanceof NotController || error instanceof Overloaded && attempt !== command)) throw error;
-        if (error instanceof NotController && error.outcomeUnknown) attempt = { ...command, isRetry: true };
+        if (error instanceof NotController && error.outcomeUnknown && !mayRepeat(command)) throw error;
+        if (!isDryRun && error instanceof NotController && error.outcomeUnknown) attempt = { ...command, isRetry: true };
       }
       try {
         await this.#until(() => this.#changes !== changes, deadline, "Raft leader", RETRY_MS);

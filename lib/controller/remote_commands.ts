@@ -79,7 +79,7 @@ export class RemoteCommands implements PurposeHandler {
     const budgetMs = Math.min(BUDGET_MS_MAX, Math.max(1, Math.floor(deadline.at - clock.mono())));
     const draft = { isDryRun, budgetMs, command: encodeCommand(command) };
     if (draft.command.length > this.#bytesMax) {
-      return Promise.reject(new CommandTooLarge("request", this.#bytesMax, "isRetry" in command && command.isRetry === true));
+      return Promise.reject(new CommandTooLarge("request", this.#bytesMax, command.isRetry === true));
     }
     return deadlines.call<Executed<Kind>>(deadline, `node ${controller}`, (resolver) => {
       connection.request(Command, draft, ({ failure, isUnknown, leader, index, reply }) => {

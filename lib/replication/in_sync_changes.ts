@@ -33,7 +33,7 @@ export class InSyncChanges {
    * the latest progress of the followers.
    */
   readonly #due = new Set<LocalPartition>();
-  /** Partitions whose last ISR change got no response from the controller. They are submitted again until the outcome is known. */
+  /** Partitions whose last ISR change has an unknown outcome. They are submitted again until the outcome is known. */
   readonly #uncertain = new WeakSet<LocalPartition>();
   #isRequesting = false;
   #isScheduled = false;
@@ -103,8 +103,11 @@ export class InSyncChanges {
       const rows = await this.#controller.change(changes);
       for (const [at, partition] of partitions.entries()) {
         // The new in-sync replicas are already active here: the command returns after this node has applied the change.
-        if (rows[at]?.ok === true) this.#uncertain.delete(partition);
+        const row = rows[at]!;
+        if (row.ok) this.#uncertain.delete(partition);
         else {
+          // Only a retry was refused. The controller may still receive and accept the first attempt.
+          if (row.error === "REQUEST_TIMED_OUT") this.#uncertain.add(partition);
           // The controller has refused the change. Either the metadata of this partition has changed, or the controller knows more about
           // the brokers than this node.
           if (!this.#uncertain.has(partition)) partition.inSyncRefused();

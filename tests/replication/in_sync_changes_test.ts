@@ -75,13 +75,16 @@ describe("InSyncChanges", () => {
     expect(partition.highWatermark).toBe(1);
   });
 
-  test("still waits for it if the response was lost, until the metadata of the partition changes", async () => {
+  test.each<[string, Row<PartitionImage> | Error]>([
+    ["the response was lost", new Error("lost")],
+    ["only a retry was refused", { ok: false, error: "REQUEST_TIMED_OUT", message: "" }],
+  ])("still waits for it if %s, until the metadata of the partition changes", async (_, answer) => {
     const { time, partition, requests, changes, append, apply } = start([ONE]);
     partition.followerDurable(TWO, 0);
     changes.check(partition);
     time.advance(0);
     append();
-    await requests[0]!.answer(new Error("lost"));
+    await requests[0]!.answer(answer);
     // The metadata of another partition of the topic has changed, so the request may still be accepted.
     apply([ONE], 0);
     expect(partition.highWatermark).toBe(0);

@@ -124,9 +124,8 @@ async function electLeaders(client: Client, isOver: () => boolean): Promise<void
 
 function outcomeOf({ errorCode, replicaElectionResults }: Infer<typeof ElectLeaders.response>): RequestOutcome {
   const error = errorName(errorCode || replicaElectionResults[0]!.partitionResult[0]!.errorCode);
-  // The broker repeats the request if the controller changes. The first attempt may have elected a replica that has failed since.
-  if (error === "NONE" || error === "ELIGIBLE_LEADERS_NOT_AVAILABLE") return "ok";
-  return error === "ELECTION_NOT_NEEDED" ? "failed" : "unknown";
+  if (error === "NONE") return "ok";
+  return error === "ELECTION_NOT_NEEDED" || error === "ELIGIBLE_LEADERS_NOT_AVAILABLE" ? "failed" : "unknown";
 }
 
 function outcomeOfError(error: unknown): RequestOutcome {

@@ -89,7 +89,12 @@ export interface Election extends PartitionKey {
   readonly row: Row<PartitionImage>;
 }
 
-export type MetadataCommand =
+export type MetadataCommand = Command & {
+  /** Whether an earlier attempt may have taken effect, or still may. Refusals then become REQUEST_TIMED_OUT: the outcome is unknown. */
+  readonly isRetry?: boolean;
+};
+
+type Command =
   | { readonly kind: "createCluster"; readonly clusterId: Uuid; readonly features: ReadonlyMap<string, number> }
   | { readonly kind: "registerBroker"; readonly broker: BrokerToRegister }
   /** Fences brokers that do not respond, cannot write, or are stopping: removes them from all ISRs and elects other leaders. */
@@ -97,22 +102,16 @@ export type MetadataCommand =
   | { readonly kind: "unfenceBroker"; readonly broker: BrokerInstance }
   | { readonly kind: "changeInSync"; readonly leader: NodeId; readonly changes: readonly InSyncChange[] }
   /**
-   * Elects the preferred replica as the leader of each partition.
+   * Elects the preferred replica as the leader of each partition. With `isRetry`, ELECTION_NOT_NEEDED is reported as success.
    * @param partitions null selects all partitions that need an election.
    * @param isUnclean if true, instead elects any available replica for each leaderless partition. This can lose records.
-   * @param isRetry whether an earlier attempt may have succeeded. If true, ELECTION_NOT_NEEDED is reported as success.
    */
-  | {
-    readonly kind: "electLeaders";
-    readonly partitions: readonly PartitionKey[] | null;
-    readonly isUnclean: boolean;
-    readonly isRetry?: boolean;
-  }
+  | { readonly kind: "electLeaders"; readonly partitions: readonly PartitionKey[] | null; readonly isUnclean: boolean }
   | { readonly kind: "createTopics"; readonly topics: readonly TopicToCreate[] }
-  /** Deletes topics. `isRetry` means that an earlier attempt may have succeeded, so a missing topic counts as a success. */
-  | { readonly kind: "deleteTopics"; readonly topics: readonly TopicKey[]; readonly isRetry?: boolean }
+  /** Deletes topics. With `isRetry`, a missing topic counts as a success. */
+  | { readonly kind: "deleteTopics"; readonly topics: readonly TopicKey[] }
   /** Adds partitions to topics. With `isRetry`, a topic that already has the requested partition count is reported as a success. */
-  | { readonly kind: "createPartitions"; readonly requests: readonly PartitionsToAdd[]; readonly isRetry?: boolean }
+  | { readonly kind: "createPartitions"; readonly requests: readonly PartitionsToAdd[] }
   | { readonly kind: "changeConfigs"; readonly changes: readonly ConfigsToChange[] }
   | { readonly kind: "reserveProducerIds"; readonly count: number }
   | { readonly kind: "setFeature"; readonly feature: string; readonly level: number }

@@ -1,7 +1,7 @@
 /** The state machine of the cluster metadata. Handles metadata commands with Kafka's rules. Runs on the controller. */
 import { type ProducerId, producerId, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Decision, Machine } from "../machine.ts";
-import type { MetadataCommand, MetadataReplies, MetadataReply } from "./commands.ts";
+import { type MetadataCommand, type MetadataReplies, type MetadataReply, refused, type Row } from "./commands.ts";
 import { fenceBrokers, registerBroker, unfenceBroker } from "./decide_brokers.ts";
 import { changeConfigs } from "./decide_configs.ts";
 import { changeInSync, electLeaders } from "./decide_leaders.ts";
@@ -18,6 +18,11 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
 
   decide<Kind extends MetadataCommand["kind"]>(state: MetadataState, command: CommandOf<Kind>): DecisionOf<Kind>;
   decide(state: MetadataState, command: MetadataCommand): Decision<MetadataRecord, MetadataReply> {
+    const decision = this.#decide(state, command);
+    return command.isRetry === true ? { ...decision, reply: replyToRetry(decision.reply) } : decision;
+  }
+
+  #decide(state: MetadataState, command: MetadataCommand): Decision<MetadataRecord, MetadataReply> {
     switch (command.kind) {
       case "createCluster":
         return createCluster(state, command);
@@ -53,6 +58,18 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
   replay(state: MetadataState, record: MetadataRecord): void {
     state.replay(record);
   }
+}
+
+/** Replaces the refusals in a reply. A refusal states that nothing has changed, but an earlier attempt may have succeeded. */
+function replyToRetry(reply: MetadataReply): MetadataReply {
+  if (typeof reply !== "object" || reply === null) return reply;
+  return reply.map((item) => "row" in item ? { ...item, row: rowOfRetry(item.row) } : rowOfRetry<unknown>(item)) as MetadataReply;
+}
+
+function rowOfRetry<T>(row: Row<T>): Row<T> {
+  // The topic id shows that the existing topic is not from an earlier attempt.
+  if (row.ok || row.error === "TOPIC_ALREADY_EXISTS") return row;
+  return refused("REQUEST_TIMED_OUT", `The outcome is unknown: the first attempt got no answer, and a retry was refused (${row.message})`);
 }
 
 /** Sets the cluster id and the initial feature levels. If the cluster already has an id, changes nothing and replies with that id. */

@@ -102,6 +102,54 @@ describe("a repeated command", () => {
   });
 });
 
+describe("a repeated command that is refused", () => {
+  const unknown = { ok: false, error: "REQUEST_TIMED_OUT" };
+
+  test("electLeaders has an unknown outcome, because the replica of the first election may have failed since", () => {
+    const state = threeBrokers();
+    run(state, create("a", id(1), [1, 2]));
+    for (const broker of [2, 1]) fence(state, broker);
+    run(state, { kind: "registerBroker", broker: { id: nodeId(2), rack: null, endpoints: [] } });
+    const command = { kind: "electLeaders" as const, partitions: [{ topic: "a", partition: 0 }], isUnclean: true };
+    expect(run(state, command)).toMatchObject([{ row: { ok: true, value: { leader: 2 } } }]);
+    fence(state, 2);
+    expect(run(state, command)).toMatchObject([{ row: { error: "ELIGIBLE_LEADERS_NOT_AVAILABLE" } }]);
+    expect(run(state, { ...command, isRetry: true })).toMatchObject([{ topic: "a", partition: 0, row: unknown }]);
+  });
+
+  test("createPartitions and changeConfigs have an unknown outcome, because the topic may have changed since", () => {
+    const state = threeBrokers();
+    run(state, create("a", id(1)));
+    const grow = (totalCount: number) => ({ kind: "createPartitions" as const, requests: [{ topic: "a", totalCount, assignments: null }] });
+    for (const count of [2, 3]) run(state, grow(count));
+    expect(run(state, { ...grow(2), isRetry: true })).toMatchObject([unknown]);
+    run(state, { kind: "deleteTopics", topics: [{ name: "a" }] });
+    const changes = [{ type: "topic" as const, name: "a", operations: [], replaceAll: true }];
+    const message = expect.stringContaining("it does not exist");
+    expect(run(state, { kind: "changeConfigs", changes, isRetry: true })).toMatchObject([{ ...unknown, message }]);
+  });
+
+  test("createTopics has an unknown outcome, unless another request has created the topic", () => {
+    const state = threeBrokers();
+    run(state, create("a", id(1)));
+    expect(run(state, { ...create("a", id(2)), isRetry: true })).toMatchObject([{ error: "TOPIC_ALREADY_EXISTS" }]);
+    run(state, { kind: "deleteTopics", topics: [{ name: "a" }] });
+    for (const broker of [1, 2, 3]) fence(state, broker);
+    expect(run(state, { ...create("a", id(1)), isRetry: true })).toMatchObject([unknown]);
+  });
+
+  test("changeInSync has an unknown outcome, because the first attempt may still arrive and be accepted", () => {
+    const state = threeBrokers();
+    fence(state, 2);
+    run(state, create("a", id(1), [1, 2]));
+    const changes = [{ topicId: id(1), partition: 0, leaderEpoch: 0, partitionEpoch: 0, isr: [1, 2].map(nodeId) }];
+    const command = { kind: "changeInSync" as const, leader: nodeId(1), changes };
+    expect(run(state, { ...command, isRetry: true })).toMatchObject([unknown]);
+    run(state, { kind: "unfenceBroker", broker: { id: nodeId(2), brokerEpoch: 2 } });
+    expect(run(state, command)).toMatchObject([{ ok: true, value: { isr: [1, 2] } }]);
+  });
+});
+
 describe("new partitions while a broker is down", () => {
   test("have a replica on it that is not in sync", () => {
     const state = threeBrokers();

@@ -120,3 +120,22 @@ test("deleteTopics() looks up the controller again after NOT_CONTROLLER for a to
   await using admin = openAdmin(io, { bootstrapServers: "fake:1" }, cluster);
   expect((await admin.deleteTopics(["t"])).get("t")).toMatchObject({ ok: true });
 });
+
+test("describeGroups() reports a missing group if the broker has the consumer protocol disabled", async () => {
+  const cluster = new FakeCluster(1);
+  cluster.featureLevel = () => Promise.resolve(1);
+  const common = { groupId: "g", errorMessage: null, members: [] };
+  cluster.on["DescribeGroups"] = () => ({ groups: [{ ...common, errorCode: 0, groupState: "Dead", protocolType: "", protocolData: "" }] });
+  cluster.on["ConsumerGroupDescribe"] = () => ({
+    groups: [{
+      ...common,
+      errorCode: errorCode("UNSUPPORTED_VERSION"),
+      groupEpoch: 0,
+      assignmentEpoch: 0,
+      groupState: "",
+      assignorName: "",
+    }],
+  });
+  await using admin = openAdmin(io, { bootstrapServers: "fake:1" }, cluster);
+  expect((await admin.describeGroups(["g"])).get("g")).toMatchObject({ ok: false, error: { error: "GROUP_ID_NOT_FOUND" } });
+});

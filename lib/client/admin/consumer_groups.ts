@@ -15,7 +15,8 @@ export async function describeConsumerGroups(
   if (ids.length === 0 || await cluster.featureLevel(coordinator, "group.version", deadline) < 1) return new Map();
   const request = { groupIds: ids, includeAuthorizedOperations: false };
   const { groups } = await cluster.call(coordinator, ConsumerGroupDescribe, request, { deadline });
-  const found = groups.filter(({ errorCode }) => errorName(errorCode) !== "GROUP_ID_NOT_FOUND");
+  // Apache Kafka returns UNSUPPORTED_VERSION if `group.coordinator.rebalance.protocols` disables the protocol, whatever the feature level.
+  const found = groups.filter(({ errorCode }) => !["GROUP_ID_NOT_FOUND", "UNSUPPORTED_VERSION"].includes(errorName(errorCode)));
   return new Map(found.map((row) => {
     const action = `describe group "${row.groupId}"`;
     return [row.groupId, outcomeOf(row.errorCode, action, row.errorMessage, () => descriptionOf(row, coordinator))];

@@ -82,6 +82,8 @@ export async function peek(
       if (places.length === 0) break;
       for (const at of places) {
         const header = readBatchHeader(whole, at);
+        // A later read can return batches that were not yet readable when the page began.
+        if (header.baseOffset >= end) return { records, nextOffset: end };
         const after = header.baseOffset + header.lastOffsetDelta + 1;
         if (aborted.isVisible(whole, at)) {
           const batch = await opened(whole, at, header, io, deadline).catch((error: unknown) => {

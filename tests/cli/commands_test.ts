@@ -244,6 +244,8 @@ describe("barnabas group", () => {
     };
     const ended = await runWith({ admin }, "group", "reset-offsets", "g", "--all-topics", "--to", "5", "--execute");
     expect(ended).toMatchObject({ error: 'Error: Group "g" has members: stop them first\n', code: 1 });
+    const { out } = await runWith({ admin }, "group", "reset-offsets", "g", "--all-topics", "--to", "5", "--execute", "--json");
+    expect(JSON.parse(out).offsets[0]).toMatchObject({ error: "UNKNOWN_MEMBER_ID", message: 'Group "g" has members: stop them first' });
   });
 
   for (

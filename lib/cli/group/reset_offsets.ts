@@ -35,7 +35,7 @@ export const resetOffsets = command({
     const admin = await context.clients.admin();
     const plan = await planned(context, admin, args.group, flags.topic, target);
     if (plan.length === 0) throw new CommandFailed(`Group "${args.group}" has no committed offsets: choose partitions with --topic`);
-    const failures = flags.execute ? await execute(admin, args.group, plan) : new Map<Step, string>();
+    const failures = flags.execute ? await execute(admin, args.group, plan) : new Map<Step, Failure>();
     await show(context, args.group, plan, flags.execute, failures);
   },
 });
@@ -45,6 +45,8 @@ interface Step extends TopicPartition {
   readonly current: number | null;
   readonly next: number;
 }
+
+type Failure = Pick<KafkaError, "error" | "message">;
 
 async function planned(
   context: Context,
@@ -77,12 +79,13 @@ async function planned(
     .sort((a, b) => a.topic < b.topic ? -1 : a.topic > b.topic ? 1 : a.partition - b.partition);
 }
 
-/** Commits the new offsets. Returns an error message for each partition that failed. */
-async function execute(admin: AdminApi, group: string, plan: readonly Step[]): Promise<Map<Step, string>> {
+/** Commits the new offsets. Returns the error of each partition that failed. */
+async function execute(admin: AdminApi, group: string, plan: readonly Step[]): Promise<Map<Step, Failure>> {
   const done = await admin.alterGroupOffsets(group, plan.map(({ topic, partition, next }) => ({ topic, partition, offset: next })));
   return new Map(plan.flatMap((step, row) => {
     const outcome = done[row];
-    return outcome === undefined || outcome.ok ? [] : [[step, reasonOf(group, outcome.error)] as const];
+    if (outcome === undefined || outcome.ok) return [];
+    return [[step, { error: outcome.error.error, message: reasonOf(group, outcome.error) }] as const];
   }));
 }
 
@@ -96,9 +99,9 @@ async function show(
   groupId: string,
   plan: readonly Step[],
   executed: boolean,
-  failures: ReadonlyMap<Step, string>,
+  failures: ReadonlyMap<Step, Failure>,
 ): Promise<void> {
-  const offsets = plan.map((step) => failures.has(step) ? { ...step, message: failures.get(step) } : step);
+  const offsets = plan.map((step) => ({ ...step, ...failures.get(step) }));
   await out.result({ groupId, executed, offsets }, () =>
     out.table(
       [
@@ -118,7 +121,7 @@ async function show(
         ...(failures.size > 0 ? [failures.has(step) ? "failed" : "done"] : []),
       ]),
     ));
-  for (const why of new Set(failures.values())) out.error(why);
+  for (const why of new Set(Array.from(failures.values(), ({ message }) => message))) out.error(why);
   if (failures.size > 0) throw new CommandFailed("");
   out.note(executed ? `Moved group "${groupId}"` : "Nothing has changed yet. Add --execute to apply this plan");
 }

@@ -241,7 +241,9 @@ async function report(
     const message = isKafkaError(error) ? explained(error) : error instanceof Error ? error.message : String(error);
     const others = failed > 1 ? ` (and ${failed - 1} more that were on their way)` : "";
     out.error(`Cannot write ${where}${others}: ${message}`);
-    noteWritten({ out }, sent);
+    // Later records were sent before the error arrived.
+    const written = `${counted(progress.records, "other record")} ${progress.records === 1 ? "was" : "were"} written`;
+    if (progress.records > 0) out.note(`${written}, from before or after it in the input`);
     throw new CommandFailed("");
   }
   const [only] = rows;
@@ -249,6 +251,6 @@ async function report(
   out.note(progress.records === 1 ? `Wrote 1 record${location}` : `Wrote ${progress.summary()}`);
 }
 
-function noteWritten({ out }: Pick<Context, "out">, { progress: { records } }: Sent): void {
+function noteWritten({ out }: Context, { progress: { records } }: Sent): void {
   if (records > 0) out.note(`${counted(records, "record")} before it ${records === 1 ? "was" : "were"} written`);
 }

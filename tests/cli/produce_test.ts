@@ -190,6 +190,14 @@ describe("with a fake producer", () => {
     expect(await runWith({ ...world(async () => 0), writesMax: 0 }, "produce", "t", "v", "--json")).toMatchObject({ code: 0 });
   });
 
+  test("does not count records after a rejected record as written before it", async () => {
+    const sent: unknown[] = [];
+    const given = world(async (record) => sent.push(record) === 1 ? Promise.reject(new KafkaError("MESSAGE_TOO_LARGE", "too large")) : 0);
+    expect((await runWith(given, "produce", "t", "a", "b", "c")).error).toBe(
+      "Error: Cannot write argument 1: too large\n2 other records were written, from before or after it in the input\n",
+    );
+  });
+
   test("stops reading at the first failure", async () => {
     const values: unknown[] = [];
     const given = world(async ({ value }) => {

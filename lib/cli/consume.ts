@@ -4,6 +4,7 @@
 import { type AdminApi, type ConsumerApi, CorruptBatch, type IncomingRecord, type TopicPartition } from "../client/mod.ts";
 import type { Context } from "./context.ts";
 import { command } from "./declare.ts";
+import { isKafkaError } from "./errors.ts";
 import { CommandFailed, UsageError } from "./exit.ts";
 import { valueOf } from "./outcomes.ts";
 import { chosenPartitions, offsetsAt } from "./partitions.ts";
@@ -125,6 +126,8 @@ async function alone(context: Context, admin: AdminApi, reading: Reading & { rea
 }
 
 const COMMIT_EVERY_MS = 5000;
+/** Errors of a commit after which the consumer joins its group again. */
+const REBALANCE_ERRORS: ReadonlySet<string> = new Set(["REBALANCE_IN_PROGRESS", "ILLEGAL_GENERATION", "UNKNOWN_MEMBER_ID"]);
 
 async function asMember(
   context: Context,
@@ -158,6 +161,18 @@ async function asMember(
     const offsets = [...new Map([...printed(), ...positions].map((row) => [keyOf(row), row])).values()];
     if (offsets.length > 0) await consumer.commit(offsets);
   };
+  let isCommitFailing = false;
+  /** Commits during the run. With --follow, reports a temporary failure once and continues, because a later commit replaces this one. */
+  const commitWhileReading = async () => {
+    try {
+      await commit(consumer);
+      isCommitFailing = false;
+    } catch (error) {
+      if (reading.stops !== null || !isKafkaError(error) || !(error.retriable || REBALANCE_ERRORS.has(error.error))) throw error;
+      if (!isCommitFailing) context.out.error(`${error.message}. Records since the last commit may be printed again`);
+      isCommitFailing = true;
+    }
+  };
   const consumer: ConsumerApi = await context.clients.consumer({
     groupId: group,
     autoOffsetReset: reset,
@@ -167,7 +182,7 @@ async function asMember(
     // Without this commit, the next owner of the partitions would read the printed records again.
     onRevoked: async () => {
       setJoined(false);
-      await commit(consumer);
+      await commitWhileReading();
     },
     onLost: () => {
       setJoined(false);
@@ -179,7 +194,7 @@ async function asMember(
   let committedAt = clock.mono();
   const commitNowAndThen = async () => {
     if (clock.mono() - committedAt < COMMIT_EVERY_MS) return;
-    await commit(consumer);
+    await commitWhileReading();
     committedAt = clock.mono();
   };
   try {

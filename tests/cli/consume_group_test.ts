@@ -1,5 +1,7 @@
 /** Tests `barnabas consume --group` with other members and with transactions. */
 import { expect, setDefaultTimeout, test } from "bun:test";
+import { consumeCommand } from "../../lib/cli/consume.ts";
+import type { Command } from "../../lib/cli/declare.ts";
 import { Broker, Consumer, Producer } from "../../mod.ts";
 import { runWith } from "./fake.ts";
 
@@ -42,4 +44,26 @@ test("consume commits past markers and aborted records, but not past records tha
     expect((await cli(broker, `consume tx -g ${group} --isolation ${group}`)).out).toBe(rest);
     expect(JSON.parse((await cli(broker, `group describe ${group} --json`)).out)).toMatchObject([{ lag: 0 }]);
   }
+});
+
+test("consume --follow joins again if a commit fails because it was removed from the group", async () => {
+  await using broker = await Broker.start({ storage: "memory", topics: ["q"] });
+  await broker.produce("q", [{ value: "v" }]);
+  let now = 0;
+  const command: Command = {
+    ...consumeCommand,
+    run: (context, values) => {
+      const write = context.out.data.bind(context.out);
+      // The reader of the output is so slow that the group removes the member, and the next commit is due.
+      context.out.data = async (bytes) => {
+        if (now === 0) await cli(broker, "group remove-member g --all --yes");
+        now = 10_000;
+        await write(bytes);
+      };
+      return consumeCommand.run({ ...context, io: { ...context.io, clock: { mono: () => now, wall: () => now } } }, values);
+    },
+  };
+  const ended = await runWith({ isReal: true, command }, ..."q -g g -f -n 2 -q -b".split(" "), broker.bootstrapServers);
+  expect(ended).toEqual({ out: "v\nv\n", error: expect.stringContaining("may be printed again"), code: 0 });
+  expect(JSON.parse((await cli(broker, "group describe g --json")).out)).toMatchObject([{ lag: 0 }]);
 });

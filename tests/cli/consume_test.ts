@@ -6,6 +6,7 @@ import {
   type ConsumerOptions,
   CorruptBatch,
   type IncomingRecord,
+  KafkaError,
   type TopicPartition,
 } from "../../lib/client/mod.ts";
 import { consumeCommand } from "../../lib/cli/consume.ts";
@@ -141,6 +142,16 @@ describe("the program", () => {
     expect(JSON.parse((await cli("group", "describe", "follower", "--json")).out)[0]).toMatchObject({ lag: 0, members: [] });
   });
 
+  test("commits and leaves its group if standard error is a closed pipe", async () => {
+    // The loop ends when the reader has closed the pipe.
+    const command = `(trap "" PIPE; while echo; do :; done; "$BUN" "$MAIN" consume orders -g piped >/dev/null) 2>&1 | true
+      echo "\${PIPESTATUS[0]}"`;
+    const main = new URL("../../main.ts", import.meta.url).pathname;
+    const shell = Bun.spawn(["bash", "-c", command], { env: { ...process.env, ...env, BUN: process.execPath, MAIN: main } });
+    expect(await new Response(shell.stdout).text()).toBe("0\n");
+    expect(JSON.parse((await cli("group", "describe", "piped", "--json")).out)[0]).toMatchObject({ lag: 0, members: [] });
+  });
+
   test("exits silently if its reader closes the pipe", async () => {
     const command = `"$BUN" "$MAIN" consume orders --format '%v %v %v %v\\n' --quiet | head -n 1; echo "\${PIPESTATUS[0]}"`;
     const main = new URL("../../main.ts", import.meta.url).pathname;
@@ -273,6 +284,23 @@ describe("with --group", () => {
     const world = { admin, consumer, command, onSignals: (given: typeof send) => void (send = given) };
     const { error } = await runWith(world, "t", "-g", "g", "-f", "-q", "--timeout", "30s");
     expect(error).toMatch(/^Error: Still trying to join group "g" after 30s[^\n]*\n$/);
+  });
+
+  test.each(
+    [
+      ["COORDINATOR_NOT_AVAILABLE", "v0\nv1\nv2\n", 0],
+      ["GROUP_AUTHORIZATION_FAILED", "v0\n", 1],
+    ] as const,
+  )("and --follow, continues after commits fail only if the error is temporary: %s", async (name, out, code) => {
+    const { consumer, withOptions } = scripted([[record(0)], [record(1)], [record(2)]]);
+    const clock = { mono: () => consumer.position!(PARTITION)! * 10_000, wall: () => 0 };
+    const command = consumeWith((context) => ({ ...context, io: { ...context.io, clock } }));
+    const commit: ConsumerApi["commit"] = async (rows) => {
+      if (rows![0]!.offset < 3) throw new KafkaError(name, "Cannot commit");
+    };
+    const world = { admin, consumer: { ...consumer, commit }, command, onConsumer: withOptions };
+    const ended = await runWith(world, "t", "-g", "g", "-f", "-n", "3", "-q");
+    expect(ended).toEqual({ out, error: expect.stringMatching(/^Error: Cannot commit[^\n]*\n$/), code });
   });
 
   test("stops cleanly at a signal, with the signal's exit code", async () => {

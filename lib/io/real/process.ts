@@ -22,6 +22,7 @@ export interface HostProcess {
   textWidth(text: string): number;
   /** Writes a few lines to standard output, without waiting until they are read. */
   writeOut(text: string): void;
+  /** Writes to standard error. Drops the text if the write fails, for example because the reader has closed the pipe. */
   writeError(text: string): void;
   /** Writes to standard output, only as fast as the output is read. @throws {Error} with code `EPIPE` if the reading process has ended. */
   write(bytes: string | Uint8Array): Promise<void>;
@@ -70,7 +71,11 @@ export const hostProcess: HostProcess = {
   columns: () => process.stderr.columns || process.stdout.columns || COLUMNS_ELSEWHERE,
   textWidth: (text) => [...new Intl.Segmenter().segment(text)].reduce((width, { segment }) => width + (WIDE.test(segment) ? 2 : 1), 0),
   writeOut: (text) => void process.stdout.write(text),
-  writeError: (text) => void process.stderr.write(text),
+  writeError: (text) => {
+    // Without a listener, an `error` event would end the process before it has finished its work.
+    if (process.stderr.listenerCount("error") === 0) process.stderr.on("error", () => undefined);
+    process.stderr.write(text);
+  },
   write: (bytes) =>
     new Promise((resolve, reject) => {
       // The stream also emits an `error` event. Without a listener, the event would end the process.

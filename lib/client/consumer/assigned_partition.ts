@@ -44,6 +44,8 @@ export class AssignedPartition implements TopicPartition {
    * id and high watermark would stay unknown or old.
    */
   needsFullFetch = true;
+  /** Number of the latest fetch response that had records of this partition, or 0 if none had. */
+  lastResponseNumber = 0;
   #position: number | null = null;
   /** Leader epoch of the record before the position, or -1 if unknown. */
   #epoch = -1;

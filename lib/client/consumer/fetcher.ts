@@ -54,6 +54,7 @@ export class Fetcher {
   #inFlightBytes = 0;
   /** True if a fetch was skipped because the buffer is full. */
   #isFull = false;
+  #responseCount = 0;
   #timer: { readonly at: number; readonly timer: Timer } | null = null;
   #isStopped = false;
 
@@ -163,11 +164,13 @@ export class Fetcher {
     const deadline = io.deadlines.in("fetch", settings.fetchMaxWaitMs + settings.client.requestTimeoutMs);
     const version = await cluster.versionOf(node, Fetch, deadline) ?? Fetch.maxVersion;
     const byTopicId = version >= TOPIC_IDS_SINCE && partitions.every(({ route }) => route !== null && route.topicId !== ZERO_UUID);
-    const targets = partitions.flatMap((partition) => targetOf(partition, settings.partitionBytes));
     for (const partition of partitions) {
       if (partition.needsFullFetch) broker.session.restart();
       partition.needsFullFetch = false;
     }
+    // The broker fills a response in request order, and rotates that order only within a session. The last partitions must not starve.
+    const ordered = broker.session.isFull ? partitions.toSorted((a, b) => a.lastResponseNumber - b.lastResponseNumber) : partitions;
+    const targets = ordered.flatMap((partition) => targetOf(partition, settings.partitionBytes));
     const request = broker.session.request(targets, byTopicId);
     return await cluster.call(node, Fetch, {
       maxWaitMs: settings.fetchMaxWaitMs,
@@ -202,11 +205,14 @@ export class Fetcher {
 
   #onResponse(node: number, session: FetchSession, reply: Reply): void {
     session.answered(reply.sessionId);
+    this.#responseCount++;
     for (const { topic, topicId, partitions } of reply.responses) {
       for (const row of partitions) {
         const target = session.target(topic, topicId as Uuid, row.partitionIndex);
         const partition = target && this.#context.assigned().get(keyOf(target));
-        if (partition === undefined || target === undefined || !isCurrent(target, partition)) continue;
+        if (partition === undefined || target === undefined) continue;
+        if (row.records !== null && row.records.length > 0) partition.lastResponseNumber = this.#responseCount;
+        if (!isCurrent(target, partition)) continue;
         const error = errorName(row.errorCode);
         if (error === "NONE" && topicId !== ZERO_UUID) partition.topicId = topicId as Uuid;
         if (error === "NONE") this.#onRecords(partition, target, row);

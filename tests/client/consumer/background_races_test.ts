@@ -238,6 +238,26 @@ test("lag() is known for an idle partition that is assigned again during a fetch
   expect(cluster.requestsOf<FetchRequest>("Fetch").filter(({ draft }) => draft.sessionEpoch === 0)).toHaveLength(2);
 });
 
+test("repeated seeks do not starve a partition that does not fit into the first response of a fetch session", async () => {
+  await using setup = start();
+  const { cluster, reader, poll } = setup;
+  const responses: (() => void)[] = [];
+  // Only the first partition of the request fits into a response.
+  cluster.on["Fetch"] = async ({ topics }: FetchRequest) => {
+    await new Promise<void>((resolve) => responses.push(resolve));
+    const row = { ...EMPTY_ROW, partitionIndex: topics[0]!.partitions[0]!.partition, highWatermark: 1, records: batchAt(0) };
+    return { errorCode: 0, sessionId: 9, responses: [{ topic: "t", partitions: [row] }] };
+  };
+  reader.assign([T0, T1]);
+  const partitions: number[] = [];
+  for (let i = 0; i < 4; i++) {
+    partitions.push(...(await poll()).map(({ partition }) => partition));
+    await reader.seek(T0, 0);
+    responses.shift()!();
+  }
+  expect(partitions).toContain(1);
+});
+
 test("a broker that keeps rejecting fetch sessions is asked again once at once, and then after a backoff", async () => {
   await using setup = start();
   const { time, cluster, reader } = setup;

@@ -18,7 +18,7 @@ const batchAt = (baseOffset: number, leaderEpoch = 5) =>
 function start(options: Partial<ConsumerOptions> = {}, cpu: Io["cpu"] = io.cpu) {
   const time = new ManualTime();
   const manual = { ...io, cpu, clock: time.clock, timers: time.timers, deadlines: createDeadlines(time.clock, time.timers) };
-  const cluster = new FakeCluster(2);
+  const cluster = new FakeCluster(2, time);
   cluster.on["OffsetFetch"] = () => ({ errorCode: 0, topics: [], groups: [] });
   cluster.on["OffsetCommit"] = () => ({ topics: [] });
   const common = { bootstrapServers: "fake:1", groupId: "g", autoCommitIntervalMs: null, autoOffsetReset: "earliest" } as const;

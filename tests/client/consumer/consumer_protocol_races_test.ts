@@ -19,7 +19,7 @@ type Answer = Record<string, number[]> | KafkaErrorName;
 function start(answers: Answer[], options: Partial<ConsumerOptions> = {}) {
   const time = new ManualTime();
   const manual = { ...io, clock: time.clock, timers: time.timers, deadlines: createDeadlines(time.clock, time.timers) };
-  const cluster = new FakeCluster(2);
+  const cluster = new FakeCluster(2, time);
   const partitions = [0, 1].map((partition) => ({ partition, leader: 1, leaderEpoch: 0, replicas: [1], isr: [1] }));
   const viewOf = (name: string): TopicView => ({ name, topicId: idOf(name), isInternal: false, partitions });
   cluster.topics = (names) => Promise.resolve(new Map(names.map((name) => [name, viewOf(name)])));

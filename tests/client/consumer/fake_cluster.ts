@@ -3,6 +3,7 @@ import { KafkaError } from "../../../lib/client/errors.ts";
 import { clientSettings } from "../../../lib/client/options.ts";
 import { retry } from "../../../lib/client/retry.ts";
 import type { CallOptions, Cluster, ClusterNode, TopicView } from "../../../lib/client/types.ts";
+import type { Io } from "../../../lib/io/mod.ts";
 import {
   type Api,
   baseOffsetOf,
@@ -42,9 +43,12 @@ export class FakeCluster implements Cluster {
   readonly calls: { readonly api: string; readonly node: number; readonly draft: unknown }[] = [];
   readonly forgotten: string[] = [];
   topicRequests = 0;
+  readonly #time: Pick<Io, "clock" | "timers">;
   #recordsArrived = Promise.withResolvers<void>();
 
-  constructor(partitions: number) {
+  /** @param time the clock and timers of the client under test. They end waiting fetches and the backoff of retries. */
+  constructor(partitions: number, time: Pick<Io, "clock" | "timers"> = io) {
+    this.#time = time;
     this.partitions = Array.from({ length: partitions }, () => ({ leader: 1, leaderEpoch: 5, batches: [] }));
   }
 
@@ -136,8 +140,8 @@ export class FakeCluster implements Cluster {
     this.coordinatorsForgotten.push(key);
   }
   retry<T>(deadline: Parameters<Cluster["retry"]>[0], attempt: () => Promise<T>): Promise<T> {
-    const pause = (ms: number) => new Promise<void>((resolve) => void io.timers.after(ms, resolve));
-    return retry({ mono: () => io.clock.mono(), random: () => 0.5, pause }, this.options, deadline, attempt);
+    const pause = (ms: number) => new Promise<void>((resolve) => void this.#time.timers.after(ms, resolve));
+    return retry({ mono: () => this.#time.clock.mono(), random: () => 0.5, pause }, this.options, deadline, attempt);
   }
   close(): Promise<void> {
     this.wake();
@@ -155,7 +159,7 @@ export class FakeCluster implements Cluster {
         errorCode !== 0 || preferredReadReplica >= 0 || (records as Uint8Array).length > 0
       );
       if (hasContent || hasWaited) return { errorCode: 0, responses: [{ topic: "t", topicId: ZERO_UUID, partitions: rows }] };
-      const timeout = new Promise<void>((resolve) => void io.timers.after(draft.maxWaitMs, resolve));
+      const timeout = new Promise<void>((resolve) => void this.#time.timers.after(draft.maxWaitMs, resolve));
       await Promise.race([this.#recordsArrived.promise, timeout]);
     }
   }

@@ -2,8 +2,11 @@
 import { expect, test } from "bun:test";
 import { Kafka, logLevel } from "kafkajs";
 import { Admin, Consumer, Producer } from "../../lib/connect.ts";
+import { CreateTopics, Fetch, ListOffsets, Produce } from "../../lib/protocol/mod.ts";
+import { batch } from "../replication/partition_setup.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { LoadBalancer } from "../support/load_balancer.ts";
+import { TestClient } from "./client.ts";
 
 const FORWARDING = { "forwarding.listeners": "PLAINTEXT" };
 const PARTITIONS = [0, 1, 2, 3, 4, 5];
@@ -100,4 +103,37 @@ test("an idempotent producer behind one node continues without gaps, duplicates 
   }
   const expected = Array.from({ length: sent }, (_, at) => at);
   expect(values).toEqual([expected, expected, expected]);
+});
+
+test("a client receives fetched records although their leader has died since it sent them", async () => {
+  await using cluster = await TestCluster.start({ settings: FORWARDING });
+  using producer = await TestClient.connect({ address: cluster.address(1) });
+  using consumer = await TestClient.connect({ address: cluster.address(1) });
+  const assignments = [[1], [2]].map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds }));
+  const topics = [{ name: "orders", numPartitions: -1, replicationFactor: -1, assignments, configs: [] }];
+  const { topicId } = (await producer.call(CreateTopics, { topics, timeoutMs: 10_000 })).topics[0]!;
+  const produce = (index: number) => {
+    const topicData = [{ name: "", topicId, partitionData: [{ index, records: batch(1) }] }];
+    return producer.call(Produce, { acks: -1, timeoutMs: 10_000, topicData });
+  };
+  const fetch = (partition: number) => {
+    const partitions = [{ partition, fetchOffset: 0, partitionMaxBytes: 1 << 20 }];
+    return consumer.call(Fetch, { maxWaitMs: 600_000, minBytes: 1, topics: [{ topic: "", topicId, partitions }] });
+  };
+  const askNode2 = () =>
+    producer.call(ListOffsets, {
+      ...{ replicaId: -1, isolationLevel: 0 },
+      topics: [{ name: "orders", partitions: [{ partitionIndex: 1, timestamp: -1 }] }],
+    });
+  await produce(1);
+
+  // The records of node 2 wait on node 1 behind the first fetch.
+  const fetches = [fetch(0), fetch(1)];
+  while (cluster.node(2).services.fetchBudget.usedBytes === 0) await askNode2();
+  await askNode2();
+  cluster.kill(2);
+  await askNode2();
+  await produce(0);
+  const sizes = (await Promise.all(fetches)).map(({ responses }) => responses[0]!.partitions[0]!.records!.length);
+  expect(sizes).toEqual([batch(1).length, batch(1).length]);
 });

@@ -72,9 +72,9 @@ export class OutgoingRequests {
       budgetMs: Math.max(0, Math.floor(deadline.at - io.clock.mono())),
       request: encodeRequest(api, { apiVersion, correlationId: 0, clientId }, request, this.#writer),
     };
-    let isLost = false;
     const signal = (message: Message<unknown, { readonly id: number }>): void => {
-      if (!isLost) connection.send(this.#frameOf(message, connection.version, id));
+      // The connection can be lost after the response, too. The other node then releases the memory by itself.
+      if (connection.isOpen) connection.send(this.#frameOf(message, connection.version, id));
     };
     const proceed = (): void => {
       if (this.#pending.has(end)) signal(Proceed);
@@ -87,7 +87,6 @@ export class OutgoingRequests {
       if (problem !== null) context.closeConnection(problem);
       resolve(response === null ? NO_REPLY : decodeResponse(api, apiVersion, 0, response.subarray(FRAME_PREFIX_BYTES)));
     }, () => {
-      isLost = true;
       this.#pending.delete(end);
       reject(new IoFailed("forward a request to", `node ${node}`, "ECONNRESET"));
     });

@@ -1,11 +1,13 @@
 import { expect, test } from "bun:test";
 import { PartRunner } from "../../lib/broker/forwarding/part_runner.ts";
 import type { OutgoingRequests } from "../../lib/broker/forwarding/outgoing.ts";
+import { forwardProduce } from "../../lib/broker/forwarding/produce.ts";
 import { splitOf } from "../../lib/broker/forwarding/split.ts";
 import { type AnyHandler, NO_REPLY, type RequestContext } from "../../lib/broker/handler.ts";
 import { produce } from "../../lib/broker/handlers/produce.ts";
 import { IoFailed, unpooled } from "../../lib/io/mod.ts";
-import { ListOffsets, nodeId, Produce, ZERO_UUID } from "../../lib/protocol/mod.ts";
+import { errorCode, ListOffsets, nodeId, Produce, ZERO_UUID } from "../../lib/protocol/mod.ts";
+import { batch } from "../replication/partition_setup.ts";
 
 test("a producer with acks=0 gets no response if the leader is lost, and is disconnected instead", async () => {
   const own = nodeId(1);
@@ -32,4 +34,32 @@ test("a merged response has a repeated topic once, with all its partitions in or
   const topics = indexes.map((index) => ({ name: "orders", partitions: Object.freeze([index]) }));
   const merged = splitOf(ListOffsets.key)!.merge([{ topics: topics.slice(0, 1) }, { topics: topics.slice(1) }]);
   expect(merged.topics).toEqual([{ name: "orders", partitions: indexes }]);
+});
+
+test("a producer's later batches go to a new leader only after the old leader has acknowledged the first batch", async () => {
+  const own = nodeId(1);
+  let leader = nodeId(2);
+  const leaders = { own, ofTopic: () => () => leader, ofTransaction: () => own, ofGroup: () => own, all: () => [own] };
+  const answer = Promise.withResolvers<unknown>();
+  const sentTo: number[] = [];
+  const send = (node: number) => {
+    sentTo.push(node);
+    return { response: answer.promise, proceed() {} };
+  };
+  const outgoing = { canReach: () => true, send } as unknown as OutgoingRequests;
+  const runner = new PartRunner(produce as AnyHandler, splitOf(Produce.key)!, leaders, outgoing);
+  const context = { connection: {}, lease: unpooled, services: { io: { clock: { mono: () => 0 } } } } as unknown as RequestContext;
+  const topic = { name: "orders", topicId: ZERO_UUID };
+  const forward = (baseSequence: number) => {
+    const partitionData = [{ index: 0, records: batch(1, { producerId: 7, producerEpoch: 0, baseSequence }) }];
+    return forwardProduce({ transactionalId: null, acks: -1, timeoutMs: 1_000, topicData: [{ ...topic, partitionData }] }, context, runner);
+  };
+
+  const pipelined = [forward(0), forward(1)];
+  leader = nodeId(3);
+  expect(forward(2)).toMatchObject({ responses: [{ partitionResponses: [{ errorCode: errorCode("NOT_LEADER_OR_FOLLOWER") }] }] });
+  answer.resolve({ responses: [{ ...topic, partitionResponses: [{ index: 0, errorCode: 0 }] }] });
+  await Promise.all(pipelined);
+  await forward(2);
+  expect(sentTo).toEqual([2, 2, 3]);
 });

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { Kafka, logLevel } from "kafkajs";
 import { Admin, Consumer, Producer } from "../../lib/connect.ts";
-import { CreateTopics, Fetch, ListOffsets, Produce } from "../../lib/protocol/mod.ts";
+import { CreateTopics, errorCode, Fetch, ListOffsets, Produce } from "../../lib/protocol/mod.ts";
 import { batch } from "../replication/partition_setup.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { LoadBalancer } from "../support/load_balancer.ts";
@@ -136,4 +136,24 @@ test("a client receives fetched records although their leader has died since it 
   await produce(0);
   const sizes = (await Promise.all(fetches)).map(({ responses }) => responses[0]!.partitions[0]!.records!.length);
   expect(sizes).toEqual([batch(1).length, batch(1).length]);
+});
+
+test("a producer's second batch does not overtake a first batch that has not reached the leader", async () => {
+  await using cluster = await TestCluster.start({ settings: FORWARDING });
+  using client = await TestClient.connect({ address: cluster.address(1) });
+  const assignments = [{ partitionIndex: 0, brokerIds: [2] }];
+  const topics = [{ name: "orders", numPartitions: -1, replicationFactor: -1, assignments, configs: [] }];
+  const { topicId } = (await client.call(CreateTopics, { topics, timeoutMs: 10_000 })).topics[0]!;
+  const send = async (records: Uint8Array) => {
+    const topicData = [{ name: "", topicId, partitionData: [{ index: 0, records }] }];
+    return (await client.call(Produce, { acks: -1, timeoutMs: 10_000, topicData })).responses[0]!.partitionResponses[0]!;
+  };
+  const produce = async (baseSequence: number) => (await send(batch(1, { producerId: 7, producerEpoch: 0, baseSequence }))).errorCode;
+
+  await cluster.stop(2);
+  expect(await produce(0)).not.toBe(0);
+  await cluster.start(2);
+  while ((await send(batch(1))).errorCode !== 0);
+  // The client has sent the second batch before it received the error.
+  expect([await produce(1), await produce(0), await produce(1)]).toEqual([errorCode("NOT_LEADER_OR_FOLLOWER"), 0, 0]);
 });

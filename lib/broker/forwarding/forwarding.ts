@@ -3,12 +3,13 @@
  * It executes requests for its own partitions and groups itself, and forwards all others to their leaders
  * (docs/decisions/23_forwarding.md).
  */
-import { Fetch, type NodeId, nodeId, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, ZERO_UUID } from "../../protocol/mod.ts";
+import { Fetch, type NodeId, nodeId, OFFSETS_TOPIC, Produce, TRANSACTIONS_TOPIC, ZERO_UUID } from "../../protocol/mod.ts";
 import type { AnyHandler, RequestContext } from "../handler.ts";
 import type { Services } from "../services.ts";
 import { forwardFetch } from "./fetch.ts";
 import type { OutgoingRequests } from "./outgoing.ts";
 import { PartRunner } from "./part_runner.ts";
+import { forwardProduce } from "./produce.ts";
 import { type Leaders, type Split, splitOf, type TopicKey } from "./split.ts";
 
 export class Forwarding {
@@ -33,6 +34,8 @@ export class Forwarding {
       const runner = new PartRunner(handler, split, this.#leaders, this.#outgoing);
       const forward: AnyHandler["handle"] = handler.api.key === Fetch.key
         ? (request, context) => forwardFetch(request, context, runner)
+        : handler.api.key === Produce.key
+        ? (request, context) => forwardProduce(request, context, runner)
         : (request, context) => runner.run(request, context);
       return {
         ...handler,

@@ -11,9 +11,13 @@ import type { AnyMessage, Leaders, Split } from "./split.ts";
 /** Builds a response that reports `error` for every item in `request`. */
 type Refuse = (request: AnyMessage, error: KafkaErrorName, message: string) => AnyMessage;
 
+/** Called for each part of a request when the part has started on its node. */
+type OnPart = (node: NodeId, part: AnyMessage, response: Promise<unknown>) => void;
+
 export class PartRunner {
   readonly split: Split;
   readonly leaders: Leaders;
+  readonly refuse: Refuse = (...args) => this.#handler.refuse(...args);
   readonly #handler: AnyHandler;
   readonly #outgoing: OutgoingRequests;
 
@@ -28,21 +32,24 @@ export class PartRunner {
    * Splits the request by leader, runs each part on its node, and merges the responses. All parts are sent before this method returns, so a
    * later request cannot overtake them.
    */
-  run(request: AnyMessage, context: RequestContext): AnyMessage | Promise<AnyMessage> {
+  run(request: AnyMessage, context: RequestContext, onPart?: OnPart): AnyMessage | Promise<AnyMessage> {
     const parts = this.split.split(request, this.leaders);
     const [only] = parts.keys();
-    if (only === undefined || parts.size === 1 && only === this.leaders.own) return this.#handler.handle(request, context);
+    const isLocal = parts.size === 1 && only === this.leaders.own;
+    if (only === undefined || isLocal && onPart === undefined) return this.#handler.handle(request, context);
     // Keep the memory of the request reserved until the response, so that this node's memory limit includes requests that wait on other
     // nodes.
     const held = this.#handler.appendsRecords === true ? context.lease : null;
     held?.retain();
-    return this.join(this.start(parts, context)).finally(() => held?.release());
+    const running = this.start(parts, context);
+    if (onPart !== undefined) [...parts].forEach(([node, part], at) => onPart(node, part, running[at]!.response));
+    return this.join(running).finally(() => held?.release());
   }
 
   start(
     parts: ReadonlyMap<NodeId, AnyMessage>,
     context: RequestContext,
-    refuse: Refuse = (...args) => this.#handler.refuse(...args),
+    refuse: Refuse = this.refuse,
   ): readonly RunningPart[] {
     // `Api` can only encode responses. Sending a request needs a type that can also encode requests.
     const api = this.#handler.api as AnyApi;

@@ -255,7 +255,7 @@ export async function startNode(
       limits: { ...kafkaLimits(settings), ...links === null ? {} : CLUSTER_LIMITS, ...tuning.limits },
       gateways,
     });
-    links?.incoming.serve(server.router);
+    links?.incoming.serve(server);
     opened.push(() => server.stop(deadline));
     const listeners: BoundListener[] = [];
     for (const listener of planned.value) {

@@ -65,6 +65,8 @@ const OTHER_FILES = 40;
 const RESUME_SHARE_MAX = 0.9;
 
 export class KafkaServer {
+  /** Called by `refuseClients`, for the clients whose requests other nodes forward to this one. */
+  onRefusal: (why: string) => void = () => {};
   readonly #io: Io;
   readonly #limits: BrokerLimits;
   readonly #log: PeerLog;
@@ -160,6 +162,7 @@ export class KafkaServer {
   refuseClients(why: string): void {
     this.#refusals.add(why);
     for (const connection of [...this.#connections]) connection.destroy();
+    this.onRefusal(why);
   }
 
   acceptClients(why: string): void {

@@ -12,7 +12,7 @@ function setUp() {
   const desk = new EchoDesk();
   const port = fakePort([desk.handler, desk.solo]);
   const incoming = new IncomingRequests({ handle() {} } as unknown as PeerNetwork);
-  incoming.serve(port.server.router);
+  incoming.serve(port.server);
   const answers: string[] = [];
   const connection = {
     nodeId: nodeId(2),
@@ -31,9 +31,9 @@ function setUp() {
     incoming.onRequest(connection, { apiKey: message.apiKey!, apiVersion: version, correlationId: id }, new Reader(writer.finishJoined()));
   };
   return {
-    ...{ desk, answers, backpressure: port.backpressure },
-    forward(id: number, request: Uint8Array): void {
-      const client = { connection: 1, listener: "PLAINTEXT", isGateway: true, host: "10.0.0.7", port: 1 };
+    ...{ desk, answers, backpressure: port.backpressure, server: port.server },
+    forward(id: number, request: Uint8Array, connection = 1): void {
+      const client = { connection, listener: "PLAINTEXT", isGateway: true, host: "10.0.0.7", port: 1 };
       receive(Forward.request, id, { id, ...client, metadataIndex: 0, budgetMs: 1_000, request });
     },
     proceed: (id: number) => receive(Proceed, id, { id }),
@@ -84,4 +84,26 @@ test("after a request that this node cannot read, the sender must disconnect the
   const { forward, answers } = setUp();
   forward(1, echoRequest(0, "now", { version: 2 }).with(5, 99));
   expect(answers).toEqual(["1 API key 867 is not supported"]);
+});
+
+test("a node that refuses clients ends their forwarded requests, but not the requests of other nodes", async () => {
+  const { desk, backpressure, server, forward, release, answers } = setUp();
+  forward(1, echoRequest(0, "now"));
+  forward(2, echoRequest(0, "later"));
+  forward(3, echoRequest(0, "later", { isSolo: true }), 0);
+  backpressure.set(true);
+  forward(4, echoRequest(0, "silent"));
+  server.refuseClients("stalled");
+  forward(5, echoRequest(0, "silent"));
+  expect(answers.splice(0)).toEqual(["1 now counted", "2 stalled", "4 stalled", "5 stalled"]);
+  // The first response may still be in the socket's queue.
+  expect(desk.leasesHeld).toBe(1);
+  release(1);
+
+  server.acceptClients("stalled");
+  backpressure.set(false);
+  for (const complete of desk.parked) complete();
+  await Promise.resolve();
+  forward(6, echoRequest(0, "now"));
+  expect([desk.started, answers, desk.leasesHeld]).toEqual([["now", "later", "later", "now"], ["3 later counted", "6 now counted"], 2]);
 });

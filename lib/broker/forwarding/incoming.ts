@@ -6,28 +6,32 @@ import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../../cont
 import { type Lease, type Piece, unpooled } from "../../io/mod.ts";
 import { decode, DecodeError, FRAME_PREFIX_BYTES, type Infer, Reader, readRequestPrefix, type RequestPrefix } from "../../protocol/mod.ts";
 import type { ConnectionInfo } from "../handler.ts";
+import type { KafkaServer } from "../listener.ts";
 import type { PeerEvent } from "../peer_log.ts";
 import type { ReplySlot } from "../reply_writer.ts";
-import type { Origin, Router } from "../router.ts";
+import type { Origin } from "../router.ts";
 import { UnansweredAppends } from "../unanswered_appends.ts";
 import type { WaitingProducer } from "../waiting_producers.ts";
 import { EarlyRequests } from "./early_requests.ts";
-import { Forward, Proceed, PURPOSE, Release } from "./messages.ts";
+import { Forward, OWN_CONNECTION_ID, Proceed, PURPOSE, Release } from "./messages.ts";
 
 type ForwardRequest = Infer<typeof Forward.request>;
 
 export class IncomingRequests implements PurposeHandler {
   readonly #senders = new Map<IncomingConnection, Sender>();
-  #router: Router | null = null;
+  #server: KafkaServer | null = null;
 
   /** Registers the handler for forwarded requests. Call this before `network.start`. */
   constructor(network: PeerNetwork) {
     network.handle(PURPOSE, this);
   }
 
-  /** Starts executing forwarded requests with `router`. Requests that arrive before this call are refused. */
-  serve(router: Router): void {
-    this.#router = router;
+  /** Starts executing forwarded requests with the router of `server`. Requests that arrive before this call are refused. */
+  serve(server: KafkaServer): void {
+    this.#server = server;
+    server.onRefusal = (why) => {
+      for (const { requests } of this.#senders.values()) for (const request of requests.values()) request.refuseClient(why);
+    };
   }
 
   onOpen(connection: IncomingConnection): void {
@@ -38,7 +42,7 @@ export class IncomingRequests implements PurposeHandler {
     const sender = this.#senders.get(connection)!;
     switch (apiKey) {
       case Forward.key:
-        return sender.execute(decode(Forward.request, apiVersion, body), correlationId, this.#router);
+        return sender.execute(decode(Forward.request, apiVersion, body), correlationId, this.#server);
       case Proceed.apiKey:
         return sender.requests.get(decode(Proceed, apiVersion, body).id)?.proceed();
       case Release.apiKey:
@@ -49,7 +53,7 @@ export class IncomingRequests implements PurposeHandler {
   }
 
   onClose(connection: IncomingConnection): void {
-    this.#senders.get(connection)?.close(this.#router);
+    this.#senders.get(connection)?.close(this.#server);
     this.#senders.delete(connection);
   }
 }
@@ -72,16 +76,20 @@ class Sender implements WaitingProducer {
     this.connection = connection;
   }
 
-  execute(request: ForwardRequest, correlationId: number, router: Router | null): void {
-    if (router === null) {
+  execute(request: ForwardRequest, correlationId: number, server: KafkaServer | null): void {
+    if (server === null) {
       const problem = "the leader of a partition is still starting";
       return this.connection.respond(Forward, correlationId, { response: null, isCounted: false, problem });
     }
     const frame: Piece = { ...unpooled, bytes: request.request.subarray(FRAME_PREFIX_BYTES), whenFreed() {} };
     const forwarded = new ForwardedRequest(this, request, correlationId);
+    const { router, refusal } = server;
+    if (refusal !== null) forwarded.refuseClient(refusal);
+    if (forwarded.isClosed) return;
     this.#early.add(request.metadataIndex, router.services, () => {
       const { apiKey } = readRequestPrefix(new Reader(frame.bytes));
       const start = (): boolean => {
+        if (forwarded.isClosed) return true;
         if (router.mustWaitForDisk(apiKey, this)) return false;
         router.route(frame, forwarded);
         return true;
@@ -94,10 +102,10 @@ class Sender implements WaitingProducer {
     while (this.#delayed[0]?.() === true) this.#delayed.shift();
   }
 
-  close(router: Router | null): void {
+  close(server: KafkaServer | null): void {
     this.#delayed.length = 0;
     this.#early.close();
-    router?.waitingProducers.forget(this);
+    server?.router.waitingProducers.forget(this);
     for (const request of [...this.requests.values()]) request.lost();
   }
 }
@@ -121,6 +129,7 @@ class ForwardedRequest implements Origin {
   #response: Uint8Array[] | null = null;
   #leases: readonly Lease[] = [];
   #problem: string | null = null;
+  #hasResponded = false;
 
   constructor(sender: Sender, { id, connection, listener, isGateway, host, port, budgetMs }: ForwardRequest, correlationId: number) {
     this.#sender = sender;
@@ -168,6 +177,16 @@ class ForwardedRequest implements Origin {
     this.#waiting.clear();
   }
 
+  /**
+   * Abandons a client's request and makes the sender disconnect the client, as `KafkaServer.refuseClients` does for this node's own clients.
+   * Otherwise the request would delay the client's responses from all other nodes.
+   */
+  refuseClient(why: string): void {
+    if (this.#hasResponded || this.#connectionId === OWN_CONNECTION_ID) return;
+    this.#sender.connection.respond(Forward, this.#correlationId, { response: null, isCounted: false, problem: why });
+    this.lost();
+  }
+
   /** Called when the connection to the sender is lost. The response can no longer be sent. */
   lost(): void {
     this.isClosed = true;
@@ -208,6 +227,7 @@ class ForwardedRequest implements Origin {
   }
 
   #respond(): void {
+    this.#hasResponded = true;
     const isCounted = this.#leases.length > 0;
     if (!this.isClosed) {
       const response = this.#problem === null ? this.#response : null;

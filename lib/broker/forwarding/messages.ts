@@ -15,6 +15,9 @@ import {
 /** Connection type that a node announces in the handshake when it opens a connection for forwarding client requests. */
 export const PURPOSE = "clients";
 
+/** Connection id of the requests that a node itself originates. Real connections never have this id. */
+export const OWN_CONNECTION_ID = 0;
+
 const FORWARD_KEY = 10_030;
 const PROCEED_KEY = 10_031;
 const RELEASE_KEY = 10_032;

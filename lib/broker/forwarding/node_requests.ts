@@ -5,10 +5,11 @@
 import type { Controller } from "../../controller/types.ts";
 import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
 import type { AnyApi, Api, NodeId } from "../../protocol/mod.ts";
+import { OWN_CONNECTION_ID } from "./messages.ts";
 import type { ForwardedBy, OutgoingRequests } from "./outgoing.ts";
 
-/** Dummy client connection for requests that the broker itself originates. Real connections never have id 0. */
-const OWN_CONNECTION = { id: 0, listener: "", gateway: null, remote: { host: "", port: 0 } };
+/** Dummy client connection for requests that the broker itself originates. */
+const OWN_CONNECTION = { id: OWN_CONNECTION_ID, listener: "", gateway: null, remote: { host: "", port: 0 } };
 
 export class NodeRequests {
   readonly #services: { readonly io: Io; readonly controller: Pick<Controller, "image"> };

@@ -86,6 +86,9 @@ function differenceBefore(log: LogView, { startOffset, previousEpoch, logStartOf
   if (firstOffset <= logEndOffset && wasDeleted) return null;
   if (startOffset <= logEndOffset && log.epochAt(startOffset - 1) === previousEpoch) return null;
   const { leaderEpoch, endOffset } = log.epochEnd(previousEpoch);
+  // A copy of a compacted log may have a gap before `startOffset`, where its epoch is too low or unknown. It still matches if it has
+  // `previousEpoch` after the gap, or no records before it. After `differs`, the leader would only repeat its request.
+  if (leaderEpoch === previousEpoch && endOffset >= startOffset) return null;
   return { kind: "differs", epoch: leaderEpoch, endOffset: Math.min(endOffset, startOffset, logEndOffset) };
 }
 

@@ -62,6 +62,8 @@ const RULES: readonly (readonly [name: string, log: Log, leader: LeaderRecords, 
   ["counts other records below the leader's log start as equal", {}, fromLogStart(4, -1, records(3, 4)), append()],
   ["counts records below the local log start as equal", TRIMMED, from(1, 1, records(1, 1)), present(2)],
   ["reports a later epoch below the local log start", TRIMMED, from(2, 4), differs(3, 2)],
+  ["counts a gap before the first local record as equal", { epochs: [[3, 2]] }, from(2, 1, records(3, 2)), present(3)],
+  ["counts a gap before the first local record of the epoch as equal", {}, from(2, 3, undefined, { startEpoch: 4 }), truncate(2)],
   ["reports another epoch before the records", {}, from(4, 2), differs(1, 2)],
   ["reports a log that ends before the records", {}, from(6, 3), differs(3, 4)],
 

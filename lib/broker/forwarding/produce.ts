@@ -8,6 +8,7 @@ import {
   errorName,
   isOneBatch,
   kafkaError,
+  type KafkaErrorName,
   type NodeId,
   type ProduceRequest,
   type ProduceResponse,
@@ -72,17 +73,22 @@ export function forwardProduce(request: ProduceRequest, context: RequestContext,
     return runner.refuse(request, "NOT_LEADER_OR_FOLLOWER", "Cannot append: the producer's first batch in a partition is not acknowledged");
   }
   return runner.run(request, context, (node, part, response) => {
-    const started = batchesOf(part).filter(({ isFirst }) => isFirst).map((batch) => ({ batch, first: remember(batch, node) }));
+    const started = batchesOf(part)
+      .filter((batch) => batch.isFirst || waiting.has(keyOf(batch)))
+      .map((batch) => ({ batch, first: batch.isFirst ? remember(batch, node) : null }));
     if (started.length === 0) return;
-    const settle = (retriable: ReadonlySet<string>): void => {
+    const settle = (errors: ReadonlyMap<string, KafkaErrorName>): void => {
       for (const { batch, first } of started) {
-        if (waiting.get(keyOf(batch)) !== first) continue;
-        if (retriable.has(partitionKeyOf(batch.topic, batch.index))) remember(batch, null);
+        const error = errors.get(partitionKeyOf(batch.topic, batch.index)) ?? "NONE";
+        // The success of a later batch also counts: librdkafka then does not retry a first batch that has timed out.
+        if (error === "NONE" || error === "DUPLICATE_SEQUENCE_NUMBER") waiting.delete(keyOf(batch));
+        else if (waiting.get(keyOf(batch)) !== first) continue;
+        else if (kafkaError(error).retriable) remember(batch, null);
         else waiting.delete(keyOf(batch));
       }
     };
     // The router handles a rejection.
-    void response.then((answer) => settle(retriablePartitionsOf(answer as Response)), () => {});
+    void response.then((answer) => settle(errorsOf(answer as Response)), () => {});
   });
 }
 
@@ -101,15 +107,14 @@ function batchesOf({ acks, topicData }: ProduceRequest): readonly Batch[] {
   return batches;
 }
 
-function retriablePartitionsOf(response: Response): ReadonlySet<string> {
-  const keys = new Set<string>();
+/** Returns the error of each partition, by `partitionKeyOf`. */
+function errorsOf(response: Response): ReadonlyMap<string, KafkaErrorName> {
+  const errors = new Map<string, KafkaErrorName>();
   for (const topic of response === NO_REPLY ? [] : response.responses) {
     const key = { name: topic.name ?? "", topicId: topic.topicId ?? ZERO_UUID };
-    for (const { index, errorCode } of topic.partitionResponses) {
-      if (kafkaError(errorName(errorCode)).retriable) keys.add(partitionKeyOf(key, index));
-    }
+    for (const { index, errorCode } of topic.partitionResponses) errors.set(partitionKeyOf(key, index), errorName(errorCode));
   }
-  return keys;
+  return errors;
 }
 
 const partitionKeyOf = ({ name, topicId }: TopicKey, index: number): string => `${topicId === ZERO_UUID ? name : topicId}\n${index}`;

@@ -31,7 +31,7 @@ function setUp() {
     incoming.onRequest(connection, { apiKey: message.apiKey!, apiVersion: version, correlationId: id }, new Reader(writer.finishJoined()));
   };
   return {
-    ...{ desk, answers, backpressure: port.backpressure, server: port.server },
+    ...{ desk, answers, backpressure: port.backpressure, server: port.server, time: port.time },
     forward(id: number, request: Uint8Array, connection = 1): void {
       const client = { connection, listener: "PLAINTEXT", isGateway: true, host: "10.0.0.7", port: 1 };
       receive(Forward.request, id, { id, ...client, metadataIndex: 0, budgetMs: 1_000, request });
@@ -106,4 +106,14 @@ test("a node that refuses clients ends their forwarded requests, but not the req
   await Promise.resolve();
   forward(6, echoRequest(0, "now"));
   expect([desk.started, answers, desk.leasesHeld]).toEqual([["now", "later", "later", "now"], ["3 later counted", "6 now counted"], 2]);
+});
+
+// The sender closes the connection of all its clients if it receives a response that belongs to no request.
+test("a request that has timed out gets no second response when its handler fails later", () => {
+  const { desk, time, forward, answers } = setUp();
+  forward(1, echoRequest(0, "silent later"));
+  time.advance(3_000);
+  expect(answers.splice(0)).toEqual([expect.stringContaining("1 REQUEST_TIMED_OUT")]);
+  desk.contexts[0]!.closeConnection("the append has failed");
+  expect(answers).toEqual([]);
 });

@@ -227,6 +227,8 @@ class ForwardedRequest implements Origin {
   }
 
   #respond(): void {
+    // A handler can continue after the router has answered for it at the deadline.
+    if (this.#hasResponded) return;
     this.#hasResponded = true;
     const isCounted = this.#leases.length > 0;
     if (!this.isClosed) {

@@ -85,7 +85,12 @@ export class OutgoingRequests {
       this.#pending.delete(end);
       if (isCounted) context.holdUntilSent(onRelease(() => signal(Release)));
       if (problem !== null) context.closeConnection(problem);
-      resolve(response === null ? NO_REPLY : decodeResponse(api, apiVersion, 0, response.subarray(FRAME_PREFIX_BYTES)));
+      try {
+        resolve(response === null ? NO_REPLY : decodeResponse(api, apiVersion, 0, response.subarray(FRAME_PREFIX_BYTES)));
+      } catch (error) {
+        // The connection no longer counts this request as pending, so it would not report it as lost.
+        reject(error);
+      }
     }, () => {
       this.#pending.delete(end);
       reject(new IoFailed("forward a request to", `node ${node}`, "ECONNRESET"));

@@ -11,7 +11,7 @@ import { join } from "./harness.ts";
 function setUp() {
   const desk = new EchoDesk();
   const port = fakePort([desk.handler, desk.solo]);
-  const incoming = new IncomingRequests({ handle() {} } as unknown as PeerNetwork);
+  const incoming = new IncomingRequests({ handle() {}, context: { settings: { messageBytesMax: 1 << 20 } } } as unknown as PeerNetwork);
   incoming.serve(port.server);
   const answers: string[] = [];
   const connection = {
@@ -116,4 +116,13 @@ test("a request that has timed out gets no second response when its handler fail
   expect(answers.splice(0)).toEqual([expect.stringContaining("1 REQUEST_TIMED_OUT")]);
   desk.contexts[0]!.closeConnection("the append has failed");
   expect(answers).toEqual([]);
+});
+
+test("a response that is too large for the connection between nodes disconnects only its own client", () => {
+  const { desk, forward, release, answers } = setUp();
+  forward(1, echoRequest(0, "now", { replyBytes: 1 << 20 }));
+  forward(2, echoRequest(0, "now", { replyBytes: 900_000 }));
+  expect(answers).toEqual([expect.stringContaining("1 counted the response has"), "2 now counted"]);
+  release(1);
+  expect(desk.leasesHeld).toBe(1);
 });

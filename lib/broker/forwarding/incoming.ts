@@ -13,16 +13,18 @@ import type { Origin } from "../router.ts";
 import { UnansweredAppends } from "../unanswered_appends.ts";
 import type { WaitingProducer } from "../waiting_producers.ts";
 import { EarlyRequests } from "./early_requests.ts";
-import { Forward, OWN_CONNECTION_ID, Proceed, PURPOSE, Release } from "./messages.ts";
+import { Forward, OWN_CONNECTION_ID, Proceed, PURPOSE, Release, sizeProblem } from "./messages.ts";
 
 type ForwardRequest = Infer<typeof Forward.request>;
 
 export class IncomingRequests implements PurposeHandler {
   readonly #senders = new Map<IncomingConnection, Sender>();
+  readonly #messageBytesMax: number;
   #server: KafkaServer | null = null;
 
   /** Registers the handler for forwarded requests. Call this before `network.start`. */
   constructor(network: PeerNetwork) {
+    this.#messageBytesMax = network.context.settings.messageBytesMax;
     network.handle(PURPOSE, this);
   }
 
@@ -35,7 +37,7 @@ export class IncomingRequests implements PurposeHandler {
   }
 
   onOpen(connection: IncomingConnection): void {
-    this.#senders.set(connection, new Sender(connection));
+    this.#senders.set(connection, new Sender(connection, this.#messageBytesMax));
   }
 
   onRequest(connection: IncomingConnection, { apiKey, apiVersion, correlationId }: RequestPrefix, body: Reader): void {
@@ -61,6 +63,7 @@ export class IncomingRequests implements PurposeHandler {
 /** A connection from another node, with the requests that have arrived on it. */
 class Sender implements WaitingProducer {
   readonly connection: IncomingConnection;
+  readonly messageBytesMax: number;
   /** Forwarded requests by id. A request stays here until it has been answered and the memory of its response has been released. */
   readonly requests = new Map<number, ForwardedRequest>();
   /**
@@ -72,8 +75,9 @@ class Sender implements WaitingProducer {
   readonly #delayed: (() => boolean)[] = [];
   readonly #early = new EarlyRequests();
 
-  constructor(connection: IncomingConnection) {
+  constructor(connection: IncomingConnection, messageBytesMax: number) {
     this.connection = connection;
+    this.messageBytesMax = messageBytesMax;
   }
 
   execute(request: ForwardRequest, correlationId: number, server: KafkaServer | null): void {
@@ -215,6 +219,7 @@ class ForwardedRequest implements Origin {
     return {
       answer: (chunks, leases) => {
         this.#response = [...chunks];
+        this.#problem ??= sizeProblem("response", chunks, this.#sender.messageBytesMax);
         this.#leases = leases;
         this.#settled();
       },

@@ -75,3 +75,16 @@ export const Proceed = message({ name: "PeerProceed", apiKey: PROCEED_KEY, versi
  * response or has disconnected. There is no reply.
  */
 export const Release = message({ name: "PeerRelease", apiKey: RELEASE_KEY, versions, flexible: 0, fields: { id: int32 } });
+
+/** Space in a `Forward` message for the header and for all fields except the Kafka request or response. */
+const ENVELOPE_BYTES = 64 * 1024;
+
+/**
+ * Returns why a Kafka request or response does not fit into a `Forward` message, or null if it fits. The other node would close the
+ * connection that all clients share.
+ */
+export function sizeProblem(kind: "request" | "response", chunks: readonly Uint8Array[], messageBytesMax: number): string | null {
+  const bytes = chunks.reduce((sum, { length }) => sum + length, 0);
+  const bytesMax = messageBytesMax - ENVELOPE_BYTES;
+  return bytes <= bytesMax ? null : `the ${kind} has ${bytes} bytes, but nodes forward at most ${bytesMax}`;
+}

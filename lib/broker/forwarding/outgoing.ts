@@ -14,7 +14,7 @@ import {
   Writer,
 } from "../../protocol/mod.ts";
 import { type ConnectionInfo, NO_REPLY, type RequestContext } from "../handler.ts";
-import { Forward, Proceed, PURPOSE, Release } from "./messages.ts";
+import { Forward, Proceed, PURPOSE, Release, sizeProblem } from "./messages.ts";
 
 /** The fields of `RequestContext` that are needed to forward a request. */
 export type ForwardedBy = Pick<RequestContext, "apiVersion" | "clientId" | "deadline" | "holdUntilSent" | "closeConnection"> & {
@@ -41,10 +41,12 @@ export class OutgoingRequests {
    * One callback per waiting forwarded request, called at shutdown. It makes a Fetch respond at once, and a JoinGroup or SyncGroup fail.
    */
   readonly #pending = new Set<() => void>();
+  readonly #messageBytesMax: number;
   #nextId = 0;
 
   /** Sets up a connection to each other node. Call this before `network.start`. */
   constructor(network: PeerNetwork) {
+    this.#messageBytesMax = network.context.settings.messageBytesMax;
     for (const voter of network.others) {
       this.#connections.set(voter.id, network.connectTo(voter, PURPOSE, { onOpen() {}, onWritable() {}, onClose() {} }));
     }
@@ -72,6 +74,11 @@ export class OutgoingRequests {
       budgetMs: Math.max(0, Math.floor(deadline.at - io.clock.mono())),
       request: encodeRequest(api, { apiVersion, correlationId: 0, clientId }, request, this.#writer),
     };
+    const tooLarge = sizeProblem("request", draft.request, this.#messageBytesMax);
+    if (tooLarge !== null) {
+      context.closeConnection(tooLarge);
+      return { response: Promise.resolve(NO_REPLY), proceed() {} };
+    }
     const signal = (message: Message<unknown, { readonly id: number }>): void => {
       // The connection can be lost after the response, too. The other node then releases the memory by itself.
       if (connection.isOpen) connection.send(this.#frameOf(message, connection.version, id));

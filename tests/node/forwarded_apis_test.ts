@@ -168,3 +168,23 @@ test("markers that abort a hanging transaction reach the leaders of their partit
   const errors = markers.map(({ producerId, topics }) => [producerId, topics.map((topic) => topic.partitions.map((row) => row.errorCode))]);
   expect(errors).toEqual([[7, [[0, 0, 0]]], [8, [[0, 0, 0]]]]);
 });
+
+test("only the first batch of a fetch from several leaders exceeds max_bytes, and a session reads the partitions in turns", async () => {
+  const produced = (await produce(PARTITIONS)).responses[0]!.partitionResponses;
+  const partitions = produced
+    .map(({ index, baseOffset }) => ({ partition: index, fetchOffset: baseOffset, partitionMaxBytes: 1 << 20 }))
+    .sort((a, b) => a.partition - b.partition);
+  const withRecords = async (maxBytes: number, session = { sessionId: 0, sessionEpoch: -1 }) => {
+    const topics = [{ topic: "", topicId, partitions }];
+    const { sessionId, responses } = await client.call(Fetch, { maxWaitMs: 0, minBytes: 1, maxBytes, topics, ...session });
+    const rows = responses.flatMap((topic) => topic.partitions).filter(({ records }) => records!.length > 0);
+    return { sessionId, indexes: rows.map(({ partitionIndex }) => partitionIndex) };
+  };
+  const { length } = batch(1);
+  expect((await withRecords(3 * length)).indexes).toEqual([0, 1, 2]);
+  expect((await withRecords(3 * length - 1)).indexes).toEqual([0, 1]);
+
+  const { sessionId, indexes } = await withRecords(1, { sessionId: 0, sessionEpoch: 0 });
+  for (const sessionEpoch of [1, 2, 3]) indexes.push(...(await withRecords(1, { sessionId, sessionEpoch })).indexes);
+  expect(indexes).toEqual([0, 0, 1, 2]);
+});

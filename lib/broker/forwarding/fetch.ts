@@ -24,7 +24,8 @@ export async function forwardFetch(
 
   const whole: FetchRequest = { ...request, sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], topics: topicsOf(session.targets) };
   const parts = runner.split.split(whole, runner.leaders);
-  const maxBytes = Math.floor(request.maxBytes / Math.max(1, parts.size));
+  const totalBytesMax = Math.min(request.maxBytes, context.services.settings.fetchMaxBytes);
+  const maxBytes = Math.floor(totalBytesMax / Math.max(1, parts.size));
   const limited = new Map(Array.from(parts, ([node, part]) => [node, { ...part, maxBytes }]));
   const running = runner.start(limited, context, refuse);
   let isUrgent = false;
@@ -44,7 +45,8 @@ export async function forwardFetch(
   // The client is being disconnected, because another node could not execute its request.
   if (response === NO_REPLY) return NO_REPLY;
 
-  const { error, sessionId, rows } = session.complete(outcomesOf(response, session.targets));
+  const outcomes = limitRecords(outcomesOf(response, session.targets), session.targets, totalBytesMax);
+  const { error, sessionId, rows } = session.complete(outcomes);
   return { ...response, errorCode: response.errorCode || (error === null ? 0 : errorCode(error)), sessionId, responses: responsesOf(rows) };
 }
 
@@ -91,6 +93,24 @@ function outcomesOf({ responses }: FetchResponse, targets: readonly FetchTarget[
       diverging: (row.divergingEpoch?.epoch ?? -1) >= 0,
     }))
   );
+}
+
+/**
+ * Removes the records of partitions that do not fit into `bytesMax`. Each leader returns its first batch whole, but only the first batch of
+ * the response may exceed the limit (KIP-74). The order of `targets` decides, so that the partitions take turns.
+ */
+function limitRecords(outcomes: readonly Outcome[], targets: readonly FetchTarget[], bytesMax: number): readonly Outcome[] {
+  if (outcomes.reduce((sum, { byteLength }) => sum + byteLength, 0) <= bytesMax) return outcomes;
+  const positions = new Map(targets.map((target, at) => [target, at]));
+  let keptBytes = 0;
+  return outcomes.toSorted((a, b) => positions.get(a.target)! - positions.get(b.target)!).map((outcome) => {
+    const { row, byteLength } = outcome;
+    if (byteLength > 0 && keptBytes > 0 && keptBytes + byteLength > bytesMax) {
+      return { ...outcome, byteLength: 0, row: { ...row, records: [], abortedTransactions: row.abortedTransactions === null ? null : [] } };
+    }
+    keptBytes += byteLength;
+    return outcome;
+  });
 }
 
 const responsesOf = (outcomes: readonly Outcome[]): readonly TopicResponse[] =>

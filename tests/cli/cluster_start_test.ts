@@ -3,7 +3,8 @@ import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdir, mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { prepareNodes } from "../../lib/cli/cluster/local_nodes.ts";
+import { prepareNodes, runningNodes } from "../../lib/cli/cluster/local_nodes.ts";
+import { stopAll } from "../../lib/cli/cluster/start.ts";
 import { createRealIo } from "../../lib/io/real/mod.ts";
 import { hostProcess } from "../../lib/io/real/process.ts";
 import { chooseFreePorts } from "../support/free_cluster_ports.ts";
@@ -103,4 +104,30 @@ test("cluster start runs three nodes, reports a killed one, and stops all with C
     expect(hasStalePid).toBe(false);
     expect((await readdir(directory)).filter((name) => name.endsWith(".pid"))).toEqual([]);
   }
+});
+
+test("cluster start stops all nodes with Ctrl-C while one is suspended", async () => {
+  const directory = await folder();
+  await chooseFreePorts(io, directory);
+  const cluster = start(["cluster", "start", "--data", directory]);
+  await cluster.stdout.getReader().read(); // The first output follows when all nodes are ready.
+  process.kill(Number(await Bun.file(`${directory}/node-1.pid`).text()), "SIGSTOP");
+  cluster.kill("SIGINT");
+  expect(await cluster.exited).toBe(0);
+  expect(await runningNodes(io, directory)).toEqual([]);
+});
+
+test("stopAll() kills a node that does not stop in time, and continues with the next one", async () => {
+  const calls: string[] = [];
+  const nodes = [1, 2].map((id) => {
+    const { promise: ended, resolve } = Promise.withResolvers<string>();
+    const stop = () => void calls.push(`stop ${id}`);
+    const kill = () => {
+      calls.push(`kill ${id}`);
+      resolve("SIGKILL");
+    };
+    return { child: { processId: id, ended, prints: () => Promise.resolve(true), stop, kill }, ended, isRunning: true };
+  });
+  await stopAll({ timers: { ...io.timers, after: (_ms, fire) => io.timers.after(0, fire) } }, nodes);
+  expect(calls).toEqual(["stop 1", "kill 1", "stop 2", "kill 2"]);
 });

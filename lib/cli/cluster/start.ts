@@ -98,7 +98,7 @@ async function runCluster(host: HostProcess, data: string): Promise<void> {
     await stopped;
   }
   if (failed !== null) host.writeError(await failureText(host, failed, data));
-  await stopAll(all);
+  await stopAll(io, all);
   host.exit(failed === null ? ExitCode.ok : ExitCode.failed);
 }
 
@@ -132,11 +132,16 @@ async function failureText(host: HostProcess, { node: { id, path }, child }: Run
   }):\n${cause}\n${advice}, then run this command again\n`;
 }
 
+/** Time after which a node that does not stop is killed. Acknowledged records are on disk, so they are not lost. */
+const STOP_MS = 30_000;
+
 /** Stops one node after another, so that each can hand over its partitions. */
-async function stopAll(all: readonly Running[]): Promise<void> {
+export async function stopAll({ timers }: Pick<Io, "timers">, all: readonly Omit<Running, "node">[]): Promise<void> {
   for (const { child, ended, isRunning } of all) {
     if (isRunning) child.stop();
+    const timer = timers.after(STOP_MS, () => child.kill());
     await ended;
+    timer.cancel();
   }
 }
 

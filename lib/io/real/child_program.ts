@@ -9,8 +9,10 @@ export interface ChildProgram {
   readonly ended: Promise<number | string>;
   /** Waits until the process prints `text` to its standard output. Returns false if the process ends first. */
   prints(text: string): Promise<boolean>;
-  /** Asks the process to stop, with SIGTERM. */
+  /** Asks the process to stop, with SIGTERM. Resumes a suspended process, so that it can handle the signal. */
   stop(): void;
+  /** Ends the process at once, with SIGKILL. */
+  kill(): void;
 }
 
 /**
@@ -53,6 +55,10 @@ export function startAgain(args: readonly string[], logFile: string): ChildProgr
       waiting.delete(text);
       return found;
     },
-    stop: () => void child.kill("SIGTERM"),
+    stop() {
+      child.kill("SIGTERM");
+      if (process.platform !== "win32") child.kill("SIGCONT");
+    },
+    kill: () => void child.kill("SIGKILL"),
   };
 }

@@ -131,3 +131,14 @@ test("stopAll() kills a node that does not stop in time, and continues with the 
   await stopAll({ timers: { ...io.timers, after: (_ms, fire) => io.timers.after(0, fire) } }, nodes);
   expect(calls).toEqual(["stop 1", "kill 1", "stop 2", "kill 2"]);
 });
+
+test("cluster start stops the other nodes if it cannot create the process of one", async () => {
+  const directory = await folder();
+  await chooseFreePorts(io, directory);
+  await mkdir(`${directory}/node-2.log`);
+  const { code, error } = await run(["cluster", "start", "--data", directory]);
+  expect(code).toBe(1);
+  expect(error).toStartWith("Cannot start node 2: EISDIR");
+  expect(await runningNodes(io, directory)).toEqual([]);
+  expect((await readdir(directory)).filter((name) => name.endsWith(".pid"))).toEqual([]);
+});

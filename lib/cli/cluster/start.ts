@@ -73,12 +73,7 @@ async function runCluster(host: HostProcess, data: string): Promise<void> {
     );
   }
   const nodes = await prepareNodes(io, host, directory);
-  const all = await Promise.all(nodes.map(async (node): Promise<Running> => {
-    const child = await host.startAgain(["serve", "--config", `${node.path}.properties`, "--log-format", "text"], `${node.path}.log`);
-    await host.writeText(`${node.path}.pid`, `${child.processId}\n`);
-    return { node, child, ended: child.ended.finally(() => removePidFile(io, node)), isRunning: true };
-  }));
-  for (const one of all) void one.child.ended.then(() => one.isRunning = false);
+  const all = await startAll(io, host, nodes);
   // The other nodes wait for one that has failed, so do not wait for them.
   const ready = all.map(({ child }) => child.prints(READY));
   const failure = new Promise<Running>((resolve) => {
@@ -100,6 +95,26 @@ async function runCluster(host: HostProcess, data: string): Promise<void> {
   if (failed !== null) host.writeError(await failureText(host, failed, data));
   await stopAll(io, all);
   host.exit(failed === null ? ExitCode.ok : ExitCode.failed);
+}
+
+/** Creates a process for each node. After an error, stops those that it has created, because they would outlive this command. */
+async function startAll(io: Io, host: HostProcess, nodes: readonly LocalNode[]): Promise<readonly Running[]> {
+  const all: Running[] = [];
+  for (const node of nodes) {
+    try {
+      const child = await host.startAgain(["serve", "--config", `${node.path}.properties`, "--log-format", "text"], `${node.path}.log`);
+      const written = host.writeText(`${node.path}.pid`, `${child.processId}\n`);
+      const ended = Promise.allSettled([written]).then(() => child.ended).finally(() => removePidFile(io, node));
+      const running = { node, child, ended, isRunning: true };
+      void child.ended.then(() => running.isRunning = false);
+      all.push(running);
+      await written;
+    } catch (error) {
+      await stopAll(io, all);
+      throw new CommandFailed(`Cannot start node ${node.id}: ${error instanceof Error ? error.message : String(error)}`);
+    }
+  }
+  return all;
 }
 
 /** Removes a node's pid file after its process has exited. A stale file could point to an unrelated process that reuses the pid. */

@@ -142,3 +142,9 @@ test("an abort that has started and does not complete has status 504", async () 
   const { status } = await ask(cluster, node, "POST", "/transactions/billing-1/abort");
   expect([status, transactions.describe("billing-1").stored!.state]).toEqual([504, "PrepareAbort"]);
 });
+
+test("a change of the metadata without a controller has status 503, because no other node can serve it", async () => {
+  await using cluster = await TestCluster.start({ settings: SETTINGS });
+  await cluster.node(1).controller.close(); // Commands then fail as if no leader had been elected before their deadline.
+  expect(await ask(cluster, 1, "PUT", "/topics/mate", {})).toMatchObject({ status: 503, body: { kafkaError: "NOT_CONTROLLER" } });
+});

@@ -34,7 +34,6 @@ const STATUS: Readonly<Partial<Record<KafkaErrorName, number>>> = {
   UNKNOWN_MEMBER_ID: 409,
   MESSAGE_TOO_LARGE: 413,
   RECORD_LIST_TOO_LARGE: 413,
-  NOT_CONTROLLER: 421,
   NOT_COORDINATOR: 421,
   NOT_LEADER_OR_FOLLOWER: 421,
   CONCURRENT_TRANSACTIONS: 503,
@@ -42,6 +41,8 @@ const STATUS: Readonly<Partial<Record<KafkaErrorName, number>>> = {
   COORDINATOR_NOT_AVAILABLE: 503,
   ELIGIBLE_LEADERS_NOT_AVAILABLE: 503,
   LEADER_NOT_AVAILABLE: 503,
+  // Every node forwards changes to the controller, so this error means that there is none.
+  NOT_CONTROLLER: 503,
   NOT_ENOUGH_REPLICAS: 503,
   PREFERRED_LEADER_NOT_AVAILABLE: 503,
   REBALANCE_IN_PROGRESS: 503,

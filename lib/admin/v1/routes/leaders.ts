@@ -79,7 +79,7 @@ export function leaderRoutes(api: Api, { services }: AdminContext): void {
     body: NewElections,
     answer: Elections,
     answers: { 200: "All requested elections were held", 207: "Some partitions had no election; see their rows" },
-    problems: [404, 421, 507],
+    problems: [404, 507],
   }, async ({ body: { partitions = null, loseRecords = false }, deadline }) => {
     const elections = await controller.electLeaders(partitions, loseRecords, deadline);
     const only = partitions?.length === 1 ? elections[0]!.row : null;

@@ -49,7 +49,11 @@ function forwardingProducer() {
   };
   const outgoing = { canReach: () => true, send } as unknown as OutgoingRequests;
   const runner = new PartRunner(produce as AnyHandler, splitOf(Produce.key)!, leaders, outgoing);
-  const context = { connection: {}, lease: unpooled, services: { io: { clock: { mono: () => 0 } } } } as unknown as RequestContext;
+  const context = {
+    connection: {},
+    lease: unpooled,
+    services: { io: { clock: { mono: () => 0 }, coveragePoint() {} } },
+  } as unknown as RequestContext;
   const topic = { name: "orders", topicId: ZERO_UUID };
   const forward = (baseSequence: number) => {
     const partitionData = [{ index: 0, records: batch(1, { producerId: 7, producerEpoch: 0, baseSequence }) }];

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { BALANCED, isBalanced } from "../../lib/sim/cluster/load_balancer.ts";
 import { TIERS } from "../../lib/sim/tiers.ts";
 
 const SEEDS = 8;
@@ -19,6 +20,13 @@ test("runs of a cluster are the same for the same plan", () => {
   const plan = tier.plan(5);
   expect(tier.run(plan).hash).toBe(tier.run(plan).hash);
 });
+
+test("nodes forward requests in runs with a load balancer, and only there", () => {
+  const plan = { ...tier.plan(9), faults: [] };
+  expect(isBalanced(plan.knobs)).toBe(true);
+  expect(tier.run(plan).coverage.has("forwarding.first_batch_sent")).toBe(true);
+  expect(tier.run({ ...plan, knobs: { ...plan.knobs, [BALANCED]: 0 } }).coverage.has("forwarding.first_batch_sent")).toBe(false);
+}, 60_000);
 
 test("the tier unclean has unclean elections and violates no invariant", async () => {
   const unclean = await TIERS.unclean!();

@@ -111,3 +111,9 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     1798287055485,
   ],
 };
+
+/** Seeds that failed before the simulator had a load balancer, and whose plans now have one. They still run without it. */
+export const WITHOUT_BALANCER: Readonly<Partial<Record<TierName, readonly number[]>>> = {
+  cluster: [18, 47, 1017, 2094, 2052, 1798273323486, 2923, 2762],
+  failover: [1798318801380],
+};

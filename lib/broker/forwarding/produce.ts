@@ -51,11 +51,11 @@ export function forwardProduce(request: ProduceRequest, context: RequestContext,
   const batches = batchesOf(request);
   if (!known?.size && !batches.some(({ isFirst }) => isFirst)) return runner.run(request, context);
 
-  const { clock } = context.services.io;
+  const { io } = context.services;
   const waiting = known ?? new Map<string, FirstBatch>();
   firstBatches.set(context.connection, waiting);
   const remember = (batch: Batch, node: NodeId | null): FirstBatch => {
-    const first = { node, expiresAt: node === null ? clock.mono() + AWAITING_RETRY_MS : Infinity };
+    const first = { node, expiresAt: node === null ? io.clock.mono() + AWAITING_RETRY_MS : Infinity };
     waiting.set(keyOf(batch), first);
     if (waiting.size > FIRST_BATCHES_MAX) waiting.delete(waiting.keys().next().value!);
     return first;
@@ -63,11 +63,12 @@ export function forwardProduce(request: ProduceRequest, context: RequestContext,
   const mayOvertake = (batch: Batch): boolean => {
     const first = batch.isFirst ? undefined : waiting.get(keyOf(batch));
     if (first === undefined) return false;
-    if (clock.mono() < first.expiresAt) return first.node !== runner.leaders.ofTopic(batch.topic)(batch.index);
+    if (io.clock.mono() < first.expiresAt) return first.node !== runner.leaders.ofTopic(batch.topic)(batch.index);
     waiting.delete(keyOf(batch));
     return false;
   };
   if (batches.some(mayOvertake)) {
+    io.coveragePoint("forwarding.later_batch_refused");
     for (const batch of batches) if (batch.isFirst) remember(batch, null);
     // The first batch may still succeed. OUT_OF_ORDER_SEQUENCE_NUMBER would then be fatal for some clients.
     return runner.refuse(request, "NOT_LEADER_OR_FOLLOWER", "Cannot append: the producer's first batch in a partition is not acknowledged");
@@ -77,6 +78,7 @@ export function forwardProduce(request: ProduceRequest, context: RequestContext,
       .filter((batch) => batch.isFirst || waiting.has(keyOf(batch)))
       .map((batch) => ({ batch, first: batch.isFirst ? remember(batch, node) : null }));
     if (started.length === 0) return;
+    if (node !== runner.leaders.own) io.coveragePoint("forwarding.first_batch_sent");
     const settle = (errors: ReadonlyMap<string, KafkaErrorName>): void => {
       for (const { batch, first } of started) {
         const error = errors.get(partitionKeyOf(batch.topic, batch.index)) ?? "NONE";

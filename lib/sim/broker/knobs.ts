@@ -2,11 +2,12 @@
  * Chooses the numeric settings (knobs) of a run at random. Broker settings have their Kafka names. All others have a prefix:
  * - `storage.`, `log.`, `limits.`, `replication.`: internal limits of the broker.
  * - `net.`, `disk.`: normal behavior of the simulated network and disk.
- * - `clients.`: clock errors of the clients.
+ * - `clients.`: clock errors of the clients, and whether they connect through a load balancer.
  * - `faults.`: timing of crashes.
  */
 import { loadSettings } from "../../config/mod.ts";
 import type { NodeTuning } from "../../node.ts";
+import { BALANCER, isBalanced } from "../cluster/load_balancer.ts";
 import type { NetworkOptions } from "../net/options.ts";
 import type { Plan } from "../plan.ts";
 import type { Draws } from "../random.ts";
@@ -142,6 +143,7 @@ export function settingsOf(knobs: Knobs, id: number, nodes: number, hasAdminApi:
     const voters = Array.from({ length: nodes }, (_, at) => `${at + 1}@${nodeName(at + 1)}:${PEER_PORT}`);
     flags.set("node.id", String(id)).set("controller.quorum.voters", voters.join(","));
   }
+  if (isBalanced(knobs)) flags.set("advertised.listeners", `PLAINTEXT://${BALANCER}:${PORT}`).set("forwarding.listeners", "PLAINTEXT");
   for (const [name, value] of Object.entries(knobs)) if (groupOf(name) === null) flags.set(name, String(value));
   const { given, errors } = loadSettings({ flags });
   if (errors.length > 0) throw new RangeError(errors.join("; "));

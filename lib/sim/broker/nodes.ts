@@ -78,6 +78,12 @@ export class Nodes {
     return this.#nodes.flatMap(({ supervised }) => supervised.running ?? []);
   }
 
+  /** Chooses a node for a new connection, as a load balancer does. Its health check excludes nodes that are down or frozen. */
+  chooseHost(client: string): string {
+    const healthy = this.#nodes.filter(({ supervised }) => supervised.isServing && !supervised.machine.process!.paused);
+    return this.#world.draws(`load balancer/${client}`).pick(healthy.length > 0 ? healthy : this.#nodes).supervised.machine.name;
+  }
+
   start(): void {
     for (const { supervised } of this.#nodes) supervised.start();
   }

@@ -18,6 +18,7 @@ import { Violation, World } from "../world.ts";
 import { workloadOf } from "../workloads/mod.ts";
 import type { Workload, WorkloadContext } from "../workloads/types.ts";
 import { ClusterChecks } from "../cluster/checks.ts";
+import { BALANCER, isBalanced } from "../cluster/load_balancer.ts";
 import { injectOneAtATime } from "../cluster/one_at_a_time.ts";
 import { withOutdatedReads, withUnconfirmedDeletions } from "../cluster/outdated_reads.ts";
 import type { Isolation } from "../cluster/replica_records.ts";
@@ -70,6 +71,7 @@ export class BrokerRun {
       hasAdminApi: plan.workloads.some(({ knobs }) => (knobs["httpShare"] ?? 0) > 0),
       onStarted: (node) => checks?.watch(node),
     });
+    this.#network.addLoadBalancer(BALANCER, (client) => this.#nodes.chooseHost(client));
     this.#workloads = plan.workloads.map((own) => ({ workload: workloadOf(own.kind), context: this.#contextFor(own) }));
   }
 
@@ -254,6 +256,7 @@ export class BrokerRun {
   }
 
   #contextFor(plan: WorkloadPlan): WorkloadContext {
+    const { nodes, knobs } = this.#plan;
     return {
       world: this.#world,
       plan,
@@ -261,11 +264,11 @@ export class BrokerRun {
         const name = clientName(this.#clients.length + 1);
         const machine = new Machine(this.#world, name, new PageCacheDisk(this.#world, name), this.#network);
         this.#clients.push(machine);
-        setClock(machine, this.#world.draws(`${name}/clock`), this.#plan.knobs);
+        setClock(machine, this.#world.draws(`${name}/clock`), knobs);
         if (this.#isHealed) machine.clock.drift(1);
         return machine;
       },
-      bootstrap: Array.from({ length: this.#plan.nodes }, (_, at) => `${nodeName(at + 1)}:${PORT}`),
+      bootstrap: Array.from({ length: nodes }, (_, at) => `${isBalanced(knobs) ? BALANCER : nodeName(at + 1)}:${PORT}`),
       http: (machine, request) => this.#network.http({ owner: machine.process!, host: machine.name }, ADMIN, request),
       record: (event) => {
         this.#history.push(event);

@@ -8,6 +8,7 @@ import { BrokerRun } from "../broker/run.ts";
 import type { Fault, Plan, Tier } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { steady, STEADY_MS, WAIT_MS_MAX } from "../workloads/steady.ts";
+import { drawBalancerKnobs, isBalanced } from "./load_balancer.ts";
 
 const NODES = 3;
 /** Time for the cluster to start, and for the clients to connect. */
@@ -20,6 +21,10 @@ const FIRST_FAULT_AT_MS = 4_000;
 const FAULT_MS = [WAIT_MS_MAX + 2_000, 12_000] as const;
 /** Maximum pause between two faults. Long enough for leadership to move back to the preferred replicas. */
 const PAUSE_MS_MAX = 7_000;
+/** Faults of its own node that a client notices only through its request timeout. */
+const SILENT_FAULTS: ReadonlySet<Fault["kind"]> = new Set(["pause", "powerLoss"]);
+/** Request timeout in runs with a load balancer and without such faults. The nodes must then end the requests that wait for a failed node. */
+const LONG_REQUEST_TIMEOUT_MS = 30_000;
 
 type Make = (draws: Draws, at: number, forMs: number) => readonly Fault[];
 
@@ -40,14 +45,17 @@ const cut = (count: number): Make => (draws, at, forMs) => {
 
 const once = (kind: "reset" | "syncFails"): Make => (draws, at) => [{ kind, at, node: 1 + draws.below(NODES) }];
 
+/** Behind a load balancer, this fault stops the clients that need one of the two nodes through the other (decision 23). */
+const CUT_BETWEEN_TWO = cut(1);
+
 const FAULTS: readonly Make[] = [
   ...(["kill", "powerLoss", "stop", "pause", "syncStalls", "diskFull"] as const).map(ofNode),
-  ...[once("reset"), once("syncFails"), cut(1), cut(2)],
+  ...[once("reset"), once("syncFails"), CUT_BETWEEN_TWO, cut(2)],
 ];
 
-function drawFaults(draws: Draws): readonly Fault[] {
+function drawFaults(draws: Draws, possible: readonly Make[]): readonly Fault[] {
   // Half of the runs repeat one kind of fault.
-  const kinds = draws.chance(0.5) ? FAULTS : [draws.pick(FAULTS)];
+  const kinds = draws.chance(0.5) ? possible : [draws.pick(possible)];
   const faults: Fault[] = [];
   for (let at = FIRST_FAULT_AT_MS + draws.below(1_000); at + FAULT_MS[0] < STEADY_MS;) {
     const forMs = Math.round(draws.between(...FAULT_MS));
@@ -62,15 +70,20 @@ export const failoverTier: Tier = {
   name: "failover",
 
   plan(seed: number): Plan {
+    const balancer = drawBalancerKnobs(seed);
+    const possible = isBalanced(balancer) ? FAULTS.filter((make) => make !== CUT_BETWEEN_TWO) : FAULTS;
+    const faults = drawFaults(new Draws(seed, "plan/faults"), possible);
+    const workload = steady.plan(new Draws(seed, "plan/steady"));
+    const needsTimeout = !isBalanced(balancer) || faults.some(({ kind }) => SILENT_FAULTS.has(kind));
     return {
       tier: "failover",
       seed,
       horizonMs: STEADY_MS,
       nodes: NODES,
       // A lost packet can delay a client for seconds, however fast the cluster is.
-      knobs: { ...ALWAYS, "net.lossShare": 0 },
-      workloads: [steady.plan(new Draws(seed, "plan/steady"))],
-      faults: drawFaults(new Draws(seed, "plan/faults")),
+      knobs: { ...ALWAYS, "net.lossShare": 0, ...balancer },
+      workloads: [needsTimeout ? workload : { ...workload, knobs: { ...workload.knobs, requestTimeoutMs: LONG_REQUEST_TIMEOUT_MS } }],
+      faults,
     };
   },
 

@@ -7,11 +7,13 @@ import { clientName } from "../broker/names.ts";
 import { BrokerRun } from "../broker/run.ts";
 import type { Plan, Tier, WorkloadPlan } from "../plan.ts";
 import { Draws } from "../random.ts";
+import { firstBatches } from "../workloads/first_batches.ts";
 import { consumerGroups, consumerGroupSettings, GROUP_KINDS, withGroupProtocol } from "../workloads/groups.ts";
 import { atLeastOne } from "../workloads/knobs.ts";
 import { allowsSingleCopy, minInSync } from "../workloads/min_in_sync.ts";
 import { workloadOf } from "../workloads/mod.ts";
 import { drawClusterFaults, drawLongAbsence, drawLostDisk } from "./draw_faults.ts";
+import { drawBalancerKnobs, isBalanced } from "./load_balancer.ts";
 
 /** Fraction of runs with five nodes instead of three. */
 const FIVE_NODES_CHANCE = 0.1;
@@ -135,6 +137,8 @@ export const clusterTier: Tier = {
     if (draws("elections").chance(ELECTIONS_CHANCE)) workloads.push(workloadOf("elections").plan(draws("elections")));
     const changesMinInSync = draws("min in sync?").chance(MIN_IN_SYNC_CHANCE);
     if (changesMinInSync) workloads.push(minInSync.plan(draws("min in sync")));
+    const balancer = drawBalancerKnobs(seed);
+    if (isBalanced(balancer) && kind === "sequences") workloads.push(firstBatches.plan(draws("first batches")));
     const clients = Array.from({ length: workload.clients + EXTRA_MACHINES }, (_, at) => clientName(at + 1));
     const situation = { horizonMs, nodes: draws("five nodes?").chance(FIVE_NODES_CHANCE) ? 5 : 3, clients };
     const losesDisk = draws("lost disk?").chance(LOST_DISK_CHANCE) && !allowsSingleCopy(workloads);
@@ -151,6 +155,7 @@ export const clusterTier: Tier = {
         ...consumerGroupSettings(draws("consumer groups")),
         ...(kind === consumerGroups.kind && STEADY_COORDINATOR),
         ...cleanup?.brokers,
+        ...balancer,
         ...(situation.nodes === 5 && draws("three replicas?").chance(THREE_REPLICAS_CHANCE) && { "default.replication.factor": 3 }),
       },
       workloads,

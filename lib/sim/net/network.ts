@@ -57,6 +57,9 @@ export class Network implements SimNet {
   /** HTTP requests that have no response yet. */
   readonly #httpRequests = new Set<HttpExchange>();
 
+  /** For each load balancer, the function that chooses the machine for a new connection. */
+  readonly #balancers = new Map<string, (client: string) => string>();
+
   readonly #hostOfProcess = new Map<Owner, Host>();
   #nextId = 1;
   #heals = 0;
@@ -69,6 +72,11 @@ export class Network implements SimNet {
   /** Number of connections with at least one open end. */
   get open(): number {
     return this.#connections.size;
+  }
+
+  /** Makes `name` the address of a TCP load balancer. Each new connection goes directly to the machine that `choose` returns. */
+  addLoadBalancer(name: string, choose: (client: string) => string): void {
+    this.#balancers.set(name, choose);
   }
 
   attach(owner: Owner, name: string, deadlines: Deadlines): Net {
@@ -179,7 +187,7 @@ export class Network implements SimNet {
     deadlines: Deadlines,
   ): Promise<Socket> {
     let givenUp = false;
-    const host = ITSELF.has(address.host) ? caller.host.name : address.host;
+    const host = ITSELF.has(address.host) ? caller.host.name : this.#balancers.get(address.host)?.(caller.host.name) ?? address.host;
     const to = { host, port: address.port };
     const dialing = new Promise<Socket>((resolve, reject) => {
       const back = this.#link(host, caller.host.name);

@@ -1,6 +1,7 @@
 /** All workloads by name. A workload is a group of clients that tests certain features of a complete broker. */
 import { apiParity } from "./api_parity.ts";
 import { elections } from "./elections.ts";
+import { firstBatches } from "./first_batches.ts";
 import { consumerGroups, groups } from "./groups.ts";
 import { log } from "./log.ts";
 import { minInSync } from "./min_in_sync.ts";
@@ -19,7 +20,7 @@ export const WORKLOADS: ReadonlyMap<string, Workload> = new Map(
 );
 
 /** Workloads that are never picked at random, unlike `WORKLOADS`. A plan must add them explicitly by name. */
-const OTHERS: readonly Workload[] = [elections, transactions, consumerGroups, steady, minInSync, unclean];
+const OTHERS: readonly Workload[] = [elections, transactions, consumerGroups, steady, minInSync, unclean, firstBatches];
 
 /** Returns a workload by name. @throws {RangeError} if it does not exist. */
 export function workloadOf(kind: string): Workload {

@@ -13,7 +13,7 @@ export interface WorkloadContext {
   readonly plan: WorkloadPlan;
   /** Creates a simulated machine for a client. Call its `start()` method to start a process and get access to the simulated network. */
   machine(name: string): Machine;
-  /** Bootstrap addresses of the brokers, for example `node1:9092`. */
+  /** Bootstrap addresses of the brokers, for example `node1:9092`. One for each node, even if all have the same address. */
   readonly bootstrap: readonly string[];
   /** Sends a request from `machine` to the broker's HTTP API. @throws {IoFailed} if the outcome is unknown. */
   http(machine: Machine, request: Request): Promise<Response>;

@@ -23,8 +23,11 @@ const FAULT_MS = [WAIT_MS_MAX + 2_000, 12_000] as const;
 const PAUSE_MS_MAX = 7_000;
 /** Faults of its own node that a client notices only through its request timeout. */
 const SILENT_FAULTS: ReadonlySet<Fault["kind"]> = new Set(["pause", "powerLoss"]);
-/** Request timeout in runs with a load balancer and without such faults. The nodes must then end the requests that wait for a failed node. */
-const LONG_REQUEST_TIMEOUT_MS = 30_000;
+/**
+ * Settings for runs with a load balancer and without such faults. The request timeout is long, so the nodes themselves must end the requests
+ * that wait for a failed node. The commit queue holds few records, so requests also wait in front of a stalled disk.
+ */
+const PATIENT = { brokers: { "wal.queue.bytes.max": 2_048 }, workload: { requestTimeoutMs: 30_000, valueBytes: 1_000 } };
 
 type Make = (draws: Draws, at: number, forMs: number) => readonly Fault[];
 
@@ -74,15 +77,15 @@ export const failoverTier: Tier = {
     const possible = isBalanced(balancer) ? FAULTS.filter((make) => make !== CUT_BETWEEN_TWO) : FAULTS;
     const faults = drawFaults(new Draws(seed, "plan/faults"), possible);
     const workload = steady.plan(new Draws(seed, "plan/steady"));
-    const needsTimeout = !isBalanced(balancer) || faults.some(({ kind }) => SILENT_FAULTS.has(kind));
+    const patient = isBalanced(balancer) && !faults.some(({ kind }) => SILENT_FAULTS.has(kind)) ? PATIENT : null;
     return {
       tier: "failover",
       seed,
       horizonMs: STEADY_MS,
       nodes: NODES,
       // A lost packet can delay a client for seconds, however fast the cluster is.
-      knobs: { ...ALWAYS, "net.lossShare": 0, ...balancer },
-      workloads: [needsTimeout ? workload : { ...workload, knobs: { ...workload.knobs, requestTimeoutMs: LONG_REQUEST_TIMEOUT_MS } }],
+      knobs: { ...ALWAYS, "net.lossShare": 0, ...balancer, ...patient?.brokers },
+      workloads: [{ ...workload, knobs: { ...workload.knobs, ...patient?.workload } }],
       faults,
     };
   },

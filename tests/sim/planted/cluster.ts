@@ -114,4 +114,20 @@ export const PLANTED: readonly PlantedBug[] = [
     line: " && header.baseOffset < this.#log.purgeOffset && !this.#log.settings.keepsTombstones",
     wrong: "",
   },
+  {
+    name: "a forwarding node releases fetched records on a closed connection",
+    tier,
+    file: "lib/broker/forwarding/outgoing.ts",
+    line: "if (connection.isOpen) connection.send(",
+    wrong: "connection.send(",
+    script: "tests/sim/scripts/cluster/leader_lost_before_a_forwarded_fetch_is_sent.json",
+  },
+  {
+    name: "a forwarded second batch overtakes the producer's first batch",
+    tier,
+    file: "lib/broker/forwarding/produce.ts",
+    line: "batches.some(mayOvertake)",
+    wrong: "false",
+    seedsMax: 500,
+  },
 ];

@@ -28,4 +28,12 @@ export const PLANTED: readonly PlantedBug[] = [
     wrong: "",
     seedsMax: 100,
   },
+  {
+    name: "forwarded requests keep waiting on a node that refuses clients",
+    tier,
+    file: "lib/broker/listener.ts",
+    line: "    this.onRefusal(why);\n",
+    wrong: "",
+    script: "tests/sim/scripts/failover/forwarded_produce_at_a_stalled_disk.json",
+  },
 ];

@@ -41,7 +41,7 @@ import { nodeId as toNodeId, type Uuid } from "./protocol/mod.ts";
 import { ReplicaSet, type SenderSettings } from "./replication/mod.ts";
 import { clusterLinks, DISK_STALLED, followHealth } from "./node_cluster.ts";
 import { type NodeParts, stopNode } from "./node_stop.ts";
-import { CLUSTER_LIMITS, controllerSettings, kafkaLimits, storageSettings } from "./node_settings.ts";
+import { CLUSTER_LIMITS, controllerSettings, kafkaLimits, type RaftTuning, storageSettings } from "./node_settings.ts";
 import { topicNameProblem } from "./state/mod.ts";
 import { DataDirectoryRefused, type LogSettings, openStorage, startupRollback, type StorageSettings, TopicNameLog } from "./storage/mod.ts";
 import { logOf, type LogRing } from "./telemetry/mod.ts";
@@ -70,6 +70,7 @@ export interface NodeTuning {
   readonly log?: Partial<LogSettings>;
   readonly limits?: Partial<BrokerLimits>;
   readonly replication?: Partial<SenderSettings>;
+  readonly raft?: RaftTuning;
 }
 
 export interface BootTopic {
@@ -175,7 +176,7 @@ export async function startNode(
       isUnused = () => links.term() === 0;
       admin?.explainStart(links.waitsFor);
     }
-    const controllerOptions = controllerSettings(nodeId, config, clusterId, cluster.value);
+    const controllerOptions = controllerSettings(nodeId, config, clusterId, cluster.value, tuning.raft);
     const controller = await unlessInterrupted(openController(io, controllerOptions, storage.raft, links));
     links?.started();
     named.release((topicId) => controller.image.topicById(topicId)?.name);

@@ -210,6 +210,7 @@ export class RaftDriver {
     await this.#store.saveSnapshot(meta, data, this.#deadlineOf("raft.snapshot"));
     this.#host.install(meta, data);
     this.#appliedIndex = meta.index;
+    this.#io.coveragePoint("raft.snapshot_installed");
   }
 
   #deadlineOf(op: string): Deadline {

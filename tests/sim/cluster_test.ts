@@ -28,6 +28,12 @@ test("nodes forward requests in runs with a load balancer, and only there", () =
   expect(tier.run({ ...plan, knobs: { ...plan.knobs, [BALANCED]: 0 } }).coverage.has("forwarding.first_batch_sent")).toBe(false);
 }, 60_000);
 
+test("a node that was away installs a Raft snapshot in a run with frequent snapshots", () => {
+  const { violation, coverage } = tier.run(tier.plan(24));
+  expect(violation).toBeNull();
+  expect(coverage.has("raft.snapshot_installed")).toBe(true);
+}, 60_000);
+
 test("the tier unclean has unclean elections and violates no invariant", async () => {
   const unclean = await TIERS.unclean!();
   const { violation, counts } = unclean.run(unclean.plan(4));

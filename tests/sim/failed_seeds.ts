@@ -117,3 +117,6 @@ export const WITHOUT_BALANCER: Readonly<Partial<Record<TierName, readonly number
   cluster: [18, 47, 1017, 2094, 2052, 1798273323486, 2923, 2762],
   failover: [1798318801380],
 };
+
+/** Seeds of the cluster tier that failed before it took Raft snapshots, and whose plans now have them. They still run without them. */
+export const WITHOUT_SNAPSHOTS: readonly number[] = [18, 45, 1017, 2762];

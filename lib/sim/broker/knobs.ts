@@ -1,6 +1,6 @@
 /**
  * Chooses the numeric settings (knobs) of a run at random. Broker settings have their Kafka names. All others have a prefix:
- * - `storage.`, `log.`, `limits.`, `replication.`: internal limits of the broker.
+ * - `storage.`, `log.`, `limits.`, `replication.`, `raft.`: internal limits of the broker.
  * - `net.`, `disk.`: normal behavior of the simulated network and disk.
  * - `clients.`: clock errors of the clients, and whether they connect through a load balancer.
  * - `faults.`: timing of crashes.
@@ -157,6 +157,7 @@ export function tuningOf(knobs: Knobs): NodeTuning {
     // Requests take no virtual time, so they cannot make a turn of the event loop too long.
     limits: { turnMsMax: Infinity, ...group(knobs, "limits") },
     replication: group(knobs, "replication"),
+    raft: group(knobs, "raft"),
   };
 }
 
@@ -174,7 +175,7 @@ export const targetedShareOf = (knobs: Knobs): number => knobs["faults.aimed"] ?
  * `log.retention.check.interval.ms`.
  */
 function groupOf(name: string): string | null {
-  return /^(storage|log|limits|replication|net|disk|clients|faults)\.[a-zA-Z]+$/.exec(name)?.[1] ?? null;
+  return /^(storage|log|limits|replication|raft|net|disk|clients|faults)\.[a-zA-Z]+$/.exec(name)?.[1] ?? null;
 }
 
 function group(knobs: Knobs, wanted: string): Record<string, number> {

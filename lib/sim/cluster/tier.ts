@@ -51,6 +51,13 @@ const ELECTIONS_CHANCE = 0.5;
 const MIN_IN_SYNC_CHANCE = 0.15;
 /** Fraction of runs that use the transaction workload instead of another workload. */
 const TRANSACTIONS_CHANCE = 0.2;
+/** Fraction of runs with frequent Raft snapshots. With the default settings, a run is too short for a snapshot. */
+const SNAPSHOTS_CHANCE = 0.3;
+/** The knob for the number of Raft entries between two snapshots. */
+export const SNAPSHOT_ENTRIES = "raft.snapshotEntries";
+
+const drawSnapshotKnobs = (draws: Draws): Plan["knobs"] =>
+  draws.chance(SNAPSHOTS_CHANCE) ? { [SNAPSHOT_ENTRIES]: atLeastOne(draws.skewed(1, 20)) } : {};
 
 /**
  * Returns random replication settings: the defaults in half of the runs, otherwise small requests and short timeouts that make followers
@@ -152,6 +159,7 @@ export const clusterTier: Tier = {
       knobs: {
         ...withRoom(drawKnobs(draws("knobs"))),
         ...drawReplicationKnobs(draws("replication")),
+        ...drawSnapshotKnobs(draws("snapshots")),
         ...consumerGroupSettings(draws("consumer groups")),
         ...(kind === consumerGroups.kind && STEADY_COORDINATOR),
         ...cleanup?.brokers,

@@ -115,6 +115,14 @@ export const PLANTED: readonly PlantedBug[] = [
     wrong: "",
   },
   {
+    name: "a node ignores the metadata changes in a Raft snapshot",
+    tier,
+    file: "lib/controller/node_controller.ts",
+    line: "this.#notify(deltaBetween(before, this.#state));",
+    wrong: "",
+    seedsMax: 500,
+  },
+  {
     name: "a forwarding node releases fetched records on a closed connection",
     tier,
     file: "lib/broker/forwarding/outgoing.ts",

@@ -117,6 +117,19 @@ test("cluster start stops all nodes with Ctrl-C while one is suspended", async (
   expect(await runningNodes(io, directory)).toEqual([]);
 });
 
+test("cluster start stops all nodes when its terminal is closed", async () => {
+  const directory = await folder();
+  await chooseFreePorts(io, directory);
+  const { promise: isReady, resolve } = Promise.withResolvers<void>();
+  const main = join(import.meta.dir, "../../main.ts");
+  const cluster = Bun.spawn([process.execPath, main, "cluster", "start", "--data", directory], { terminal: { data: () => resolve() } });
+  await isReady; // The first output follows when all nodes are ready.
+  cluster.terminal!.close();
+  cluster.kill("SIGHUP");
+  expect(await cluster.exited).toBe(0);
+  expect(await runningNodes(io, directory)).toEqual([]);
+});
+
 test("stopAll() kills a node that does not stop in time, and continues with the next one", async () => {
   const calls: string[] = [];
   const nodes = [1, 2].map((id) => {

@@ -99,6 +99,7 @@ export async function runWith(world: World, ...args: readonly string[]): Promise
       return world.answer ?? null;
     },
     getHttp: world.isReal ? hostProcess.getHttp : world.http ?? (() => Promise.reject(new Error("nothing listens"))),
+    onTerminalClosed: () => {},
     onStopSignal: (stop) => world.onSignals?.(stop),
     watchStall: () => Promise.resolve({ begins: () => {}, ends: () => {} }),
     onUncaught: () => undefined,

@@ -57,12 +57,15 @@ async function runCluster(host: HostProcess, data: string): Promise<void> {
     );
   }
   let isStopping = false;
-  const stopped = new Promise<void>((resolve) =>
-    host.onStopSignal(() => {
+  const stopped = new Promise<void>((resolve) => {
+    const stop = () => {
       isStopping = true;
       resolve();
-    })
-  );
+    };
+    host.onStopSignal(stop);
+    // The nodes have their own process groups, so they would outlive the terminal.
+    host.onTerminalClosed(stop);
+  });
   // Check this before `prepareNodes`, which would find the ports of a running node in use and choose others.
   const running = await runningNodes(io, directory);
   if (running.length > 0) {

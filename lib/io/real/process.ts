@@ -51,6 +51,8 @@ export interface HostProcess {
   getHttp(url: string, timeoutMs: number): Promise<{ readonly status: number; readonly text: string }>;
   /** Calls `stop` for each SIGINT and SIGTERM. */
   onStopSignal(stop: (signal: string) => void): void;
+  /** Calls `stop` when the user closes the terminal (SIGHUP). Does nothing if standard output is not a terminal, as with `nohup`. */
+  onTerminalClosed(stop: () => void): void;
   /** Calls `report` for each uncaught error. These are bugs. */
   onUncaught(report: (error: unknown) => void): void;
   /** Starts a watchdog thread that kills the process if a watched operation takes longer than `afterMs`, even if the main thread hangs. */
@@ -112,6 +114,9 @@ export const hostProcess: HostProcess = {
   },
   onStopSignal: (stop) => {
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => stop(signal));
+  },
+  onTerminalClosed: (stop) => {
+    if (process.stdout.isTTY) process.on("SIGHUP", stop);
   },
   onUncaught: (report) => {
     process.on("uncaughtException", report);

@@ -119,6 +119,10 @@ export class RunningNode {
   get controller(): NodeController {
     return this.#parts.controller;
   }
+  /** Whether `/readyz` reports success. */
+  get isReady(): boolean {
+    return this.#parts.readiness.reasons().length === 0;
+  }
   /** Statistics of the Kafka listeners and their connections. */
   get traffic(): KafkaServerStats {
     return this.#parts.server.stats;

@@ -78,9 +78,9 @@ export class Nodes {
     return this.#nodes.flatMap(({ supervised }) => supervised.running ?? []);
   }
 
-  /** Chooses a node for a new connection, as a load balancer does. Its health check excludes nodes that are down or frozen. */
+  /** Chooses a node for a new connection, like a load balancer that checks `/readyz`. Chooses any node if none is ready. */
   chooseHost(client: string): string {
-    const healthy = this.#nodes.filter(({ supervised }) => supervised.isServing && !supervised.machine.process!.paused);
+    const healthy = this.#nodes.filter(({ supervised }) => supervised.running?.isReady === true && !supervised.machine.process!.paused);
     return this.#world.draws(`load balancer/${client}`).pick(healthy.length > 0 ? healthy : this.#nodes).supervised.machine.name;
   }
 

@@ -30,6 +30,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     3960,
     3117,
     2762,
+    200988,
   ],
   storage: [
     25,

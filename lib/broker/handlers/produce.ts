@@ -123,6 +123,13 @@ function appendTopic(
     const result = joins === null || partition === null
       ? appendRecords(partition, records, lease, options)
       : appendJoined(partition, records, lease, { ...options, isNewEpoch: apiVersion >= NEW_EPOCHS_SINCE }, joins);
+    if (
+      !result.ok && result.error === "OUT_OF_ORDER_SEQUENCE_NUMBER" && partition!.isReplicated && !services.controller.readLease.isValid
+    ) {
+      // A new leader may have acknowledged the batches that are missing here.
+      rows[at] = errorRow(index, "NOT_LEADER_OR_FOLLOWER", "Cannot check the sequence: this node may no longer lead the partition");
+      continue;
+    }
     if (!result.ok) {
       const isBeforeLog = partition !== null && joins?.refused.has(partition) === true;
       const logStart = isBeforeLog ? -1 : logStartIn(result.error, partition, records);

@@ -48,7 +48,10 @@ export function planCopy(log: LogView, leader: LeaderRecords, mayEmpty: boolean)
   let action = areIntact(leader.records) ? compareRecords(log, leader, mayEmpty) : DAMAGED;
   // After an unclean election, compaction may already have used these records to replace older values that the leader still has.
   if (mayEmpty && action.kind === "truncate" && mayHaveUsed(log, action.offset)) action = START_AGAIN;
-  return isEmpty(log) ? { ...action, purgeOffset: leader.purgeOffset ?? 0 } : action;
+  if (!isEmpty(log)) return action;
+  // The log's deleted records are from a later epoch, so an unclean election has lost them. The log could not store the earlier epoch.
+  if (mayEmpty && action.kind === "append" && leaderEpochOf(leader.records, action.at) < log.latestEpoch) return START_AGAIN;
+  return { ...action, purgeOffset: leader.purgeOffset ?? 0 };
 }
 
 /**

@@ -37,6 +37,7 @@ async function forward(handler: AnyHandler, request: unknown, answer: unknown, o
   const brokers = new Map([1, 2, 3].map((id) => [id, { id, fenced: id === 3 }]));
   const services = {
     nodeId: own,
+    settings: { fetchMaxBytes: 1 << 20 },
     controller: { image: { brokers, topics }, current: async () => true },
     groups: { list: () => ({ error: "NONE", groups: [] }), partitionFor: () => 0 },
     transactions: { list: () => ({ error: "NONE", transactions: [] }), partitionFor: () => 0 },

@@ -86,5 +86,7 @@ const ENVELOPE_BYTES = 64 * 1024;
 export function sizeProblem(kind: "request" | "response", chunks: readonly Uint8Array[], messageBytesMax: number): string | null {
   const bytes = chunks.reduce((sum, { length }) => sum + length, 0);
   const bytesMax = messageBytesMax - ENVELOPE_BYTES;
-  return bytes <= bytesMax ? null : `the ${kind} has ${bytes} bytes, but nodes forward at most ${bytesMax}`;
+  if (bytes <= bytesMax) return null;
+  const advice = kind === "request" ? "send smaller requests" : "ask for less data in one request";
+  return `the ${kind} has ${bytes} bytes, but nodes forward at most ${bytesMax}: ${advice}, or use a listener without forwarding`;
 }

@@ -114,7 +114,8 @@ async function startAll(io: Io, host: HostProcess, nodes: readonly LocalNode[]):
       await written;
     } catch (error) {
       await stopAll(io, all);
-      throw new CommandFailed(`Cannot start node ${node.id}: ${error instanceof Error ? error.message : String(error)}`);
+      const cause = error instanceof Error ? error.message : String(error);
+      throw new CommandFailed(`Cannot start node ${node.id}: ${cause}. Check that you can write ${node.path}.log and ${node.path}.pid`);
     }
   }
   return all;

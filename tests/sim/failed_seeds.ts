@@ -2,6 +2,8 @@
  * All seeds that have ever failed, by tier. `npm test` runs them again. A seed gives the same run only with the same version, so each fixed bug also has a
  * script or a test. These seeds add plans that were difficult before.
  */
+import { BALANCED } from "../../lib/sim/cluster/load_balancer.ts";
+import { SNAPSHOT_ENTRIES } from "../../lib/sim/cluster/tier.ts";
 import type { TierName } from "../../lib/sim/mod.ts";
 
 export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
@@ -113,11 +115,9 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   ],
 };
 
-/** Seeds that failed before the simulator had a load balancer, and whose plans now have one. They still run without it. */
-export const WITHOUT_BALANCER: Readonly<Partial<Record<TierName, readonly number[]>>> = {
-  cluster: [18, 47, 1017, 2094, 2052, 1798273323486, 2923, 2762],
-  failover: [1798318801380],
-};
-
-/** Seeds of the cluster tier that failed before it took Raft snapshots, and whose plans now have them. They still run without them. */
-export const WITHOUT_SNAPSHOTS: readonly number[] = [18, 45, 1017, 2762];
+/** Knobs that the simulator got after these seeds had failed, and that their plans now have. The seeds still run without them. */
+export const LATER_KNOBS: readonly { readonly knob: string; readonly tier: TierName; readonly seeds: readonly number[] }[] = [
+  { knob: BALANCED, tier: "cluster", seeds: [18, 47, 1017, 2094, 2052, 1798273323486, 2923, 2762] },
+  { knob: BALANCED, tier: "failover", seeds: [1798318801380] },
+  { knob: SNAPSHOT_ENTRIES, tier: "cluster", seeds: [18, 45, 1017, 2762] },
+];

@@ -1,9 +1,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { BALANCED } from "../../lib/sim/cluster/load_balancer.ts";
-import { SNAPSHOT_ENTRIES } from "../../lib/sim/cluster/tier.ts";
 import { runPlan, type TierName, TIERS } from "../../lib/sim/mod.ts";
-import { FAILED_SEEDS, WITHOUT_BALANCER, WITHOUT_SNAPSHOTS } from "./failed_seeds.ts";
+import { FAILED_SEEDS, LATER_KNOBS } from "./failed_seeds.ts";
 
 for (const [name, seeds] of Object.entries(FAILED_SEEDS) as [TierName, readonly number[]][]) {
   const tier = await TIERS[name]!();
@@ -11,8 +9,7 @@ for (const [name, seeds] of Object.entries(FAILED_SEEDS) as [TierName, readonly 
     test(`${name} has no violation with seed ${seed}, which failed before`, async () => {
       const plan = tier.plan(seed);
       const knobs = { ...plan.knobs };
-      if (WITHOUT_BALANCER[name]?.includes(seed)) delete knobs[BALANCED];
-      if (name === "cluster" && WITHOUT_SNAPSHOTS.includes(seed)) delete knobs[SNAPSHOT_ENTRIES];
+      for (const later of LATER_KNOBS) if (later.tier === name && later.seeds.includes(seed)) delete knobs[later.knob];
       expect((await runPlan(tier, { ...plan, knobs })).violation).toBeNull();
     }, 60_000);
   }

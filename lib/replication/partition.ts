@@ -143,7 +143,8 @@ export class LocalPartition implements Partition {
         return accepted(this.#log, sequence.baseOffset, sequence.lastOffset, checked.logAppendTimeMs < 0 ? -1 : sequence.timestamp);
       }
       if (sequence.kind !== "append") return refused(this, SEQUENCE_ERRORS[sequence.kind], sequence.detail);
-      const problem = options.internal ? null : this.joins.refusalOf(batch, this.#log, options.join);
+      const checksFirstSequence = this.isReplicated && options.acks === -1;
+      const problem = options.internal ? null : this.joins.refusalOf(batch, this.#log, options.join, checksFirstSequence);
       if (problem !== null) return refused(this, problem.error, problem.why);
     }
     // If the batch was compressed again, it has its own buffer, and the lease of the request's buffer is not needed.

@@ -21,12 +21,20 @@ interface Join extends TransactionJoin {
   isValid: boolean;
 }
 
+interface Refusal {
+  readonly error: KafkaErrorName;
+  readonly why: string;
+}
+
 type Batch = Pick<BatchHeader, "producerId" | "producerEpoch" | "baseSequence">;
 
 /** Maximum number of producers for which a rejected batch is remembered (`#awaitingRetry`). The oldest entry is evicted first. */
 const AWAITING_RETRY_MAX = 1_000;
 /** How long a rejected batch is remembered. The retry may go to another leader, in which case this node never sees it. */
 const AWAITING_RETRY_MS = 60_000;
+
+/** Compares two sequence numbers of a producer. They continue at 0 after 2^31 - 1. */
+const isBefore = (first: number, second: number): boolean => first !== second && ((second - first) & 0x7fffffff) < 2 ** 30;
 
 export class TransactionJoins {
   readonly #joins = new Map<number, Set<Join>>();
@@ -59,7 +67,7 @@ export class TransactionJoins {
   requireRetry({ producerId, producerEpoch, baseSequence }: Batch): void {
     const first = this.#awaitingRetry.get(producerId);
     const now = this.#clock.mono();
-    if (first?.producerEpoch === producerEpoch && first.baseSequence < baseSequence && now < first.expiresAt) return;
+    if (first?.producerEpoch === producerEpoch && isBefore(first.baseSequence, baseSequence) && now < first.expiresAt) return;
     this.#awaitingRetry.set(producerId, { producerId, producerEpoch, baseSequence, expiresAt: now + AWAITING_RETRY_MS });
     if (this.#awaitingRetry.size > AWAITING_RETRY_MAX) this.#awaitingRetry.delete(this.#awaitingRetry.keys().next().value!);
   }
@@ -67,8 +75,9 @@ export class TransactionJoins {
   /**
    * Returns why the batch must be rejected, or null if it may be appended.
    * Checks only batches that would open a transaction in this partition, or be the first of their producer. Returns null for all others.
+   * @param checksFirstSequence true for a batch with acks=all on a replicated partition: see `#refusalOfUnknown`.
    */
-  refusalOf(batch: Uint8Array, log: PartitionLog, join: TransactionJoin | null = null): { error: KafkaErrorName; why: string } | null {
+  refusalOf(batch: Uint8Array, log: PartitionLog, join: TransactionJoin | null = null, checksFirstSequence = false): Refusal | null {
     const header = readBatchHeader(batch);
     const { producerId, producerEpoch, baseSequence } = header;
     if (isTransactional(header)) {
@@ -77,15 +86,40 @@ export class TransactionJoins {
         return { error: "INVALID_TXN_STATE", why: `producer ${producerId} has no open transaction in this partition` };
       }
     }
+    const unknown = checksFirstSequence && log.checkSequence(batch, true).kind !== "append" ? this.#refusalOfUnknown(header) : null;
     const first = this.#awaitingRetry.get(producerId);
-    if (first === undefined) return null;
-    const isLater = first.producerEpoch === producerEpoch && first.baseSequence < baseSequence && this.#clock.mono() < first.expiresAt;
+    if (unknown !== null || first === undefined) return unknown;
+    const isLater = first.producerEpoch === producerEpoch && isBefore(first.baseSequence, baseSequence) &&
+      this.#clock.mono() < first.expiresAt;
     // The strict check passes if the log has the producer's previous batch, for example from another leader.
     if (isLater && log.checkSequence(batch, true).kind !== "append") {
       return { error: "OUT_OF_ORDER_SEQUENCE_NUMBER", why: `producer ${producerId} must first send sequence ${first.baseSequence} again` };
     }
     this.#awaitingRetry.delete(producerId);
     return null;
+  }
+
+  /**
+   * Rejects once a batch that is the first of its producer in this log, but does not have sequence 0. The earlier batches may be on their
+   * way to a former leader, and could never be written after this one.
+   *
+   * The Java producer repeats a batch only after all earlier ones have succeeded. So if this batch comes again, the log has merely
+   * forgotten the producer.
+   */
+  #refusalOfUnknown(header: Batch): Refusal | null {
+    const now = this.#clock.mono();
+    const first = this.#awaitingRetry.get(header.producerId);
+    if (first?.producerEpoch === header.producerEpoch) {
+      if (first.baseSequence === header.baseSequence || isBefore(first.baseSequence, header.baseSequence) && now < first.expiresAt) {
+        return null;
+      }
+    }
+    // Accept the batch if there is no room to remember it. Evicting other entries could make their producers retry without end.
+    const isFull = this.#awaitingRetry.size >= AWAITING_RETRY_MAX && now < this.#awaitingRetry.values().next().value!.expiresAt;
+    if (isFull && first === undefined) return null;
+    this.requireRetry(header);
+    const why = `producer ${header.producerId} is unknown and begins with sequence ${header.baseSequence}: it must retry its oldest batch`;
+    return { error: "NOT_ENOUGH_REPLICAS", why };
   }
 
   /**

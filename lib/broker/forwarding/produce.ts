@@ -1,8 +1,9 @@
 /**
  * Forwards a Produce request, and keeps a producer's first batch in a partition ahead of its later ones.
  *
- * A log accepts any sequence from an unknown producer. If the second batch arrived there first, the first one could never be written. The
- * client cannot prevent this, because it does not notice that its requests take different connections or go to different leaders.
+ * A leader accepts any sequence from an unknown producer, at the latest when the batch is repeated. If the second batch were written first,
+ * the first one could never be written. The client cannot prevent this, because it does not notice that its requests take different
+ * connections or go to different leaders.
  */
 import {
   errorName,

@@ -51,6 +51,8 @@ const ELECTIONS_CHANCE = 0.5;
 const MIN_IN_SYNC_CHANCE = 0.15;
 /** Fraction of runs that use the transaction workload instead of another workload. */
 const TRANSACTIONS_CHANCE = 0.2;
+/** Fraction of the runs of the sequences workload that also check first batches. With a load balancer, all of them do. */
+const FIRST_BATCHES_CHANCE = 0.25;
 /** Fraction of runs with frequent Raft snapshots. With the default settings, a run is too short for a snapshot. */
 const SNAPSHOTS_CHANCE = 0.3;
 /** The knob for the number of Raft entries between two snapshots. */
@@ -145,7 +147,10 @@ export const clusterTier: Tier = {
     const changesMinInSync = draws("min in sync?").chance(MIN_IN_SYNC_CHANCE);
     if (changesMinInSync) workloads.push(minInSync.plan(draws("min in sync")));
     const balancer = drawBalancerKnobs(seed);
-    if (isBalanced(balancer) && kind === "sequences") workloads.push(firstBatches.plan(draws("first batches")));
+    if (kind === "sequences" && (isBalanced(balancer) || draws("first batches?").chance(FIRST_BATCHES_CHANCE))) {
+      const plan = firstBatches.plan(draws("first batches"));
+      workloads.push(isBalanced(balancer) ? plan : { ...plan, knobs: { ...plan.knobs, changesLeader: 1 } });
+    }
     const clients = Array.from({ length: workload.clients + EXTRA_MACHINES }, (_, at) => clientName(at + 1));
     const situation = { horizonMs, nodes: draws("five nodes?").chance(FIVE_NODES_CHANCE) ? 5 : 3, clients };
     const losesDisk = draws("lost disk?").chance(LOST_DISK_CHANCE) && !allowsSingleCopy(workloads);

@@ -1,6 +1,9 @@
 /**
  * Workload in which each new idempotent producer sends its second batch before the first one is acknowledged, as the Java client does. The
  * second batch must not overtake the first. The client library of Barnabas sends a first batch alone, so it cannot test this.
+ *
+ * With the knob `changesLeader`, the second batch goes to a random node, as if the client had learned of a new leader. Otherwise it takes
+ * the same connection as the first batch.
  */
 import { encodeBatch, errorName, InitProducerId, type KafkaErrorName, Produce, ZERO_UUID } from "../../protocol/mod.ts";
 import { Violation } from "../world.ts";
@@ -45,7 +48,7 @@ async function runProducers(client: Client, budget: Budget, partition: number): 
       const [first, second] = [0, 1].map((sequence) => batchOf(client, producer.producerId, sequence)) as [Uint8Array, Uint8Array];
       const firstResponse = send(connection, partition, first);
       await client.sleep(draws.float() * 2 * knob(context, "pauseMs"));
-      if (await send(connection, partition, second) !== "NONE") return;
+      if (await sendSecond(client, connection, partition, second) !== "NONE") return;
       for (let error = await firstResponse; error !== "NONE";) {
         if (error === "OUT_OF_ORDER_SEQUENCE_NUMBER") {
           throw new Violation(`${TOPIC}-${partition}: the second batch of producer ${producer.producerId} has overtaken the first one`);
@@ -55,6 +58,13 @@ async function runProducers(client: Client, budget: Budget, partition: number): 
       }
     });
   }
+}
+
+async function sendSecond(client: Client, first: WireConnection, partition: number, batch: Uint8Array): Promise<KafkaErrorName | null> {
+  if (client.context.plan.knobs.changesLeader === 1) return await withConnection(client, (other) => send(other, partition, batch));
+  // On one connection, the order must also hold if the client repeats its second batch, as librdkafka does.
+  const error = await send(first, partition, batch);
+  return error === "NOT_ENOUGH_REPLICAS" ? await send(first, partition, batch) : error;
 }
 
 /** Calls `use` with a new connection. Closes the connection afterwards, or after `TIMEOUT_MS`. */

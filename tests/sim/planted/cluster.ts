@@ -138,4 +138,12 @@ export const PLANTED: readonly PlantedBug[] = [
     wrong: "false",
     seedsMax: 500,
   },
+  {
+    name: "a new leader accepts a producer's second batch before its first",
+    tier,
+    file: "lib/replication/partition.ts",
+    line: "this.isReplicated && options.acks === -1",
+    wrong: "false",
+    seedsMax: 500,
+  },
 ];

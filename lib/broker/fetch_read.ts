@@ -4,7 +4,7 @@
  */
 import type { Lease } from "../io/buffers.ts";
 import type { Deadline } from "../io/deadline.ts";
-import type { KafkaErrorName } from "../protocol/errors.ts";
+import type { FetchRequest, KafkaErrorName } from "../protocol/mod.ts";
 import type { Partition, PartitionRead, Reader } from "../replication/types.ts";
 import type { EpochEnd } from "../storage/types.ts";
 import { forEachBatch, lastOffsetOf } from "../protocol/records/mod.ts";
@@ -14,6 +14,7 @@ import { type Leadership, leadershipOf } from "./leadership.ts";
 
 /** Maximum number of concurrent reads of one fetch. More reads would occupy the I/O threads that other requests need. */
 const CONCURRENT_READS_MAX = 4;
+const READ_COMMITTED = 1;
 
 export interface FetchCandidate {
   readonly target: FetchTarget;
@@ -22,7 +23,7 @@ export interface FetchCandidate {
 
 /** Result for one requested partition: records or an error. */
 export interface FetchRow extends FetchOutcome {
-  /** The partition and its leader epoch at the time of the read. Used to detect a leader change. Null if this result is an error. */
+  /** The replica and its leader epoch at the time of the read. Used to detect a leader change. Null if this result is an error. */
   readonly led: Leadership | null;
   readonly lastStableOffset: number;
   readonly divergingEpoch: EpochEnd | null;
@@ -39,6 +40,9 @@ export interface FetchResult {
   /** True if the response must be sent without waiting for more records, because it contains an error or a diverging epoch. */
   readonly urgent: boolean;
 }
+
+/** A `partition_max_bytes` with which a forwarding node asks the leader only for offsets and errors (`forwarding/local_reads.ts`). */
+export const WITHOUT_RECORDS = -1;
 
 const NO_CHUNKS: readonly Uint8Array[] = [];
 
@@ -72,9 +76,17 @@ function rowsWithoutRecords(candidates: readonly FetchCandidate[], reader: Reade
       if (end.leaderEpoch < target.lastFetchedEpoch || end.endOffset < fetchOffset) return emptyRow(target, partition, reader, end);
     }
     if (fetchOffset < partition.logStartOffset || fetchOffset > partition.logEndOffset) return errorRow(target, "OFFSET_OUT_OF_RANGE");
-    return partition.availableBytes(fetchOffset, reader) > 0 ? null : emptyRow(target, partition, reader, null);
+    return wantedBytes({ target, partition }, reader) > 0 ? null : emptyRow(target, partition, reader, null);
   });
 }
+
+/** Returns how much memory to reserve for reading a partition. Returns 0 if there is nothing to read. */
+export function wantedBytes({ target, partition }: FetchCandidate, reader: Reader): number {
+  if (target.maxBytes === WITHOUT_RECORDS || partition.availableBytes(target.fetchOffset, reader) === 0) return 0;
+  return Math.max(1, Math.min(target.maxBytes, partition.sizeBytes));
+}
+
+export const readerOf = ({ isolationLevel }: FetchRequest): Reader => isolationLevel === READ_COMMITTED ? "committed" : "consumer";
 
 /** Returns a result without records. Used when there is not enough memory to read any. */
 export function emptyResult(candidates: readonly FetchCandidate[], reader: Reader): FetchResult {
@@ -87,14 +99,15 @@ export function emptyResult(candidates: readonly FetchCandidate[], reader: Reade
 /**
  * Reads up to `maxBytes` of records in total. A failed read becomes an error for that partition. The caller must release the `leases` of
  * the result.
+ * @param rows the results that are known without a read, and null for each partition to read.
  */
 export async function readRecords(
   candidates: readonly FetchCandidate[],
   reader: Reader,
   maxBytes: number,
   deadline: Deadline,
+  rows = rowsWithoutRecords(candidates, reader),
 ): Promise<FetchResult> {
-  const rows = rowsWithoutRecords(candidates, reader);
   const leases: Lease[] = [];
   let left = maxBytes;
   let byteLength = 0;
@@ -138,11 +151,14 @@ export async function readRecords(
  * without waiting for new records.
  */
 export function hasMore(result: FetchResult, candidates: readonly FetchCandidate[], reader: Reader): boolean {
-  return result.byteLength > 0 && result.rows.some(({ target, chunks }, at) => {
-    let next = target.fetchOffset;
-    for (const chunk of chunks) forEachBatch(chunk, (batchAt) => next = lastOffsetOf(chunk, batchAt) + 1);
-    return candidates[at]!.partition.availableBytes(next, reader) > 0;
-  });
+  return result.byteLength > 0 && result.rows.some((row, at) => candidates[at]!.partition.availableBytes(nextOffsetOf(row), reader) > 0);
+}
+
+/** Returns the offset after the last record of `row`, or the fetch offset if `row` has no records. */
+export function nextOffsetOf({ target, chunks }: FetchRow): number {
+  let next = target.fetchOffset;
+  for (const chunk of chunks) forEachBatch(chunk, (at) => next = lastOffsetOf(chunk, at) + 1);
+  return next;
 }
 
 function isUrgent(row: FetchRow): boolean {

@@ -3,7 +3,7 @@
  * records from the first difference on. `copy_plan.ts` makes these decisions, and this file carries them out.
  */
 import type { Io, Lease } from "../io/mod.ts";
-import type { PartitionLog } from "../storage/types.ts";
+import type { LogSettings, PartitionLog } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { planCopy } from "./copy_plan.ts";
 import { appendRefusal } from "./errors.ts";
@@ -34,6 +34,17 @@ export class FollowerLog {
 
   get isChanging(): boolean {
     return this.#isChanging;
+  }
+
+  /**
+   * Returns whether consumers may read the records below `end` from this log instead of the leader's.
+   *
+   * Compacted logs are excluded, because each replica compacts at its own time. A consumer that switches between them could read a value
+   * from one log, and miss its tombstone in the other.
+   */
+  isReadable(end: number, { cleanupPolicy }: LogSettings): boolean {
+    const { offlineReason, durableEndOffset, sparseTo, logStartOffset } = this.#log;
+    return !this.#isChanging && offlineReason === null && end <= durableEndOffset && !cleanupPolicy.compact && sparseTo <= logStartOffset;
   }
 
   /**

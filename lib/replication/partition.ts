@@ -14,7 +14,7 @@ import { accepted, refused } from "./append_results.ts";
 import { appendRefusal, MARKER_ERRORS, SEQUENCE_ERRORS } from "./errors.ts";
 import { FollowerLog } from "./follower_log.ts";
 import type { CopyResult, LeaderRecords } from "./messages.ts";
-import { orLetOthersLead, readRecords } from "./partition_reads.ts";
+import { orLetOthersLead, readableEnd, readRecords } from "./partition_reads.ts";
 import { type PartitionInput, PartitionState } from "./partition_state.ts";
 import { ReadableBytes } from "./readable_bytes.ts";
 import type { ReplicationListener } from "./replication_listener.ts";
@@ -93,6 +93,9 @@ export class LocalPartition implements Partition {
   }
   get isReplicated(): boolean {
     return this.#image.replicas.length > 1;
+  }
+  get isReadableFollower(): boolean {
+    return this.#state.hasLeadersRecords && !this.#isClosed && this.#followerLog.isReadable(this.highWatermark, this.#settings.log);
   }
   get highWatermark(): number {
     return this.#state.highWatermark;
@@ -193,11 +196,11 @@ export class LocalPartition implements Partition {
 
   async read(request: ReadRequest, deadline: Deadline): Promise<PartitionRead> {
     if (this.isDamaged) this.#listener?.updated(this);
-    return await this.#orLetOthersLead(readRecords(this.#log, this, request, this.#bound(request.reader), deadline));
+    return await this.#orLetOthersLead(readRecords(this.#log, this, request, deadline));
   }
 
   availableBytes(offset: number, reader: Reader): number {
-    return offset < this.#bound(reader) ? BATCH_HEADER_BYTES : 0; // No batch is smaller than its header.
+    return offset < readableEnd(this.#log, this, reader) ? BATCH_HEADER_BYTES : 0; // No batch is smaller than its header.
   }
 
   readableBytes(reader: Reader): number {
@@ -357,12 +360,6 @@ export class LocalPartition implements Partition {
     this.#deletions.check();
     this.#failWaiters(reason);
     this.#watchers.notify();
-  }
-
-  #bound(reader: Reader): number {
-    // Followers may read records that are not committed yet, but only if they are durable on this node.
-    if (reader === "replica") return this.#log.durableEndOffset;
-    return reader === "committed" ? this.lastStableOffset : this.highWatermark;
   }
 
   /** Arranges for `#synced` to run when the log's next disk sync completes. Does nothing if that is already arranged. */

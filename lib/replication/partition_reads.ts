@@ -5,21 +5,30 @@ import { forEachBatch, lastOffsetOf } from "../protocol/records/mod.ts";
 import { CorruptLog, OffsetOutOfRange } from "../storage/mod.ts";
 import type { AbortedTransaction, LogRead, PartitionLog } from "../storage/types.ts";
 import type { LocalPartition } from "./partition.ts";
-import type { Partition, PartitionRead, ReadRequest } from "./types.ts";
+import type { Partition, PartitionRead, Reader, ReadRequest } from "./types.ts";
 
 const NOTHING: LogRead = { chunks: [], byteLength: 0, lease: unpooled };
 const NO_ABORTED: readonly never[] = [];
 
-/** @param end offset at which the read stops, for example the high watermark. @throws {OffsetOutOfRange} @throws {CorruptLog} */
+type Offsets = Pick<Partition, "highWatermark" | "lastStableOffset" | "logStartOffset">;
+
+/** Returns the offset at which the reads of `reader` stop. */
+export function readableEnd(log: PartitionLog, partition: Offsets, reader: Reader): number {
+  // Followers may read records that are not committed yet, but only if they are durable on this node.
+  if (reader === "replica") return log.durableEndOffset;
+  return reader === "committed" ? partition.lastStableOffset : partition.highWatermark;
+}
+
+/** Reads records from `fetchOffset` up to `readableEnd`. @throws {OffsetOutOfRange} @throws {CorruptLog} */
 export async function readRecords(
   log: PartitionLog,
-  partition: Pick<Partition, "highWatermark" | "lastStableOffset" | "logStartOffset">,
+  partition: Offsets,
   { fetchOffset, maxBytes, atLeastOne, reader }: ReadRequest,
-  end: number,
   deadline: Deadline,
 ): Promise<PartitionRead> {
   // Read these offsets before the records, so that they are valid for all returned records.
   const { highWatermark, lastStableOffset, logStartOffset } = partition;
+  const end = readableEnd(log, partition, reader);
   if (fetchOffset < logStartOffset || fetchOffset > log.logEndOffset) {
     throw new OffsetOutOfRange(fetchOffset, logStartOffset, log.logEndOffset);
   }

@@ -74,6 +74,7 @@ export class PartitionState {
   #replicaCount = 0;
   /** Whether this node has been in the ISR or ELR, or has copied from the leader, at any time in this leader epoch. */
   #mayBeElected = false;
+  #hasLeadersRecords = false;
   #minInsyncReplicas: number;
   #durableEnd = 0;
   /**
@@ -109,6 +110,13 @@ export class PartitionState {
   get highWatermark(): number {
     return this.#highWatermark;
   }
+  /**
+   * Whether this follower's records below its high watermark are committed records of the current leader. False until that leader has
+   * confirmed it: an unclean election may have replaced them.
+   */
+  get hasLeadersRecords(): boolean {
+    return this.#hasLeadersRecords;
+  }
 
   step(input: PartitionInput): PartitionChange {
     if (this.#isClosed) return NOTHING;
@@ -139,6 +147,7 @@ export class PartitionState {
       case "truncated":
         // Committed records are only truncated after an unclean election, which an administrator has requested.
         this.#durableEnd = input.end;
+        this.#hasLeadersRecords = false;
         this.#highWatermark = Math.min(this.#highWatermark, input.end);
         return NOTHING;
       case "minInsyncReplicas":
@@ -195,6 +204,7 @@ export class PartitionState {
     if (leaderEpoch > this.#leaderEpoch) {
       this.#followerEnds.clear();
       this.#mayBeElected = false;
+      this.#hasLeadersRecords = false;
     }
     this.#mayBeElected ||= isr.includes(this.#nodeId) || elr.includes(this.#nodeId);
     this.#inSyncCount = isr.length;
@@ -224,7 +234,9 @@ export class PartitionState {
   }
 
   #followLeader(highWatermark: number): PartitionChange {
-    if (this.#isLeader || highWatermark <= this.#highWatermark) return NOTHING;
+    if (this.#isLeader || highWatermark < this.#highWatermark) return NOTHING;
+    this.#hasLeadersRecords = true;
+    if (highWatermark === this.#highWatermark) return NOTHING;
     this.#highWatermark = highWatermark;
     return ADVANCED;
   }

@@ -86,6 +86,11 @@ export interface Partition {
   readonly isLeader: boolean;
   /** Whether other nodes have replicas, so that one of them may take over. */
   readonly isReplicated: boolean;
+  /**
+   * Whether this node is a follower from which `read` returns the same records as from the leader of `leaderEpoch`. The follower's offsets
+   * may lag behind, and it cannot tell whether that leader still leads.
+   */
+  readonly isReadableFollower: boolean;
   readonly highWatermark: number;
   /**
    * False on a new leader until it knows which records of earlier leaders are committed. Until then, its high watermark may be too low

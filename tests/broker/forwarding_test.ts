@@ -38,7 +38,7 @@ async function forward(handler: AnyHandler, request: unknown, answer: unknown, o
   const services = {
     nodeId: own,
     settings: { fetchMaxBytes: 1 << 20 },
-    controller: { image: { brokers, topics }, current: async () => true },
+    controller: { image: { brokers, topics }, current: async () => true, readLease: { isValid: true } },
     groups: { list: () => ({ error: "NONE", groups: [] }), partitionFor: () => 0 },
     transactions: { list: () => ({ error: "NONE", transactions: [] }), partitionFor: () => 0 },
     partitions: { byName: () => null },

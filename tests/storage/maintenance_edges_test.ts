@@ -330,7 +330,7 @@ test("readRecords() does not return aborted records as committed if their marker
     return await open(path, options, until);
   };
   const offsets = { highWatermark: 4, lastStableOffset: 4, logStartOffset: 0 };
-  const read = readRecords(log, offsets, { fetchOffset: 0, maxBytes: 1000, atLeastOne: true, reader: "committed" }, 4, LATER);
+  const read = readRecords(log, offsets, { fetchOffset: 0, maxBytes: 1000, atLeastOne: true, reader: "committed" }, LATER);
   expect(await read.then(({ abortedTransactions }) => abortedTransactions, (error: unknown) => error)).toBeInstanceOf(OffsetOutOfRange);
   await storage.close(deadline(io));
 });

@@ -1,11 +1,14 @@
 /**
  * Executes a Fetch request whose partitions have different leaders. The local node keeps the client's fetch session and sends a separate
  * fetch to each leader. Once one leader responds, this node asks the others to respond immediately.
+ *
+ * Records that this node has in its own replicas are read locally, and the leader only confirms them (`local_reads.ts`).
  */
 import { errorCode, errorName, type FetchRequest, type FetchResponse, INT64_MAX, ZERO_UUID } from "../../protocol/mod.ts";
 import type { FetchOutcome, FetchTarget } from "../fetch_session.ts";
 import { NO_REPLY, type RequestContext } from "../handler.ts";
 import { errorTopics, sessionRequest } from "../handlers/fetch.ts";
+import { type LocalReads, readLocally } from "./local_reads.ts";
 import type { PartRunner } from "./part_runner.ts";
 
 type TopicRequest = FetchRequest["topics"][number];
@@ -22,10 +25,18 @@ export async function forwardFetch(
   const session = context.services.fetchSessions.open(sessionRequest(request, context.apiVersion >= TOPIC_IDS_SINCE));
   if (typeof session === "string") return { errorCode: errorCode(session), responses: [] };
 
-  const whole: FetchRequest = { ...request, sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], topics: topicsOf(session.targets) };
-  const parts = runner.split.split(whole, runner.leaders);
   const totalBytesMax = Math.min(request.maxBytes, context.services.settings.fetchMaxBytes);
-  const maxBytes = Math.floor(totalBytesMax / Math.max(1, parts.size));
+  const local = await readLocally(request, session.targets, totalBytesMax, context);
+  const whole: FetchRequest = {
+    ...request,
+    sessionId: 0,
+    sessionEpoch: -1,
+    forgottenTopicsData: [],
+    topics: topicsOf(session.targets.map((target) => local.targetForLeader(target))),
+    maxWaitMs: local.byteLength > 0 ? 0 : request.maxWaitMs,
+  };
+  const parts = runner.split.split(whole, runner.leaders);
+  const maxBytes = Math.floor(Math.max(0, totalBytesMax - local.byteLength) / Math.max(1, parts.size));
   const limited = new Map(Array.from(parts, ([node, part]) => [node, { ...part, maxBytes }]));
   const running = runner.start(limited, context, refuse);
   let isUrgent = false;
@@ -45,7 +56,7 @@ export async function forwardFetch(
   // The client is being disconnected, because another node could not execute its request.
   if (response === NO_REPLY) return NO_REPLY;
 
-  const outcomes = limitRecords(outcomesOf(response, session.targets), session.targets, totalBytesMax);
+  const outcomes = limitRecords(outcomesOf(response, session.targets, local), session.targets, totalBytesMax);
   const { error, sessionId, rows } = session.complete(outcomes);
   return { ...response, errorCode: response.errorCode || (error === null ? 0 : errorCode(error)), sessionId, responses: responsesOf(rows) };
 }
@@ -80,18 +91,22 @@ interface Outcome extends FetchOutcome {
   readonly row: Row;
 }
 
-function outcomesOf({ responses }: FetchResponse, targets: readonly FetchTarget[]): readonly Outcome[] {
+function outcomesOf({ responses }: FetchResponse, targets: readonly FetchTarget[], local: LocalReads): readonly Outcome[] {
   const byKey = new Map(targets.map((target) => [keyOf(target, target.partition), target]));
   return responses.flatMap((topic) =>
-    topic.partitions.map((row) => ({
-      row,
-      target: byKey.get(keyOf(topic, row.partitionIndex))!,
-      error: row.errorCode === 0 ? null : errorName(row.errorCode),
-      highWatermark: row.highWatermark,
-      logStartOffset: row.logStartOffset ?? -1,
-      byteLength: byteLengthOf(row.records),
-      diverging: (row.divergingEpoch?.epoch ?? -1) >= 0,
-    }))
+    topic.partitions.map((leaderRow) => {
+      const target = byKey.get(keyOf(topic, leaderRow.partitionIndex))!;
+      const row = local.complete(target, leaderRow);
+      return {
+        row,
+        target,
+        error: row.errorCode === 0 ? null : errorName(row.errorCode),
+        highWatermark: row.highWatermark,
+        logStartOffset: row.logStartOffset ?? -1,
+        byteLength: byteLengthOf(row.records),
+        diverging: (row.divergingEpoch?.epoch ?? -1) >= 0,
+      };
+    })
   );
 }
 

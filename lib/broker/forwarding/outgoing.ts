@@ -119,7 +119,7 @@ export class OutgoingRequests {
 }
 
 /** Returns a reference counter that starts at 1 and calls `released` when it reaches 0. */
-function onRelease(released: () => void): Lease {
+export function onRelease(released: () => void): Lease {
   let count = 1;
   return {
     retain: () => void count++,

@@ -7,7 +7,7 @@
  * - `max_bytes` limits the response and `partition_max_bytes` each partition, but the first batch is always whole (KIP-74).
  * - Errors include the current leader (KIP-951). `lastFetchedEpoch` detects diverging logs (KIP-595).
  * - Clients cannot read as a replica: followers get their records over the connections between nodes (lib/replication).
- * Not supported: reading from followers (KIP-392). Racks are ignored, and responses name no preferred replica.
+ * Not supported: clients that choose a follower to read from (KIP-392). Racks are ignored, and responses name no preferred replica.
  */
 import { type Deadline, narrow } from "../../io/mod.ts";
 import {
@@ -22,7 +22,18 @@ import {
 } from "../../protocol/mod.ts";
 import type { Reader } from "../../replication/types.ts";
 import type { WatchedPartition } from "../delayed_fetches.ts";
-import { emptyResult, errorRow, type FetchCandidate, type FetchResult, type FetchRow, hasMore, readRecords } from "../fetch_read.ts";
+import {
+  emptyResult,
+  errorRow,
+  type FetchCandidate,
+  type FetchResult,
+  type FetchRow,
+  hasMore,
+  readerOf,
+  readRecords,
+  wantedBytes,
+  WITHOUT_RECORDS,
+} from "../fetch_read.ts";
 import type { FetchTarget, SessionFetch, SessionRequest } from "../fetch_session.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { confirmLeadership } from "../leadership.ts";
@@ -33,7 +44,6 @@ import type { Services } from "../services.ts";
 const READ_MS = 30_000;
 /** Upper limit for `max_wait_ms`. Without it, a client could make a fetch wait for 24 days. */
 const WAIT_MS_MAX = 10 * 60_000;
-const READ_COMMITTED = 1;
 
 export const fetch = handler<FetchRequest, FetchResponse>({
   api: Fetch,
@@ -47,7 +57,8 @@ export const fetch = handler<FetchRequest, FetchResponse>({
       return this.refuse(request, "CLUSTER_AUTHORIZATION_FAILED", "Clients cannot read as a replica");
     }
     const byId = context.apiVersion >= 13;
-    const fetch = services.fetchSessions.open(sessionRequest(request, byId));
+    const isFromNode = context.connection.isForwarded || context.connection.gateway !== null;
+    const fetch = services.fetchSessions.open(sessionRequest(request, byId, isFromNode));
     if (typeof fetch === "string") return response(fetch, 0, [], context);
 
     const { candidates, unknown } = resolve(fetch, byId, services);
@@ -84,7 +95,8 @@ export function errorTopics(topics: FetchRequest["topics"], error: KafkaErrorNam
   }));
 }
 
-export function sessionRequest(request: FetchRequest, byId: boolean): SessionRequest {
+/** @param isFromNode whether a forwarding node has built the request. Only such a request may use `WITHOUT_RECORDS`. */
+export function sessionRequest(request: FetchRequest, byId: boolean, isFromNode = false): SessionRequest {
   const targets: FetchTarget[] = [];
   for (const topic of request.topics) {
     for (const at of topic.partitions) {
@@ -93,7 +105,7 @@ export function sessionRequest(request: FetchRequest, byId: boolean): SessionReq
         topicId: byId ? topic.topicId : ZERO_UUID,
         partition: at.partition,
         fetchOffset: toNumberOrInfinity(at.fetchOffset),
-        maxBytes: Math.max(0, at.partitionMaxBytes),
+        maxBytes: Math.max(isFromNode ? WITHOUT_RECORDS : 0, at.partitionMaxBytes),
         currentLeaderEpoch: at.currentLeaderEpoch,
         lastFetchedEpoch: at.lastFetchedEpoch,
       });
@@ -145,17 +157,17 @@ function unknownRow(target: FetchTarget, error: KafkaErrorName): FetchRow {
   return { ...errorRow(target, error), abortedTransactions: [] };
 }
 
-/** Reads the partitions. If there are fewer than `wantedBytes`, waits once and reads again. */
+/** Reads the partitions. If there are fewer than `wantedBytesMin`, waits once and reads again. */
 async function fetchRecords(
   request: FetchRequest,
-  wantedBytes: number,
+  wantedBytesMin: number,
   candidates: readonly FetchCandidate[],
   context: RequestContext,
 ): Promise<FetchResult> {
   const { io, settings, delayedFetches } = context.services;
   const maxBytes = Math.min(request.maxBytes, settings.fetchMaxBytes);
-  const minBytes = Math.min(wantedBytes, maxBytes);
-  const reader: Reader = request.isolationLevel === READ_COMMITTED ? "committed" : "consumer";
+  const minBytes = Math.min(wantedBytesMin, maxBytes);
+  const reader = readerOf(request);
   const until = narrow(context.deadline, "fetch.wait", io.clock.mono(), Math.min(request.maxWaitMs, WAIT_MS_MAX));
 
   const readableBytes = candidates.map(({ partition }) => partition.readableBytes(reader));
@@ -182,9 +194,7 @@ async function read(
   context: RequestContext,
 ): Promise<FetchResult> {
   let wanted = 0;
-  for (const { target, partition } of candidates) {
-    if (partition.availableBytes(target.fetchOffset, reader) > 0) wanted += Math.max(1, Math.min(target.maxBytes, partition.sizeBytes));
-  }
+  for (const candidate of candidates) wanted += wantedBytes(candidate, reader);
   if (wanted === 0) return emptyResult(candidates, reader);
   const { fetchBudget } = context.services;
   const granted = await fetchBudget.take(Math.max(1, Math.min(wanted, maxBytes)), context.connection, until);

@@ -23,9 +23,9 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     ...planted(
       "readers see records that are not on disk",
-      "lib/replication/partition.ts",
-      'return reader === "committed" ? this.lastStableOffset : this.highWatermark;',
-      'return reader === "committed" ? this.lastStableOffset : this.#log.logEndOffset;',
+      "lib/replication/partition_reads.ts",
+      'return reader === "committed" ? partition.lastStableOffset : partition.highWatermark;',
+      'return reader === "committed" ? partition.lastStableOffset : log.logEndOffset;',
     ),
     also: [{
       file: "lib/storage/log/log_reads.ts",

@@ -109,16 +109,13 @@ export class TransactionJoins {
   #refusalOfUnknown(header: Batch): Refusal | null {
     const now = this.#clock.mono();
     const first = this.#awaitingRetry.get(header.producerId);
-    if (first?.producerEpoch === header.producerEpoch) {
-      if (first.baseSequence === header.baseSequence || isBefore(first.baseSequence, header.baseSequence) && now < first.expiresAt) {
-        return null;
-      }
-    }
+    if (first?.producerEpoch === header.producerEpoch && first.baseSequence === header.baseSequence) return null;
     // Accept the batch if there is no room to remember it. Evicting other entries could make their producers retry without end.
     const isFull = this.#awaitingRetry.size >= AWAITING_RETRY_MAX && now < this.#awaitingRetry.values().next().value!.expiresAt;
     if (isFull && first === undefined) return null;
     this.requireRetry(header);
     const why = `producer ${header.producerId} is unknown and begins with sequence ${header.baseSequence}: it must retry its oldest batch`;
+    // Later batches get this error, too. After OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka would start a new epoch in all partitions.
     return { error: "NOT_ENOUGH_REPLICAS", why };
   }
 

@@ -16,11 +16,11 @@ function setUpLeader(replicas = [NODE, nodeId(2)]) {
 }
 
 test("a second batch does not overtake a first batch that went to the former leader", () => {
-  expect(setUpLeader().sendAll(1, 2, 0, 1, 2)).toEqual([RETRY, "OUT_OF_ORDER_SEQUENCE_NUMBER", 0, 1, 2]);
+  expect(setUpLeader().sendAll(1, 2, 0, 1, 2)).toEqual([RETRY, RETRY, 0, 1, 2]);
 });
 
 test("an earlier batch than the rejected one must also be repeated", () => {
-  expect(setUpLeader().sendAll(2, 1, 2, 0)).toEqual([RETRY, RETRY, "OUT_OF_ORDER_SEQUENCE_NUMBER", 0]);
+  expect(setUpLeader().sendAll(2, 1, 2, 0)).toEqual([RETRY, RETRY, RETRY, 0]);
 });
 
 test("a producer that the log has forgotten continues after one retry, however late", () => {
@@ -43,5 +43,5 @@ test("a partition with one replica accepts any first sequence, as Kafka does", (
 
 test("a forgotten producer continues although its sequence numbers start again at 0", () => {
   const last = 2 ** 31 - 1;
-  expect(setUpLeader().sendAll(last, 1, last)).toEqual([RETRY, "OUT_OF_ORDER_SEQUENCE_NUMBER", 0]);
+  expect(setUpLeader().sendAll(last, 1, last)).toEqual([RETRY, RETRY, 0]);
 });

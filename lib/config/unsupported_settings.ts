@@ -174,6 +174,11 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
     why: "the coordinator waits for events instead of polling, and always checks that a partition belongs to the transaction",
   },
   {
+    names: /^producer\.id\.expiration\.check\.interval\.ms$/,
+    group: "transactions",
+    why: "the broker checks for idle producers every log.retention.check.interval.ms",
+  },
+  {
     names: /^(?:group\.coordinator|offsets\.(?:commit|load|topic\.compression))\./,
     group: "groups",
     why: "the coordinator has no threads of its own, and its records are written like all others",

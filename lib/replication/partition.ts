@@ -11,11 +11,13 @@ import type { ActiveProducer, EpochEnd, LogRead, PartitionLog, TimestampOffset, 
 import { Acknowledgements } from "./acknowledgements.ts";
 import { Deletions, deletionTarget } from "./deletions.ts";
 import { accepted, refused } from "./append_results.ts";
-import { appendRefusal, MARKER_ERRORS, SEQUENCE_ERRORS } from "./errors.ts";
+import { appendRefusal, MARKER_ERRORS } from "./errors.ts";
+import { FirstBatches } from "./first_batches.ts";
 import { FollowerLog } from "./follower_log.ts";
 import type { CopyResult, LeaderRecords } from "./messages.ts";
 import { orLetOthersLead, readableEnd, readRecords } from "./partition_reads.ts";
 import { type PartitionInput, PartitionState } from "./partition_state.ts";
+import { checkProducerBatch } from "./producer_batch.ts";
 import { ReadableBytes } from "./readable_bytes.ts";
 import type { ReplicationListener } from "./replication_listener.ts";
 import { TombstoneRetention } from "./tombstone_retention.ts";
@@ -27,7 +29,8 @@ export class LocalPartition implements Partition {
   readonly topicId: Uuid;
   readonly topic: string;
   readonly partition: number;
-  readonly joins: TransactionJoins;
+  readonly joins = new TransactionJoins();
+  readonly firstBatches: FirstBatches;
   readonly #io: Io;
   readonly #log: PartitionLog;
   readonly #watchers = new Watchers();
@@ -63,7 +66,7 @@ export class LocalPartition implements Partition {
     firstLedEpoch = 0,
   ) {
     this.#io = io;
-    this.joins = new TransactionJoins(io.clock);
+    this.firstBatches = new FirstBatches(io.clock);
     this.#log = log;
     this.topicId = log.topicId;
     this.topic = topic;
@@ -140,16 +143,8 @@ export class LocalPartition implements Partition {
     const checked = validateProduceBatch(records, this.#settings.batch, { nowMs, ...options });
     if (!checked.ok) return checked;
     const batch = checked.records;
-    if (checked.producerId >= 0) {
-      const sequence = this.#log.checkSequence(batch, options.isNewEpoch);
-      if (sequence.kind === "duplicate") {
-        return accepted(this.#log, sequence.baseOffset, sequence.lastOffset, checked.logAppendTimeMs < 0 ? -1 : sequence.timestamp);
-      }
-      if (sequence.kind !== "append") return refused(this, SEQUENCE_ERRORS[sequence.kind], sequence.detail);
-      const checksFirstSequence = this.isReplicated && options.acks === -1;
-      const problem = options.internal ? null : this.joins.refusalOf(batch, this.#log, options.join, checksFirstSequence);
-      if (problem !== null) return refused(this, problem.error, problem.why);
-    }
+    const result = checked.producerId < 0 ? null : checkProducerBatch(this, this.#log, batch, options, checked.logAppendTimeMs >= 0);
+    if (result !== null) return result;
     // If the batch was compressed again, it has its own buffer, and the lease of the request's buffer is not needed.
     return this.#write(batch, batch === records ? lease : unpooled, nowMs, options.internal, checked.logAppendTimeMs);
   }
@@ -165,6 +160,7 @@ export class LocalPartition implements Partition {
     if (check.kind === "duplicate") return accepted(this.#log, -1, this.#log.logEndOffset - 1, -1);
     if (check.kind !== "append") return refused(this, MARKER_ERRORS[check.kind], check.detail);
     this.joins.ended(marker);
+    this.firstBatches.forget(marker.producerId);
     const nowMs = this.#io.clock.wall();
     const end = marker.isCommit ? { type: "commit" } as const : { type: "abort", aborted: check.transaction } as const;
     return this.#write(encodeEndTransactionMarker({ ...marker, ...end, timestamp: nowMs }), unpooled, nowMs, true, -1);

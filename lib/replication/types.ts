@@ -6,6 +6,7 @@ import type { Uuid } from "../protocol/ids.ts";
 import type { Int64 } from "../protocol/int64.ts";
 import type { ValidationBudget } from "../protocol/mod.ts";
 import type { AbortedTransaction, ActiveProducer, EpochEnd, LogRead, TimestampOffset, TransactionMarker } from "../storage/types.ts";
+import type { FirstBatches } from "./first_batches.ts";
 import type { TransactionJoin, TransactionJoins } from "./transaction_joins.ts";
 
 export type { TransactionJoin };
@@ -111,6 +112,7 @@ export interface Partition {
   /** Returns whether the producer has an open transaction with this epoch in this partition. */
   isInTransaction(producerId: number, producerEpoch: number): boolean;
   readonly joins: TransactionJoins;
+  readonly firstBatches: FirstBatches;
   /**
    * Appends a commit or abort marker to this partition.
    * A duplicate marker is not appended. The result then holds the log's last offset, which the caller can wait on as usual.

@@ -15,6 +15,7 @@ export {
   type StorageLog,
   type StorageSettings,
 } from "./settings.ts";
+export { isSequenceBefore } from "./log/sequences.ts";
 export { NodeStorage } from "./node_storage.ts";
 export { TopicNameLog } from "./topic_name_log.ts";
 

@@ -59,7 +59,8 @@ export interface ActiveProducer {
 
 /** Result of checking a batch's sequence number before an append (HAZARDS E1). */
 export type SequenceCheck =
-  | { readonly kind: "append" }
+  /** `lacksEarlierBatches` is set if the sequence is above 0 but cannot be checked, because the log has no batch of the producer. */
+  | { readonly kind: "append"; readonly lacksEarlierBatches?: true }
   /**
    * The batch is already in the log, so nothing is written. For one of the producer's last five batches, the offsets are the original ones.
    * For an older batch, `baseOffset` is -1 and `lastOffset` is only an upper bound.

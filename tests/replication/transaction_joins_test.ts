@@ -10,7 +10,7 @@ const CASES = [
 
 for (const [name, marker, isValid] of CASES) {
   test(`a producer ${isValid ? "can still" : "can no longer"} join its transaction after the marker of ${name}`, () => {
-    const joins = new TransactionJoins({ mono: () => 0 });
+    const joins = new TransactionJoins();
     const join = joins.begin(1, 5);
     joins.ended({ producerId: 2, producerEpoch: 9, isNewEpoch: true });
     expect(join.isValid).toBe(true);

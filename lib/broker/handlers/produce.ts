@@ -171,7 +171,7 @@ function appendRecords(
   if (!result.ok && kafkaError(result.error).retriable && isOneBatch(records)) {
     // The log accepts any sequence from an unknown producer, so its second batch could overtake the refused first one.
     const header = readBatchHeader(records);
-    if (header.producerId >= 0 && header.baseSequence === 0) partition.joins.requireRetry(header);
+    if (header.producerId >= 0 && header.baseSequence === 0) partition.firstBatches.requireRetry(header);
   }
   return result;
 }
@@ -185,7 +185,7 @@ function appendJoined(
 ): AppendResult {
   const error = errors.get(partition);
   if (error !== undefined) {
-    if (error === "NOT_ENOUGH_REPLICAS") partition.joins.requireRetry(readBatchHeader(records!));
+    if (error === "NOT_ENOUGH_REPLICAS") partition.firstBatches.requireRetry(readBatchHeader(records!));
     return refused(error, "Cannot append: the partition cannot join the transaction");
   }
   return appendRecords(partition, records, lease, { ...options, join: joined.get(partition) ?? null });

@@ -9,6 +9,7 @@ import { addToSequence, isBetween } from "./sequences.ts";
 import type { UndecidedTransactions } from "./undecided_transactions.ts";
 
 const APPEND: SequenceCheck = { kind: "append" };
+const APPEND_UNCHECKED: SequenceCheck = { kind: "append", lacksEarlierBatches: true };
 
 /**
  * Checks the producer epoch and sequence number of a batch.
@@ -17,10 +18,10 @@ const APPEND: SequenceCheck = { kind: "append" };
  */
 export function checkBatch(producer: Readonly<Producer> | undefined, batch: BatchHeader, isNewEpoch: boolean): SequenceCheck {
   const { producerEpoch: epoch, baseSequence } = batch;
-  if (isNewEpoch && baseSequence > 0 && (producer === undefined || epoch === producer.epoch && producer.batches.length === 0)) {
-    return outOfOrder(batch, `the first batch of the transaction has sequence ${baseSequence}, not 0`);
-  }
-  if (producer === undefined) return APPEND;
+  const lacksEarlierBatches = baseSequence > 0 && (producer === undefined || epoch === producer.epoch && producer.batches.length === 0);
+  if (isNewEpoch && lacksEarlierBatches) return outOfOrder(batch, `the first batch of the transaction has sequence ${baseSequence}, not 0`);
+  const append = lacksEarlierBatches ? APPEND_UNCHECKED : APPEND;
+  if (producer === undefined) return append;
   if (epoch < producer.epoch) {
     return { kind: "invalidEpoch", detail: `producer ${batch.producerId} has epoch ${producer.epoch}, the batch has ${epoch}` };
   }
@@ -43,7 +44,7 @@ export function checkBatch(producer: Readonly<Producer> | undefined, batch: Batc
   const last = producer.batches.at(-1);
   // `last` is undefined if the log has only transaction markers of this producer. Its earlier batches are deleted, so their sequence
   // numbers are unknown.
-  if (last === undefined || addToSequence(last.lastSequence, 1) === baseSequence) return APPEND;
+  if (last === undefined || addToSequence(last.lastSequence, 1) === baseSequence) return append;
   // After a change of the leader, a client may send many new batches before it repeats the ones that the old leader has not answered.
   // These are then older than the last five batches. If they were rejected, the client would repeat them until its delivery timeout.
   const [oldest] = producer.batches;

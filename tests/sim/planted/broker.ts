@@ -48,8 +48,8 @@ export const PLANTED: readonly PlantedBug[] = [
   planted(
     "a gap between sequence numbers is accepted",
     "lib/storage/log/producer_checks.ts",
-    "if (last === undefined || addToSequence(last.lastSequence, 1) === baseSequence) return APPEND;",
-    "if (last === undefined || addToSequence(last.lastSequence, 1) <= baseSequence) return APPEND;",
+    "if (last === undefined || addToSequence(last.lastSequence, 1) === baseSequence) return append;",
+    "if (last === undefined || addToSequence(last.lastSequence, 1) <= baseSequence) return append;",
   ),
   planted(
     "an older epoch of a producer is not fenced",

@@ -141,8 +141,8 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a new leader accepts a producer's second batch before its first",
     tier,
-    file: "lib/replication/partition.ts",
-    line: "this.isReplicated && options.acks === -1",
+    file: "lib/replication/producer_batch.ts",
+    line: "partition.isReplicated && options.acks === -1",
     wrong: "false",
     seedsMax: 500,
   },

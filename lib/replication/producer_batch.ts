@@ -1,0 +1,37 @@
+/** Decides whether a partition appends the batch of an idempotent or transactional producer. Sources: KIP-98, KIP-890. */
+import { isTransactional, readBatchHeader } from "../protocol/records/mod.ts";
+import type { PartitionLog } from "../storage/types.ts";
+import { accepted, refused } from "./append_results.ts";
+import { SEQUENCE_ERRORS } from "./errors.ts";
+import type { AppendOptions, AppendResult, Partition } from "./types.ts";
+
+/**
+ * Returns null if the batch must be appended. Otherwise returns the result for the producer: an error, or the offsets of a duplicate.
+ * @param usesLogAppendTime whether the result of a duplicate includes the time at which it was appended.
+ */
+export function checkProducerBatch(
+  partition: Partition,
+  log: PartitionLog,
+  batch: Uint8Array,
+  options: AppendOptions,
+  usesLogAppendTime: boolean,
+): AppendResult | null {
+  const sequence = log.checkSequence(batch, options.isNewEpoch);
+  if (sequence.kind === "duplicate") {
+    return accepted(log, sequence.baseOffset, sequence.lastOffset, usesLogAppendTime ? sequence.timestamp : -1);
+  }
+  if (sequence.kind !== "append") return refused(partition, SEQUENCE_ERRORS[sequence.kind], sequence.detail);
+  if (options.internal) return null;
+
+  const header = readBatchHeader(batch);
+  const { producerId, producerEpoch } = header;
+  if (isTransactional(header) && !log.isInTransaction(producerId, producerEpoch) && options.join?.isValid !== true) {
+    return refused(partition, "INVALID_TXN_STATE", `producer ${producerId} has no open transaction in this partition`);
+  }
+  if (sequence.lacksEarlierBatches === true) {
+    const refusal = partition.firstBatches.refusalOf(header, partition.isReplicated && options.acks === -1);
+    if (refusal !== null) return refused(partition, refusal.error, refusal.why);
+  }
+  partition.firstBatches.forget(producerId);
+  return null;
+}

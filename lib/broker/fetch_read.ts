@@ -4,13 +4,14 @@
  */
 import type { Lease } from "../io/buffers.ts";
 import type { Deadline } from "../io/deadline.ts";
-import type { FetchRequest, KafkaErrorName } from "../protocol/mod.ts";
+import { type FetchRequest, type KafkaErrorName, ZERO_UUID } from "../protocol/mod.ts";
 import type { Partition, PartitionRead, Reader } from "../replication/types.ts";
 import type { EpochEnd } from "../storage/types.ts";
 import { forEachBatch, lastOffsetOf } from "../protocol/records/mod.ts";
 import { kafkaErrorOf } from "./error_mapping.ts";
 import type { FetchOutcome, FetchTarget } from "./fetch_session.ts";
 import { type Leadership, leadershipOf } from "./leadership.ts";
+import type { Services } from "./services.ts";
 
 /** Maximum number of concurrent reads of one fetch. More reads would occupy the I/O threads that other requests need. */
 const CONCURRENT_READS_MAX = 4;
@@ -45,6 +46,10 @@ export interface FetchResult {
 export const WITHOUT_RECORDS = -1;
 
 const NO_CHUNKS: readonly Uint8Array[] = [];
+
+/** Returns this node's replica of the requested partition, or null if it has none. */
+export const replicaOf = ({ topic, topicId, partition }: FetchTarget, partitions: Services["partitions"]): Partition | null =>
+  topicId === ZERO_UUID ? partitions.byName(topic, partition) : partitions.byId(topicId, partition);
 
 export function errorRow(target: FetchTarget, error: KafkaErrorName): FetchRow {
   return {

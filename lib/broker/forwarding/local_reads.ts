@@ -4,8 +4,8 @@
  * A follower cannot tell whether its offsets are current. So after the read, the fetch still goes to the leader, but asks for no records.
  * The response has the leader's offsets and errors, and the local records only if the leader has reported no problem.
  */
-import { errorCode, type FetchRequest, type FetchResponse, ZERO_UUID } from "../../protocol/mod.ts";
-import { type FetchCandidate, type FetchRow, hasMore, readerOf, WITHOUT_RECORDS } from "../fetch_read.ts";
+import { errorCode, type FetchRequest, type FetchResponse } from "../../protocol/mod.ts";
+import { type FetchCandidate, type FetchRow, hasMore, readerOf, replicaOf, WITHOUT_RECORDS } from "../fetch_read.ts";
 import type { FetchTarget } from "../fetch_session.ts";
 import type { RequestContext } from "../handler.ts";
 import { canRead, isReadable, ReplicaReader } from "./replica_reader.ts";
@@ -65,8 +65,7 @@ export async function readLocally(
   if (!controller.readLease.isValid) return NO_READS;
   const reader = readerOf(request);
   const candidates = targets.flatMap((target): FetchCandidate[] => {
-    const { topic, topicId, partition: index } = target;
-    const partition = topicId === ZERO_UUID ? partitions.byName(topic, index) : partitions.byId(topicId, index);
+    const partition = replicaOf(target, partitions);
     return partition !== null && canRead({ target, partition }, reader) ? [{ target, partition }] : [];
   });
   if (candidates.length === 0) return NO_READS;

@@ -31,6 +31,7 @@ import {
   hasMore,
   readerOf,
   readRecords,
+  replicaOf,
   wantedBytes,
   WITHOUT_RECORDS,
 } from "../fetch_read.ts";
@@ -138,7 +139,7 @@ function resolve(fetch: SessionFetch, byId: boolean, services: Services): Resolv
   const candidates: FetchCandidate[] = [];
   const unknown: FetchRow[] = [];
   for (const target of fetch.targets) {
-    const partition = byId ? partitions.byId(target.topicId, target.partition) : partitions.byName(target.topic, target.partition);
+    const partition = replicaOf(target, partitions);
     if (partition === null) {
       const topic = byId ? controller.image.topicById(target.topicId) : controller.image.topics.get(target.topic) ?? null;
       if (topic === null) unknown.push(unknownRow(target, byId ? "UNKNOWN_TOPIC_ID" : "UNKNOWN_TOPIC_OR_PARTITION"));

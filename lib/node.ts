@@ -287,7 +287,7 @@ export async function startNode(
     deadline = io.deadlines.in("start", START_MS);
     await unlessInterrupted(createMissing(controller, topics, deadline));
 
-    const readiness = new Readiness(storage, controller, server);
+    const readiness = new Readiness(storage, controller, server, () => forwarding?.cutOffNodes(gateways) ?? []);
     const followerLags = () => links?.replicator.lags() ?? [];
     const peerConnectionsCreated = () => links?.network.connectionsCreated ?? 0;
     admin?.serve({ services, server, readiness, logs, peerConnectionsCreated, followerLags });

@@ -30,6 +30,13 @@ export function reachableBrokers(image: MetadataImage, { listener, gateway }: Vi
   return first === undefined ? [] : [{ ...first, fenced: false }];
 }
 
+/** Returns whether the client uses a forwarding listener whose address also leads to another active node. */
+export function isBehindLoadBalancer(image: MetadataImage, { listener, gateway }: Viewpoint): boolean {
+  const brokers = reachableBrokers(image, { listener, gateway: null });
+  const own = brokers.find(({ nodeId }) => nodeId === gateway);
+  return brokers.some(({ nodeId, host, port, fenced }) => nodeId !== gateway && !fenced && host === own?.host && port === own.port);
+}
+
 /**
  * Returns the id and address that the client should use to reach `broker`, or null if there is no such address. A client on a forwarding
  * listener sees only one broker, so it always gets that broker.

@@ -14,6 +14,7 @@ export const UNREADY_CODES = [
   "storage_failed",
   "no_metadata_leader",
   "refusing_clients",
+  "cannot_forward",
 ] as const;
 
 export interface Unready {
@@ -31,8 +32,16 @@ export class Readiness {
   readonly #storage: Pick<Storage, "health">;
   readonly #controller: Pick<Controller, "leaderlessMs">;
   readonly #server: Pick<KafkaServer, "refusal">;
+  readonly #cutOffNodes: () => readonly number[];
 
-  constructor(storage: Pick<Storage, "health">, controller: Pick<Controller, "leaderlessMs">, server: Pick<KafkaServer, "refusal">) {
+  /** @param cutOffNodes returns the nodes that clients of a load balancer cannot use through this node. */
+  constructor(
+    storage: Pick<Storage, "health">,
+    controller: Pick<Controller, "leaderlessMs">,
+    server: Pick<KafkaServer, "refusal">,
+    cutOffNodes: () => readonly number[],
+  ) {
+    this.#cutOffNodes = cutOffNodes;
     this.#server = server;
     this.#storage = storage;
     this.#controller = controller;
@@ -57,6 +66,9 @@ export class Readiness {
     }
     const { refusal } = this.#server;
     if (refusal !== null) reasons.push({ code: "refusing_clients", message: `The node refuses Kafka clients: ${refusal}` });
+    for (const node of this.#cutOffNodes()) {
+      reasons.push({ code: "cannot_forward", message: `The node cannot forward requests to node ${node}: check the network between them` });
+    }
     return reasons;
   }
 }

@@ -16,6 +16,11 @@ import { ManualTime } from "../replication/manual_time.ts";
 interface Options {
   /** If false, node 1 has no connection to node 2. */
   readonly isConnected?: boolean;
+  /** If true, the missing connection is known to be a network cut. */
+  readonly isCutOff?: boolean;
+  /** If true, all nodes advertise the same address. */
+  readonly isBalanced?: boolean;
+  readonly closeConnection?: (why: string) => void;
   /** If true, the client uses an ordinary listener, and node 1 forwards requests because it stops. */
   readonly isStopping?: boolean;
   /** Called when node 1 asks node 2 to respond at once. */
@@ -24,17 +29,22 @@ interface Options {
 
 /** Runs a request on node 1. Node 2 answers it with `answer`. Node 3 is fenced. Returns the response and the nodes that got the request. */
 async function forward(handler: AnyHandler, request: unknown, answer: unknown, options: Options = {}) {
-  const { isConnected = true, isStopping = false, proceed = () => {} } = options;
+  const { isConnected = true, isCutOff = false, isBalanced = false, isStopping = false, proceed = () => {}, closeConnection } = options;
   const own = nodeId(1);
   const sentTo: NodeId[] = [];
   const send = (node: NodeId) => {
     sentTo.push(node);
     return { response: answer instanceof Error ? Promise.reject(answer) : Promise.resolve(answer), proceed };
   };
-  const outgoing = { canReach: (node: NodeId) => isConnected && node !== own, send } as unknown as OutgoingRequests;
+  const outgoing = {
+    canReach: (node: NodeId) => isConnected && node !== own,
+    isCutOff: (node: NodeId) => isCutOff && node !== own,
+    send,
+  } as unknown as OutgoingRequests;
   const topics = new Map(["orders", "__consumer_offsets", "__transaction_state"].map((name) => [name, { partitions: [{ leader: 2 }] }]));
   topics.set("leaderless", { partitions: [{ leader: -1 }] });
-  const brokers = new Map([1, 2, 3].map((id) => [id, { id, fenced: id === 3 }]));
+  const endpointsOf = (id: number) => [{ listener: "CLIENTS", host: isBalanced ? "balancer" : `node-${id}`, port: 9092 }];
+  const brokers = new Map([1, 2, 3].map((id) => [id, { id, fenced: id === 3, endpoints: endpointsOf(id) }]));
   const services = {
     nodeId: own,
     settings: { fetchMaxBytes: 1 << 20 },
@@ -42,11 +52,12 @@ async function forward(handler: AnyHandler, request: unknown, answer: unknown, o
     groups: { list: () => ({ error: "NONE", groups: [] }), partitionFor: () => 0 },
     transactions: { list: () => ({ error: "NONE", transactions: [] }), partitionFor: () => 0 },
     partitions: { byName: () => null },
-    io: { clock: { wall: () => 0 } },
+    io: { clock: { wall: () => 0 }, coveragePoint() {} },
     fetchSessions: new FetchSessions(new ManualTime(), { float: () => 0, bytes: (length) => new Uint8Array(length) }),
   } as unknown as Services;
   const context = {
-    connection: { gateway: isStopping ? null : own, isForwarded: false },
+    closeConnection,
+    connection: { listener: "CLIENTS", gateway: isStopping ? null : own, isForwarded: false },
     apiVersion: 4,
     lease: unpooled,
     services,
@@ -74,6 +85,26 @@ test("a fetch has no response if its leader wants the client to be disconnected"
   const topics = [{ topic: "orders", topicId: "", partitions }];
   const request = { sessionId: 0, sessionEpoch: -1, maxBytes: 1_000, topics, forgottenTopicsData: [] };
   expect(await forward(fetch as AnyHandler, request, NO_REPLY)).toEqual({ response: NO_REPLY, sentTo: [nodeId(2)] });
+});
+
+test("a client is disconnected if it needs a node behind a network cut, and a load balancer can give it another node", async () => {
+  const closes = async (topic: string, options: Options): Promise<boolean> => {
+    const reasons: string[] = [];
+    const partitions = [{ partition: 0, fetchOffset: 0, currentLeaderEpoch: -1, lastFetchedEpoch: -1, partitionMaxBytes: 1_000 }];
+    const request = {
+      ...{ replicaId: -1, replicaState: { replicaId: -1 }, sessionId: 0, sessionEpoch: -1, maxBytes: 1_000, forgottenTopicsData: [] },
+      topics: [{ topic, topicId: ZERO_UUID, partitions }],
+    };
+    const all = { isConnected: false, isCutOff: true, isBalanced: true, closeConnection: (why: string) => reasons.push(why), ...options };
+    const { response } = await forward(fetch as AnyHandler, request, null, all);
+    expect(reasons).toEqual(response === NO_REPLY ? [expect.stringContaining("needs node 2")] : []);
+    return response === NO_REPLY;
+  };
+  expect(await closes("orders", {})).toBe(true);
+  expect(await closes("leaderless", {})).toBe(false);
+  expect(await closes("orders", { isCutOff: false })).toBe(false);
+  expect(await closes("orders", { isBalanced: false })).toBe(false);
+  expect(await closes("orders", { isStopping: true })).toBe(false);
 });
 
 const [describeTransactions, listTransactions] = transactions as [AnyHandler, AnyHandler];

@@ -12,7 +12,14 @@ import { batch } from "../replication/partition_setup.ts";
 test("a producer with acks=0 gets no response if the leader is lost, and is disconnected instead", async () => {
   const own = nodeId(1);
   const other = nodeId(2);
-  const leaders = { own, ofTopic: () => () => other, ofTransaction: () => own, ofGroup: () => own, all: () => [own, other] };
+  const leaders = {
+    own,
+    ofTopic: () => () => other,
+    ofTransaction: () => own,
+    ofGroup: () => own,
+    all: () => [own, other],
+    cutOffNodeFor: () => null,
+  };
   const send = () => ({ response: Promise.reject(new IoFailed("forward a request to", "node 2", "ECONNRESET")), proceed() {} });
   const outgoing = { canReach: () => true, send } as unknown as OutgoingRequests;
   const runner = new PartRunner(produce as AnyHandler, splitOf(Produce.key)!, leaders, outgoing);
@@ -40,7 +47,14 @@ test("a merged response has a repeated topic once, with all its partitions in or
 function forwardingProducer() {
   const own = nodeId(1);
   const leader = { id: nodeId(2) };
-  const leaders = { own, ofTopic: () => () => leader.id, ofTransaction: () => own, ofGroup: () => own, all: () => [own] };
+  const leaders = {
+    own,
+    ofTopic: () => () => leader.id,
+    ofTransaction: () => own,
+    ofGroup: () => own,
+    all: () => [own],
+    cutOffNodeFor: () => null,
+  };
   const sentTo: number[] = [];
   const resolvers: ((response: unknown) => void)[] = [];
   const send = (node: number) => {

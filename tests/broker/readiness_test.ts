@@ -4,7 +4,7 @@ import type { StorageHealth } from "../../lib/storage/types.ts";
 
 const reasons = (phase: Phase, state: StorageHealth["state"], leaderlessMs: number) => {
   const health = { state, syncRunningMs: 0, reason: "of the test" };
-  const readiness = new Readiness({ health }, { leaderlessMs }, { refusal: null });
+  const readiness = new Readiness({ health }, { leaderlessMs }, { refusal: null }, () => []);
   readiness.phase = phase;
   return readiness.reasons().map(({ code }) => code);
 };
@@ -25,10 +25,11 @@ test("Readiness.reasons() contains messages for humans", () => {
     { health: { state: "full", syncRunningMs: 0, reason: '"data" is nearly full' } },
     { leaderlessMs: 0 },
     { refusal: "it is cut off" },
+    () => [3],
   );
   readiness.phase = "serving";
   expect(readiness.reasons()).toEqual([{ code: "storage_full", message: 'Storage is full: "data" is nearly full' }, {
     code: "refusing_clients",
     message: "The node refuses Kafka clients: it is cut off",
-  }]);
+  }, { code: "cannot_forward", message: "The node cannot forward requests to node 3: check the network between them" }]);
 });

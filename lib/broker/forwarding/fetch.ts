@@ -35,7 +35,8 @@ export async function forwardFetch(
     topics: topicsOf(session.targets.map((target) => local.targetForLeader(target))),
     maxWaitMs: local.byteLength > 0 ? 0 : request.maxWaitMs,
   };
-  const parts = runner.split.split(whole, runner.leaders);
+  const parts = runner.partsOf(whole, context);
+  if (parts === null) return NO_REPLY;
   const maxBytes = Math.floor(Math.max(0, totalBytesMax - local.byteLength) / Math.max(1, parts.size));
   const limited = new Map(Array.from(parts, ([node, part]) => [node, { ...part, maxBytes }]));
   const running = runner.start(limited, context, refuse);

@@ -4,13 +4,14 @@
  * (docs/decisions/23_forwarding.md).
  */
 import { Fetch, type NodeId, nodeId, OFFSETS_TOPIC, Produce, TRANSACTIONS_TOPIC, ZERO_UUID } from "../../protocol/mod.ts";
+import { isBehindLoadBalancer } from "../endpoints.ts";
 import type { AnyHandler, RequestContext } from "../handler.ts";
 import type { Services } from "../services.ts";
 import { forwardFetch } from "./fetch.ts";
 import type { OutgoingRequests } from "./outgoing.ts";
 import { PartRunner } from "./part_runner.ts";
 import { forwardProduce } from "./produce.ts";
-import { type Leaders, type Split, splitOf, type TopicKey } from "./split.ts";
+import { type AnyMessage, type Leaders, type Split, splitOf, type TopicKey } from "./split.ts";
 
 export class Forwarding {
   /**
@@ -18,10 +19,12 @@ export class Forwarding {
    * keep working after leadership has moved to other nodes.
    */
   isForAll = false;
+  readonly #services: Services;
   readonly #leaders: CurrentLeaders;
   readonly #outgoing: OutgoingRequests;
 
   constructor(services: Services, outgoing: OutgoingRequests) {
+    this.#services = services;
     this.#leaders = new CurrentLeaders(services, outgoing);
     this.#outgoing = outgoing;
   }
@@ -45,6 +48,15 @@ export class Forwarding {
   }
 
   /**
+   * Returns the active nodes that this node is cut off from, if a load balancer can send the clients of one of `listeners` elsewhere.
+   * The result is empty on the controller, because it fences such nodes. So at least one node stays ready.
+   */
+  cutOffNodes(listeners: readonly string[]): readonly NodeId[] {
+    const { controller: { image }, nodeId: gateway } = this.#services;
+    return listeners.some((listener) => isBehindLoadBalancer(image, { listener, gateway })) ? this.#leaders.cutOffNodes() : [];
+  }
+
+  /**
    * Returns whether to forward requests of this connection. A request that another node has forwarded to this one is never forwarded again.
    */
   #isForwarding({ connection: { gateway, isForwarded } }: RequestContext, { isOnlyForGateways }: Split): boolean {
@@ -60,11 +72,14 @@ class CurrentLeaders implements Leaders {
   readonly own: NodeId;
   readonly #services: Services;
   readonly #outgoing: OutgoingRequests;
+  readonly #fallsBack: boolean;
 
-  constructor(services: Services, outgoing: OutgoingRequests) {
+  /** @param fallsBack if false, the lookups also return unreachable nodes. */
+  constructor(services: Services, outgoing: OutgoingRequests, fallsBack = true) {
     this.own = services.nodeId;
     this.#services = services;
     this.#outgoing = outgoing;
+    this.#fallsBack = fallsBack;
   }
 
   ofTopic({ name, topicId }: TopicKey): (partition: number) => NodeId {
@@ -91,7 +106,19 @@ class CurrentLeaders implements Leaders {
     return brokers.filter(({ id, fenced }) => id === this.own || !fenced).map(({ id }) => id);
   }
 
+  cutOffNodeFor(request: AnyMessage, split: Split): NodeId | null {
+    const cutOff = this.cutOffNodes();
+    if (cutOff.length === 0) return null;
+    const parts = split.split(request, new CurrentLeaders(this.#services, this.#outgoing, false));
+    return cutOff.find((node) => parts.has(node)) ?? null;
+  }
+
+  /** Returns the nodes that are not fenced, but that this node is cut off from. */
+  cutOffNodes(): readonly NodeId[] {
+    return this.all().filter((node) => this.#outgoing.isCutOff(node));
+  }
+
   #reachable(leader: number): NodeId {
-    return leader >= 0 && this.#outgoing.canReach(nodeId(leader)) ? nodeId(leader) : this.own;
+    return leader >= 0 && (!this.#fallsBack || this.#outgoing.canReach(nodeId(leader))) ? nodeId(leader) : this.own;
   }
 }

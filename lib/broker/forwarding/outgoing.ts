@@ -35,6 +35,7 @@ const ID_MAX = 0x7fffffff;
 const GROUP_WAITS: ReadonlySet<number> = new Set([JoinGroup.key, SyncGroup.key]);
 
 export class OutgoingRequests {
+  readonly #network: PeerNetwork;
   readonly #connections = new Map<NodeId, OutgoingConnection>();
   readonly #writer = new Writer();
   /**
@@ -46,6 +47,7 @@ export class OutgoingRequests {
 
   /** Sets up a connection to each other node. Call this before `network.start`. */
   constructor(network: PeerNetwork) {
+    this.#network = network;
     this.#messageBytesMax = network.context.settings.messageBytesMax;
     for (const voter of network.others) {
       this.#connections.set(voter.id, network.connectTo(voter, PURPOSE, { onOpen() {}, onWritable() {}, onClose() {} }));
@@ -54,6 +56,11 @@ export class OutgoingRequests {
 
   canReach(node: NodeId): boolean {
     return this.#connections.get(node)?.isOpen === true;
+  }
+
+  /** See `PeerNetwork.isCutOff`. This can be true while `canReach` is, because an unused connection notices a cut late. */
+  isCutOff(node: NodeId): boolean {
+    return this.#network.isCutOff(node);
   }
 
   /** Forwards a request to `node`. Requests to the same node arrive in order. The caller must check `canReach` first. */

@@ -1,6 +1,7 @@
 /** Executes a client's request on several nodes: sends each node its part of the request, and merges the responses. */
 import { IoFailed, type Lease } from "../../io/mod.ts";
 import type { AnyApi, KafkaErrorName, NodeId } from "../../protocol/mod.ts";
+import { isBehindLoadBalancer } from "../endpoints.ts";
 import { apiFamilyOf, kafkaErrorOf } from "../error_mapping.ts";
 import { type AnyHandler, type ConnectionInfo, NO_REPLY, type RequestContext } from "../handler.ts";
 import type { Services } from "../services.ts";
@@ -15,7 +16,7 @@ type Refuse = (request: AnyMessage, error: KafkaErrorName, message: string) => A
 type OnPart = (node: NodeId, part: AnyMessage, response: Promise<unknown>) => void;
 
 export class PartRunner {
-  readonly split: Split;
+  readonly #split: Split;
   readonly leaders: Leaders;
   readonly refuse: Refuse = (...args) => this.#handler.refuse(...args);
   readonly #handler: AnyHandler;
@@ -23,7 +24,7 @@ export class PartRunner {
 
   constructor(handler: AnyHandler, split: Split, leaders: Leaders, outgoing: OutgoingRequests) {
     this.#handler = handler;
-    this.split = split;
+    this.#split = split;
     this.leaders = leaders;
     this.#outgoing = outgoing;
   }
@@ -33,7 +34,8 @@ export class PartRunner {
    * later request cannot overtake them.
    */
   run(request: AnyMessage, context: RequestContext, onPart?: OnPart): AnyMessage | Promise<AnyMessage> {
-    const parts = this.split.split(request, this.leaders);
+    const parts = this.partsOf(request, context);
+    if (parts === null) return NO_REPLY;
     const [only] = parts.keys();
     const isLocal = parts.size === 1 && only === this.leaders.own;
     if (only === undefined || isLocal && onPart === undefined) return this.#handler.handle(request, context);
@@ -44,6 +46,20 @@ export class PartRunner {
     const running = this.start(parts, context);
     if (onPart !== undefined) [...parts].forEach(([node, part], at) => onPart(node, part, running[at]!.response));
     return this.join(running).finally(() => held?.release());
+  }
+
+  /**
+   * Splits the request by leader. If the network to one of the leaders is cut, and a load balancer can give the client another node,
+   * closes the client's connection instead and returns null.
+   */
+  partsOf(request: AnyMessage, context: RequestContext): ReadonlyMap<NodeId, AnyMessage> | null {
+    const node = this.leaders.cutOffNodeFor(request, this.#split);
+    if (node === null || !isBehindLoadBalancer(context.services.controller.image, context.connection)) {
+      return this.#split.split(request, this.leaders);
+    }
+    context.services.io.coveragePoint("forwarding.cut_off_client_closed");
+    context.closeConnection(`the client needs node ${node}, which this node cannot reach. Check the network between the two nodes`);
+    return null;
   }
 
   start(
@@ -72,7 +88,7 @@ export class PartRunner {
   async join(running: readonly RunningPart[]): Promise<AnyMessage> {
     const responses = await Promise.all(running.map(({ response }) => response));
     if (responses.includes(NO_REPLY)) return NO_REPLY;
-    return responses.length === 1 ? responses[0] : this.split.merge(responses);
+    return responses.length === 1 ? responses[0] : this.#split.merge(responses);
   }
 
   #send(node: NodeId, api: AnyApi, part: AnyMessage, context: RequestContext): RunningPart {

@@ -45,6 +45,8 @@ export interface Leaders {
   ofTransaction(transactionalId: string): NodeId;
   /** Returns all nodes that may be coordinators, even unreachable ones. */
   all(): readonly NodeId[];
+  /** Returns an active node that the request needs, but that this node is cut off from. Returns null if there is none. */
+  cutOffNodeFor(request: AnyMessage, split: Split): NodeId | null;
 }
 
 /** Identifies a topic in a request. Only one of the fields is set: newer versions of some APIs use topic ids instead of names. */

@@ -70,6 +70,8 @@ export class OutgoingConnection implements FrameHandler {
   #attempts = 0;
   /** Time at which the connection was last lost. Initially the creation time of this object. */
   #downSince: number;
+  /** Whether this node closed the latest connection, usually because its pings were not answered. */
+  #hasGivenUp = false;
   #isStopped = false;
   /** Whether a handshake has ever succeeded, which proves that the address is right. */
   #hasOpened = false;
@@ -95,6 +97,11 @@ export class OutgoingConnection implements FrameHandler {
 
   get isOpen(): boolean {
     return this.#version !== null;
+  }
+  /** False directly after the other node has closed the connection: it then either accepts a new one, or has ended and is soon fenced. */
+  get isCutOff(): boolean {
+    const { io, settings } = this.#context;
+    return !this.isOpen && (this.#hasGivenUp || io.clock.mono() - this.#downSince >= settings.connectMs);
   }
   get isWritable(): boolean {
     return this.isOpen && this.#socket!.isWritable;
@@ -245,6 +252,7 @@ export class OutgoingConnection implements FrameHandler {
     this.#socket = null;
     if (wasOpen) {
       this.#downSince = this.#context.io.clock.mono();
+      this.#hasGivenUp = !byPeer;
       if (!this.#isStopped) this.#log("info", "Lost the connection to another node", why);
       this.#owner.onClose(byPeer);
     }

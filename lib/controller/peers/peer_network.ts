@@ -66,6 +66,11 @@ export class PeerNetwork {
     for (const connection of this.#connections) if (connection.peerId === node) connection.pingSoon();
   }
 
+  /** Returns whether a node has stopped answering pings on any connection, or has been unreachable for longer than a reconnect takes. */
+  isCutOff(node: NodeId): boolean {
+    return this.#connections.some((connection) => connection.peerId === node && connection.isCutOff);
+  }
+
   /** Listens for the other voters and connects to them. Returns the address. @throws {IoFailed} if the address cannot be used. */
   async start(listen: Address): Promise<Address> {
     const address = await this.#listener.listen(listen, this.context.io.deadlines.in("peer.listen", LISTEN_MS));

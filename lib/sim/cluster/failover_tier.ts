@@ -48,17 +48,14 @@ const cut = (count: number): Make => (draws, at, forMs) => {
 
 const once = (kind: "reset" | "syncFails"): Make => (draws, at) => [{ kind, at, node: 1 + draws.below(NODES) }];
 
-/** Behind a load balancer, this fault stops the clients that need one of the two nodes through the other (decision 23). */
-const CUT_BETWEEN_TWO = cut(1);
-
 const FAULTS: readonly Make[] = [
   ...(["kill", "powerLoss", "stop", "pause", "syncStalls", "diskFull"] as const).map(ofNode),
-  ...[once("reset"), once("syncFails"), CUT_BETWEEN_TWO, cut(2)],
+  ...[once("reset"), once("syncFails"), cut(1), cut(2)],
 ];
 
-function drawFaults(draws: Draws, possible: readonly Make[]): readonly Fault[] {
+function drawFaults(draws: Draws): readonly Fault[] {
   // Half of the runs repeat one kind of fault.
-  const kinds = draws.chance(0.5) ? possible : [draws.pick(possible)];
+  const kinds = draws.chance(0.5) ? FAULTS : [draws.pick(FAULTS)];
   const faults: Fault[] = [];
   for (let at = FIRST_FAULT_AT_MS + draws.below(1_000); at + FAULT_MS[0] < STEADY_MS;) {
     const forMs = Math.round(draws.between(...FAULT_MS));
@@ -74,8 +71,7 @@ export const failoverTier: Tier = {
 
   plan(seed: number): Plan {
     const balancer = drawBalancerKnobs(seed);
-    const possible = isBalanced(balancer) ? FAULTS.filter((make) => make !== CUT_BETWEEN_TWO) : FAULTS;
-    const faults = drawFaults(new Draws(seed, "plan/faults"), possible);
+    const faults = drawFaults(new Draws(seed, "plan/faults"));
     const workload = steady.plan(new Draws(seed, "plan/steady"));
     const patient = isBalanced(balancer) && !faults.some(({ kind }) => SILENT_FAULTS.has(kind)) ? PATIENT : null;
     return {

@@ -36,4 +36,12 @@ export const PLANTED: readonly PlantedBug[] = [
     wrong: "",
     script: "tests/sim/scripts/failover/forwarded_produce_at_a_stalled_disk.json",
   },
+  {
+    name: "a node keeps the clients of a load balancer although it is cut off from their leader",
+    tier,
+    file: "lib/broker/forwarding/part_runner.ts",
+    line: "this.leaders.cutOffNodeFor(request, this.#split)",
+    wrong: "null",
+    seedsMax: 200,
+  },
 ];

@@ -46,7 +46,7 @@ export const Consumer = {
       const consumer = openConsumer(io, options, cluster);
       await cluster.connect(deadline);
       if (options.groupProtocol !== undefined) return consumer;
-      return openConsumer(io, { ...options, groupProtocol: await defaultGroupProtocol(options, cluster, deadline) }, cluster);
+      return openConsumer(io, options, cluster, await defaultGroupProtocol(options, cluster, deadline));
     }),
 };
 

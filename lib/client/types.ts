@@ -247,7 +247,8 @@ export interface ConsumerOptions extends ClientOptions {
    * members of both protocols.
    *
    * `Consumer.connect` defaults to `"consumer"` if the cluster supports it. Setting `assignors`, `sessionTimeoutMs` or
-   * `heartbeatIntervalMs` changes the default to `"classic"`.
+   * `heartbeatIntervalMs` changes the default to `"classic"`. Without this option, the consumer also changes to `"classic"` if the broker
+   * refuses the consumer protocol for the group. With an explicit `"consumer"`, reads throw instead.
    */
   readonly groupProtocol?: "classic" | "consumer";
   /** Assignors, the preferred one first. All members must have one in common. Default `["range", "cooperative-sticky"]`, as in Java. */

@@ -23,6 +23,7 @@ import type { Membership } from "./membership.ts";
 import { PositionResolver } from "./position_resolver.ts";
 import { OffsetCommits, type OffsetRow } from "./offset_commits.ts";
 import { keyOf } from "./partitions.ts";
+import type { GroupProtocol } from "./protocol_choice.ts";
 import { RecordQueue } from "./record_queue.ts";
 import { type ConsumerSettings, consumerSettings, expectTopics, expectWaitTime } from "./settings.ts";
 import { TopicWatch } from "./topic_watch.ts";
@@ -35,7 +36,7 @@ export class Consumer implements ConsumerApi {
   readonly #settings: ConsumerSettings;
   readonly #cluster: Cluster;
   readonly #commitScheduler: CommitScheduler;
-  readonly #member: Membership | null;
+  #member: Membership | null;
   readonly #watch: TopicWatch;
   readonly #assignment: Assignment;
   readonly #positions: PositionResolver;
@@ -53,9 +54,9 @@ export class Consumer implements ConsumerApi {
   #closing: Promise<void> | null = null;
 
   /** Creates a consumer without connecting. @throws {KafkaError} `INVALID_CONFIG` for an invalid option. */
-  constructor(io: Io, options: ConsumerOptions, cluster: Cluster) {
+  constructor(io: Io, options: ConsumerOptions, cluster: Cluster, defaultProtocol?: GroupProtocol) {
     this.#io = io;
-    const settings = this.#settings = consumerSettings(options, clientSettings(options));
+    const settings = this.#settings = consumerSettings(options, clientSettings(options), defaultProtocol);
     this.#cluster = cluster;
     const { groupId } = settings;
     const onError = (error: unknown) => this.#fail(error);
@@ -275,7 +276,12 @@ export class Consumer implements ConsumerApi {
         this.#positions.wake();
         this.#watch.schedule();
       }
-      if (action.do === "fail") throw failureOf(action.error, `stay in group "${this.#settings.groupId}"`, action.why);
+      if (action.do !== "fail") continue;
+      const classic = this.#member?.fallBack(action.error);
+      if (!classic) throw failureOf(action.error, `stay in group "${this.#settings.groupId}"`, action.why);
+      this.#member = classic;
+      // The `onLost` callback may have called `assign` or `close`.
+      if (this.#mode === "subscribed" && this.#closing === null) classic.start(session.topics, "the consumer protocol was refused");
     }
   }
 

@@ -17,10 +17,12 @@ import { KafkaError } from "../errors.ts";
 import type { PartitionsByTopic } from "./assignors/types.ts";
 import { ConsumerGroupSession, type HeartbeatContent } from "./consumer_group_session.ts";
 import { GroupCoordinator } from "./group_coordinator.ts";
+import { GroupMember } from "./group_member.ts";
 import { isTransient } from "./group_session.ts";
 import type { GroupMemberContext, Membership } from "./membership.ts";
 import type { Committer } from "./offset_commits.ts";
 import { PollIntervalCheck } from "./poll_interval_check.ts";
+import { explainRefusal, needsClassicProtocol } from "./protocol_choice.ts";
 import { Loop } from "./signal.ts";
 
 /** First version of ConsumerGroupHeartbeat in which the member creates its own id (KIP-1082). */
@@ -100,6 +102,16 @@ export class ConsumerGroupMember implements Membership {
     return null;
   }
 
+  fallBack(error: KafkaErrorName): Membership | null {
+    const { io, settings, groupId } = this.#context;
+    if (!settings.mayFallBack || !needsClassicProtocol(error)) return null;
+    this.#log("info", "Using the classic protocol, because the coordinator refuses the consumer protocol", { group: groupId, error });
+    // Send no leave request, because the coordinator would refuse it too.
+    this.#mayBeMember = false;
+    void this.close(io.deadlines.in("leave group", settings.client.requestTimeoutMs));
+    return new GroupMember(this.#context);
+  }
+
   async leave(deadline: Deadline): Promise<void> {
     this.#timer?.cancel();
     const left = this.#sendLeave(deadline);
@@ -139,6 +151,10 @@ export class ConsumerGroupMember implements Membership {
         subscribedTopicNames: topics,
         topicPartitions: owned && this.#withIds(owned),
       });
+    }).catch((error: unknown) => {
+      // A broker without this API cannot answer with the error code itself.
+      if (error instanceof KafkaError && error.error === "UNSUPPORTED_VERSION") return error.error;
+      throw error;
     });
     if (reply === null) return true;
     const error = typeof reply === "string" ? reply : errorName(reply.errorCode);
@@ -154,7 +170,7 @@ export class ConsumerGroupMember implements Membership {
       return false;
     }
     this.#log("debug", "The membership in the group has ended", { group: this.#context.groupId, error });
-    this.session.refused(membershipId, error, typeof reply === "string" ? null : reply.errorMessage);
+    this.session.refused(membershipId, error, explainRefusal(error, typeof reply === "string" ? null : reply.errorMessage));
     return true;
   }
 

@@ -86,6 +86,10 @@ export class GroupMember implements Membership {
     return error === "ILLEGAL_GENERATION" ? wasRejoining || isNewer : null;
   }
 
+  fallBack(): null {
+    return null;
+  }
+
   /** Group leader only: whether the group subscribes to a topic that does not exist. */
   get hasMissingTopics(): boolean {
     return this.session.isLeader && [...this.#assignedCounts?.values() ?? []].includes(0);

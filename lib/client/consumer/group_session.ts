@@ -90,6 +90,9 @@ export class GroupSession implements MemberSession {
   get stateVersion(): number {
     return this.#stateVersion;
   }
+  get topics(): readonly string[] {
+    return this.#topics;
+  }
   get memberId(): string {
     return this.#memberId;
   }

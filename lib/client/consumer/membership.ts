@@ -38,6 +38,11 @@ export interface Membership {
   resume(): void;
   /** Handles the error code of an offset commit. Returns true to retry, false to fail the commit, or null to let the caller decide. */
   onCommitError(error: KafkaErrorName, committer: Committer): boolean | null;
+  /**
+   * Closes this member and returns a classic one to replace it, if the coordinator has refused a protocol that was only the default.
+   * Otherwise returns null. Call it after the `onLost` callback for the failure.
+   */
+  fallBack(error: KafkaErrorName): Membership | null;
   /** Leaves the group. The member joins again when `start` is called. */
   leave(deadline: Deadline): Promise<void>;
   /** Leaves the group for good. Never throws: if the request fails, the group removes the member when its session expires. */
@@ -49,6 +54,7 @@ export interface MemberSession {
   /** Whether the member is waiting for the application to poll, in order to run a rebalance callback or throw an error. */
   readonly needsPoll: boolean;
   readonly stateVersion: number;
+  readonly topics: readonly string[];
   next(): GroupAction;
   /** Reports that the application's `onRevoked` or `onLost` callback has finished, so that the member can rejoin. */
   revoked(stateVersion: number, partitions: PartitionsByTopic): void;

@@ -4,13 +4,16 @@ import type { ClientSettings } from "../options.ts";
 import { expectAtLeast, rejectOptions } from "../options.ts";
 import type { Assignor, ConsumerOptions } from "../types.ts";
 import { ASSIGNORS } from "./assignors/by_name.ts";
+import type { GroupProtocol } from "./protocol_choice.ts";
 
 type Callbacks = Pick<ConsumerOptions, "onAssigned" | "onRevoked" | "onLost" | "onFetchRetry">;
 
 export interface ConsumerSettings extends Callbacks {
   readonly groupId: string | null;
   readonly groupInstanceId: string | null;
-  readonly groupProtocol: "classic" | "consumer";
+  readonly groupProtocol: GroupProtocol;
+  /** Whether the consumer may change to the classic protocol. False if the application has set `groupProtocol`. */
+  readonly mayFallBack: boolean;
   readonly assignors: readonly Assignor[];
   readonly sessionTimeoutMs: number;
   readonly heartbeatIntervalMs: number;
@@ -29,7 +32,11 @@ export interface ConsumerSettings extends Callbacks {
 }
 
 /** Returns the options with defaults. @throws {KafkaError} `INVALID_CONFIG` for an invalid option. */
-export function consumerSettings(options: ConsumerOptions, client: ClientSettings): ConsumerSettings {
+export function consumerSettings(
+  options: ConsumerOptions,
+  client: ClientSettings,
+  defaultProtocol: GroupProtocol = "classic",
+): ConsumerSettings {
   const numbers = {
     sessionTimeoutMs: options.sessionTimeoutMs ?? 45_000,
     heartbeatIntervalMs: options.heartbeatIntervalMs ?? 3_000,
@@ -53,7 +60,7 @@ export function consumerSettings(options: ConsumerOptions, client: ClientSetting
       `"heartbeatIntervalMs" is ${numbers.heartbeatIntervalMs}, expected less than "sessionTimeoutMs" (${numbers.sessionTimeoutMs})`,
     );
   }
-  const groupProtocol = options.groupProtocol ?? "classic";
+  const groupProtocol = options.groupProtocol ?? defaultProtocol;
   if (!["classic", "consumer"].includes(groupProtocol)) {
     rejectOptions(`"groupProtocol" is "${groupProtocol}", expected classic or consumer`);
   }
@@ -86,6 +93,7 @@ export function consumerSettings(options: ConsumerOptions, client: ClientSetting
     groupId: options.groupId ?? null,
     groupInstanceId: options.groupInstanceId ?? null,
     groupProtocol,
+    mayFallBack: options.groupProtocol === undefined,
     assignors,
     autoOffsetReset,
     autoCommitIntervalMs: options.groupId === undefined ? null : autoCommitIntervalMs,

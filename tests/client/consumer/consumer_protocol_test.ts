@@ -144,4 +144,5 @@ test("a read explains why the consumer cannot join a group of the other protocol
   await using modern = consumer(broker, { groupId: "g", groupProtocol: "consumer" });
   modern.subscribe(["t"]);
   await expect(pollUntil(modern, () => false)).rejects.toThrow("Group g uses the classic protocol");
+  await expect(modern.poll(0)).rejects.toThrow(`set "groupProtocol" to "classic"`);
 });

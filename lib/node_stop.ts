@@ -41,7 +41,11 @@ const RELEASE_MS = 100;
  * up. A request that is in flight when the connection closes fails, and librdkafka retries it only after 100 ms.
  */
 const CATCH_UP_MS = 60;
-/** Fraction of the shutdown timeout that may be spent draining connections. The rest is reserved for the final disk writes. */
+/** Fraction of the shutdown timeout for which HTTP requests in progress may delay the other steps. */
+const HTTP_SHARE = 0.25;
+/** Maximum time that the HTTP port stays open for clients that are still sending requests. */
+const HTTP_LINGER_MS = 500;
+/** Fraction of the remaining time that may be spent draining connections. The rest is reserved for the final disk writes. */
 const DRAIN_SHARE = 0.5;
 
 const log = logOf("node");
@@ -78,8 +82,11 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
 
 /** Hands over leadership and completes the requests in progress. */
 async function drain(parts: NodeParts, deadline: Deadline): Promise<void> {
-  const { services, links, groups, transactions, server } = parts;
+  const { services, links, groups, transactions, server, admin } = parts;
   const { clock } = services.io;
+  // HTTP requests come first, because they need this node's partitions and coordinators. If the leader changed during an HTTP produce
+  // request, its outcome would be unknown.
+  await admin?.drain(narrow(deadline, "stop.http", clock.mono(), (deadline.at - clock.mono()) * HTTP_SHARE));
   // Without a majority, no other node can take over.
   if (links?.hasMajority() === true) await handOver(parts, deadline);
   const draining = narrow(deadline, "stop.drain", clock.mono(), (deadline.at - clock.mono()) * DRAIN_SHARE);
@@ -87,8 +94,9 @@ async function drain(parts: NodeParts, deadline: Deadline): Promise<void> {
   // Answers fetches that wait for new records, and group members that wait for a rebalance. All other requests complete on their own.
   services.delayedFetches.release();
   links?.outgoing.release();
-  await Promise.all([groups.stop(draining), transactions.stop(draining)]);
+  await Promise.all([groups.stop(draining), transactions.stop(draining), admin?.drain(draining)]);
   await drained;
+  await admin?.whenQuiet(narrow(draining, "stop.linger", clock.mono(), HTTP_LINGER_MS));
 }
 
 /**

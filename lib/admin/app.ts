@@ -7,6 +7,7 @@ import { stopIfBroken } from "./broken_invariant.ts";
 import { browserGuard } from "./guard.ts";
 import type { AdminContext } from "./mod.ts";
 import { problem } from "./problem.ts";
+import type { RequestEnv } from "./requests_in_progress.ts";
 import { health } from "./routes/health.ts";
 import { metrics } from "./routes/metrics.ts";
 import { version } from "./routes/version.ts";
@@ -29,9 +30,9 @@ export function adminApp(needs: AdminContext): Hono {
   ).sort();
 
   let v1: Promise<V1App> | null = null;
-  app.all("/v1/*", async ({ req }) => {
+  app.all("/v1/*", async ({ req, env }) => {
     v1 ??= import("./v1/app.ts").then(({ v1App }) => v1App(needs));
-    return (await v1).fetch(req.raw);
+    return (await v1).fetch(req.raw, env as RequestEnv);
   });
   app.notFound(({ req: { method, path } }) => {
     if (!paths.includes(path)) return problem("not-found", `There is no "${path}": there are ${paths.join(", ")}`);

@@ -10,6 +10,7 @@ import type { LogRing } from "../telemetry/mod.ts";
 import { DiskSpace } from "./metrics/disk_space.ts";
 import { LeadershipChanges } from "./metrics/leadership_changes.ts";
 import { problem } from "./problem.ts";
+import { type RequestEnv, RequestsInProgress } from "./requests_in_progress.ts";
 
 export type { ProcessMeter };
 
@@ -40,6 +41,13 @@ export interface AdminNode {
   explainStart(reason: () => string): void;
   /** Enables all routes. Called when the node is ready. */
   serve(needs: AdminDependencies): void;
+  /**
+   * Refuses further operations with status 503. Health checks and metrics continue to work. Resolves when the requests in progress are
+   * answered, or at the deadline. Can be called again to wait longer.
+   */
+  drain(deadline: Deadline): Promise<void>;
+  /** Waits until clients have stopped sending requests, or until the deadline. */
+  whenQuiet(deadline: Deadline): Promise<void>;
   close(): void;
 }
 
@@ -50,11 +58,12 @@ export interface AdminNode {
  */
 export async function openAdmin(io: Io, address: Address, deadline: Deadline, meter: ProcessMeter = processMeter()): Promise<AdminNode> {
   let reason = () => "it is recovering its data";
-  let app: Promise<{ fetch(request: Request, env: object): Response | Promise<Response> }> | null = null;
+  let app: Promise<{ fetch(request: Request, env: RequestEnv): Response | Promise<Response> }> | null = null;
+  const requests = new RequestsInProgress(io);
   try {
     const listener = await io.net.listenHttp(
       address,
-      async (request, remote) => app === null ? starting(request, reason()) : (await app).fetch(request, { remote }),
+      (request) => requests.run(async (env) => app === null ? starting(request, reason()) : (await app).fetch(request, env)),
       deadline,
     );
     return {
@@ -67,6 +76,8 @@ export async function openAdmin(io: Io, address: Address, deadline: Deadline, me
           adminApp({ ...needs, boundTo: address.host, meter, disk: new DiskSpace(storage, io.deadlines), leadershipChanges })
         );
       },
+      drain: (deadline) => requests.drain(deadline),
+      whenQuiet: (deadline) => requests.whenQuiet(deadline),
       close() {
         listener.close();
         meter.close();

@@ -63,6 +63,7 @@ export const HTTP_PROBLEMS = {
     meaning: "Unexpected error; the log of the node has the details",
   },
   "starting": { status: 503, title: "Starting", meaning: "The node is recovering its data; `/readyz` shows when it is ready" },
+  "stopping": { status: 503, title: "Stopping", meaning: "The node is stopping and has not executed the request" },
   "timed-out": { status: 504, title: "Timed out", meaning: "The request exceeded `timeoutMs`: its outcome is unknown" },
 } as const satisfies Readonly<Record<string, Sort>>;
 

@@ -7,6 +7,7 @@ import { VERSION } from "../../version.ts";
 import { stopIfBroken } from "../broken_invariant.ts";
 import type { AdminContext } from "../mod.ts";
 import { problem } from "../problem.ts";
+import type { RequestEnv } from "../requests_in_progress.ts";
 import { docsPage } from "./docs_page.ts";
 import { IdempotencyKeys } from "./idempotency.ts";
 import { Missing } from "./missing.ts";
@@ -50,7 +51,7 @@ const ABOUT = {
 };
 
 export interface V1App {
-  fetch(request: Request): Response | Promise<Response>;
+  fetch(request: Request, env: RequestEnv): Response | Promise<Response>;
 }
 
 export function v1App(context: AdminContext): V1App {

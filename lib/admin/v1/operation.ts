@@ -3,8 +3,10 @@
  * runs, and each handler has a deadline.
  */
 import { createRoute, OpenAPIHono, type RouteConfig, z } from "@hono/zod-openapi";
+import type { MiddlewareHandler } from "hono";
 import type { Deadline, Deadlines } from "../../io/mod.ts";
 import { problem } from "../problem.ts";
+import type { RequestEnv } from "../requests_in_progress.ts";
 import { jsonBody, noBody } from "./body.ts";
 import type { IdempotencyKeys } from "./idempotency.ts";
 import { KEY_CHARACTERS_MAX } from "./idempotency.ts";
@@ -148,7 +150,7 @@ export class Api {
       tags: [tag],
       summary,
       description,
-      middleware: [body === undefined ? noBody : jsonBody, ...(takesKey ? [this.#options.idempotencyKeys.middleware] : [])],
+      middleware: [body === undefined ? noBody : jsonBody, ...(takesKey ? [this.#options.idempotencyKeys.middleware] : []), refuseIfLate],
       request: {
         params: z.strictObject(params),
         query: z.strictObject({ ...query, timeoutMs }),
@@ -159,6 +161,21 @@ export class Api {
     });
   }
 }
+
+/**
+ * Refuses a request that arrived while the node was stopping. Runs after the check of the idempotency key, because a repeated request that
+ * has been executed must get its first response.
+ */
+const refuseIfLate: MiddlewareHandler = async ({ env }, next) => {
+  if (!(env as RequestEnv).isLate) return await next();
+  return problem(
+    "stopping",
+    "The node is stopping and has not executed this request: send it to another node, or retry after the restart",
+    {
+      headers: { "retry-after": "1" },
+    },
+  );
+};
 
 const timeoutMs = integerParam(
   { min: 1, max: TIMEOUT_MS_MAX, example: 5000 },

@@ -113,6 +113,42 @@ test.each(["fails", "loses the leadership"])(
   },
 );
 
+test.each([["the leader", 3], ["another node", 1]])("%s returns 404 if the topic is deleted during a produce request", async (_, node) => {
+  await using cluster = await start();
+  const records = [{ partition: 2, value: "a" }];
+  expect((await produce(cluster, node, records)).status).toBe(200);
+  const partition = cluster.node(3).services.partitions.byName("tea", 2)!;
+  const whenAcknowledged = partition.whenAcknowledged.bind(partition);
+  const appended = Promise.withResolvers<void>();
+  partition.whenAcknowledged = (offset, ...rest) => {
+    whenAcknowledged(offset + 1, ...rest); // Waits for a record that never arrives.
+    appended.resolve();
+  };
+  const answer = ask(cluster, node, "POST", "/topics/tea/records", { records });
+  await appended.promise;
+  expect((await askWhenReady(cluster, 2, "DELETE", "/topics/tea")).status).toBe(200);
+  expect(await answer).toMatchObject({
+    status: 404,
+    body: { detail: 'Cannot produce to "tea": the topic was deleted during the request' },
+  });
+});
+
+test("a node returns 404 if the topic is deleted before the leader receives the records", async () => {
+  await using cluster = await start();
+  const records = [{ partition: 2, value: "a" }];
+  expect((await produce(cluster, 1, records)).status).toBe(200);
+  const requests = cluster.node(1).services.nodeRequests!;
+  const send = requests.send.bind(requests);
+  requests.send = async (...request) => {
+    await askWhenReady(cluster, 3, "DELETE", "/topics/tea");
+    return await send(...request);
+  };
+  expect(await ask(cluster, 1, "POST", "/topics/tea/records", { records })).toMatchObject({
+    status: 404,
+    body: { detail: expect.stringContaining("the topic was deleted") },
+  });
+});
+
 test("the lag of a group includes the partitions of other nodes, and is unknown while a leader is silent", async () => {
   await using cluster = await start();
   const coordinator = await createGroup(cluster);

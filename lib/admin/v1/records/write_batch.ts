@@ -39,13 +39,13 @@ export async function writeBatch(services: Services, batch: Batch, deadline: Dea
   }
 }
 
-async function append(partition: Partition, { bytes, acks }: Batch, deadline: Deadline): Promise<Written> {
+async function append(partition: Partition, { topic, bytes, acks }: Batch, deadline: Deadline): Promise<Written> {
   const result = partition.append(bytes, unpooled, { internal: false, acks });
   if (!result.ok) return result;
   const error = await new Promise<KafkaErrorName | null>((resolve) =>
     partition.whenAcknowledged(result.lastOffset, acks, deadline, { acknowledged: (_, error) => resolve(error) }, 0)
   );
-  return error === null ? result : unknownOutcome(error);
+  return error === null ? result : notAcknowledged(topic, error);
 }
 
 async function forward(
@@ -62,19 +62,24 @@ async function forward(
   }, deadline);
   const { errorCode, errorMessage = null, baseOffset, logAppendTimeMs = -1, recordErrors = [] } = responses[0]!.partitionResponses[0]!;
   if (errorCode === 0) return { ok: true, baseOffset, logAppendTimeMs };
+  const error = errorName(errorCode);
   // The Produce handler returns an offset together with an error if it has appended the batch.
-  if (baseOffset >= 0) return unknownOutcome(errorName(errorCode));
+  if (baseOffset >= 0) return notAcknowledged(topic, error);
+  if (error === "UNKNOWN_TOPIC_ID") {
+    return { ok: false, error, message: `Cannot produce to "${topic.name}": the topic was deleted, or node ${node} does not know it yet` };
+  }
   return {
     ok: false,
-    error: errorName(errorCode),
+    error,
     message: errorMessage,
     recordErrors: recordErrors.flatMap(({ batchIndex, batchIndexErrorMessage: message }) => message ? [{ batchIndex, message }] : []),
   };
 }
 
-/** Returns the error for a batch that was appended but not acknowledged, so its records may still be lost. */
-const unknownOutcome = (error: KafkaErrorName): Written => ({
-  ok: false,
-  error: error === "REQUEST_TIMED_OUT" ? error : "NOT_ENOUGH_REPLICAS_AFTER_APPEND",
-  message: null,
-});
+/** Returns the error for a batch that was appended but not acknowledged. The outcome is unknown, unless the topic was deleted. */
+function notAcknowledged({ name }: TopicImage, error: KafkaErrorName): Written {
+  if (error === "UNKNOWN_TOPIC_OR_PARTITION") {
+    return { ok: false, error, message: `Cannot produce to "${name}": the topic was deleted during the request` };
+  }
+  return { ok: false, error: error === "REQUEST_TIMED_OUT" ? error : "NOT_ENOUGH_REPLICAS_AFTER_APPEND", message: null };
+}

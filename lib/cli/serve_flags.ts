@@ -86,7 +86,8 @@ export function settingFlags(given: FlagValues<typeof SETTING_FLAGS>): SettingFl
   return { configFile: given.config, settings, installation: assignments("default", given.default, problems), problems };
 }
 
-function assignments(flag: string, given: readonly string[], problems: string[]): Map<string, string> {
+/** Parses the values of a NAME=VALUE flag. Adds a message to `problems` for each malformed one. */
+export function assignments(flag: string, given: readonly string[], problems: string[]): Map<string, string> {
   const found = new Map<string, string>();
   for (const assignment of given) {
     const at = assignment.indexOf("=");

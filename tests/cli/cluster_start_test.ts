@@ -155,3 +155,60 @@ test("cluster start stops the other nodes if it cannot create the process of one
   expect(await runningNodes(io, directory)).toEqual([]);
   expect((await readdir(directory)).filter((name) => name.endsWith(".pid"))).toEqual([]);
 });
+
+test.each([
+  ["num.partitions", 64, 'Invalid "--set num.partitions": write --set NAME=VALUE'],
+  ["num.partitions=many", 78, 'Invalid value "many" for "num.partitions"'],
+  ["num.partition=3", 78, 'Unknown setting "num.partition"'],
+  ["forwarding.listeners=OTHER", 78, 'Cannot forward requests from listener "OTHER"'],
+  ["broker.id=7", 78, 'Cannot set "broker.id": this command chooses it for each node. To choose it yourself, start each node with'],
+  ["controller.quorum.voters=1@a:1", 78, 'Cannot set "controller.quorum.voters"'],
+  ["listeners=127.0.0.1:1", 78, "To use another port, change it in node-1.properties"],
+  ["log.dir=other", 78, "Use --data"],
+])("cluster start refuses --set %s once, before it creates anything", async (assignment, code, message) => {
+  const parent = await folder();
+  const ended = await run(["cluster", "start", "--data", `${parent}/cluster`, "--set", assignment]);
+  expect(ended.error.split(message)).toHaveLength(2);
+  expect(ended.code).toBe(code);
+  expect(await readdir(parent)).toEqual([]);
+});
+
+test("cluster start checks --set together with the properties file of each node", async () => {
+  const directory = await folder();
+  await Bun.write(fileOf(directory, 3), "group.max.session.timeout.ms=10000\n");
+  expect(await run(["cluster", "start", "--data", directory, "--set", "group.min.session.timeout.ms=20000"])).toMatchObject({
+    code: 78,
+    error: expect.stringContaining('it is above "group.max.session.timeout.ms=10000"'),
+  });
+});
+
+test("cluster start passes --set to all nodes, and to the command that restarts one", async () => {
+  const directory = await folder();
+  await chooseFreePorts(io, directory);
+  const set = ["--set", "forwarding.listeners=PLAINTEXT", "--set", "broker.rack=Ann's desk"];
+  const cluster = start(["cluster", "start", "--data", directory, ...set]);
+  const reader = cluster.stdout.getReader();
+  let printed = "";
+  const readUntil = async (text: string) => {
+    while (!printed.includes(text)) {
+      const { done, value } = await reader.read();
+      expect(done).toBe(false);
+      printed += new TextDecoder().decode(value);
+    }
+  };
+  try {
+    await readUntil("Ctrl-C");
+    const addresses = /BARNABAS_BOOTSTRAP=(.+)/.exec(printed)![1]!.split(",");
+    expect(addresses).toHaveLength(3);
+    for (const address of addresses) {
+      expect(JSON.parse((await run(["cluster", "brokers", "--json", "--bootstrap", address])).out)).toHaveLength(1);
+    }
+    process.kill(Number(await Bun.file(`${directory}/node-2.pid`).text()), "SIGKILL");
+    await readUntil("node-2.properties");
+    expect(printed).toEndWith(`node-2.properties --set forwarding.listeners=PLAINTEXT --set 'broker.rack=Ann'\\''s desk'\n`);
+  } finally {
+    cluster.kill("SIGINT");
+    await cluster.exited;
+  }
+  expect(await fileOf(directory, 1).text()).not.toContain("forwarding");
+});

@@ -5,6 +5,7 @@
 import { formatAddress, parseAddress, parseProperties } from "../../config/mod.ts";
 import { type Io, IoFailed } from "../../io/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
+import { CommandFailed, ExitCode } from "../exit.ts";
 
 export const NODES = 3;
 const HOST = "127.0.0.1";
@@ -53,9 +54,19 @@ export async function prepareNodes(io: Io, host: HostProcess, directory: string)
   for (const release of taken) release();
   if (isUnchanged) return nodes;
   for (const [at, node] of nodes.entries()) {
-    await host.writeText(`${node.path}.properties`, propertiesOf(node, nodes) + texts[at]!.replace(GENERATED_LINES, ""));
+    await host.writeText(`${node.path}.properties`, propertiesOf(node, nodes, texts[at]!));
   }
   return nodes;
+}
+
+/** Returns the properties files that `prepareNodes` would write, but with the default ports. Changes nothing. */
+export function plannedProperties(host: HostProcess, directory: string): Promise<readonly string[]> {
+  const nodes = Array.from({ length: NODES }, (_, at): LocalNode => ({
+    id: at + 1,
+    ports: { kafka: FIRST_PORTS.kafka + at, http: FIRST_PORTS.http + at, peers: FIRST_PORTS.peers + at },
+    path: `${directory}/node-${at + 1}`,
+  }));
+  return Promise.all(nodes.map(async (node) => propertiesOf(node, nodes, await storedProperties(host, node.path))));
 }
 
 /** Returns the ids of nodes that are already running. A running node has locked its data directory. */
@@ -77,7 +88,8 @@ export async function runningNodes(io: Io, directory: string): Promise<readonly 
 const GENERATED_LINES =
   /^(?:# Node \d+ of a cluster|[ \t]*(?:node\.id|controller\.quorum\.voters|listeners|admin\.listener|log\.dirs)[ \t=:]).*\r?\n?/gm;
 
-function propertiesOf({ id, ports, path }: LocalNode, nodes: readonly LocalNode[]): string {
+/** Returns the text of a node's properties file. Keeps the user's lines of the `stored` text. */
+function propertiesOf({ id, ports, path }: LocalNode, nodes: readonly LocalNode[], stored: string): string {
   const voters = nodes.map((node) => `${node.id}@${addressOf(node.ports.peers)}`).join(",");
   return `# Node ${id} of a cluster on this machine. "barnabas cluster start" writes the next five lines again if a port is in use.
 node.id=${id}
@@ -85,14 +97,14 @@ controller.quorum.voters=${voters}
 listeners=PLAINTEXT://${addressOf(ports.kafka)}
 admin.listener=${addressOf(ports.http)}
 log.dirs=${path.replaceAll("\\", "\\\\")}
-`;
+${stored.replace(GENERATED_LINES, "")}`;
 }
 
 /** Returns the content of a node's properties file, or an empty text if the file is missing. */
 function storedProperties(host: HostProcess, path: string): Promise<string> {
-  return host.readText(`${path}.properties`).catch((error: { readonly code?: string }) => {
+  return host.readText(`${path}.properties`).catch((error: Error & { readonly code?: string }) => {
     if (error.code === "ENOENT") return "";
-    throw error;
+    throw new CommandFailed(`Cannot read the settings of a node: ${error.message}. Choose another directory with --data`, ExitCode.config);
   });
 }
 

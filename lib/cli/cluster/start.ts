@@ -5,7 +5,9 @@ import type { ChildProgram, HostProcess } from "../../io/real/process.ts";
 import { command } from "../declare.ts";
 import { CommandFailed, ExitCode } from "../exit.ts";
 import { Output } from "../output.ts";
+import { SERVE_FLAGS } from "../serve_flags.ts";
 import { addressOf, hasUsualPorts, type LocalNode, NODES, prepareNodes, runningNodes } from "./local_nodes.ts";
+import { checkSharedSettings } from "./shared_settings.ts";
 
 const READY = "Barnabas is ready";
 const LOCK_MS = 5_000;
@@ -15,6 +17,9 @@ export const start = command({
   summary: `run a cluster of ${NODES} nodes on this machine, to try it out`,
   details: `Each node is a process of its own, so that you can kill one and see what happens. Ctrl-C stops all of
 them. The next start uses the same data, ports and settings: DIRECTORY/node-1.properties and so on.
+
+--set applies only to this start. To keep a setting, add it to these files. The command itself chooses the node
+ids, voters, listeners and data directories. The listener for Kafka clients has the name PLAINTEXT.
 
 To run the nodes on different machines, start each with \`barnabas serve --voters\`.`,
   ownsProcess: true,
@@ -26,10 +31,14 @@ To run the nodes on different machines, start each with \`barnabas serve --voter
       help: "directory for the data of all nodes",
       completes: "directory",
     },
+    "set": { ...SERVE_FLAGS.set, help: "set a setting on all nodes, by its name" },
   },
   arguments: {},
-  examples: [{ command: "barnabas cluster start", does: "on 127.0.0.1:9092, 9093 and 9094, or on free ports" }],
-  run: ({ host }, { flags }) => runCluster(host, flags.data),
+  examples: [
+    { command: "barnabas cluster start", does: "on 127.0.0.1:9092, 9093 and 9094, or on free ports" },
+    { command: "barnabas cluster start --set forwarding.listeners=PLAINTEXT", does: "clients need to reach only one node" },
+  ],
+  run: ({ host }, { flags }) => runCluster(host, flags.data, flags.set),
 });
 
 interface Running {
@@ -40,9 +49,11 @@ interface Running {
   isRunning: boolean;
 }
 
-async function runCluster(host: HostProcess, data: string): Promise<void> {
-  const io = createRealIo({ onFatal: (code) => host.exit(code) });
+async function runCluster(host: HostProcess, data: string, set: readonly string[]): Promise<void> {
   const directory = host.absolutePath(data);
+  await checkSharedSettings(host, directory, set);
+  const setFlags = set.flatMap((assignment) => ["--set", assignment]);
+  const io = createRealIo({ onFatal: (code) => host.exit(code) });
   const deadline = io.deadlines.in("cluster start", LOCK_MS);
   try {
     await io.disk.makeDirectory(directory, deadline);
@@ -76,7 +87,7 @@ async function runCluster(host: HostProcess, data: string): Promise<void> {
     );
   }
   const nodes = await prepareNodes(io, host, directory);
-  const all = await startAll(io, host, nodes);
+  const all = await startAll(io, host, nodes, setFlags);
   // The other nodes wait for one that has failed, so do not wait for them.
   const ready = all.map(({ child }) => child.prints(READY));
   const failure = new Promise<Running>((resolve) => {
@@ -91,21 +102,23 @@ async function runCluster(host: HostProcess, data: string): Promise<void> {
   if (outcome === "ready") {
     host.writeOut(introduction(new Output(host, { json: false, quiet: false, color: true }), data, all));
     for (const { node, ended } of all) {
-      void ended.then((how) => isStopping || host.writeOut(endedText(node, data, how)));
+      void ended.then((how) => isStopping || host.writeOut(endedText(node, data, setFlags, how)));
     }
     await stopped;
   }
-  if (failed !== null) host.writeError(await failureText(host, failed, data));
+  if (failed !== null) host.writeError(await failureText(host, failed, data, set.length > 0));
   await stopAll(io, all);
   host.exit(failed === null ? ExitCode.ok : ExitCode.failed);
 }
 
 /** Creates a process for each node. After an error, stops those that it has created, because they would outlive this command. */
-async function startAll(io: Io, host: HostProcess, nodes: readonly LocalNode[]): Promise<readonly Running[]> {
+async function startAll(io: Io, host: HostProcess, nodes: readonly LocalNode[], setFlags: readonly string[]): Promise<readonly Running[]> {
   const all: Running[] = [];
   for (const node of nodes) {
     try {
-      const child = await host.startAgain(["serve", "--config", `${node.path}.properties`, "--log-format", "text"], `${node.path}.log`);
+      // The user's flags come last, so that they can override the log format.
+      const args = ["serve", "--config", `${node.path}.properties`, "--set", "logging.format=text", ...setFlags];
+      const child = await host.startAgain(args, `${node.path}.log`);
       const written = host.writeText(`${node.path}.pid`, `${child.processId}\n`);
       const ended = Promise.allSettled([written]).then(() => child.ended).finally(() => removePidFile(io, node));
       const running = { node, child, ended, isRunning: true };
@@ -137,12 +150,12 @@ const SLOW_MS = 10_000;
 const LINES = 5;
 
 /** Returns the error message for a node that failed to start, with its last log lines and advice. */
-async function failureText(host: HostProcess, { node: { id, path }, child }: Running, data: string): Promise<string> {
+async function failureText(host: HostProcess, { node: { id, path }, child }: Running, data: string, hasSet: boolean): Promise<string> {
   const how = await child.ended;
   const log = (await host.readText(`${path}.log`)).trim().split("\n").slice(-LINES).join("\n");
   const cause = log === "" ? "It has written no message" : log;
   const advice = how === ExitCode.config
-    ? `Correct ${data}/node-${id}.properties`
+    ? `Correct ${hasSet ? "--set or " : ""}${data}/node-${id}.properties`
     : typeof how === "string"
     ? "The system has ended the process. Check the free memory"
     : `Correct the cause. ${data}/node-${id}.log has more details`;
@@ -191,7 +204,11 @@ Ctrl-C stops all nodes and keeps their data.
 `;
 }
 
-const endedText = ({ id }: LocalNode, data: string, how: number | string): string =>
-  `\nNode ${id} has ended (${
-    typeof how === "number" ? `exit code ${how}` : how
-  }). To start it again, run in another terminal:\n\n  barnabas serve --config ${data}/node-${id}.properties\n`;
+function endedText({ id }: LocalNode, data: string, setFlags: readonly string[], how: number | string): string {
+  const again = ["barnabas", "serve", "--config", `${data}/node-${id}.properties`, ...setFlags.map(shellWord)].join(" ");
+  const cause = typeof how === "number" ? `exit code ${how}` : how;
+  return `\nNode ${id} has ended (${cause}). To start it again, run in another terminal:\n\n  ${again}\n`;
+}
+
+/** Quotes a word for a POSIX shell, if necessary. */
+const shellWord = (word: string): string => /^[\w.,:=@/+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;

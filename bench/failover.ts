@@ -1,10 +1,12 @@
 /**
  * Measures how long producers wait when a node of a cluster fails, and reads everything back at the end:
- * `bun bench/failover.ts FAULT [ROUNDS [KAFKA_ROUNDS]] [--kafka]`. With `--kafka`, three nodes of Apache Kafka then get the same fault.
+ * `bun bench/failover.ts FAULT [ROUNDS [KAFKA_ROUNDS]] [--kafka] [--librdkafka NAME=VALUE]`. With `--kafka`, three nodes of Apache Kafka then get the same
+ * fault. `--librdkafka` changes a setting of the librdkafka producer.
  */
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { parseArgs } from "node:util";
 import { BarnabasCluster, type Cluster } from "../tests/crash/cluster/nodes.ts";
 import { cut, type Fault, freeze, kill, killAll, Scene, stallDisk, terminate } from "../tests/crash/cluster/scene.ts";
 import { KafkaCluster } from "./support/kafka_cluster.ts";
@@ -21,11 +23,17 @@ const REQUEST_TIMEOUT_MS = 30_000;
 /** For frozen nodes, which clients only notice by the timeout of a request. */
 const SHORT_TIMEOUT_MS = 2_000;
 
+const { positionals, values: flags } = parseArgs({
+  allowPositionals: true,
+  options: { kafka: { type: "boolean", default: false }, librdkafka: { type: "string", multiple: true, default: [] } },
+});
+
 async function measure<Kind extends Cluster>(cluster: Kind, directory: string, name: string, fault: Fault<Kind>, rounds: number) {
   const results: GapRound[] = [];
   let scene: Scene | null = null;
   try {
-    const started = scene = await Scene.start(cluster, directory, name === "freeze" ? SHORT_TIMEOUT_MS : REQUEST_TIMEOUT_MS);
+    const requestTimeoutMs = name === "freeze" ? SHORT_TIMEOUT_MS : REQUEST_TIMEOUT_MS;
+    const started = scene = await Scene.start(cluster, directory, requestTimeoutMs, flags.librdkafka);
     for (let round = 0; round < rounds; round++) {
       await started.healthy();
       const { node, leadsMetadata } = await started.leader(round % 3);
@@ -59,9 +67,8 @@ async function measure<Kind extends Cluster>(cluster: Kind, directory: string, n
   }
 }
 
-const [name = "", rounds = "5", kafkaRounds = rounds] = process.argv.slice(2).filter((argument) => argument !== "--kafka");
-const besideKafka = process.argv.includes("--kafka");
-const known = besideKafka ? common : faults;
+const [name = "", rounds = "5", kafkaRounds = rounds] = positionals;
+const known = flags.kafka ? common : faults;
 if (!(name in known)) throw new Error(`No fault "${name}": there are ${Object.keys(known).join(", ")}`);
 const directory = await mkdtemp(join(tmpdir(), "bench-failover-"));
 try {
@@ -69,7 +76,7 @@ try {
   await mkdir(ours);
   const cluster = await BarnabasCluster.prepare({ directory: ours, withLinks: name === "cut", withDisks: name === "stallDisk" });
   await measure(cluster, ours, name, faults[name]!, Number(rounds));
-  if (besideKafka) {
+  if (flags.kafka) {
     const theirs = join(directory, "kafka");
     await mkdir(theirs);
     await measure(await KafkaCluster.prepare(theirs), theirs, name, common[name]!, Number(kafkaRounds));

@@ -1,7 +1,7 @@
 """The librdkafka clients of the failover tests. BOOTSTRAP and TOPIC select the cluster and the topic, PARTITIONS its number of partitions.
 REQUEST_TIMEOUT_MS is the time after which producers repeat a request.
 
-produce: an idempotent producer that sends one record to each partition every INTERVAL_MS, and never gives up. Prints `ack <partition> <offset> <sequence>
+produce [name=value ...]: an idempotent producer that sends one record to each partition every INTERVAL_MS, and never gives up. Prints `ack <partition> <offset> <sequence>
 <time>` for each acknowledged record. An unknown offset is -1. The time is in milliseconds since 1970. A line on standard input makes it flush and exit.
 group: a member of a consumer group. Prints `read <partition> <offset> <sequence> <time>`. A line on standard input makes it leave and exit.
 consume: reads all records up to the high watermarks, and prints them like `group`.
@@ -28,6 +28,7 @@ def produce():
         "bootstrap.servers": BOOTSTRAP, "enable.idempotence": True, "linger.ms": 0, "message.timeout.ms": 300000,
         "reconnect.backoff.max.ms": 1000,
         "socket.timeout.ms": int(os.environ["REQUEST_TIMEOUT_MS"]),
+        **dict(setting.split("=", 1) for setting in sys.argv[2:]),
     })
 
     def delivered(error, message):

@@ -12,6 +12,8 @@ export interface Place {
   readonly directory: string;
   /** Time after which producers repeat a request. A frozen node is only noticed by this timeout. */
   readonly requestTimeoutMs: number;
+  /** Further settings of the librdkafka producer, each as `name=value`. */
+  readonly librdkafka?: readonly string[];
 }
 
 const SCRIPT = join(import.meta.dir, "client.py");
@@ -148,7 +150,7 @@ const environment = ({ cluster, topic, partitions, requestTimeoutMs }: Place) =>
 /** An idempotent librdkafka producer. @param intervalMs time between the records of a partition. */
 export async function librdkafkaProducer(place: Place, intervalMs = 5): Promise<Client> {
   const env = { ...environment(place), INTERVAL_MS: String(intervalMs) };
-  return start("librdkafka", place, [await python("librdkafka"), SCRIPT, "produce"], env, handleLine);
+  return start("librdkafka", place, [await python("librdkafka"), SCRIPT, "produce", ...place.librdkafka ?? []], env, handleLine);
 }
 
 /** A member of the consumer group `<topic>-readers`. */

@@ -23,12 +23,12 @@ export class Scene {
     this.#members = members;
   }
 
-  /** Starts all nodes and clients. @param requestTimeoutMs as in `Place`. */
-  static async start(cluster: Cluster, directory: string, requestTimeoutMs: number): Promise<Scene> {
+  /** Starts all nodes and clients. `Place` describes the last two parameters. */
+  static async start(cluster: Cluster, directory: string, requestTimeoutMs: number, librdkafka: readonly string[] = []): Promise<Scene> {
     await Promise.all(NODES.map((node) => cluster.start(node)));
     const produced: Produced[] = [];
     for (const [topic, start] of [["from-librdkafka", librdkafkaProducer], ["from-java", javaProducer]] as const) {
-      const place = { cluster, topic, partitions: PARTITIONS, directory, requestTimeoutMs };
+      const place = { cluster, topic, partitions: PARTITIONS, directory, requestTimeoutMs, librdkafka };
       await createTopic(cluster, topic, PARTITIONS);
       produced.push({ place, producer: await start(place) });
     }

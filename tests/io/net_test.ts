@@ -233,4 +233,24 @@ describe("real net", () => {
     const large = await fetch(url, { method: "POST", body: "x".repeat(2 * 1024 * 1024) });
     expect(large.status).toBe(413);
   });
+
+  test("listenHttp() serves HTTP/1.0 without a Host header, as HAProxy's health check sends it, and rejects an invalid Host", async () => {
+    const urls: string[] = [];
+    const listener = await io.net.listenHttp(LOOPBACK, ({ url }) => {
+      urls.push(new URL(url).href);
+      return new Response();
+    }, soon());
+    open.push(listener);
+    const statusOf = async (request: string): Promise<string> => {
+      let client!: End;
+      await io.net.dial(listener.address, (socket) => client = new End(socket), soon());
+      client.socket.write(new TextEncoder().encode(`${request}\r\n\r\n`));
+      await client.until("HTTP/1.1 200".length);
+      client.socket.destroy();
+      return new TextDecoder().decode(client.received[0]).split(" ")[1]!;
+    };
+    expect(await statusOf("GET /readyz?a=1 HTTP/1.0")).toBe("200");
+    for (const host of ["a b[", "a:99999"]) expect(await statusOf(`GET /readyz HTTP/1.1\r\nHost: ${host}`)).toBe("400");
+    expect(urls).toEqual(["http://localhost/readyz?a=1"]);
+  });
 });

@@ -6,6 +6,8 @@ import { isBun } from "./runtime.ts";
 export const IDLE_TIMEOUT_S = 60;
 /** Maximum size of a request body. Larger ones get status 413 without being read. The admin API also enforces its own, lower limit. */
 export const BODY_BYTES_MAX = 1536 * 1024;
+/** Host in the URL of a request without a `Host` header. HTTP/1.0 allows this, and health checks of load balancers use it. */
+export const DEFAULT_HOST = "localhost";
 
 export async function listenHttp(address: Address, serve: HttpHandler): Promise<Listener> {
   try {
@@ -26,17 +28,25 @@ function listenWithBun(address: Address, serve: HttpHandler): Listener {
     maxRequestBodySize: BODY_BYTES_MAX,
     development: false,
     async fetch(request, server) {
+      const complete = withAbsoluteUrl(request);
+      if (complete === null) return new Response("The Host header is invalid: send a host name or an IP address\n", { status: 400 });
       const ip = server.requestIP(request);
       // The idle timeout must not end a request that waits for its handler. Bun suspends the timeout by itself at the end of a body.
       if (!hasBody(request)) server.timeout(request, 0);
       try {
-        return await serve(request, ip === null ? null : { host: ip.address, port: ip.port });
+        return await serve(complete, ip === null ? null : { host: ip.address, port: ip.port });
       } finally {
         server.timeout(request, IDLE_TIMEOUT_S);
       }
     },
   });
   return { address: { host: address.host, port: server.port ?? address.port }, close: () => void server.stop(false) };
+}
+
+/** Bun's `url` is only a path if the `Host` header is missing or invalid. Returns null for an invalid one. */
+function withAbsoluteUrl(request: Request): Request | null {
+  if (URL.canParse(request.url)) return request;
+  return request.headers.get("host") ? null : new Request(`http://${DEFAULT_HOST}${request.url}`, request);
 }
 
 const hasBody = ({ headers }: Request): boolean => Number(headers.get("content-length") ?? 0) > 0 || headers.has("transfer-encoding");

@@ -2,7 +2,7 @@
 import { createAdaptorServer, type Http2Bindings, type HttpBindings } from "@hono/node-server";
 import type { Server } from "node:http";
 import type { Address, HttpHandler, Listener } from "../io.ts";
-import { BODY_BYTES_MAX, IDLE_TIMEOUT_S } from "./http.ts";
+import { BODY_BYTES_MAX, DEFAULT_HOST, IDLE_TIMEOUT_S } from "./http.ts";
 
 export function listenWithNode(address: Address, serve: HttpHandler): Promise<Listener> {
   const server = createAdaptorServer({
@@ -11,6 +11,7 @@ export function listenWithNode(address: Address, serve: HttpHandler): Promise<Li
       const { remoteAddress, remotePort } = (env as HttpBindings | Http2Bindings).incoming.socket;
       return serve(request, remoteAddress === undefined ? null : { host: remoteAddress, port: remotePort ?? 0 });
     },
+    hostname: DEFAULT_HOST,
     overrideGlobalObjects: false,
   }) as Server;
   server.keepAliveTimeout = IDLE_TIMEOUT_S * 1000;

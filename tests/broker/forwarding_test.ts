@@ -20,6 +20,7 @@ interface Options {
   readonly isCutOff?: boolean;
   /** If true, all nodes advertise the same address. */
   readonly isBalanced?: boolean;
+  readonly controllerId?: number;
   readonly closeConnection?: (why: string) => void;
   /** If true, the client uses an ordinary listener, and node 1 forwards requests because it stops. */
   readonly isStopping?: boolean;
@@ -48,7 +49,12 @@ async function forward(handler: AnyHandler, request: unknown, answer: unknown, o
   const services = {
     nodeId: own,
     settings: { fetchMaxBytes: 1 << 20 },
-    controller: { image: { brokers, topics }, current: async () => true, readLease: { isValid: true } },
+    controller: {
+      image: { brokers, topics },
+      current: async () => true,
+      readLease: { isValid: true },
+      quorum: () => ({ leader: options.controllerId ?? 3 }),
+    },
     groups: { list: () => ({ error: "NONE", groups: [] }), partitionFor: () => 0 },
     transactions: { list: () => ({ error: "NONE", transactions: [] }), partitionFor: () => 0 },
     partitions: { byName: () => null },
@@ -104,6 +110,7 @@ test("a client is disconnected if it needs a node behind a network cut, and a lo
   expect(await closes("leaderless", {})).toBe(false);
   expect(await closes("orders", { isCutOff: false })).toBe(false);
   expect(await closes("orders", { isBalanced: false })).toBe(false);
+  expect(await closes("orders", { controllerId: 1 })).toBe(false);
   expect(await closes("orders", { isStopping: true })).toBe(false);
 });
 

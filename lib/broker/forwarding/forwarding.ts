@@ -49,7 +49,6 @@ export class Forwarding {
 
   /**
    * Returns the active nodes that this node is cut off from, if a load balancer can send the clients of one of `listeners` elsewhere.
-   * The result is empty on the controller, because it fences such nodes. So at least one node stays ready.
    */
   cutOffNodes(listeners: readonly string[]): readonly NodeId[] {
     const { controller: { image }, nodeId: gateway } = this.#services;
@@ -115,7 +114,9 @@ class CurrentLeaders implements Leaders {
 
   /** Returns the nodes that are not fenced, but that this node is cut off from. */
   cutOffNodes(): readonly NodeId[] {
-    return this.all().filter((node) => this.#outgoing.isCutOff(node));
+    const nodes = this.all().filter((node) => this.#outgoing.isCutOff(node));
+    // The controller is about to fence such nodes. So at least one node keeps its clients.
+    return nodes.length > 0 && this.#services.controller.quorum().leader === this.own ? [] : nodes;
   }
 
   #reachable(leader: number): NodeId {

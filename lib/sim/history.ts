@@ -67,6 +67,16 @@ export interface Read extends Operation, PartitionId {
   readonly group: string;
 }
 
+/** A client fetched from a partition in one leader epoch. The response had no error and no diverging epoch. */
+export interface Fetched extends Operation, PartitionId {
+  readonly kind: "fetched";
+  readonly leaderEpoch: number;
+  readonly logStart: number;
+  readonly highWatermark: number;
+  /** The records that the response contains or confirms, in offset order. Each has the leader epoch in which it was written. */
+  readonly entries: readonly (readonly [offset: number, epoch: number])[];
+}
+
 /** A client saw the end offset of a partition: the offset after its last readable record. */
 export interface EndOffsetSeen extends Operation, PartitionId {
   readonly kind: "endOffsetSeen";
@@ -178,6 +188,7 @@ export interface FinalRead extends PartitionId {
 export type HistoryEvent =
   | Produced
   | Read
+  | Fetched
   | EndOffsetSeen
   | LogStartSeen
   | Assigned

@@ -4,6 +4,7 @@ import type {
   Committed,
   CommittedOffsetSeen,
   EndOffsetSeen,
+  Fetched,
   FinalRead,
   Heartbeat,
   HistoryEvent,
@@ -41,6 +42,10 @@ const transactional = (transaction: string, recordId: string, offset: number, mo
   produced(recordId, offset, { transaction, ...more });
 const read = (recordId: string, offset: number, more: Partial<Read> = {}): Read => ({
   ...{ ...op, ...place, kind: "read", client: "r1", recordId, offset, group: "" },
+  ...more,
+});
+const fetched = (more: Partial<Fetched> = {}): Fetched => ({
+  ...{ ...op, ...place, kind: "fetched", leaderEpoch: 5, logStart: 2, highWatermark: 4, entries: [[2, 1], [3, 5]] },
   ...more,
 });
 /** Final read with consecutive records from `logStart`. */
@@ -407,6 +412,20 @@ const CASES: Readonly<Record<string, Cases>> = {
       "retention disabled": history(created(1, "retention.ms=-1"), finalRead([], { logStart: 1, end: 1 })),
     },
   },
+  "leader-log": {
+    valid: {
+      "a log that grows and loses its start": history(fetched(), fetched({ logStart: 3, highWatermark: 5, entries: [[3, 5], [4, 5]] })),
+      "older offsets in an overlapping fetch": history(fetched(), fetched({ logStart: 1, invokedAt: 0, completedAt: 2 })),
+      "another log in another leader epoch": history(fetched(), fetched({ leaderEpoch: 6, highWatermark: 3, entries: [[2, 0]] })),
+      "another log in another partition": history(fetched(), fetched({ partition: 1, highWatermark: 3, entries: [[2, 0]] })),
+    },
+    invalid: {
+      "two records at one offset": history(fetched(), fetched({ entries: [[3, 1]] })),
+      "a log start that goes back": history(fetched(), fetched({ logStart: 1 })),
+      "a high watermark that goes back": history(fetched(), fetched({ highWatermark: 3, entries: [] })),
+      "a record below the log start": history(fetched({ logStart: 3 })),
+    },
+  },
   "one-owner": {
     valid: {
       "one partition each": history(assigned("m1", 1, "t-0"), assigned("m2", 1, "t-1"), assigned("m2", 2, "t-0", "t-1")),
@@ -729,6 +748,10 @@ describe("withUncleanElections()", () => {
 
   test("keeps earlier reads of records that were never written", () => {
     expect(problems(read("a", 0), elected, finalRead([]))).toContain("invented-record");
+  });
+
+  test("keeps earlier fetches that name their leader epoch", () => {
+    expect(problems(fetched(), fetched({ entries: [[3, 1]] }), elected)).toEqual(["leader-log"]);
   });
 
   test("does not let an earlier deletion remove later records", () => {

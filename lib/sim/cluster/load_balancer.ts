@@ -14,5 +14,5 @@ const BALANCED_CHANCE = 0.25;
 
 export const isBalanced = (knobs: Plan["knobs"]): boolean => knobs[BALANCED] === 1;
 
-export const drawBalancerKnobs = (seed: number): Plan["knobs"] =>
-  new Draws(seed, "plan/load balancer?").chance(BALANCED_CHANCE) ? { [BALANCED]: 1 } : {};
+export const drawBalancerKnobs = (seed: number, chance = BALANCED_CHANCE): Plan["knobs"] =>
+  new Draws(seed, "plan/load balancer?").chance(chance) ? { [BALANCED]: 1 } : {};

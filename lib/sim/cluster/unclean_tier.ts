@@ -8,8 +8,10 @@ import { BrokerRun } from "../broker/run.ts";
 import type { Fault, Plan, Tier } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { atLeastOne } from "../workloads/knobs.ts";
+import { replicaReads } from "../workloads/replica_reads.ts";
 import { unclean, UNCLEAN_MS } from "../workloads/unclean.ts";
 import { drawClusterFaults } from "./draw_faults.ts";
+import { drawBalancerKnobs, isBalanced } from "./load_balancer.ts";
 import { drawReplicationKnobs, withRoom } from "./tier.ts";
 
 /** Time for the cluster to start and to create the topic. */
@@ -18,6 +20,8 @@ const FIRST_TURN_AT_MS = 1_500;
 const TURN_MS = [1_200, 3_000] as const;
 /** Fraction of the turns in which only one replica runs. */
 const ALONE_CHANCE = 0.8;
+/** Fraction of the runs without compaction that have a load balancer. Followers never serve reads of a compacted topic. */
+const BALANCED_CHANCE = 0.6;
 /**
  * Faults of the cluster tier that also happen here. Others could leave the former leader running without a connection to the controller.
  * As the only in-sync replica, it would still acknowledge records after the election, as in Apache Kafka.
@@ -53,6 +57,8 @@ export const uncleanTier: Tier = {
     const replicas = workload.knobs["replicas"]!;
     const situation = { horizonMs: UNCLEAN_MS, nodes: 2 * replicas - 1, clients: [clientName(1)] };
     const others = drawClusterFaults(draws("faults"), situation).filter(({ kind }) => OTHER_FAULTS.has(kind));
+    const balancer = workload.knobs["compactedKeys"] === 0 ? drawBalancerKnobs(seed, BALANCED_CHANCE) : {};
+    const readers = isBalanced(balancer) ? [{ ...replicaReads.plan(draws("replica reads")), clients: replicas }] : [];
     return {
       tier: "unclean",
       seed,
@@ -64,8 +70,11 @@ export const uncleanTier: Tier = {
         // Segments are deleted or compacted several times in a turn.
         "log.segmentBytes": atLeastOne(draws("segments").skewed(200, 4_000)),
         "log.retention.check.interval.ms": atLeastOne(draws("cleanup").skewed(100, 1_000)),
+        ...balancer,
+        // A node that has just started is too busy for the leader's first request. It keeps its replaced records until the retry.
+        ...(isBalanced(balancer) && { "replication.retryMs": Math.ceil(draws("retry").between(10, 600)) }),
       },
-      workloads: [workload],
+      workloads: [workload, ...readers],
       faults: [...drawTurns(draws("turns"), replicas), ...others].sort((a, b) => a.at - b.at),
     };
   },

@@ -5,6 +5,7 @@
 import type { History, Oracle } from "../history.ts";
 import { pollOrder, readsOfDeleted } from "./consumers.ts";
 import { committedOffsets, exclusiveOwners, generations, groupSkips, oneOwner } from "./groups.ts";
+import { leaderLogs } from "./leader_log.ts";
 import { logStarts } from "./log_start.ts";
 import { denseOffsets, monotonicEnds, monotonicLogs, oneRecordPerOffset } from "./offsets.ts";
 import { duplicates, inventedRecords, lostWrites, producerOrder, refusedWrites, singleInFlightOrder, unreadLogs } from "./records.ts";
@@ -28,6 +29,7 @@ export const ORACLES = {
   "poll-order": pollOrder,
   "read-of-deleted": readsOfDeleted,
   "log-start": logStarts,
+  "leader-log": leaderLogs,
   "one-owner": oneOwner,
   "generations": generations,
   "exclusive-owner": exclusiveOwners,

@@ -6,6 +6,7 @@ import { consumerGroups, groups } from "./groups.ts";
 import { log } from "./log.ts";
 import { minInSync } from "./min_in_sync.ts";
 import { pipeline } from "./pipeline.ts";
+import { replicaReads } from "./replica_reads.ts";
 import { retention } from "./retention.ts";
 import { sequences } from "./sequences.ts";
 import { steady } from "./steady.ts";
@@ -20,7 +21,7 @@ export const WORKLOADS: ReadonlyMap<string, Workload> = new Map(
 );
 
 /** Workloads that are never picked at random, unlike `WORKLOADS`. A plan must add them explicitly by name. */
-const OTHERS: readonly Workload[] = [elections, transactions, consumerGroups, steady, minInSync, unclean, firstBatches];
+const OTHERS: readonly Workload[] = [elections, transactions, consumerGroups, steady, minInSync, unclean, firstBatches, replicaReads];
 
 /** Returns a workload by name. @throws {RangeError} if it does not exist. */
 export function workloadOf(kind: string): Workload {

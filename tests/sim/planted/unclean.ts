@@ -1,4 +1,4 @@
-/** Planted bugs that let replicas differ after an unclean election. */
+/** Planted bugs that let replicas differ after an unclean election, or let clients read an outdated follower. */
 import type { PlantedBug } from "./types.ts";
 
 export const PLANTED: readonly PlantedBug[] = [
@@ -9,5 +9,31 @@ export const PLANTED: readonly PlantedBug[] = [
     line: "return sparseTo > logStartOffset && offset < highWatermark;",
     wrong: "return false;",
     seedsMax: 200,
+  },
+  {
+    name: "a follower serves reads before its new leader has confirmed its records",
+    tier: "unclean",
+    file: "lib/replication/partition.ts",
+    line: "this.#state.hasLeadersRecords && ",
+    wrong: "",
+    seedsMax: 500,
+  },
+  {
+    name: "a forwarding node returns its own records despite a diverging epoch",
+    tier: "unclean",
+    file: "lib/broker/forwarding/local_reads.ts",
+    line: " || (leaderRow.divergingEpoch?.epoch ?? -1) >= 0",
+    wrong: "",
+    seedsMax: 200,
+  },
+  {
+    name: "a forwarding node answers from its own replica despite the leader's error",
+    tier: "unclean",
+    file: "lib/broker/forwarding/local_reads.ts",
+    line: "if (leaderRow.errorCode === 0) {",
+    wrong: `const { highWatermark, lastStableOffset, logStartOffset } = row;
+    if (leaderRow.errorCode !== 0) leaderRow = { ...leaderRow, errorCode: 0, highWatermark, lastStableOffset, logStartOffset };
+    if (leaderRow.errorCode === 0) {`,
+    seedsMax: 300,
   },
 ];

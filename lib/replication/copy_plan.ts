@@ -128,13 +128,16 @@ function mayKeepEnd({ latestEpoch }: LogView, nextEpoch: number, mayEmpty: boole
 /**
  * Returns whether the local log already contains the leader's batch, that is, whether it has the same leader epoch at that offset.
  *
- * If the batch starts below the local log start, there is no local epoch to compare. The batch then counts as present if its epoch is at
+ * If the batch is below the local log start, there is no local epoch to compare. The batch then counts as present if its epoch is at
  * most that of the first local record.
  */
 function hasBatch(log: LogView, records: Uint8Array, at: number): boolean {
   const offset = baseOffsetOf(records, at);
   const epoch = leaderEpochOf(records, at);
-  return offset >= log.logStartOffset ? log.epochAt(offset) === epoch : mayPrecedeStart(log, epoch);
+  if (offset >= log.logStartOffset) return log.epochAt(offset) === epoch;
+  // The batch may reach past the local log start. If the local record there is from a later epoch, an unclean election has lost it.
+  if (lastOffsetOf(records, at) >= log.logStartOffset && epoch < log.epochAt(log.logStartOffset)) return false;
+  return mayPrecedeStart(log, epoch);
 }
 
 /**

@@ -79,6 +79,8 @@ const RULES: readonly (readonly [name: string, log: Log, leader: LeaderRecords, 
   ["appends nothing if the log has all batches", {}, from(2, 1, records(3, 2)), present(3)],
   ["truncates at a batch that reaches beyond the log end", {}, from(3, 3, twoRecords(3, 3)), truncate(3)],
   ["truncates at a batch of another epoch", { sparseTo: 2, highWatermark: 2 }, from(2, 1, records(4, 2)), truncate(2)],
+  ["truncates at a batch of an earlier epoch that contains the local log start", TRIMMED, from(3, 1, twoRecords(1, 2)), truncate(2)],
+  ["keeps a batch of the same epoch that contains the local log start", TRIMMED, from(3, 3, twoRecords(3, 2)), present(4)],
   ["truncates at a batch of a later epoch below the local log start", TRIMMED, from(1, 1, records(4, 1)), truncate(1)],
   [
     "starts again instead of truncating compacted records",

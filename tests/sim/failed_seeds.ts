@@ -84,6 +84,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     6194,
     1798289573528,
     1798311264542,
+    1798373783263,
   ],
   broker: [
     22,

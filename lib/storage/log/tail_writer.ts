@@ -44,6 +44,8 @@ export class TailWriter {
     const byteLength = lengthOf(run);
     if (isWritten) segment.written += byteLength;
     else await this.#store.write(segment, run.map(({ bytes }) => bytes), byteLength);
+    // A node that stops discards the tail without waiting for this write.
+    if (this.#state.phase.isClosed) return false;
     this.#state.tail.shift(run.length);
     for (const { bytes, isInNetworkBuffer } of run) this.#dependencies.written(bytes.length, isInNetworkBuffer);
     return true;

@@ -57,6 +57,7 @@ async function forward(handler: AnyHandler, request: unknown, answer: unknown, o
     },
     groups: { list: () => ({ error: "NONE", groups: [] }), partitionFor: () => 0 },
     transactions: { list: () => ({ error: "NONE", transactions: [] }), partitionFor: () => 0 },
+    storage: { health: { state: "ok" } },
     partitions: { byName: () => null },
     io: { clock: { wall: () => 0 }, coveragePoint() {} },
     fetchSessions: new FetchSessions(new ManualTime(), { float: () => 0, bytes: (length) => new Uint8Array(length) }),

@@ -9,6 +9,8 @@ import { IoFailed, unpooled } from "../../lib/io/mod.ts";
 import { errorCode, type KafkaErrorName, ListOffsets, nodeId, Produce, ZERO_UUID } from "../../lib/protocol/mod.ts";
 import { batch } from "../replication/partition_setup.ts";
 
+const services = { io: { clock: { mono: () => 0 }, coveragePoint() {} }, storage: { health: { state: "ok" } } };
+
 test("a producer with acks=0 gets no response if the leader is lost, and is disconnected instead", async () => {
   const own = nodeId(1);
   const other = nodeId(2);
@@ -24,7 +26,7 @@ test("a producer with acks=0 gets no response if the leader is lost, and is disc
   const outgoing = { canReach: () => true, send } as unknown as OutgoingRequests;
   const runner = new PartRunner(produce as AnyHandler, splitOf(Produce.key)!, leaders, outgoing);
   const closed: string[] = [];
-  const context = { lease: unpooled, closeConnection: (why: string) => void closed.push(why) } as unknown as RequestContext;
+  const context = { lease: unpooled, services, closeConnection: (why: string) => void closed.push(why) } as unknown as RequestContext;
   const request = (acks: number) => ({
     acks,
     topicData: [{ name: "orders", topicId: ZERO_UUID, partitionData: [{ index: 0, records: null }] }],
@@ -66,7 +68,7 @@ function forwardingProducer() {
   const context = {
     connection: {},
     lease: unpooled,
-    services: { io: { clock: { mono: () => 0 }, coveragePoint() {} } },
+    services,
   } as unknown as RequestContext;
   const topic = { name: "orders", topicId: ZERO_UUID };
   const forward = (baseSequence: number) => {

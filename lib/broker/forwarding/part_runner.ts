@@ -49,17 +49,23 @@ export class PartRunner {
   }
 
   /**
-   * Splits the request by leader. If the network to one of the leaders is cut, and a load balancer can give the client another node,
-   * closes the client's connection instead and returns null.
+   * Splits the request by leader. If this node cannot get it to the leaders, and a load balancer can give the client another node, closes
+   * the client's connection instead and returns null.
    */
   partsOf(request: AnyMessage, context: RequestContext): ReadonlyMap<NodeId, AnyMessage> | null {
-    const node = this.leaders.cutOffNodeFor(request, this.#split);
-    if (node === null || !isBehindLoadBalancer(context.services.controller.image, context.connection)) {
-      return this.#split.split(request, this.leaders);
-    }
-    context.services.io.coveragePoint("forwarding.cut_off_client_closed");
-    context.closeConnection(`the client needs node ${node}, which this node cannot reach. Check the network between the two nodes`);
+    const { controller, io } = context.services;
+    const problem = this.#problemOf(request, context.services);
+    if (problem === null || !isBehindLoadBalancer(controller.image, context.connection)) return this.#split.split(request, this.leaders);
+    io.coveragePoint("forwarding.client_sent_elsewhere");
+    context.closeConnection(problem);
     return null;
+  }
+
+  #problemOf(request: AnyMessage, { storage, controller }: Services): string | null {
+    // On a full disk, this node cannot store new metadata, and would send requests to former leaders.
+    if (storage.health.state === "full" && !controller.readLease.isValid) return "the disk is full, and the metadata may be outdated";
+    const node = this.leaders.cutOffNodeFor(request, this.#split);
+    return node === null ? null : `the client needs node ${node}, which this node cannot reach. Check the network between the two nodes`;
   }
 
   start(

@@ -73,7 +73,7 @@ export function loadSettings(texts: SettingTexts): LoadedSettings {
       else ignored.push({ name, where, group: rule.group, why: rule.why });
     } else if (all.some(({ source }) => source === "flags")) {
       // Refuse to start: the user has just typed this flag, so its name is probably misspelled.
-      errors.push(`Unknown setting "${counts!.written}" in ${where}${hint(name)}`);
+      errors.push(`Unknown setting "${counts!.written}" in ${where}${hint(name) || ': "barnabas config explain" lists all settings'}`);
     } else ignored.push({ name: counts!.written, where, group: "unknown", why: `no such setting${hint(name)}` });
   }
   const controllerNames = (final("controller.listener.names") ?? "").split(",").map((word) => word.trim().toUpperCase());

@@ -83,7 +83,7 @@ describe("loadSettings()", () => {
     ]);
     expect(loaded.errors).toEqual([
       'Invalid value "x" for "node.id": accepted is a whole number from 0 to 2147483647 (in line 2 of the properties file)',
-      'Unknown setting "what" in the flags',
+      'Unknown setting "what" in the flags: "barnabas config explain" lists all settings',
       `Unknown setting "retention.ms" in the flags: it is a topic setting, and the broker's default for it is "log.retention.ms"`,
     ]);
   });

@@ -63,7 +63,9 @@ export class PartRunner {
 
   #problemOf(request: AnyMessage, { storage, controller }: Services): string | null {
     // On a full disk, this node cannot store new metadata, and would send requests to former leaders.
-    if (storage.health.state === "full" && !controller.readLease.isValid) return "the disk is full, and the metadata may be outdated";
+    if (storage.health.state === "full" && !controller.readLease.isValid) {
+      return "the disk is too full to store new metadata. Free some space";
+    }
     const node = this.leaders.cutOffNodeFor(request, this.#split);
     return node === null ? null : `the client needs node ${node}, which this node cannot reach. Check the network between the two nodes`;
   }

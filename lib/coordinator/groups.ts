@@ -162,7 +162,7 @@ export class Groups implements GroupCoordinator {
     const errorReply = (error: KafkaErrorName): HeartbeatReply => ({ error: error === "COORDINATOR_LOAD_IN_PROGRESS" ? "NONE" : error });
     return this.#request(
       request.groupId,
-      (requestId) => ({ ...request, kind: "heartbeat", requestId }),
+      (requestId) => ({ ...request, kind: "heartbeat", requestId, clusterTopics: this.#topics }),
       errorReply,
       "COORDINATOR_NOT_AVAILABLE",
       deadline,

@@ -19,6 +19,8 @@ interface PendingRequest {
 }
 
 export class PendingRequests {
+  /** Number of requests that have timed out. The owner may reset it. */
+  timeouts = 0;
   readonly #deadlines: Deadlines;
   readonly #pending = new Map<number, PendingRequest>();
   #last = 0;
@@ -50,7 +52,10 @@ export class PendingRequests {
     if (!this.#pending.has(requestId)) return pending.reply as Reply;
     const { promise, resolve } = Promise.withResolvers<Reply>();
     pending.resolve = resolve as (reply: unknown) => void;
-    pending.timeout = this.#deadlines.wake(deadline, () => this.answer(requestId, errorReply(timeoutError)));
+    pending.timeout = this.#deadlines.wake(deadline, () => {
+      this.timeouts++;
+      this.answer(requestId, errorReply(timeoutError));
+    });
     return promise;
   }
 

@@ -16,10 +16,15 @@ import type { Shard, ShardEffects } from "./shard.ts";
 import type { Awaitable } from "./types.ts";
 
 /**
- * Timeout for the acknowledgement of an append. After a timeout, the host simply waits again. It cannot skip the append, because the state
+ * Timeout for the acknowledgement of an append. After a timeout, the host waits again. It cannot skip the append, because the state
  * machine must receive all results in log order.
  */
 const ACKNOWLEDGE_BUDGET_MS = 30_000;
+/**
+ * Limit for the appends, reads and expired requests that wait behind an append that has timed out. They stay in memory until that append
+ * ends, which can take hours if replicas are down. Above the limit, the shard is closed and loaded again, and refuses requests meanwhile.
+ */
+const BACKLOG_MAX = 1_000;
 
 interface InFlight<Append> {
   readonly append: Append;
@@ -38,10 +43,7 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
   readonly #onClosed: () => void;
   readonly #pending: PendingRequests;
   readonly #watching: { cancel(): void };
-  /**
-   * Appends whose results have not been passed to the state machine yet, in log order. The list is bounded, because the storage layer
-   * rejects appends when its write queue is full.
-   */
+  /** Appends whose results have not been passed to the state machine yet, in log order. `BACKLOG_MAX` limits the list. */
   readonly #inFlight: InFlight<Append>[] = [];
   /** Commands that arrived while the state was being loaded from the log. They run when loading is complete. */
   readonly #postponed: Command[] = [];
@@ -201,8 +203,9 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
       const { promise, resolve } = Promise.withResolvers<KafkaErrorName | null>();
       this.partition.whenAcknowledged(lastOffset, -1, deadline, { acknowledged: (_, error) => resolve(error) }, 0);
       const outcome = await promise;
+      const isBacklogFull = this.#inFlight.length + this.#drained.length + this.#pending.timeouts > BACKLOG_MAX;
       // The append may still succeed. Later appends must wait until its outcome is known.
-      if (outcome === "REQUEST_TIMED_OUT") return this.#io.coveragePoint("coordinator.append.slow");
+      if (outcome === "REQUEST_TIMED_OUT" && !isBacklogFull) return this.#io.coveragePoint("coordinator.append.slow");
       // This node can no longer learn the outcome of the append. The next coordinator reads the log, which shows it.
       if (outcome !== null) return this.close();
     } else {
@@ -211,6 +214,7 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
     }
     if (this.#state === "closed") return;
     this.#inFlight.shift();
+    this.#pending.timeouts = 0;
     this.#perform(this.shard.appended(append.token, error, this.#now()));
     this.#wakeDrained();
     if (error === null) this.shard.committed?.(append);

@@ -89,7 +89,9 @@ export class OffsetTable {
     const records: OffsetRecord[] = [];
     for (const [groupId, byTopic] of this.#groups) {
       for (const [topic, partitions] of byTopic) {
-        for (const [partition, { durable }] of partitions) {
+        for (const [partition, { durable, inFlight }] of partitions) {
+          // An open transaction may have an offset for a new topic with the same name. The tombstone would also delete that offset.
+          if (inFlight > 0 && topics.has(topic)) continue;
           const isOther = durable !== null && durable.topicId !== ZERO_UUID && durable.topicId !== topics.get(topic)?.topicId;
           if (isOther) records.push(offsetTombstone(groupId, topic, partition));
         }

@@ -8,6 +8,9 @@ import { appendGroup, retryFormerIds, storeRemoval } from "./save.ts";
 import { joinRefused, type StepContext, syncRefused } from "./state.ts";
 import type { JoinReply, StoredGroup } from "./types.ts";
 
+/** Minimum time between two checks for absent static members. With a rebalance timeout of 0, the timer would fire in an endless loop. */
+const STATIC_WAIT_MS_MIN = 1_000;
+
 /** Starts a rebalance, or completes the current one if all members have joined. */
 export function rebalanceOrComplete(context: StepContext, group: ClassicGroup): void {
   if (group.canRebalance) prepareRebalance(context, group);
@@ -91,7 +94,7 @@ export function completeJoin(context: StepContext, group: ClassicGroup): void {
   }
   if (group.size > 0 && !group.ensureLeaderJoined()) {
     // All remaining members are static and have not joined. Wait until they join or their sessions expire.
-    context.schedule(group.joinTimer, group.rebalanceTimeoutMs);
+    context.schedule(group.joinTimer, Math.max(group.rebalanceTimeoutMs, STATIC_WAIT_MS_MIN));
     return;
   }
   if (group.size > 0 && group.formerIds.size > 0) {

@@ -117,6 +117,7 @@ export interface SyncReply {
 export interface HeartbeatCommand extends MemberFence {
   readonly kind: "heartbeat";
   readonly requestId: RequestId;
+  readonly clusterTopics: Topics;
 }
 
 export interface HeartbeatReply {

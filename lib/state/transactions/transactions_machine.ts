@@ -141,9 +141,11 @@ export class TransactionsMachine {
     const { stored, lastProducerEpoch } = transaction;
     if (isFenced(command, stored, lastProducerEpoch)) return refuse(context, command, "PRODUCER_FENCED");
     if (stored.state === "Ongoing") {
-      this.#abandon(context, transaction, -1);
-      // The producer's epoch has just been checked. The abort raises the epoch, so a second check after the wait would fail.
-      return wait(context, transaction, { ...command, producerId: -1, producerEpoch: -1 });
+      // A producer that aborts its own transaction is not fenced: it repeats the request if the markers take too long.
+      const isOwn = command.producerId === stored.producerId && command.producerEpoch === stored.producerEpoch;
+      this.#abandon(context, transaction, isOwn ? stored.producerEpoch : -1);
+      // The abort fences all other epochs, so a second check after the wait would fail.
+      return wait(context, transaction, isOwn ? command : { ...command, producerId: -1, producerEpoch: -1 });
     }
     const transition = initialized(stored, command, context.now.wall);
     transaction.lastProducerEpoch = transition.lastProducerEpoch;

@@ -100,7 +100,7 @@ class Churn {
         });
       }
       case "heartbeat":
-        return this.step(which, { kind: "heartbeat", requestId, ...fence });
+        return this.step(which, { kind: "heartbeat", clusterTopics: NO_TOPICS, requestId, ...fence });
       case "leave": {
         const { memberId, instanceId } = client;
         return this.step(which, { kind: "leave", requestId, groupId: "g", members: [{ memberId, instanceId }] });

@@ -146,7 +146,7 @@ class Scenario {
         });
         break;
       case "heartbeat":
-        this.#step({ kind: "heartbeat", requestId: requestId(), ...fence() });
+        this.#step({ kind: "heartbeat", clusterTopics: NO_TOPICS, requestId: requestId(), ...fence() });
         break;
       case "leave":
         this.#step({

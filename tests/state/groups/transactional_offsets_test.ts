@@ -5,7 +5,7 @@ import { ConsumerGroups, topicId } from "./consumer/consumer_groups.ts";
 
 const producer = { producerId: 1, producerEpoch: 0 };
 
-function commitInTransaction(groups: ConsumerGroups): string {
+function commitInTransaction(groups: ConsumerGroups, id = topicId("t")): string {
   const partitions = [{ partition: 0, offset: 5, leaderEpoch: -1, metadata: null }];
   return groups.request<CommitReply>({
     kind: "commit",
@@ -16,7 +16,7 @@ function commitInTransaction(groups: ConsumerGroups): string {
     producer,
     knowsGroupIdNotFound: true,
     retentionMs: -1,
-    topics: [{ topic: "t", topicId: topicId("t"), partitions }],
+    topics: [{ topic: "t", topicId: id, partitions }],
   }).error;
 }
 
@@ -40,4 +40,16 @@ test("a group that is deleted during its first transaction does not return with 
   expect(groups.request<DeleteGroupsReply>({ kind: "deleteGroups", groupIds: ["g"] })).toEqual([{ groupId: "g", error: "NONE" }]);
   expect(endTransaction(groups)).toBe("NONE");
   expect([groups.machine.list(), groups.machine.committed("g", "t", 0)]).toEqual([[], null]);
+});
+
+test("the removal of obsolete offsets keeps a transaction's offset for a new topic with the same name", () => {
+  const groups = new ConsumerGroups();
+  // The log has refused the tombstone for the offset of the earlier topic.
+  commitInTransaction(groups, topicId("earlier"));
+  endTransaction(groups);
+  commitInTransaction(groups);
+  const { append } = groups.machine.step({ kind: "existingTopics", topics: new Map([["t", { topicId: topicId("t") }]]) }, groups.now);
+  if (append !== null) groups.machine.appended(append.token, null, groups.now);
+  endTransaction(groups);
+  expect(groups.machine.committed("g", "t", 0)).toMatchObject({ offset: 5, topicId: topicId("t") });
 });

@@ -278,3 +278,19 @@ test("the end of a transaction is stored later if its write fails together with 
   node.settle("COORDINATOR_NOT_AVAILABLE").advance(1_000).mark();
   expect(node.log.at(-1)?.value?.state).toBe("CompleteCommit");
 });
+
+test("a producer that aborts its own transaction with InitProducerId can repeat the request, until a new instance fences it", () => {
+  const node = new TestTransactions();
+  node.init();
+  node.add(100, 0);
+  node.init(100, 0);
+  // The markers take longer than the request may wait, for example because a partition has no leader.
+  node.settle().advance(6_000).mark();
+  const repeated = node.init(100, 0);
+  expect(node.settle().reply(repeated)).toBe("100/1");
+  node.add(100, 1);
+  const [own, successor] = [node.init(100, 1), node.init()];
+  node.mark();
+  const late = node.init(100, 1);
+  expect([own, successor, late].map((request) => node.settle().reply(request))).toEqual(["100/2", "100/3", "PRODUCER_FENCED"]);
+});

@@ -11,7 +11,7 @@ import type { ConsumerGroup } from "./group.ts";
 import type { ConsumerMember } from "./member.ts";
 import { listOf } from "./partitions.ts";
 import { becomesClassic } from "./migration.ts";
-import { takeNextStep } from "./next_step.ts";
+import { refreshTarget, takeNextStep } from "./next_step.ts";
 import { removeMembers } from "./removal.ts";
 import { saveAndReply } from "./save.ts";
 import { replaceStatic } from "./static_member.ts";
@@ -96,6 +96,8 @@ export function heartbeatWithClassic(context: StepContext, group: ConsumerGroup,
   const member = fencedMember(group, command);
   if (typeof member === "string") return context.reply(command.requestId, heartbeatReply(member));
   context.schedule(member.session, member.details.classic!.sessionTimeoutMs);
+  // The group may have only classic members. A new target assignment makes them join again, and is stored before they get their replies.
+  refreshTarget(context, group, command.clusterTopics, false);
   const mustJoin = hasNews(group, member);
   // Remove the member if it does not join again within the rebalance timeout.
   if (mustJoin && member.rebalance.index === -1) context.schedule(member.rebalance, member.details.rebalanceTimeoutMs);

@@ -16,16 +16,21 @@ export interface Report {
   readonly previous: Subscription | null;
 }
 
-export function takeNextStep(context: StepContext, group: ConsumerGroup, member: ConsumerMember, report: Report): void {
-  const { clusterTopics, owned, previous } = report;
-  const { memberId, details } = member;
-  // Members with the same subscription share one object.
-  const hasSubscriptionChanged = details.subscription !== previous;
+/** Computes a new target assignment if members, subscriptions or topics have changed. */
+export function refreshTarget(context: StepContext, group: ConsumerGroup, clusterTopics: Topics, hasSubscriptionChanged: boolean): void {
   if (hasSubscriptionChanged || group.topicsVersion !== clusterTopics.version) considerTopics(group, clusterTopics, context.now);
   if (hasSubscriptionChanged) group.requestTarget();
   if (group.epoch > group.targetEpoch) {
     updateTarget(group, clusterTopics, context.state.settings.consumerGroup(group.groupId), context.now);
   }
+}
+
+export function takeNextStep(context: StepContext, group: ConsumerGroup, member: ConsumerMember, report: Report): void {
+  const { clusterTopics, owned, previous } = report;
+  const { memberId, details } = member;
+  // Members with the same subscription share one object.
+  const hasSubscriptionChanged = details.subscription !== previous;
+  refreshTarget(context, group, clusterTopics, hasSubscriptionChanged);
 
   const { state, epoch } = member.assignment;
   if (!hasSubscriptionChanged && state === "stable" && epoch === group.targetEpoch) return;

@@ -55,7 +55,8 @@ class ClassicTestMember {
   }
 
   beat(): string {
-    return this.#groups.request<HeartbeatReply>({ kind: "heartbeat", ...this.#identity() }).error;
+    return this.#groups.request<HeartbeatReply>({ kind: "heartbeat", ...this.#identity(), clusterTopics: this.#groups.clusterTopics })
+      .error;
   }
 
   leave(): string {
@@ -323,4 +324,27 @@ test("a deleted group leaves no records, even if the log has refused earlier tom
     expect(deleteGroup(groups)).toEqual([{ groupId: "g", error: "NONE" }]);
     expect(compacted(groups)).toEqual([]);
   }
+});
+
+/** Returns a consumer group whose last consumer has left. It has only a classic member, which owns partition 0 of 2. */
+function withoutDowngrade(): { groups: ConsumerGroups; classic: ClassicTestMember } {
+  const { groups, classic } = classicGroup();
+  groups.settings = { ...groups.settings, migration: { upgrade: true, downgrade: false } };
+  const consumer = groups.member("consumer");
+  consumer.beat();
+  classic.join();
+  expect([classic.sync(), consumer.beat(), consumer.leave()]).toEqual(["0", "t1", "NONE"]);
+  return { groups, classic };
+}
+
+test("classic members receive the partitions of the last consumer if the group may not become classic", () => {
+  const { classic } = withoutDowngrade();
+  expect([classic.beat(), classic.join(), classic.sync(), classic.beat()]).toEqual(["REBALANCE_IN_PROGRESS", "NONE", "0 1", "NONE"]);
+});
+
+test("a consumer group with only classic members assigns new partitions", () => {
+  const { groups, classic } = withoutDowngrade();
+  expect([classic.join(), classic.sync()]).toEqual(["NONE", "0 1"]);
+  groups.topic("t", 3);
+  expect([classic.beat(), classic.join(), classic.sync(), classic.beat()]).toEqual(["REBALANCE_IN_PROGRESS", "NONE", "0 1 2", "NONE"]);
 });

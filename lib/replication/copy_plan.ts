@@ -10,7 +10,15 @@ import type { LeaderRecords } from "./messages.ts";
 export type LogView = Readonly<
   Pick<
     PartitionLog,
-    "logStartOffset" | "logEndOffset" | "highWatermark" | "purgeOffset" | "sparseTo" | "latestEpoch" | "epochAt" | "epochEnd"
+    | "logStartOffset"
+    | "logEndOffset"
+    | "highWatermark"
+    | "purgeOffset"
+    | "uncleanEpoch"
+    | "isCompacted"
+    | "latestEpoch"
+    | "epochAt"
+    | "epochEnd"
   >
 >;
 
@@ -40,26 +48,26 @@ const DAMAGED: CopyAction = { kind: "damaged" };
 /**
  * Returns what the follower must do with the leader's records. The order of the rules matters: the first one that applies decides.
  * @param mayEmpty whether this replica may discard its log and copy the partition again. False if it may become leader.
+ * @param uncleanEpoch the leader epoch that began with the partition's latest unclean election. 0 if there was none.
  */
-export function planCopy(log: LogView, leader: LeaderRecords, mayEmpty: boolean): CopyPlan {
-  if (mayEmpty && mustStartAgain(log, leader)) return START_AGAIN;
+export function planCopy(log: LogView, leader: LeaderRecords, mayEmpty: boolean, uncleanEpoch = 0): CopyPlan {
+  if (mayEmpty && (mustStartAgain(log, leader) || isOutdatedByElection(log, leader, uncleanEpoch))) return START_AGAIN;
   const difference = differenceBefore(log, leader);
   if (difference !== null) return difference;
-  let action = areIntact(leader.records) ? compareRecords(log, leader, mayEmpty) : DAMAGED;
-  // After an unclean election, compaction may already have used these records to replace older values that the leader still has.
-  if (mayEmpty && action.kind === "truncate" && mayHaveUsed(log, action.offset)) action = START_AGAIN;
+  const action = areIntact(leader.records) ? compareRecords(log, leader, mayEmpty) : DAMAGED;
   if (!isEmpty(log)) return action;
   // The log's deleted records are from a later epoch, so an unclean election has lost them. The log could not store the earlier epoch.
   if (mayEmpty && action.kind === "append" && leaderEpochOf(leader.records, action.at) < log.latestEpoch) return START_AGAIN;
   return { ...action, purgeOffset: leader.purgeOffset ?? 0 };
 }
 
-/**
- * Returns whether compaction may have used records from `offset` on, here or on the node that this log was copied from.
- * Compaction may use any committed record or transaction marker, even after the part that it has rewritten.
- */
-function mayHaveUsed({ sparseTo, logStartOffset, highWatermark }: LogView, offset: number): boolean {
-  return sparseTo > logStartOffset && offset < highWatermark;
+/** Returns whether the log is from before the latest unclean election, and leader epochs cannot show that it matches (decision 34). */
+function isOutdatedByElection(log: LogView, { startOffset, logStartOffset }: LeaderRecords, uncleanEpoch: number): boolean {
+  if (log.uncleanEpoch >= uncleanEpoch || log.latestEpoch >= uncleanEpoch) return false;
+  // Only one of the two logs may have removed an old value, because of a newer record that the election has lost.
+  if (log.isCompacted && !isEmpty(log)) return true;
+  // The leader has deleted all records that the logs might have in common. The local ones may have left other epochs and producer states.
+  return startOffset > 0 && startOffset === logStartOffset && log.latestEpoch >= 0;
 }
 
 /** Returns whether it is unsafe to continue the local log with this leader's records, even if the leader epochs match. */

@@ -3,7 +3,7 @@
  * records from the first difference on. `copy_plan.ts` makes these decisions, and this file carries them out.
  */
 import type { Io, Lease } from "../io/mod.ts";
-import type { LogSettings, PartitionLog } from "../storage/types.ts";
+import type { PartitionLog } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { planCopy } from "./copy_plan.ts";
 import { appendRefusal } from "./errors.ts";
@@ -42,9 +42,9 @@ export class FollowerLog {
    * Compacted logs are excluded, because each replica compacts at its own time. A consumer that switches between them could read a value
    * from one log, and miss its tombstone in the other.
    */
-  isReadable(end: number, { cleanupPolicy }: LogSettings): boolean {
-    const { offlineReason, durableEndOffset, sparseTo, logStartOffset } = this.#log;
-    return !this.#isChanging && offlineReason === null && end <= durableEndOffset && !cleanupPolicy.compact && sparseTo <= logStartOffset;
+  isReadable(end: number): boolean {
+    const { offlineReason, durableEndOffset, isCompacted } = this.#log;
+    return !this.#isChanging && offlineReason === null && end <= durableEndOffset && !isCompacted;
   }
 
   /**
@@ -67,16 +67,18 @@ export class FollowerLog {
    * Appends the leader's records, skipping those that the local log already has. Does not wait for the disk.
    * If the result is `copied`, the local log matches the leader's log up to the returned `endOffset`.
    * @param mayEmpty whether this replica may discard its log and copy the partition again. False if it may become leader.
+   * @param uncleanEpoch the leader epoch that began with the partition's latest unclean election. 0 if there was none.
    */
-  copy(leader: LeaderRecords, lease: Lease, mayEmpty = false): CopyResult {
+  copy(leader: LeaderRecords, lease: Lease, mayEmpty = false, uncleanEpoch = 0): CopyResult {
     if (this.#isChanging) return BUSY;
     // A damaged log may have lost records. The leader must not count this follower as a replica that has them.
     if (this.#hasFailed || this.#log.offlineReason !== null) {
       this.#hasFailed = false;
       return FAILED;
     }
-    const plan = planCopy(this.#log, leader, mayEmpty);
+    const plan = planCopy(this.#log, leader, mayEmpty, uncleanEpoch);
     if (plan.purgeOffset !== undefined) this.#log.purgeOffset = plan.purgeOffset;
+    if (plan.kind === "append" || plan.kind === "present") this.#log.uncleanEpoch = uncleanEpoch;
     switch (plan.kind) {
       case "append":
         return this.#append(plan.at === 0 ? leader.records : leader.records.subarray(plan.at), lease);

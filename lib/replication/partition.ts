@@ -98,7 +98,7 @@ export class LocalPartition implements Partition {
     return this.#image.replicas.length > 1;
   }
   get isReadableFollower(): boolean {
-    return this.#state.hasLeadersRecords && !this.#isClosed && this.#followerLog.isReadable(this.highWatermark, this.#settings.log);
+    return this.#state.hasLeadersRecords && !this.#isClosed && this.#followerLog.isReadable(this.highWatermark);
   }
   get highWatermark(): number {
     return this.#state.highWatermark;
@@ -256,7 +256,7 @@ export class LocalPartition implements Partition {
     if (leaderEpoch < this.leaderEpoch || this.isLeader) return { result: "outdated", endOffset: -1, epoch: this.leaderEpoch };
     this.#tombstones.leaderReported(leader.outOfSyncEpoch);
     const endBefore = this.#log.logEndOffset;
-    const copied = this.#followerLog.copy(leader, lease, this.#state.mayEmptyLog(endBefore, highWatermark));
+    const copied = this.#followerLog.copy(leader, lease, this.#state.mayEmptyLog(endBefore, highWatermark), this.#image.uncleanEpoch);
     if (copied.result === "copied") {
       if (this.#log.logEndOffset > endBefore) this.#readableBytes.appended(this.#log.logEndOffset, leader.records.length);
       this.#step({ kind: "leaderCommitted", highWatermark, end: copied.endOffset });
@@ -337,6 +337,7 @@ export class LocalPartition implements Partition {
     if (state.leaderEpoch >= this.leaderEpoch) this.#image = state;
     this.#tombstones.update(this.#image);
     this.#step({ kind: "metadata", state });
+    if (this.isLeader) this.#log.uncleanEpoch = this.#image.uncleanEpoch;
     this.#deletions.check();
     this.#watchers.notify();
     this.#listener?.updated(this);

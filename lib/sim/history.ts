@@ -19,7 +19,7 @@ interface Operation {
   readonly invokedAt: number;
   /** Time at which the client got the response, or gave up. */
   readonly completedAt: number;
-  /** Set if the client used the HTTP API. Such reads may be stale, because any node answers them, not only the partition's leader. */
+  /** Set for offsets from the HTTP description of a topic. They may be stale, because any node shows them, not only the leader. */
   readonly isFromHttp?: true;
   /**
    * Sequence number of the request on its connection. Set only by clients that pipeline requests.

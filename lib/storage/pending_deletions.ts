@@ -79,6 +79,7 @@ export class PendingDeletions {
   /**
    * Waits until all deletions of logs so far are durable. Only one caller may wait at a time.
    * Does not wait while the WAL has no space for a commit, because the WAL may need the space that the caller's checkpoint frees.
+   * A crash can then bring a deleted log back incomplete. The next start deletes it again, because its topic is deleted in the metadata.
    */
   whenRecorded(): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -154,7 +155,9 @@ export class PendingDeletions {
       if (error instanceof IoFailed && error.code === "ENOENT") return;
       // An earlier log of the same partition was deleted in the same group commit.
       if (error instanceof IoFailed && (error.code === "ENOTEMPTY" || error.code === "EEXIST")) return this.#rename(log, sequence + 1);
-      throw error;
+      if (!(error instanceof IoFailed && error.code === "ENOSPC")) throw error;
+      // There is no space for the new name. Remove the files now, or the disk stays full. The topic's directory is removed later.
+      await this.#io.disk.removeDirectory(directory, this.#io.deadlines.in("log.remove", FILE_MS));
     }
     // A concurrent reader may have opened an old file again. Close it, because a new log may use the same name.
     store.forgetFiles(segments);

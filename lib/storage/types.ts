@@ -108,8 +108,13 @@ export interface PartitionLog extends TopicIdPartition {
    * A follower sets it to the leader's value when it begins to copy the log. Saved in each checkpoint, and 0 after the log was emptied.
    */
   purgeOffset: number;
-  /** Below this offset, the log may have gaps left by compaction, either on this node or on the leader that it replicated from. */
-  readonly sparseTo: number;
+  /**
+   * Leader epoch of the latest unclean election after which this log has matched the leader's. 0 if there was none. Replication sets it,
+   * and each checkpoint saves it.
+   */
+  uncleanEpoch: number;
+  /** Whether the topic is compacted, or the log still has gaps that compaction has left here or on the node that it was copied from. */
+  readonly isCompacted: boolean;
   /** Latest leader epoch of the records, -1 if there is none. */
   readonly latestEpoch: number;
   readonly sizeBytes: number;

@@ -48,6 +48,18 @@ test.each([
   expect(answers).toMatchObject(paths.map(() => ({ status: 503, body: { detail: expect.stringContaining("may have been replaced") } })));
 });
 
+test("a node with outdated metadata from before the first group or transaction does not report them as missing", async () => {
+  await using cluster = await TestCluster.start({ settings: SETTINGS });
+  const node = cluster.controllerId % 3 + 1;
+  const statuses = async () =>
+    (await Promise.all(["/groups/billing/offsets", "/transactions/billing-1"].map((path) => ask(cluster, node, "GET", path))))
+      .map(({ status }) => status);
+  cluster.node(node).controller.current = () => Promise.resolve(true);
+  expect(await statuses()).toEqual([404, 404]);
+  cluster.node(node).controller.current = () => Promise.resolve(false);
+  expect(await statuses()).toEqual([503, 503]);
+});
+
 test("a replaced leader does not use its outdated end offset for the lag", async () => {
   await using cluster = await start({ "offsets.topic.replication.factor": "1" });
   const node = leaderOf(cluster, "__consumer_offsets");

@@ -11,7 +11,8 @@ function logOf({ epochs = [[1, 0], [3, 2]], logStartOffset = 0, logEndOffset = 4
   const history = new EpochHistory();
   history.restore(epochs);
   return {
-    ...{ logStartOffset, logEndOffset, highWatermark: 0, purgeOffset: 0, sparseTo: 0, latestEpoch: history.latest, ...more },
+    ...{ logStartOffset, logEndOffset, highWatermark: 0, purgeOffset: 0, uncleanEpoch: 0, isCompacted: false },
+    ...{ latestEpoch: history.latest, ...more },
     epochAt: (offset) => history.at(offset),
     epochEnd: (epoch) => history.end(epoch, logStartOffset, logEndOffset),
   };
@@ -54,7 +55,7 @@ const RULES: readonly (readonly [name: string, log: Log, leader: LeaderRecords, 
   ["resets the log to the batch that contains the leader's log start", {}, fromLogStart(7, 3, twoRecords(3, 6)), reset(6)],
   [
     "truncates a later epoch before the leader's log start",
-    { sparseTo: 4, highWatermark: 4 },
+    { highWatermark: 4 },
     fromLogStart(3, 2, records(2, 3)),
     truncate(2),
   ],
@@ -78,24 +79,10 @@ const RULES: readonly (readonly [name: string, log: Log, leader: LeaderRecords, 
   ["skips batches that the log has", {}, from(3, 3, records(3, 3, 4)), append(batch().length)],
   ["appends nothing if the log has all batches", {}, from(2, 1, records(3, 2)), present(3)],
   ["truncates at a batch that reaches beyond the log end", {}, from(3, 3, twoRecords(3, 3)), truncate(3)],
-  ["truncates at a batch of another epoch", { sparseTo: 2, highWatermark: 2 }, from(2, 1, records(4, 2)), truncate(2)],
+  ["truncates at a batch of another epoch", { highWatermark: 2 }, from(2, 1, records(4, 2)), truncate(2)],
   ["truncates at a batch of an earlier epoch that contains the local log start", TRIMMED, from(3, 1, twoRecords(1, 2)), truncate(2)],
   ["keeps a batch of the same epoch that contains the local log start", TRIMMED, from(3, 3, twoRecords(3, 2)), present(4)],
   ["truncates at a batch of a later epoch below the local log start", TRIMMED, from(1, 1, records(4, 1)), truncate(1)],
-  [
-    "starts again instead of truncating compacted records",
-    { sparseTo: 3, highWatermark: 3 },
-    from(2, 1, records(4, 2)),
-    truncate(2),
-    AGAIN,
-  ],
-  [
-    "starts again if compaction may have used a lost marker",
-    { sparseTo: 1, highWatermark: 3 },
-    from(2, 1, records(4, 2)),
-    truncate(2),
-    AGAIN,
-  ],
   [
     "starts again if an empty log has deleted a later epoch than that of the next batch",
     { ...TRIMMED, logStartOffset: 4 },
@@ -118,5 +105,30 @@ const RULES: readonly (readonly [name: string, log: Log, leader: LeaderRecords, 
 for (const [name, log, leader, plan, ifMayEmpty = plan] of RULES) {
   test(`planCopy() ${name}`, () => {
     expect([planCopy(logOf(log), leader, false), planCopy(logOf(log), leader, true)]).toEqual([plan, ifMayEmpty]);
+  });
+}
+
+const COMPACTED: Log = { isCompacted: true, highWatermark: 4 };
+/** The latest unclean election began epoch 4. The columns are those of `RULES`. */
+const AFTER_ELECTION: typeof RULES = [
+  ["starts again if a compacted log has lost records", COMPACTED, from(2, 1, records(4, 2)), truncate(2), AGAIN],
+  ["starts again even if a compacted log has the leader's epochs", COMPACTED, from(4, 3, records(4, 4)), append(), AGAIN],
+  [
+    "starts again if a compacted log has only matched after an earlier election",
+    { ...COMPACTED, uncleanEpoch: 3 },
+    from(4, 3),
+    present(4),
+    AGAIN,
+  ],
+  ["continues a compacted log that has matched since", { ...COMPACTED, uncleanEpoch: 4 }, from(4, 3), present(4)],
+  ["continues a compacted log with records from after it", { ...COMPACTED, epochs: [[1, 0], [4, 2]] }, from(4, 4), present(4)],
+  ["continues an empty compacted log", { ...EMPTY, isCompacted: true }, from(0, -1, records(1, 0)), { ...append(), purgeOffset: 0 }],
+  ["starts again if the leader has deleted all records that it could compare", {}, fromLogStart(4, 1), present(4), AGAIN],
+  ["only truncates a log that is not compacted", { highWatermark: 4 }, from(2, 1, records(4, 2)), truncate(2)],
+];
+
+for (const [name, log, leader, plan, ifMayEmpty = plan] of AFTER_ELECTION) {
+  test(`after an unclean election, planCopy() ${name}`, () => {
+    expect([planCopy(logOf(log), leader, false, 4), planCopy(logOf(log), leader, true, 4)]).toEqual([plan, ifMayEmpty]);
   });
 }

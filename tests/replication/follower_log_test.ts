@@ -111,6 +111,19 @@ describe("FollowerLog.copy()", () => {
     },
   );
 
+  test("copies a compacted log again once after each unclean election", async () => {
+    const { log, follower } = setUp([[1, 0, 1]]);
+    log.configure({ ...LOG_SETTINGS, cleanupPolicy: { delete: false, compact: true } });
+    const leader = { startOffset: 0, previousEpoch: -1, logStartOffset: 0, records: records(1, 0, 1) };
+    const results = [];
+    for (const uncleanEpoch of [3, 3, 3, 5, 5]) {
+      results.push(follower.copy(leader, unpooled, true, uncleanEpoch).result);
+      await settled();
+      log.sync();
+    }
+    expect(results).toEqual(["busy", "copied", "copied", "busy", "copied"]);
+  });
+
   for (const [age, ownEpoch] of [["an earlier", 1], ["a later", 3]] as const) {
     test(`starts again at the leader's log start if its record before that offset has ${age} epoch`, async () => {
       const { log, copy } = setUp([[1, 0], [ownEpoch, 1, 2]]);

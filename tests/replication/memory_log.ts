@@ -48,7 +48,7 @@ export class MemoryLog implements PartitionLog {
   logEndOffset = 0;
   durableEndOffset = 0;
   purgeOffset = 0;
-  readonly sparseTo = 0;
+  uncleanEpoch = 0;
   #committedEnd = 0;
   closed = false;
   offlineReason: string | null = null;
@@ -240,6 +240,10 @@ export class MemoryLog implements PartitionLog {
 
   takeOffline(reason: string): void {
     this.offlineReason ??= reason;
+  }
+
+  get isCompacted(): boolean {
+    return this.settings.cleanupPolicy.compact;
   }
 
   configure(settings: LogSettings): void {

@@ -39,7 +39,17 @@ export const BATCH_RULES: BatchRules = {
 export const SETTINGS: TopicConfig = { log: LOG_SETTINGS, minInsyncReplicas: 1, batch: BATCH_RULES };
 
 export function partitionState(more: Partial<PartitionImage> = {}): PartitionImage {
-  return { partition: 0, leader: NODE, leaderEpoch: 4, partitionEpoch: 0, replicas: [NODE], isr: [NODE], elr: [], ...more };
+  return {
+    partition: 0,
+    leader: NODE,
+    leaderEpoch: 4,
+    partitionEpoch: 0,
+    replicas: [NODE],
+    isr: [NODE],
+    elr: [],
+    uncleanEpoch: 0,
+    ...more,
+  };
 }
 
 /** Returns a batch with the records "value 0", "value 1", …. */

@@ -358,3 +358,14 @@ test.each([
     expect<unknown>([result, log.logEndOffset]).toEqual(wanted);
   },
 );
+
+test.each([[1, "copied"], [2, "busy"]])("after an unclean election of node %i, node 1 answers a later leader with %s", (leader, result) => {
+  const replicas = [nodeId(1), nodeId(2)];
+  const compacted = { log: { ...LOG_SETTINGS, cleanupPolicy: { delete: false, compact: true } } };
+  const { partition } = setUp({ state: { leader: 2, replicas, isr: replicas }, settings: compacted });
+  const first = { startOffset: 0, previousEpoch: -1, logStartOffset: 0, records: batch(1, { baseOffset: 0, leaderEpoch: 4 }) };
+  expect(partition.copy(4, 0, first, unpooled).result).toBe("copied");
+  partition.update(partitionState({ replicas, leader, isr: [nodeId(leader)], leaderEpoch: 5, uncleanEpoch: 5 }));
+  partition.update(partitionState({ replicas, leader: 2, isr: [nodeId(2)], leaderEpoch: 6, uncleanEpoch: 5 }));
+  expect<string>(partition.copy(6, 1, first, unpooled).result).toBe(result);
+});

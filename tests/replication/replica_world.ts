@@ -130,7 +130,16 @@ export class ReplicaWorld {
   #seenEnd = 0;
 
   constructor() {
-    const state: PartitionImage = { partition: 0, leader: 1, leaderEpoch: 0, partitionEpoch: 0, replicas: IDS, isr: IDS, elr: [] };
+    const state: PartitionImage = {
+      partition: 0,
+      leader: 1,
+      leaderEpoch: 0,
+      partitionEpoch: 0,
+      replicas: IDS,
+      isr: IDS,
+      elr: [],
+      uncleanEpoch: 0,
+    };
     for (const replica of this.replicas) replica.start();
     const topic = { name: "orders", topicId: TOPIC_ID, internal: false, partitions: [state], configs: new Map() };
     this.#commit([{ type: "topicCreated", topic }]);

@@ -5,6 +5,7 @@
 import { BALANCED } from "../../lib/sim/cluster/load_balancer.ts";
 import { SNAPSHOT_ENTRIES } from "../../lib/sim/cluster/tier.ts";
 import type { TierName } from "../../lib/sim/mod.ts";
+import { httpCluster } from "../../lib/sim/workloads/http_cluster.ts";
 
 export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   raft: [122, 131, 317, 5117, 100894, 1795289553036, 1795313957265, 1798280108045],
@@ -121,4 +122,9 @@ export const LATER_KNOBS: readonly { readonly knob: string; readonly tier: TierN
   { knob: BALANCED, tier: "cluster", seeds: [18, 47, 1017, 2094, 2052, 1798273323486, 2923, 2762] },
   { knob: BALANCED, tier: "failover", seeds: [1798318801380] },
   { knob: SNAPSHOT_ENTRIES, tier: "cluster", seeds: [18, 45, 1017, 2762] },
+];
+
+/** Workloads that were added to the plans of these seeds after they had failed. The seeds still run without them. */
+export const LATER_WORKLOADS: readonly { readonly kind: string; readonly tier: TierName; readonly seeds: readonly number[] }[] = [
+  { kind: httpCluster.kind, tier: "cluster", seeds: [1798273322990, 200988] },
 ];

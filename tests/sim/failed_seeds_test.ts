@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { runPlan, type TierName, TIERS } from "../../lib/sim/mod.ts";
-import { FAILED_SEEDS, LATER_KNOBS } from "./failed_seeds.ts";
+import { FAILED_SEEDS, LATER_KNOBS, LATER_WORKLOADS } from "./failed_seeds.ts";
 
 for (const [name, seeds] of Object.entries(FAILED_SEEDS) as [TierName, readonly number[]][]) {
   const tier = await TIERS[name]!();
@@ -10,7 +10,9 @@ for (const [name, seeds] of Object.entries(FAILED_SEEDS) as [TierName, readonly 
       const plan = tier.plan(seed);
       const knobs = { ...plan.knobs };
       for (const later of LATER_KNOBS) if (later.tier === name && later.seeds.includes(seed)) delete knobs[later.knob];
-      expect((await runPlan(tier, { ...plan, knobs })).violation).toBeNull();
+      const added = LATER_WORKLOADS.filter((later) => later.tier === name && later.seeds.includes(seed));
+      const workloads = plan.workloads.filter(({ kind }) => !added.some((later) => later.kind === kind));
+      expect((await runPlan(tier, { ...plan, knobs, workloads })).violation).toBeNull();
     }, 60_000);
   }
 }

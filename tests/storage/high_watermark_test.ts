@@ -28,6 +28,19 @@ test("PartitionLog.highWatermark is the same after a clean restart, although no 
   await again.close(deadline(io));
 });
 
+test("PartitionLog.uncleanEpoch is the same after a clean restart, although no record was appended since the last checkpoint", async () => {
+  const io = testIo(memory());
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  const log = storage.createLog(id(1), logSettings());
+  await fill(log, 10);
+  await storage.checkpoint();
+  log.uncleanEpoch = 3;
+  await storage.close(deadline(io));
+  const again = await openStorage(io, SETTINGS, DIRECTORY);
+  expect(again.log(id(1).topicId, 0)!.uncleanEpoch).toBe(3);
+  await again.close(deadline(io));
+});
+
 test("after a kill, PartitionLog.highWatermark has the value of the last checkpoint, but at most the end of a later truncation", async () => {
   for (const truncateTo of [10, 4]) {
     const disk = memory();

@@ -4,6 +4,7 @@ import type { Deadline } from "../../io/mod.ts";
 import type { KafkaErrorName } from "../../protocol/mod.ts";
 import type { PartitionName } from "../leaders.ts";
 import { mayBeReplaced, replacedText } from "./led_partition.ts";
+import { shortWait } from "./short_wait.ts";
 import { Refused } from "./status.ts";
 
 /**
@@ -13,6 +14,14 @@ import { Refused } from "./status.ts";
  * @throws {Refused} with 503.
  */
 export async function confirmCoordinator(services: Services, what: string, name: PartitionName, deadline: Deadline): Promise<void> {
+  const { controller, io } = services;
+  // Without the internal topic, callers report that nothing exists. Other nodes may have created the topic while this node was cut off.
+  if (!controller.image.topics.has(name.topic) && !await controller.current(shortWait(io, deadline))) {
+    throw new Refused(
+      "COORDINATOR_NOT_AVAILABLE",
+      `Cannot find the coordinator of ${what}, because the metadata of this node may be outdated: ask another node`,
+    );
+  }
   if (await mayBeReplaced(services, name, deadline)) throw new Refused("COORDINATOR_NOT_AVAILABLE", replacedText(`coordinator of ${what}`));
 }
 

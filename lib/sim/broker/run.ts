@@ -269,7 +269,7 @@ export class BrokerRun {
         return machine;
       },
       bootstrap: Array.from({ length: nodes }, (_, at) => `${isBalanced(knobs) ? BALANCER : nodeName(at + 1)}:${PORT}`),
-      http: (machine, request) => this.#network.http({ owner: machine.process!, host: machine.name }, ADMIN, request),
+      http: (machine, request) => this.#network.http({ owner: machine.process!, host: machine.name }, adminAddressOf(request), request),
       record: (event) => {
         this.#history.push(event);
         this.#nodes.completed(event);
@@ -310,7 +310,7 @@ export class BrokerRun {
 /** Thrown if operations do not complete in time after all faults have ended. */
 class NotCompleted extends Violation {}
 
-const ADMIN = { host: nodeName(1), port: ADMIN_PORT };
+const adminAddressOf = ({ url }: Request) => ({ host: new URL(url).hostname, port: ADMIN_PORT });
 
 /**
  * Adds the broker's log messages to the trace, with virtual timestamps.

@@ -1,7 +1,7 @@
 /**
  * Relaxes the history checks for a cluster, which may return stale results for:
  * - Metadata reads. An isolated broker answers from its own state, as in Apache Kafka.
- * - Reads through the HTTP API, which shows only the state of one node.
+ * - Offsets in the HTTP description of a topic, which shows only the state of one node.
  * - Reads of records and offsets in runs with clock drift. A deposed leader may then believe that its lease is still valid.
  */
 import type { History, HistoryEvent } from "../history.ts";

@@ -9,6 +9,7 @@ import type { Plan, Tier, WorkloadPlan } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { firstBatches } from "../workloads/first_batches.ts";
 import { consumerGroups, consumerGroupSettings, GROUP_KINDS, withGroupProtocol } from "../workloads/groups.ts";
+import { httpCluster } from "../workloads/http_cluster.ts";
 import { atLeastOne } from "../workloads/knobs.ts";
 import { allowsSingleCopy, minInSync } from "../workloads/min_in_sync.ts";
 import { workloadOf } from "../workloads/mod.ts";
@@ -53,6 +54,8 @@ const MIN_IN_SYNC_CHANCE = 0.15;
 const TRANSACTIONS_CHANCE = 0.2;
 /** Fraction of the runs of the sequences workload that also check first batches. With a load balancer, all of them do. */
 const FIRST_BATCHES_CHANCE = 0.25;
+/** Fraction of the runs of the workloads `log` and `sequences` that also use the HTTP API of all nodes, unless clocks drift. */
+const HTTP_CHANCE = 0.4;
 /** Fraction of runs with frequent Raft snapshots. With the default settings, a run is too short for a snapshot. */
 const SNAPSHOTS_CHANCE = 0.3;
 /** The knob for the number of Raft entries between two snapshots. */
@@ -156,6 +159,9 @@ export const clusterTier: Tier = {
     const losesDisk = draws("lost disk?").chance(LOST_DISK_CHANCE) && !allowsSingleCopy(workloads);
     const lostDisk = losesDisk ? drawLostDisk(draws("lost disk"), situation) : [];
     const absence = cleanup === null && !changesMinInSync ? [] : [drawLongAbsence(draws("absence"), situation)];
+    const faults = [...drawClusterFaults(draws("faults"), situation), ...lostDisk, ...absence].sort((a, b) => a.at - b.at);
+    const allowsHttp = (kind === "log" || kind === "sequences") && !faults.some((fault) => fault.kind === "drift");
+    if (allowsHttp && draws("http?").chance(HTTP_CHANCE)) workloads.push(httpCluster.plan(draws("http")));
     return {
       tier: "cluster",
       seed,
@@ -172,7 +178,7 @@ export const clusterTier: Tier = {
         ...(situation.nodes === 5 && draws("three replicas?").chance(THREE_REPLICAS_CHANCE) && { "default.replication.factor": 3 }),
       },
       workloads,
-      faults: [...drawClusterFaults(draws("faults"), situation), ...lostDisk, ...absence].sort((a, b) => a.at - b.at),
+      faults,
     };
   },
 

@@ -39,6 +39,7 @@ export class TopicModel {
       leader: replicas[0]!,
       leaderEpoch,
       partitionEpoch: 0,
+      uncleanEpoch: 0,
       replicas,
       isr: replicas,
       elr: [],

@@ -4,22 +4,23 @@
  */
 import type { Changed } from "../history.ts";
 import type { Client } from "./client.ts";
-import { HttpClient, type HttpOperation, type HttpResult } from "./http_client.ts";
+import { HttpClient, type HttpOperation, type HttpOptions, type HttpResult } from "./http_client.ts";
 import { recordStartAfterDeletion } from "./admin_recorders.ts";
 import { recordLogStart } from "./plain_requests.ts";
-import { valueOf } from "./values.ts";
+import { recordIdIn, valueOf } from "./values.ts";
 
 const PAGE = "limit=1000";
 
+/** Marks the offsets in the description of a topic. Any node shows them, so they may be stale. */
 const FROM_HTTP = { isFromHttp: true } as const;
 
 export class HttpAdmin {
   readonly client: HttpClient;
   readonly #client: Client;
 
-  constructor(client: Client) {
+  constructor(client: Client, options?: HttpOptions) {
     this.#client = client;
-    this.client = new HttpClient(client);
+    this.client = new HttpClient(client, options);
   }
 
   createTopic(topic: string, partitions: number, configs: Readonly<Record<string, string>>): Promise<HttpResult> {
@@ -115,7 +116,9 @@ export class HttpAdmin {
     const body = { records: [{ partition, value: { format: "text", data: valueOf(recordId, draws.skewed(1, 500)) } }] };
     const operation = { method: "POST", path: `/v1/topics/${topic}/records`, body } as const;
     const result = await this.client.change(operation, key);
-    const { outcome, response, isOnce } = result;
+    const { response, isOnce } = result;
+    // The API promises that status 507 rejects the records.
+    const outcome = response?.status === 507 && isOnce ? "failed" : result.outcome;
     if (outcome === "ok" && !context.isDurable(recordId)) {
       world.fail(`durability: ${recordId} was acknowledged to ${this.#client.name} over HTTP and is not durable`);
     }
@@ -132,6 +135,23 @@ export class HttpAdmin {
     }));
     context.count(outcome === "ok" ? "acknowledged" : outcome);
     return { operation, result };
+  }
+
+  /** Reads up to `count` records from the end of a partition. Adds them and the offsets of the partition to the history. */
+  async readRecords(topic: string, partition: number, count: number): Promise<void> {
+    const client = this.#client;
+    const invokedAt = client.world.now;
+    const response = await this.client.get(`/v1/topics/${topic}/partitions/${partition}/records?last=${count}&limit=${count}`);
+    if (response?.status !== 200) return;
+    const { records, startOffset, highWatermark } = response.body;
+    const read = { client: client.nextReaderName(), kind: "read", topic, partition, group: "" } as const;
+    for (const { offset, value } of records) {
+      const recordId = recordIdIn({ value: new TextEncoder().encode(value.data), headers: [] });
+      client.observe((invocation) => ({ ...invocation, ...read, offset, recordId }), invokedAt);
+    }
+    client.observe((invocation) => ({ ...invocation, kind: "endOffsetSeen", topic, partition, offset: highWatermark }), invokedAt);
+    recordLogStart(client, topic, partition, startOffset, invokedAt);
+    client.context.count("readOverHttp", records.length);
   }
 
   /** Sets a committed offset of a group. @param offset must exist in the log. Otherwise the broker uses the nearest offset. */
@@ -155,10 +175,7 @@ export class HttpAdmin {
     const rows: readonly { partition: number; committedOffset: number }[] = response.status === 404 ? [] : response.body.offsets;
     for (let partition = 0; partition < partitions; partition++) {
       const offset = rows.find((row) => row.partition === partition)?.committedOffset ?? -1;
-      this.#client.observe(
-        (invocation) => ({ ...invocation, ...FROM_HTTP, kind: "committedOffsetSeen", group, topic, partition, offset }),
-        invokedAt,
-      );
+      this.#client.observe((invocation) => ({ ...invocation, kind: "committedOffsetSeen", group, topic, partition, offset }), invokedAt);
     }
   }
 

@@ -1,13 +1,13 @@
 /**
  * A client for the broker's HTTP API that classifies each operation as `ok`, `failed` (certainly no effect) or `unknown`. If a response is
- * lost, it repeats the request, with an idempotency key for POST and PATCH.
+ * lost, it repeats the request, with an idempotency key for POST and PATCH. Status 500 is a violation.
  */
 import { DeadlineExceeded, IoFailed } from "../../io/mod.ts";
+import { ADMIN_PORT, nodeName } from "../broker/names.ts";
 import type { RequestOutcome } from "../history.ts";
 import type { Client } from "./client.ts";
 import { knob } from "./knobs.ts";
 
-const BASE = "http://node1:9644";
 const TRIES_MAX = 5;
 const PAUSE_MS = 100;
 /** The `type` field of the HTTP error that means: an earlier request with the same idempotency key is still running. */
@@ -41,12 +41,22 @@ export interface HttpOperation {
   readonly body?: object;
 }
 
+export interface HttpOptions {
+  /**
+   * If true, each operation starts at a random node, and moves to the next one after status 421. The client has no timeout of its own, so a
+   * request that a node never answers is a liveness violation. If false, all requests go to node 1.
+   */
+  readonly usesAllNodes?: boolean;
+}
+
 export class HttpClient {
   readonly #client: Client;
+  readonly #usesAllNodes: boolean;
   #keys = 0;
 
-  constructor(client: Client) {
+  constructor(client: Client, { usesAllNodes = false }: HttpOptions = {}) {
     this.#client = client;
+    this.#usesAllNodes = usesAllNodes;
   }
 
   /** Returns a new idempotency key. */
@@ -55,16 +65,20 @@ export class HttpClient {
   }
 
   /** Sends a request once. @returns the response, null if the outcome is unknown, or `refused` if no connection was possible. */
-  async send({ method, path, body }: HttpOperation, key: string | null = null): Promise<HttpResponse | "refused" | null> {
-    const { context, io, machine } = this.#client;
+  async send({ method, path, body }: HttpOperation, key: string | null = null, node = 1): Promise<HttpResponse | "refused" | null> {
+    const { context, io, machine, world } = this.#client;
     const timeoutMs = knob(context, "requestTimeoutMs");
-    const url = `${BASE}${path}${path.includes("?") ? "&" : "?"}timeoutMs=${timeoutMs}`;
+    const url = `http://${nodeName(node)}:${ADMIN_PORT}${path}${path.includes("?") ? "&" : "?"}timeoutMs=${timeoutMs}`;
     const headers = { "content-type": "application/json", ...(key !== null && { "idempotency-key": key }) };
     const request = new Request(url, { method, headers, ...(body !== undefined && { body: JSON.stringify(body) }) });
     try {
       const responding = context.http(machine, request);
-      const response = await io.deadlines.guard(io.deadlines.in(`${method} ${path}`, timeoutMs), "node1", responding);
-      return { status: response.status, body: await response.json(), isReplayed: response.headers.get("idempotency-replayed") === "true" };
+      const response = this.#usesAllNodes
+        ? await responding
+        : await io.deadlines.guard(io.deadlines.in(`${method} ${path}`, timeoutMs), nodeName(node), responding);
+      const content: Body = await response.json();
+      if (response.status === 500) world.fail(`http-status: ${method} ${path} got status 500 from node ${node}: ${content.detail}`);
+      return { status: response.status, body: content, isReplayed: response.headers.get("idempotency-replayed") === "true" };
     } catch (error) {
       if (error instanceof IoFailed) return error.code === "ECONNREFUSED" ? "refused" : null;
       if (error instanceof DeadlineExceeded) return null;
@@ -72,10 +86,13 @@ export class HttpClient {
     }
   }
 
-  /** Sends a GET request once. Returns null if there is no response. */
+  /** Sends a GET request, at most once to each node. Returns null if there is no response. */
   async get(path: string): Promise<HttpResponse | null> {
-    const response = await this.send({ method: "GET", path });
-    return response === "refused" ? null : response;
+    for (const node of this.#chooseNodes()) {
+      const response = await this.send({ method: "GET", path }, null, node);
+      if (response === null || (response !== "refused" && response.status !== 421)) return response;
+    }
+    return null;
   }
 
   /**
@@ -84,13 +101,16 @@ export class HttpClient {
    */
   async change(operation: HttpOperation, key = this.newKey()): Promise<HttpResult> {
     const takesKey = operation.method === "POST" || operation.method === "PATCH";
+    const nodes = this.#chooseNodes();
     let lostResponses = 0;
     let response: HttpResponse | null = null;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       if (tries > 0) await this.#client.sleep(PAUSE_MS);
-      const result = await this.send(operation, takesKey ? key : null);
+      const result = await this.send(operation, takesKey ? key : null, nodes[0]);
       if (result === "refused") continue;
       if (result === null) lostResponses++;
+      // After a lost response, the operation stays at its node, because nodes do not share idempotency keys.
+      else if (result.status === 421 && lostResponses === 0 && nodes.length > 1) nodes.shift();
       else if (result.body?.type !== KEY_IN_USE) {
         response = result;
         break;
@@ -104,6 +124,14 @@ export class HttpClient {
       isOnce: lostResponses === 0 || (lostResponses === 1 && response?.isReplayed === true),
       mayComeLate: lostResponses > 0 && !takesKey,
     };
+  }
+
+  /** Returns the nodes that an operation may try, in order. */
+  #chooseNodes(): number[] {
+    if (!this.#usesAllNodes) return [1];
+    const count = this.#client.context.bootstrap.length;
+    const first = this.#client.draws.below(count);
+    return Array.from({ length: count }, (_, at) => 1 + (first + at) % count);
   }
 }
 

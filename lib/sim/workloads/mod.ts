@@ -3,6 +3,7 @@ import { apiParity } from "./api_parity.ts";
 import { elections } from "./elections.ts";
 import { firstBatches } from "./first_batches.ts";
 import { consumerGroups, groups } from "./groups.ts";
+import { httpCluster } from "./http_cluster.ts";
 import { log } from "./log.ts";
 import { minInSync } from "./min_in_sync.ts";
 import { pipeline } from "./pipeline.ts";
@@ -21,7 +22,17 @@ export const WORKLOADS: ReadonlyMap<string, Workload> = new Map(
 );
 
 /** Workloads that are never picked at random, unlike `WORKLOADS`. A plan must add them explicitly by name. */
-const OTHERS: readonly Workload[] = [elections, transactions, consumerGroups, steady, minInSync, unclean, firstBatches, replicaReads];
+const OTHERS: readonly Workload[] = [
+  elections,
+  transactions,
+  consumerGroups,
+  steady,
+  minInSync,
+  unclean,
+  firstBatches,
+  replicaReads,
+  httpCluster,
+];
 
 /** Returns a workload by name. @throws {RangeError} if it does not exist. */
 export function workloadOf(kind: string): Workload {

@@ -15,7 +15,7 @@ export interface WorkloadContext {
   machine(name: string): Machine;
   /** Bootstrap addresses of the brokers, for example `node1:9092`. One for each node, even if all have the same address. */
   readonly bootstrap: readonly string[];
-  /** Sends a request from `machine` to the broker's HTTP API. @throws {IoFailed} if the outcome is unknown. */
+  /** Sends a request from `machine` to the HTTP API of the node in its URL. @throws {IoFailed} if the outcome is unknown. */
   http(machine: Machine, request: Request): Promise<Response>;
   /** Adds an event to the history. Events must be in the order of completion. */
   record(event: HistoryEvent): void;

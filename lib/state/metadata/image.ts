@@ -35,6 +35,8 @@ export interface PartitionImage {
    * since they left.
    */
   readonly elr: readonly NodeId[];
+  /** Leader epoch that began with the latest unclean election. 0 if there was none. */
+  readonly uncleanEpoch: number;
 }
 
 export interface TopicImage {

@@ -57,7 +57,9 @@ export function electPreferred(partition: PartitionImage): PartitionImage {
 /** Performs an unclean election: if the partition has no leader, elects its first active replica. Committed records may be lost. */
 export function electUnclean(partition: PartitionImage, isActive: IsActive): PartitionImage {
   const next = partition.leader === -1 ? partition.replicas.find(isActive) : undefined;
-  return next === undefined ? partition : { ...withLeader(partition, next), isr: [next], elr: [] };
+  if (next === undefined) return partition;
+  const elected = withLeader(partition, next);
+  return { ...elected, isr: [next], elr: [], uncleanEpoch: elected.leaderEpoch };
 }
 
 /**

@@ -40,7 +40,7 @@ function placeOnRing(ring: readonly NodeId[], count: number, replicationFactor: 
  */
 export function newPartition(partition: number, replicas: readonly NodeId[], isActive: (id: NodeId) => boolean): PartitionImage {
   const isr = replicas.filter(isActive);
-  return { partition, leader: isr[0]!, leaderEpoch: 0, partitionEpoch: 0, replicas, isr, elr: [] };
+  return { partition, leader: isr[0]!, leaderEpoch: 0, partitionEpoch: 0, replicas, isr, elr: [], uncleanEpoch: 0 };
 }
 
 /**

@@ -61,6 +61,8 @@ export class LogState {
   cleanedTo = 0;
   /** Compaction removes tombstones and transaction markers only below this offset. */
   purgeOffset = 0;
+  /** Leader epoch of the latest unclean election after which this log has matched the leader's. */
+  uncleanEpoch = 0;
   /** Below this offset, the log may have gaps left by compaction, either on this node or on the leader that it replicated from. */
   sparseTo = 0;
   /**

@@ -93,8 +93,17 @@ export class StoredLog implements PartitionLog, Participant {
   get cleanedTo(): number {
     return this.#state.cleanedTo;
   }
-  get sparseTo(): number {
-    return this.#state.sparseTo;
+  get isCompacted(): boolean {
+    const { settings, sparseTo, start } = this.#state;
+    return settings.cleanupPolicy.compact || sparseTo > start;
+  }
+  get uncleanEpoch(): number {
+    return this.#state.uncleanEpoch;
+  }
+  set uncleanEpoch(leaderEpoch: number) {
+    if (leaderEpoch === this.#state.uncleanEpoch) return;
+    this.#state.uncleanEpoch = leaderEpoch;
+    this.#dependencies.changed(this);
   }
   get purgeOffset(): number {
     return this.#state.purgeOffset;

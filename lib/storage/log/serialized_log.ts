@@ -17,6 +17,7 @@ export interface SerializedLog {
   readonly highWatermark?: number;
   readonly cleanedTo?: number;
   readonly purgeOffset?: number;
+  readonly uncleanEpoch?: number;
   readonly sparseTo?: number;
   readonly rebuiltTo?: number;
   readonly epochs: readonly (readonly [number, number])[];
@@ -58,6 +59,7 @@ export function serializeLog(log: LogState, end: number, producers: readonly Pro
     highWatermark: log.highWatermark,
     cleanedTo: log.cleanedTo,
     purgeOffset: log.purgeOffset,
+    uncleanEpoch: log.uncleanEpoch,
     sparseTo: log.sparseTo,
     rebuiltTo: log.rebuiltTo,
     epochs: log.epochs.serialize(log.start, end),
@@ -71,10 +73,11 @@ export function serializeLog(log: LogState, end: number, producers: readonly Pro
 
 /** Replaces the state of the log with the saved one. The caller must complete `saved.pending`. */
 export function restoreLog(log: LogState, saved: SerializedLog): void {
-  const { start, end, highWatermark, cleanedTo, purgeOffset, sparseTo, rebuiltTo, epochs, producers, segments } = saved;
+  const { start, end, highWatermark, cleanedTo, purgeOffset, uncleanEpoch, sparseTo, rebuiltTo, epochs, producers, segments } = saved;
   log.committedEnd = highWatermark ?? 0;
   log.cleanedTo = cleanedTo ?? 0;
   log.purgeOffset = purgeOffset ?? 0;
+  log.uncleanEpoch = uncleanEpoch ?? 0;
   log.sparseTo = sparseTo ?? 0;
   log.rebuiltTo = rebuiltTo ?? 0;
   log.start = start;

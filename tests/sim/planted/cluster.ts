@@ -146,4 +146,12 @@ export const PLANTED: readonly PlantedBug[] = [
     wrong: "false",
     seedsMax: 500,
   },
+  {
+    name: "records from HTTP are forwarded to their leader with acks=1",
+    tier,
+    file: "lib/admin/v1/records/write_batch.ts",
+    line: "    acks,\n    timeoutMs:",
+    wrong: "    acks: 1,\n    timeoutMs:",
+    seedsMax: 300,
+  },
 ];

@@ -3,11 +3,11 @@ import type { PlantedBug } from "./types.ts";
 
 export const PLANTED: readonly PlantedBug[] = [
   {
-    name: "a follower only truncates lost records that compaction has used",
+    name: "a follower keeps its compacted log after an unclean election",
     tier: "unclean",
     file: "lib/replication/copy_plan.ts",
-    line: "return sparseTo > logStartOffset && offset < highWatermark;",
-    wrong: "return false;",
+    line: "if (log.isCompacted && !isEmpty(log)) return true;",
+    wrong: "if (log.isCompacted && !isEmpty(log)) return false;",
     seedsMax: 200,
   },
   {

@@ -1,7 +1,14 @@
 /** Commands that are repeated because the first reply was lost, and new partitions while a broker is down. */
 import { describe, expect, test } from "bun:test";
 import { type NodeId, nodeId, type Uuid, uuidFromBytes } from "../../../lib/protocol/mod.ts";
-import { type MetadataCommand, MetadataMachine, type MetadataRules, MetadataState } from "../../../lib/state/mod.ts";
+import {
+  decodeSnapshot,
+  encodeSnapshot,
+  type MetadataCommand,
+  MetadataMachine,
+  type MetadataRules,
+  MetadataState,
+} from "../../../lib/state/mod.ts";
 
 const rules: MetadataRules = {
   defaultPartitions: 1,
@@ -100,6 +107,20 @@ describe("a repeated command", () => {
     expect(run(state, command)).toMatchObject([{ row: { error: "ELECTION_NOT_NEEDED" } }]);
     expect(run(state, { ...command, isRetry: true })).toMatchObject([{ row: { ok: true, value: { leader: 1 } } }]);
   });
+});
+
+test("a partition keeps the epoch of its unclean election, also after later elections and a snapshot", () => {
+  const state = threeBrokers();
+  const register = (at: number) => run(state, { kind: "registerBroker", broker: { id: nodeId(at), rack: null, endpoints: [] } });
+  const partition = () => decodeSnapshot(encodeSnapshot(state), 1).topics.get("a")!.partitions[0]!;
+  run(state, create("a", id(1), [1, 2]));
+  for (const broker of [2, 1]) fence(state, broker);
+  register(2);
+  expect(partition()).toMatchObject({ leader: -1, leaderEpoch: 1, uncleanEpoch: 0 });
+  run(state, { kind: "electLeaders", partitions: null, isUnclean: true });
+  fence(state, 2);
+  register(2);
+  expect(partition()).toMatchObject({ leader: 2, leaderEpoch: 4, uncleanEpoch: 2 });
 });
 
 describe("a repeated command that is refused", () => {

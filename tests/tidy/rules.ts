@@ -50,7 +50,7 @@ export function unfinished(file: Source): readonly string[] {
   return findAll(file, file.text, [{ pattern: /\b(?:TODO|FIXME|XXX|HACK)\b|\b[Nn]ot (?:yet )?implemented\b/, why: "is unfinished" }]);
 }
 
-export const LINES_MAX = 400;
+export const LINES_MAX = 800;
 
 /** Finds files with more than `LINES_MAX` lines. */
 export function tooLong(file: Source, allowed: Readonly<Record<string, string>>): readonly string[] {

@@ -1,5 +1,5 @@
 /** Returns the configs of a resource with their sources, synonyms and documentation. Source: KIP-226, KIP-569. */
-import { type ConfigRow, describeConfigs as rowsOf } from "../config/mod.ts";
+import { type ConfigRow, describeConfigs as rowsOf, describeTopicConfigs } from "../config/mod.ts";
 import { type ConfigResourceType, refused, type Row, topicNameProblem } from "../state/mod.ts";
 import type { Services } from "./services.ts";
 
@@ -19,7 +19,7 @@ export function settingsOf(type: ConfigResourceType, name: string, services: Ser
       if (problem !== null) return refused("INVALID_TOPIC_EXCEPTION", problem);
       const topic = controller.image.topics.get(name);
       if (topic === undefined) return refused("UNKNOWN_TOPIC_OR_PARTITION", `${cannot}: the topic does not exist`);
-      return { ok: true, value: rowsOf("topic", withChanges(topic.configs, planned), nodeSettings) };
+      return { ok: true, value: describeTopicConfigs({ ...topic, configs: withChanges(topic.configs, planned) }, nodeSettings) };
     }
     case "broker": {
       if (name !== "" && name !== String(nodeId)) {

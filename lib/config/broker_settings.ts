@@ -149,15 +149,20 @@ const topics = [
   int("default.replication.factor", 1, "Default number of replicas of a new topic. The default is 3 in a cluster, and 5 with five nodes", {
     min: 1,
     max: 32_767,
-    kafka: "uses 1 by default, also in a cluster",
+    kafka: "uses 1 by default for all partitions",
     ...live,
   }),
   flag("auto.create.topics.enable", true, "Whether a topic is created when a client first uses it"),
   flag("delete.topic.enable", true, "Whether topics can be deleted"),
-  positive("min.insync.replicas", 1, "Number of in-sync replicas that a write with acks=all needs. The default is 2 in a cluster", {
-    kafka: "uses 1 by default, also in a cluster",
-    ...live,
-  }),
+  positive(
+    "min.insync.replicas",
+    1,
+    "Number of in-sync replicas that a write with acks=all needs. If not set, partitions with three or more replicas need 2",
+    {
+      kafka: "uses 1 by default for all partitions",
+      ...live,
+    },
+  ),
   positive("max.partitions.per.topic", 10_000, "Largest number of partitions of one topic", { ...live, ...own }),
   positive("max.partitions", 100_000, "Largest number of partitions in the cluster", { ...live, ...own }),
 ] as const;

@@ -1,5 +1,6 @@
 /** Builds the entries of a DescribeConfigs response: each setting's value, source, synonyms, type and documentation (KIP-226, KIP-569). */
-import type { ConfigResourceType } from "../state/metadata/image.ts";
+import { defaultMinInSync, effectiveMinInSync, MIN_IN_SYNC_CONFIG } from "../protocol/mod.ts";
+import type { ConfigResourceType, TopicImage } from "../state/metadata/image.ts";
 import { SETTINGS_OF } from "./names.ts";
 import type { ConfigSource, NodeSettings, SourcedValue } from "./node_settings.ts";
 import { acceptedForm, type ConfigType, formatValue, normalizeValue, type Setting } from "./setting.ts";
@@ -23,17 +24,25 @@ export interface ConfigRow {
  * Describes all settings of a resource, such as a topic.
  * @param overrides the values that were set explicitly on this resource.
  * @param settings the broker's settings. They provide a topic's or group's defaults, and all values if the resource is a broker.
+ * @param minInSync the value to report as the default of `min.insync.replicas`, which depends on the number of replicas.
  */
 export function describeConfigs(
   type: ConfigResourceType,
   overrides: ReadonlyMap<string, string>,
   settings: NodeSettings,
+  minInSync = defaultMinInSync(settings.values.defaultReplicationFactor),
 ): readonly ConfigRow[] {
-  return SETTINGS_OF[type].filter(({ name, hidden }) => !hidden || overrides.has(name)).map((setting) =>
-    type === "broker"
-      ? row(setting, !setting.live, settings.sourced(setting.name))
-      : row(setting, false, sourcesOf(type, setting, overrides, settings))
-  );
+  return SETTINGS_OF[type].filter(({ name, hidden }) => !hidden || overrides.has(name)).map((setting) => {
+    const sources = type === "broker" ? settings.sourced(setting.name) : sourcesOf(type, setting, overrides, settings);
+    const hasComputedDefault = setting.name === MIN_IN_SYNC_CONFIG && settings.values.minInsyncReplicas === null;
+    const shown = hasComputedDefault ? sources.map((one) => one.source === "topic" ? one : { ...one, value: String(minInSync) }) : sources;
+    return row(setting, type === "broker" && !setting.live, shown);
+  });
+}
+
+/** Describes all settings of a topic. The partitions of a topic have the same number of replicas. */
+export function describeTopicConfigs({ configs, partitions }: TopicImage, settings: NodeSettings): readonly ConfigRow[] {
+  return describeConfigs("topic", configs, settings, effectiveMinInSync(null, partitions[0]!));
 }
 
 function row(setting: Setting, readOnly: boolean, sources: readonly SourcedValue[]): ConfigRow {

@@ -86,7 +86,7 @@ function explainBroker(setting: Setting, config: NodeSettings, configured: Reado
   const { name, flag, live = false, aliases = [] } = setting;
   const places = configured.get(name) ?? [];
   const [counts, ...others] = places;
-  const value = formatValue((config.values as Readonly<Record<string, SettingValue>>)[keyOf(name)]!);
+  const value = formatValue((config.values as Readonly<Record<string, SettingValue>>)[keyOf(name)] ?? setting.default);
   const topics = (topicSettings as readonly Setting[]).filter(({ synonyms }) => synonyms?.some((one) => one.name === name));
   return {
     ...explainAny(setting),

@@ -2,7 +2,7 @@
  * The current settings of a broker. In order of precedence: dynamic overrides for this broker, dynamic overrides for all brokers, startup
  * settings (flags, environment, file), defaults.
  */
-import { type Int64, MIN_IN_SYNC_CONFIG } from "../protocol/mod.ts";
+import { type ConfiguredMinInSync, type Int64, MIN_IN_SYNC_CONFIG } from "../protocol/mod.ts";
 import { type BrokerSettingName, brokerSettings, type BrokerValues } from "./broker_settings.ts";
 import { type Key, keyOf } from "./declare.ts";
 import { brokerSettingByName } from "./names.ts";
@@ -27,7 +27,7 @@ export interface SourcedValue {
 }
 
 /** The current values of all broker settings. The object is updated in place, so callers can keep it. */
-export type BrokerSettings = BrokerValues;
+export type BrokerSettings = Omit<BrokerValues, "minInsyncReplicas"> & { readonly minInsyncReplicas: ConfiguredMinInSync };
 
 export class NodeSettings {
   readonly values: BrokerSettings;
@@ -92,11 +92,13 @@ export class NodeSettings {
   }
 
   #refresh(): void {
-    const values = this.values as Record<string, SettingValue>;
+    const values = this.values as Record<string, SettingValue | null>;
     for (const setting of brokerSettings as readonly Setting[]) {
       const { name } = setting;
       const text = this.#dynamic.get(name) ?? this.#dynamicDefault.get(name) ?? this.#given.get(name);
-      values[keyOf(name)] = text === undefined ? setting.default : parsed(setting, text);
+      // The default of `min.insync.replicas` depends on the partition: see `effectiveMinInSync`.
+      const fallback = name === MIN_IN_SYNC_CONFIG ? null : setting.default;
+      values[keyOf(name)] = text === undefined ? fallback : parsed(setting, text);
     }
     for (const [coarse, fine] of COARSER) if (this.sourced(fine)[0]!.source === "default") this.#takeCoarser(coarse, fine);
   }

@@ -84,6 +84,6 @@ export function settingWarnings(settings: BrokerSettings): readonly string[] {
   const noEffect = "it has no effect, because each partition has only one replica";
   one("offsets.topic.replication.factor", settings.offsetsTopicReplicationFactor, noEffect);
   one("transaction.state.log.replication.factor", settings.transactionStateLogReplicationFactor, noEffect);
-  one("min.insync.replicas", settings.minInsyncReplicas, noEffect);
+  one("min.insync.replicas", settings.minInsyncReplicas ?? 1, noEffect);
   return warnings;
 }

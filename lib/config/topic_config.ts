@@ -1,5 +1,5 @@
 /** Merges a topic's settings with the broker's defaults, in the form that storage and the append path use. */
-import { type BatchRules, type CompressionType, type Int64, toNumberOrInfinity } from "../protocol/mod.ts";
+import { type BatchRules, type CompressionType, type ConfiguredMinInSync, type Int64, toNumberOrInfinity } from "../protocol/mod.ts";
 import type { LogSettings } from "../storage/types.ts";
 import type { BrokerSettings } from "./node_settings.ts";
 import { topicSettingByName } from "./names.ts";
@@ -8,12 +8,12 @@ import { parseValue, type SettingValue } from "./setting.ts";
 export interface TopicConfig {
   readonly log: LogSettings;
   readonly batch: BatchRules;
-  readonly minInsyncReplicas: number;
+  readonly minInsyncReplicas: ConfiguredMinInSync;
 }
 
 /** Returns the effective settings of a topic. @param overrides validated settings of the topic, from the metadata. */
 export function resolveTopicConfig(overrides: ReadonlyMap<string, string>, broker: BrokerSettings): TopicConfig {
-  const own = <T extends SettingValue>(name: string, fallback: T): T => {
+  const own = <T extends SettingValue | null>(name: string, fallback: T): T => {
     const text = overrides.get(name);
     const parsed = text === undefined ? null : parseValue(topicSettingByName.get(name)!, text);
     return parsed?.ok ? parsed.value as T : fallback;

@@ -110,9 +110,14 @@ export const topicSettings = [
   durationMs("min.compaction.lag.ms", 0, "Shortest age at which compaction may remove a record", {
     synonyms: broker("log.cleaner.min.compaction.lag.ms"),
   }),
-  positive("min.insync.replicas", 1, "Number of in-sync replicas that a write with acks=all needs", {
-    synonyms: broker("min.insync.replicas"),
-  }),
+  positive(
+    "min.insync.replicas",
+    1,
+    "Number of in-sync replicas that a write with acks=all needs. If not set, partitions with three or more replicas need 2",
+    {
+      synonyms: broker("min.insync.replicas"),
+    },
+  ),
   flag("preallocate", false, "Whether a new segment file gets its full size at once", {
     ...GROWING_FILES,
     synonyms: broker("log.preallocate"),

@@ -59,7 +59,7 @@ export function parseCluster({ nodeId, controllerQuorumVoters: texts, peerListen
 }
 
 /**
- * Returns the default replication factors and minimum ISR sizes for a cluster of `voters` nodes. Returns an empty map for a single node, so
+ * Returns the default replication settings for a cluster of `voters` nodes. Returns an empty map for a single node, so
  * that Kafka's defaults apply.
  *
  * The defaults let a three-node cluster survive one failure, and a five-node cluster two.
@@ -71,6 +71,6 @@ export function clusterDefaults(voters: number): ReadonlyMap<string, string> {
     ["default.replication.factor", replicas],
     ["offsets.topic.replication.factor", replicas],
     ["transaction.state.log.replication.factor", replicas],
-    ...(voters > 2 ? [["min.insync.replicas", "2"] as const, ["transaction.state.log.min.isr", "2"] as const] : []),
+    ...(voters > 2 ? [["transaction.state.log.min.isr", "2"] as const] : []),
   ]);
 }

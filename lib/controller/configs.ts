@@ -27,8 +27,10 @@ export function metadataRules({ values: settings, startupValues }: Pick<NodeSett
       return Math.max(INTERNAL_REPLICATION_FACTOR, wanted);
     },
     // `settings` has only committed changes of the default. A decision must also see the pending ones, which `defaults` includes.
-    minInSync: (overrides, defaults) =>
-      Number(overrides.get(MIN_IN_SYNC_CONFIG) ?? defaults.get(MIN_IN_SYNC_CONFIG) ?? startupValues.minInsyncReplicas),
+    minInSync(overrides, defaults) {
+      const text = overrides.get(MIN_IN_SYNC_CONFIG) ?? defaults.get(MIN_IN_SYNC_CONFIG);
+      return text === undefined ? startupValues.minInsyncReplicas : Number(text);
+    },
     get partitionsPerTopicMax() {
       return settings.maxPartitionsPerTopic;
     },

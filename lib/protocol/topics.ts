@@ -10,3 +10,17 @@ export const TRANSACTIONS_TOPIC = "__transaction_state";
 
 /** Name of the topic and broker setting for the number of in-sync replicas that a write with acks=all needs. */
 export const MIN_IN_SYNC_CONFIG = "min.insync.replicas";
+
+/** The value of `min.insync.replicas` for a topic, or null if neither the topic nor the brokers set it. */
+export type ConfiguredMinInSync = number | null;
+
+/** Returns the minimum if `min.insync.replicas` is not set: two copies of each record, unless one failure would then stop all writes. */
+export const defaultMinInSync = (replicaCount: number): number => replicaCount >= 3 ? 2 : 1;
+
+/**
+ * Returns the number of in-sync replicas that a partition needs to commit records. The controller and the leader must agree on it (KIP-966).
+ * It never exceeds the number of replicas, so a partition with one replica stays writable with any setting.
+ */
+export function effectiveMinInSync(configured: ConfiguredMinInSync, { replicas }: { readonly replicas: readonly number[] }): number {
+  return Math.min(configured ?? defaultMinInSync(replicas.length), replicas.length);
+}

@@ -7,13 +7,14 @@
  */
 import type { KafkaErrorName } from "../protocol/errors.ts";
 import type { NodeId } from "../protocol/ids.ts";
+import { type ConfiguredMinInSync, effectiveMinInSync } from "../protocol/mod.ts";
 import type { PartitionImage } from "../state/metadata/image.ts";
-import { hasEnoughReplicas, nextHighWatermark } from "./in_sync.ts";
+import { nextHighWatermark } from "./in_sync.ts";
 
 export type PartitionInput =
   /** The metadata of the partition changed. States with an older leader epoch are ignored. */
   | { readonly kind: "metadata"; readonly state: PartitionImage }
-  | { readonly kind: "minInsyncReplicas"; readonly count: number }
+  | { readonly kind: "minInsyncReplicas"; readonly count: ConfiguredMinInSync }
   /** All records of this node's log below `end` are durable. */
   | { readonly kind: "durable"; readonly end: number }
   /** A follower reports that its records below `end` are durable. */
@@ -71,11 +72,12 @@ export class PartitionState {
    * Comparing the ISR size with `min.insync.replicas` cannot replace this flag: the controller may use another value for that setting.
    */
   #hasEligibleReplicas = false;
-  #replicaCount = 0;
+  /** The latest metadata. Null until the first `metadata` input. */
+  #image: PartitionImage | null = null;
   /** Whether this node has been in the ISR or ELR, or has copied from the leader, at any time in this leader epoch. */
   #mayBeElected = false;
   #hasLeadersRecords = false;
-  #minInsyncReplicas: number;
+  #minInsyncReplicas: ConfiguredMinInSync;
   #durableEnd = 0;
   /**
    * Durable end of each follower that has reported it in this leader epoch. Cleared when the epoch changes, because followers may then
@@ -93,7 +95,7 @@ export class PartitionState {
    * @param firstLedEpoch lowest leader epoch in which the local node may lead. A leader may lose records in a restart. If it continued in
    * the same epoch, it could write different records at the same offsets without its followers noticing.
    */
-  constructor(nodeId: NodeId, committedEnd: number, minInsyncReplicas: number, firstLedEpoch = 0) {
+  constructor(nodeId: NodeId, committedEnd: number, minInsyncReplicas: ConfiguredMinInSync, firstLedEpoch = 0) {
     this.#nodeId = nodeId;
     this.#firstLedEpoch = firstLedEpoch;
     this.#highWatermark = committedEnd;
@@ -196,10 +198,12 @@ export class PartitionState {
   }
 
   get #mayCommit(): boolean {
-    return !this.#hasEligibleReplicas && hasEnoughReplicas(this.#inSyncCount, this.#minInsyncReplicas, this.#replicaCount);
+    if (this.#image === null || this.#hasEligibleReplicas) return false;
+    return this.#inSyncCount >= effectiveMinInSync(this.#minInsyncReplicas, this.#image);
   }
 
-  #changeMetadata({ leader, leaderEpoch, partitionEpoch, isr, elr, replicas }: PartitionImage): PartitionChange {
+  #changeMetadata(image: PartitionImage): PartitionChange {
+    const { leader, leaderEpoch, partitionEpoch, isr, elr } = image;
     if (leaderEpoch < this.#leaderEpoch) return NOTHING;
     if (leaderEpoch > this.#leaderEpoch) {
       this.#followerEnds.clear();
@@ -215,7 +219,7 @@ export class PartitionState {
     if (leaderEpoch > this.#leaderEpoch || partitionEpoch > this.#partitionEpoch) this.#setAwaited(this.#inSyncFollowers);
     this.#leaderEpoch = leaderEpoch;
     this.#partitionEpoch = partitionEpoch;
-    this.#replicaCount = replicas.length;
+    this.#image = image;
     if (leader !== this.#nodeId || leaderEpoch < this.#firstLedEpoch) return this.#resign();
     this.#isLeader = true;
     return this.#commit();
@@ -252,13 +256,7 @@ export class PartitionState {
     // For `min.insync.replicas`, count only replicas in the ISR, not those that the leader has asked to add. Otherwise the controller
     // could elect a leader without the committed records.
     if (!this.#isLeader || !this.#mayCommit) return NOTHING;
-    const next = nextHighWatermark({
-      highWatermark: this.#highWatermark,
-      leaderEnd: this.#durableEnd,
-      followerEnds: this.#awaitedEnds,
-      minInsyncReplicas: this.#minInsyncReplicas,
-      replicaCount: this.#replicaCount,
-    });
+    const next = nextHighWatermark({ highWatermark: this.#highWatermark, leaderEnd: this.#durableEnd, followerEnds: this.#awaitedEnds });
     if (next === this.#highWatermark) return NOTHING;
     this.#highWatermark = next;
     return ADVANCED;

@@ -161,7 +161,7 @@ describe("what Apache Kafka is started with", () => {
     const loaded = load({ env });
     expect(loaded).toMatchObject({ errors: [], warnings: [] });
     const { values } = new NodeSettings(loaded.given);
-    expect(values).toMatchObject({ defaultReplicationFactor: 3, minInsyncReplicas: 2, offsetsTopicReplicationFactor: 3 });
+    expect(values).toMatchObject({ defaultReplicationFactor: 3, minInsyncReplicas: null, offsetsTopicReplicationFactor: 3 });
     const cluster = parseCluster(values);
     expect(cluster).toMatchObject({ ok: true, value: { listen: { host: "0.0.0.0", port: 29093 } } });
   });

@@ -111,7 +111,7 @@ const BEHAVIOURS: Readonly<Record<string, () => Promise<void>>> = {
   // With one replica, the setting has no visible effect. Check that the partition has received the new value.
   async "min.insync.replicas"() {
     await using node = await Running.start({ orders: {} });
-    expect(node.partition("orders").settings.minInsyncReplicas).toBe(1);
+    expect(node.partition("orders").settings.minInsyncReplicas).toBeNull();
     await node.set("min.insync.replicas", "2");
     expect(node.partition("orders").settings.minInsyncReplicas).toBe(2);
   },

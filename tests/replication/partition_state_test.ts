@@ -1,7 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { nodeId } from "../../lib/protocol/mod.ts";
-import { effectiveMinInsync } from "../../lib/replication/in_sync.ts";
 import { type PartitionInput, PartitionState } from "../../lib/replication/partition_state.ts";
 import type { PartitionImage } from "../../lib/state/metadata/image.ts";
 import { partitionState } from "./partition_setup.ts";
@@ -97,7 +96,7 @@ test("PartitionState never commits a record that an in-sync replica may not have
   const input: fc.Arbitrary<PartitionInput> = fc.oneof(
     fc.record({ kind: fc.constant("durable" as const), end }),
     fc.record({ kind: fc.constant("followerDurable" as const), follower: fc.constantFrom(TWO, THREE), end }),
-    fc.record({ kind: fc.constant("minInsyncReplicas" as const), count: fc.integer({ min: 1, max: 4 }) }),
+    fc.record({ kind: fc.constant("minInsyncReplicas" as const), count: fc.option(fc.integer({ min: 1, max: 4 })) }),
     fc.tuple(fc.constantFrom(1, 1, 2, -1), fc.integer({ min: 3, max: 8 }), fc.subarray([TWO, THREE])).map(([leader, leaderEpoch, others]) =>
       metadata({ leader, leaderEpoch, isr: [ONE, ...others] })
     ),
@@ -105,7 +104,7 @@ test("PartitionState never commits a record that an in-sync replica may not have
   fc.assert(
     fc.property(fc.array(input, { maxLength: 40 }), (inputs) => {
       const state = new PartitionState(ONE, 0, 1);
-      let epoch = -1, isLeader = false, own = 0, minInsync = 1;
+      let epoch = -1, isLeader = false, own = 0, minInsync: number | null = 1;
       let isr: readonly number[] = [];
       const ends = new Map<number, number>();
       for (const input of inputs) {
@@ -123,7 +122,7 @@ test("PartitionState never commits a record that an in-sync replica may not have
         expect(hasLostLeadership).toBe(led && !isLeader);
         expect(hasNewHighWatermark).toBe(state.highWatermark > before);
         const common = Math.min(own, ...isr.filter((id) => id !== ONE).map((id) => ends.get(id) ?? 0));
-        const mayCommit = isLeader && isr.length >= effectiveMinInsync(minInsync, 3);
+        const mayCommit = isLeader && isr.length >= Math.min(minInsync ?? 2, 3);
         expect(state.highWatermark).toBe(mayCommit ? Math.max(before, common) : before);
       }
     }),

@@ -1,5 +1,6 @@
 /** Metrics about the nodes of a cluster and the replicas of its partitions. */
 import { resolveTopicConfig } from "../../config/mod.ts";
+import { effectiveMinInSync } from "../../protocol/mod.ts";
 import { METRICS as M } from "../../telemetry/contract.ts";
 import type { Scrape } from "../../telemetry/metrics.ts";
 import type { AdminContext } from "../mod.ts";
@@ -33,11 +34,12 @@ function partitions(scrape: Scrape, { services: { controller, nodeId, settings }
   let underMinInSync = 0;
   for (const { configs, partitions } of controller.image.topics.values()) {
     const minInSync = resolveTopicConfig(configs, settings).minInsyncReplicas;
-    for (const { leader, isr, replicas } of partitions) {
+    for (const partition of partitions) {
+      const { leader, isr, replicas } = partition;
       if (leader !== nodeId) continue;
       led++;
       if (isr.length < replicas.length) underReplicated++;
-      if (isr.length < Math.min(minInSync, replicas.length)) underMinInSync++;
+      if (isr.length < effectiveMinInSync(minInSync, partition)) underMinInSync++;
     }
   }
   scrape.set(M.partitionsLed, led, {});

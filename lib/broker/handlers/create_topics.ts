@@ -4,7 +4,7 @@
  * - If the number of partitions or replicas is -1, the broker uses its default (KIP-464). Responses contain these two numbers and all
  *   configs (v5, KIP-525), and the topic id (v7).
  */
-import { CONFIG_SOURCE_CODES, describeConfigs } from "../../config/mod.ts";
+import { CONFIG_SOURCE_CODES, describeTopicConfigs } from "../../config/mod.ts";
 import {
   CreateTopics,
   type CreateTopicsRequest,
@@ -54,11 +54,11 @@ type ConfigsOf = (topic: TopicImage) => ResponseRow["configs"];
 /** Returns a memoized function that lists a new topic's configs for the response. Most topics in a request have the same configs. */
 function describeOnce({ nodeSettings }: RequestContext["services"]): ConfigsOf {
   const described = new Map<string, ResponseRow["configs"]>();
-  return ({ configs }) => {
-    const key = JSON.stringify([...configs]);
+  return (topic) => {
+    const key = JSON.stringify([topic.partitions[0]!.replicas.length, ...topic.configs]);
     const known = described.get(key);
     if (known !== undefined) return known;
-    const rows = describeConfigs("topic", configs, nodeSettings).map(({ name, value, readOnly, source, sensitive }) => ({
+    const rows = describeTopicConfigs(topic, nodeSettings).map(({ name, value, readOnly, source, sensitive }) => ({
       name,
       value,
       readOnly,

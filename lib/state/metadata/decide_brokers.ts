@@ -1,5 +1,5 @@
 /** Registers, fences and unfences brokers, and moves partition leadership accordingly (KIP-500, KIP-966). */
-import { type NodeId, ZERO_UUID } from "../../protocol/mod.ts";
+import { type ConfiguredMinInSync, effectiveMinInSync, type NodeId, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Decision } from "../machine.ts";
 import type { BrokerInstance, BrokerToRegister } from "./commands.ts";
 import { canBeSpared } from "./full_disk.ts";
@@ -102,11 +102,11 @@ export function changePartitions(
  * leaders may then commit records that the ELR replicas do not have.
  *
  * All other partitions still commit nothing and keep their ELR. They need it if the last in-sync replica loses its disk.
- * @param minInSync returns the new minimum of a topic.
+ * @param minInSync returns the new setting of a topic.
  */
-export function withoutEligible(state: MetadataState, minInSync: (topic: TopicImage) => number): MetadataRecord[] {
+export function withoutEligible(state: MetadataState, minInSync: (topic: TopicImage) => ConfiguredMinInSync): MetadataRecord[] {
   return changePartitions(state, (partition, topic) => {
-    if (partition.elr.length === 0 || partition.isr.length < minInSync(topic)) return partition;
+    if (partition.elr.length === 0 || partition.isr.length < effectiveMinInSync(minInSync(topic), partition)) return partition;
     return { ...partition, elr: [], partitionEpoch: partition.partitionEpoch + 1 };
   });
 }

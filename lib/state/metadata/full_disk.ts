@@ -1,5 +1,5 @@
 /** Decides whether the other brokers should take over from a broker whose disk is full. */
-import type { NodeId } from "../../protocol/ids.ts";
+import { effectiveMinInSync, type NodeId } from "../../protocol/mod.ts";
 import type { MetadataImage } from "./image.ts";
 import { type MetadataRules, minInSyncOf } from "./rules.ts";
 
@@ -15,7 +15,7 @@ export function canBeSpared(image: MetadataImage, id: NodeId, rules: MetadataRul
     for (const { replicas, isr } of partitions) {
       if (!replicas.includes(id)) continue;
       const others = isr.length - (isr.includes(id) ? 1 : 0);
-      if (others < Math.min(needed, replicas.length)) return false;
+      if (others < effectiveMinInSync(needed, { replicas })) return false;
     }
   }
   return true;

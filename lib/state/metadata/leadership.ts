@@ -3,7 +3,7 @@
  * epochs, or the same object if nothing changes.
  * Sources: KIP-497 (ISR changes through the controller), KIP-966 (eligible leader replicas).
  */
-import type { NodeId } from "../../protocol/ids.ts";
+import { type ConfiguredMinInSync, effectiveMinInSync, type NodeId } from "../../protocol/mod.ts";
 import type { PartitionImage } from "./image.ts";
 
 type IsActive = (id: NodeId) => boolean;
@@ -11,12 +11,12 @@ type IsActive = (id: NodeId) => boolean;
 /**
  * Removes replicas from the ISR, for example because their brokers are fenced. If the leader is one of them, call `electLeader` afterwards.
  */
-export function shrinkInSync(partition: PartitionImage, isRemoved: IsActive, minInSync: number): PartitionImage {
+export function shrinkInSync(partition: PartitionImage, isRemoved: IsActive, minInSync: ConfiguredMinInSync): PartitionImage {
   const isr = partition.isr.filter((id) => !isRemoved(id));
   return isr.length === partition.isr.length ? partition : withInSync(partition, isr, minInSync);
 }
 
-export function withInSync(partition: PartitionImage, isr: readonly NodeId[], minInSync: number): PartitionImage {
+export function withInSync(partition: PartitionImage, isr: readonly NodeId[], minInSync: ConfiguredMinInSync): PartitionImage {
   return { ...partition, isr, elr: eligibleReplicas(partition, isr, minInSync), partitionEpoch: partition.partitionEpoch + 1 };
 }
 
@@ -24,7 +24,7 @@ export function withInSync(partition: PartitionImage, isr: readonly NodeId[], mi
  * Removes a replica from the ISR and from the eligible leader replicas, so that it cannot be elected. Used when the replica has lost its
  * data. Also bumps the partition epoch, which invalidates any in-flight ISR change that would add the replica back.
  */
-export function forgetReplica(partition: PartitionImage, id: NodeId, minInSync: number): PartitionImage {
+export function forgetReplica(partition: PartitionImage, id: NodeId, minInSync: ConfiguredMinInSync): PartitionImage {
   const { replicas, isr, elr, partitionEpoch } = partition;
   if (!replicas.includes(id)) return partition;
   const rest = { ...partition, isr: isr.filter((other) => other !== id), elr: elr.filter((other) => other !== id) };
@@ -38,7 +38,7 @@ export function forgetReplica(partition: PartitionImage, id: NodeId, minInSync: 
  *
  * Sets the leader to -1 if there is no candidate.
  */
-export function electLeader(partition: PartitionImage, isActive: IsActive, minInSync: number): PartitionImage {
+export function electLeader(partition: PartitionImage, isActive: IsActive, minInSync: ConfiguredMinInSync): PartitionImage {
   const { leader, replicas, isr, elr } = partition;
   if (isr.some((id) => id === leader && isActive(id))) return partition;
   const next = replicas.find((id) => isr.includes(id) && isActive(id)) ?? replicas.find((id) => elr.includes(id) && isActive(id));
@@ -77,10 +77,11 @@ function withLeader(partition: PartitionImage, leader: number): PartitionImage {
  * records, and are safe to elect.
  */
 export function eligibleReplicas(
-  { replicas, isr: before, elr }: PartitionImage,
+  partition: PartitionImage,
   isr: readonly NodeId[],
-  minInSync: number,
+  minInSync: ConfiguredMinInSync,
 ): readonly NodeId[] {
-  if (isr.length >= Math.min(minInSync, replicas.length)) return [];
+  const { replicas, isr: before, elr } = partition;
+  if (isr.length >= effectiveMinInSync(minInSync, partition)) return [];
   return replicas.filter((id) => !isr.includes(id) && (before.includes(id) || elr.includes(id)));
 }

@@ -2,7 +2,7 @@
  * Chooses the brokers for the replicas of new partitions. Uses round robin over brokers in alternating racks, so that leaders and followers
  * are evenly distributed.
  */
-import type { NodeId } from "../../protocol/ids.ts";
+import type { ConfiguredMinInSync, NodeId } from "../../protocol/mod.ts";
 import type { BrokerImage, PartitionImage } from "./image.ts";
 import { eligibleReplicas } from "./leadership.ts";
 
@@ -47,7 +47,7 @@ export function newPartition(partition: number, replicas: readonly NodeId[], isA
  * Makes the other replicas of new partitions eligible leader replicas, where the ISR is too small to commit records. They have all
  * committed records, because there are none. Otherwise a partition could never get a leader again if its first one lost its disk.
  */
-export function withEligibleReplicas(partitions: readonly PartitionImage[], minInSync: number): readonly PartitionImage[] {
+export function withEligibleReplicas(partitions: readonly PartitionImage[], minInSync: ConfiguredMinInSync): readonly PartitionImage[] {
   return partitions.map((partition) => {
     const elr = eligibleReplicas({ ...partition, elr: partition.replicas }, partition.isr, minInSync);
     return { ...partition, elr };

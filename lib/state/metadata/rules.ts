@@ -2,6 +2,7 @@
  * The settings and validation functions that metadata commands depend on. The controller supplies them, because the `state` module must not
  * import the `config` module.
  */
+import type { ConfiguredMinInSync } from "../../protocol/mod.ts";
 import type { ConfigResourceType, MetadataImage } from "./image.ts";
 
 export interface MetadataRules {
@@ -16,8 +17,8 @@ export interface MetadataRules {
   checkConfig(type: ConfigResourceType, key: string, value: string): string | null;
   /** Validates a resource's config overrides in combination. Returns an error message if they conflict, or null. */
   checkConfigs(type: ConfigResourceType, overrides: ReadonlyMap<string, string>): string | null;
-  /** Returns a topic's effective `min.insync.replicas`, given its config overrides and the dynamic defaults of all brokers. */
-  minInSync(overrides: ReadonlyMap<string, string>, defaults: ReadonlyMap<string, string>): number;
+  /** Returns a topic's configured `min.insync.replicas`, given its config overrides and the dynamic defaults of all brokers. */
+  minInSync(overrides: ReadonlyMap<string, string>, defaults: ReadonlyMap<string, string>): ConfiguredMinInSync;
   /**
    * Returns the default value of a list-valued config, or null if the config is not a list. APPEND in IncrementalAlterConfigs starts from
    * this value if the config is not set.
@@ -25,8 +26,8 @@ export interface MetadataRules {
   listDefault(type: ConfigResourceType, key: string): string | null;
 }
 
-/** Returns the effective `min.insync.replicas` of a topic with these config overrides, using the default in `image`. */
-export const minInSyncOf = (image: MetadataImage, overrides: ReadonlyMap<string, string>, rules: MetadataRules): number =>
+/** Returns the configured `min.insync.replicas` of a topic with these config overrides, using the default in `image`. */
+export const minInSyncOf = (image: MetadataImage, overrides: ReadonlyMap<string, string>, rules: MetadataRules): ConfiguredMinInSync =>
   rules.minInSync(overrides, image.configs("broker", ""));
 
 /** Maximum number of partitions that one request can create, as in Kafka. */

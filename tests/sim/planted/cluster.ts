@@ -43,9 +43,9 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "records are committed with fewer replicas than min.insync.replicas",
     tier,
-    file: "lib/replication/in_sync.ts",
-    line: "  return inSyncCount >= effectiveMinInsync(minInsyncReplicas, replicaCount);",
-    wrong: "  return inSyncCount > 0 || minInsyncReplicas > replicaCount;",
+    file: "lib/replication/partition_state.ts",
+    line: "    if (this.#image === null || this.#hasEligibleReplicas) return false;",
+    wrong: "    if (this.#image === null || this.#hasEligibleReplicas) return this.#inSyncCount > 0;",
   },
   {
     name: "a fenced broker stays in sync",
@@ -103,8 +103,8 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "every change of min.insync.replicas clears the eligible replicas",
     tier,
     file: "lib/state/metadata/decide_brokers.ts",
-    line: "partition.isr.length < minInSync(topic)",
-    wrong: "partition.isr.length === 0 || minInSync(topic) === Infinity",
+    line: "partition.isr.length < effectiveMinInSync(minInSync(topic), partition)",
+    wrong: "partition.isr.length === 0 || effectiveMinInSync(minInSync(topic), partition) === Infinity",
     script: "tests/sim/scripts/cluster/min_in_sync_changes_before_a_lost_disk.json",
   },
   {

@@ -23,7 +23,7 @@ const rules: MetadataRules = {
   defaultPartitions: 1,
   defaultReplicationFactor: 1,
   internalReplicationFactor: () => 3,
-  minInSync: (overrides) => Number(overrides.get(MIN_IN_SYNC) ?? 1),
+  minInSync: (overrides) => overrides.has(MIN_IN_SYNC) ? Number(overrides.get(MIN_IN_SYNC)) : null,
   partitionsPerTopicMax: 50,
   partitionsPerClusterMax: 200,
   checkConfig: () => null,
@@ -54,9 +54,9 @@ class Model {
   /** A request of the leader that has not reached the controller yet. */
   #proposed: { readonly leader: number; readonly change: InSyncChange } | null = null;
 
-  constructor(replicationFactor: number, minInSync: number) {
+  constructor(replicationFactor: number, minInSync: number | null) {
     for (const id of BROKERS) this.#register(id);
-    const configs = [{ name: MIN_IN_SYNC, value: String(minInSync) }];
+    const configs = minInSync === null ? [] : [{ name: MIN_IN_SYNC, value: String(minInSync) }];
     const topic = { name: "t", topicId: TOPIC, partitions: 1, replicationFactor, assignments: [], configs };
     this.#run({ kind: "createTopics", topics: [topic] });
   }
@@ -65,7 +65,8 @@ class Model {
     return this.#state.topicById(TOPIC)!.partitions[0]!;
   }
   get #minInSync(): number {
-    return Math.min(rules.minInSync(this.#state.topicById(TOPIC)!.configs, new Map()), this.#partition.replicas.length);
+    const count = this.#partition.replicas.length;
+    return Math.min(rules.minInSync(this.#state.topicById(TOPIC)!.configs, new Map()) ?? (count < 3 ? 1 : 2), count);
   }
 
   apply(step: Action): void {
@@ -200,7 +201,7 @@ test.each(
   [
     ["topic", "t", "2", [2, 3]],
     ["topic", "t", "1", []],
-    ["topic", "t", null, []],
+    ["topic", "t", null, [2, 3]],
     ["broker", "", "1", [2, 3]],
   ] as const,
 )("with one in-sync replica, min.insync.replicas of %s '%s' set to %s leaves the eligible replicas %j", (type, name, value, elr) => {
@@ -219,7 +220,7 @@ test.each(
 test("only replicas with all committed records are in sync, eligible or elected, and epochs only increase", () => {
   const factor = fc.integer({ min: 1, max: 4 });
   fc.assert(
-    fc.property(factor, factor, fc.array(action, { minLength: 5, maxLength: 60 }), (replicationFactor, minInSync, actions) => {
+    fc.property(factor, fc.option(factor), fc.array(action, { minLength: 5, maxLength: 60 }), (replicationFactor, minInSync, actions) => {
       const model = new Model(replicationFactor, minInSync);
       for (const each of actions) model.apply(each);
     }),

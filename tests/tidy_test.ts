@@ -109,7 +109,8 @@ describe("imports between modules", () => {
   });
 
   test("connect at most fifteen modules", () => {
-    expect(Object.keys(MODULES).filter((name) => !["node", "embed", "connect", "version"].includes(name)).length).toBeLessThanOrEqual(15);
+    expect(Object.keys(MODULES).filter((name) => !["node", "embed", "connect", "version", "invariant"].includes(name)).length)
+      .toBeLessThanOrEqual(15);
   });
 
   test("follow the table in all of lib", () => {

@@ -3,7 +3,7 @@
  * and many nodes never use them.
  */
 import { Hono } from "hono";
-import { stopIfBroken } from "./broken_invariant.ts";
+import { stopIfBroken } from "../io/mod.ts";
 import { browserGuard } from "./guard.ts";
 import type { AdminContext } from "./mod.ts";
 import { problem } from "./problem.ts";

@@ -4,7 +4,7 @@
  */
 import type { Controller } from "../controller/types.ts";
 import type { TransactionCoordinator } from "../coordinator/mod.ts";
-import type { Deadline } from "../io/mod.ts";
+import { type Deadline, InvariantBroken } from "../io/mod.ts";
 import { AddPartitionsToTxn, errorName, type KafkaErrorName, type NodeId, TRANSACTIONS_TOPIC } from "../protocol/mod.ts";
 import type { TransactionPartitions as Partitions } from "../state/transactions/mod.ts";
 import type { NodeRequests } from "./forwarding/node_requests.ts";
@@ -52,7 +52,7 @@ export class TransactionPartitions {
     } catch (error) {
       // The coordinator may have added the partitions, although this node got no response. This is harmless: a partition without records
       // only gets a marker.
-      if (error instanceof Error && error.name === "InvariantBroken") throw error;
+      if (error instanceof InvariantBroken) throw error;
       return "COORDINATOR_NOT_AVAILABLE";
     }
   }

@@ -3,7 +3,7 @@
  * all earlier proposals. The caller gets the result after the change is committed and applied.
  */
 import type { Deadline, TimerHandle } from "../io/deadline.ts";
-import { DeadlineExceeded, invariant, Overloaded } from "../io/mod.ts";
+import { DeadlineExceeded, invariant, Overloaded, stopIfBroken } from "../io/mod.ts";
 import type { Io } from "../io/io.ts";
 import {
   decodeRecords,
@@ -101,7 +101,7 @@ export class Proposals {
     const driver = this.#driver();
     if (speculative === null || !driver.running) throw new NotController(driver.raft.leader, false);
     if (this.#waiting.length >= WAITING_MAX) throw new Overloaded("metadata proposals", WAITING_MAX);
-    const decision = this.#machine.decide<Kind>(speculative, command);
+    const decision = this.#decide<Kind>(speculative, command);
     const records = dryRun ? [] : decision.records;
     // Another node may be the leader by now. Without a valid lease, commit an empty entry to confirm that this node still leads.
     if (records.length > 0 || driver.raft.leaseUntil <= this.#io.clock.mono()) {
@@ -129,6 +129,16 @@ export class Proposals {
     let count = 0;
     while (count < this.#waiting.length && this.#waiting[count]!.index <= index) count++;
     for (const { resolve } of this.#waiting.splice(0, count)) resolve();
+  }
+
+  /** Stops the node here if the decision breaks an invariant, because many callers log all errors and try again. */
+  #decide<Kind extends MetadataCommand["kind"]>(state: MetadataState, command: Extract<MetadataCommand, { readonly kind: Kind }>) {
+    try {
+      return this.#machine.decide<Kind>(state, command);
+    } catch (error) {
+      stopIfBroken(this.#io, error);
+      throw error;
+    }
   }
 
   #applied(index: number, term: number | null, records: readonly MetadataRecord[], deadline: Deadline): Promise<void> {

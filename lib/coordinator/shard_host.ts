@@ -4,7 +4,7 @@
  *
  * Many appends can be in flight at once. The shard receives their results in log order.
  */
-import { type Deadline, EXIT_SOFTWARE, type Io, type TimerHandle } from "../io/mod.ts";
+import { type Deadline, EXIT_SOFTWARE, invariant, type Io, type TimerHandle } from "../io/mod.ts";
 import { kafkaError, type KafkaErrorName } from "../protocol/mod.ts";
 import type { Partition } from "../replication/types.ts";
 import type { Now } from "../state/groups/mod.ts";
@@ -49,6 +49,7 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
   readonly #postponed: Command[] = [];
   /** One callback per pending `drained()` call. A callback resolves its call and returns true once the wait is over. */
   #drained: (() => boolean)[] = [];
+  #lastToken = -1;
   #isWaiting = false;
   #state: ShardState = "loading";
   #timer: TimerHandle | null = null;
@@ -161,6 +162,9 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
   }
 
   #append(append: Append): void {
+    invariant(this.#state !== "loading", "a shard writes only after it has loaded its log");
+    invariant(append.token > this.#lastToken, "a shard numbers its appends in log order");
+    this.#lastToken = append.token;
     // The state machine does not know yet that the previous append was refused, so these records may depend on it. For example, they may
     // give away the partitions of a member whose removal is not in the log. Permanent errors concern one request and must not fail others.
     const refusal = this.#inFlight.at(-1)?.error ?? null;
@@ -213,6 +217,7 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
       await null;
     }
     if (this.#state === "closed") return;
+    invariant(lastOffset === null || lastOffset < this.partition.highWatermark, "an append succeeds only when its records are committed");
     this.#inFlight.shift();
     this.#pending.timeouts = 0;
     this.#perform(this.shard.appended(append.token, error, this.#now()));

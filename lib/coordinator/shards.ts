@@ -3,7 +3,7 @@
  * opened when this node becomes the partition's leader, and closed when leadership is lost.
  */
 import type { Controller } from "../controller/types.ts";
-import type { Deadline, Io } from "../io/mod.ts";
+import { type Deadline, type Io, stopIfBroken } from "../io/mod.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
 import type { NodeId } from "../protocol/mod.ts";
 import type { Partition, Partitions } from "../replication/types.ts";
@@ -171,6 +171,7 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
       const records = host.partition.logEndOffset - host.partition.logStartOffset;
       log("debug", `Loaded the ${content} of a partition`, { partition, records, elapsedMs: elapsedMs() });
     } catch (error) {
+      stopIfBroken(io, error);
       host.close();
       this.#retryAt.set(partition, io.clock.mono() + RELOAD_AFTER_MS);
       const properties = { partition, error: String(error), elapsedMs: elapsedMs(), againInMs: RELOAD_AFTER_MS };

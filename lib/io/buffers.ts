@@ -3,7 +3,7 @@
  * when done.
  */
 import type { Io } from "./io.ts";
-import { invariant } from "./errors.ts";
+import { invariant } from "../invariant.ts";
 
 /** A reference-counted handle to bytes from a buffer pool. The bytes stay valid until the last reference is released. */
 export interface Lease {

@@ -10,7 +10,7 @@
  * - A connection that is about to read a new request pauses only if the held bytes alone exceed the soft limit.
  * - If connections stay paused only because of partial bytes, one at a time may exceed the soft limit to finish reading its request.
  */
-import { invariant } from "./errors.ts";
+import { invariant } from "../invariant.ts";
 
 /** Fraction of the hard memory limit that partly received requests may use. */
 const PARTIAL_SHARE_MAX = 0.5;

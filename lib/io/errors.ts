@@ -2,6 +2,8 @@
  * Errors of I/O calls. A call either resolves (done), rejects with `IoFailed` (it failed), or rejects with `DeadlineExceeded` (the
  * outcome is unknown). `broker/error_mapping.ts` translates these errors into Kafka's error codes.
  */
+import { InvariantBroken } from "../invariant.ts";
+import type { Io } from "./io.ts";
 
 /** The system reported an error. The operation failed. */
 export class IoFailed extends Error {
@@ -48,12 +50,7 @@ export class Closed extends Error {
 /** Exit code after a bug or a failed disk (`EX_SOFTWARE` of `sysexits.h`). A supervisor should restart the node. */
 export const EXIT_SOFTWARE = 70;
 
-/** A bug in Barnabas. Stops the node: code that catches this error must not continue. */
-export class InvariantBroken extends Error {
-  override readonly name = "InvariantBroken";
-}
-
-/** @throws {InvariantBroken} if `condition` is false. `why` states the broken rule. */
-export function invariant(condition: unknown, why: string): asserts condition {
-  if (!condition) throw new InvariantBroken(`Invariant broken: ${why}`);
+/** Stops the node if `error` is a broken invariant. Call it where a `catch` would otherwise log the error and continue. */
+export function stopIfBroken(io: Pick<Io, "fatal">, error: unknown): void {
+  if (error instanceof InvariantBroken) io.fatal(EXIT_SOFTWARE, error.stack ?? error.message);
 }

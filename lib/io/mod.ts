@@ -20,7 +20,8 @@ export {
 } from "./deadline.ts";
 export { SyncGate } from "./sync_gate.ts";
 export { nextTurn } from "./turns.ts";
-export { Closed, DeadlineExceeded, EXIT_SOFTWARE, invariant, InvariantBroken, IoFailed, Overloaded } from "./errors.ts";
+export { broken, invariant, InvariantBroken } from "../invariant.ts";
+export { Closed, DeadlineExceeded, EXIT_SOFTWARE, IoFailed, Overloaded, stopIfBroken } from "./errors.ts";
 export type {
   Address,
   Clock,

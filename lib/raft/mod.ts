@@ -1,6 +1,5 @@
 /** The Raft consensus algorithm as a step function without I/O. */
 export * from "./types.ts";
-export { InvariantBroken } from "./invariant.ts";
 export { Raft } from "./raft.ts";
 export { defaultRaftSettings, type RaftSettings } from "./settings.ts";
 export type { RaftOptions } from "./state.ts";

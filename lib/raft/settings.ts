@@ -1,5 +1,5 @@
 /** Timeouts and limits of the Raft core, with checks of the relations between them. */
-import { invariant } from "./invariant.ts";
+import { invariant } from "../invariant.ts";
 
 export interface RaftSettings {
   readonly heartbeatMs: number;

@@ -2,7 +2,7 @@
  * Asks the controller to change the in-sync replicas (ISR). A follower is added once it has all committed records, and removed if it is too
  * slow. Changes to several partitions are batched into one request. Source: KIP-497.
  */
-import type { Io } from "../io/mod.ts";
+import { type Io, stopIfBroken } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
 import type { InSyncChange, PartitionImage, Row } from "../state/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
@@ -116,6 +116,7 @@ export class InSyncChanges {
         }
       }
     } catch (error) {
+      stopIfBroken(this.#io, error);
       log("warn", "Cannot change the in-sync replicas. The leader tries again", { partitions: changes.length, cause: String(error) });
       for (const partition of partitions) {
         this.#uncertain.add(partition);

@@ -3,7 +3,7 @@
  * KIP-101 and KIP-320 (epochs), KIP-966 (min.insync.replicas).
  */
 import type { TopicConfig } from "../config/mod.ts";
-import { type Deadline, type Io, type Lease, unpooled } from "../io/mod.ts";
+import { type Deadline, invariant, type Io, type Lease, unpooled } from "../io/mod.ts";
 import type { Int64, KafkaErrorName, NodeId, Uuid } from "../protocol/mod.ts";
 import { BATCH_HEADER_BYTES, encodeEndTransactionMarker, validateProduceBatch } from "../protocol/records/mod.ts";
 import type { PartitionImage } from "../state/metadata/image.ts";
@@ -317,7 +317,8 @@ export class LocalPartition implements Partition {
   }
 
   #truncated(): void {
-    this.#state.step({ kind: "truncated", end: this.#log.logEndOffset });
+    invariant(!this.isLeader, "the log of a leader is never truncated");
+    this.#state.step({ kind: "truncated", start: this.#log.logStartOffset, end: this.#log.logEndOffset });
     this.#readableBytes.truncated(this.#log.logEndOffset);
     const next = this.#nextImage;
     this.#nextImage = null;
@@ -377,15 +378,30 @@ export class LocalPartition implements Partition {
   }
 
   #step(input: PartitionInput): void {
+    const { leaderEpoch: epochBefore, highWatermark: committedBefore } = this.#state;
     const { hasLostLeadership, hasNewHighWatermark } = this.#state.step(input);
+    invariant(this.leaderEpoch >= epochBefore, "the leader epoch never decreases");
+    invariant(this.highWatermark >= committedBefore, "only a truncation lowers the high watermark");
+    this.#checkOffsets(hasNewHighWatermark);
     if (hasLostLeadership) this.#failWaiters("NOT_LEADER_OR_FOLLOWER");
     if (!hasNewHighWatermark) return;
     const { highWatermark } = this.#state;
     this.#log.advanceHighWatermark(highWatermark);
-    this.#readableBytes.advanceTo(highWatermark, this.lastStableOffset);
+    const { lastStableOffset } = this;
+    invariant(this.isDamaged || this.logStartOffset <= lastStableOffset, "the last stable offset is not below the log start");
+    this.#readableBytes.advanceTo(highWatermark, lastStableOffset);
     if (this.isLeader) this.#listener?.committed(this);
     this.#replicated.advanceTo(highWatermark);
     this.#watchers.notify();
+  }
+
+  #checkOffsets(hasNewHighWatermark: boolean): void {
+    // During a truncation, the offsets of the log change before the high watermark. A damaged log may have lost any records.
+    if (this.#followerLog.isChanging || this.isDamaged || this.#isClosed) return;
+    const { highWatermark } = this.#state;
+    const { logStartOffset, durableEndOffset, logEndOffset } = this.#log;
+    invariant(logStartOffset <= highWatermark && highWatermark <= logEndOffset, "the high watermark is between the log start and end");
+    invariant(!hasNewHighWatermark || !this.isLeader || highWatermark <= durableEndOffset, "a leader commits only records on its disk");
   }
 
   #failWaiters(error: KafkaErrorName): void {

@@ -38,8 +38,8 @@ export type PartitionInput =
    * The metadata can lag for a long time, for example if this node's disk hangs or the controller is unreachable.
    */
   | { readonly kind: "laterEpoch"; readonly leaderEpoch: number }
-  /** This follower's log was truncated to `end`. */
-  | { readonly kind: "truncated"; readonly end: number }
+  /** This follower's log was truncated, or emptied to continue at the leader's log start. It now has the offsets from `start` to `end`. */
+  | { readonly kind: "truncated"; readonly start: number; readonly end: number }
   /** The partition was deleted or moved to another node, or this node is stopping. */
   | { readonly kind: "closed" };
 
@@ -150,7 +150,7 @@ export class PartitionState {
         // Committed records are only truncated after an unclean election, which an administrator has requested.
         this.#durableEnd = input.end;
         this.#hasLeadersRecords = false;
-        this.#highWatermark = Math.min(this.#highWatermark, input.end);
+        this.#highWatermark = Math.max(input.start, Math.min(this.#highWatermark, input.end));
         return NOTHING;
       case "minInsyncReplicas":
         this.#minInsyncReplicas = input.count;

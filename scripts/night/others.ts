@@ -77,7 +77,7 @@ export class Properties implements Part {
     this.#children = children;
     this.#seed = first % 2 ** 31;
     this.#files = [...new Bun.Glob("tests/**/*_test.ts").scanSync(".")]
-      .filter((path) => readFileSync(path, "utf8").includes('from "fast-check"'))
+      .filter((path) => /from "fast-check"|"PROPERTY_SEED"/.test(readFileSync(path, "utf8")))
       .map((path) => `./${path}`)
       .sort();
   }

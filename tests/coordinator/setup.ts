@@ -25,6 +25,8 @@ export const PARTITIONS = 4;
 export class TestNode {
   readonly time = new ManualTime();
   readonly log: { readonly event: string; readonly properties: Readonly<Record<string, unknown>> }[] = [];
+  /** Reasons with which the node has stopped. */
+  readonly fatal: string[] = [];
   storage = new MemoryStorage();
   topics: TopicImage[];
   /** Number of `createTopics` calls. They wait for `created` if it is set. */
@@ -54,7 +56,8 @@ export class TestNode {
 
   get io(): Io {
     const bytes = (length: number) => new Uint8Array(length).fill(++this.#drawn);
-    return Object.assign(timeOnly(this.time), { random: () => ({ float: () => 0.5, bytes }) });
+    const fatal = (_: number, why: string) => void this.fatal.push(why);
+    return Object.assign(timeOnly(this.time), { random: () => ({ float: () => 0.5, bytes }), fatal });
   }
 
   get controller(): Controller {

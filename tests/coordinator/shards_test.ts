@@ -1,8 +1,9 @@
 /** Shards must load without a request of a client: their timers end transactions and sessions whose clients are gone. */
 import { expect, test } from "bun:test";
-import { unpooled } from "../../lib/io/mod.ts";
+import { InvariantBroken, unpooled } from "../../lib/io/mod.ts";
 import { nodeId, OFFSETS_TOPIC } from "../../lib/protocol/mod.ts";
 import type { LocalPartition } from "../../lib/replication/mod.ts";
+import { settle } from "../broker/handlers/broker_setup.ts";
 import { topicImage } from "../replication/metadata.ts";
 import { batch } from "../replication/partition_setup.ts";
 import { TestNode } from "./setup.ts";
@@ -11,13 +12,13 @@ const PARTITIONS = 6;
 const OFFSETS = topicImage(OFFSETS_TOPIC, 900, PARTITIONS);
 const ORDERS = topicImage("orders", 1, 1);
 const BOTH = [1, 2].map(nodeId);
+const topics = [{ topic: "orders", topicId: ORDERS.topicId, partitions: [{ partition: 0, offset: 1, leaderEpoch: 0, metadata: "" }] }];
+const COMMIT = { memberId: "", instanceId: null, generation: -1, knowsGroupIdNotFound: true, retentionMs: -1, topics };
 
 /** Returns a node with one group in each partition of `__consumer_offsets`. */
 async function nodeWithGroups(): Promise<TestNode> {
   const node = new TestNode([OFFSETS, ORDERS], { offsetsTopicPartitions: PARTITIONS });
-  const topics = [{ topic: "orders", topicId: ORDERS.topicId, partitions: [{ partition: 0, offset: 1, leaderEpoch: 0, metadata: "" }] }];
-  const commit = { memberId: "", instanceId: null, generation: -1, knowsGroupIdNotFound: true, retentionMs: -1, topics };
-  for (const groupId of "abcdef") void node.groups.commit({ ...commit, groupId }, node.deadline());
+  for (const groupId of "abcdef") void node.groups.commit({ ...COMMIT, groupId }, node.deadline());
   await node.settle();
   return node;
 }
@@ -85,4 +86,22 @@ test("a second deletion of a group waits for the first one", async () => {
   const deletions = [1, 2].map(() => node.groups.deleteGroups(["a"], node.deadline()));
   await node.settle();
   expect((await Promise.all(deletions)).flat().map(({ error }) => error)).toEqual(["NONE", "GROUP_ID_NOT_FOUND"]);
+});
+
+test("Shards stops the node if a load breaks an invariant", async () => {
+  const node = await nodeWithGroups();
+  node.logOf("a").read = () => Promise.reject(new InvariantBroken("in a load"));
+  for (const leader of [2, 1]) elect(node, node.groups.partitionFor("a"), leader);
+  node.time.advance(60_000);
+  await node.settle();
+  expect(node.fatal).toEqual([expect.stringContaining("in a load")]);
+});
+
+test("a shard stops the node if an append is acknowledged before it is committed", async () => {
+  const node = await nodeWithGroups();
+  const partition = node.replicaSet.byName(OFFSETS_TOPIC, node.groups.partitionFor("a"))!;
+  partition.whenAcknowledged = (_offset, _acks, _deadline, waiter, tag) => waiter.acknowledged(tag, null);
+  void node.groups.commit({ ...COMMIT, groupId: "a" }, node.deadline());
+  await settle();
+  expect(node.fatal).toEqual([expect.stringContaining("only when its records are committed")]);
 });

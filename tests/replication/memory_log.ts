@@ -210,7 +210,7 @@ export class MemoryLog implements PartitionLog {
   }
 
   get highWatermark(): number {
-    return Math.min(this.#committedEnd, this.durableEndOffset);
+    return Math.max(this.logStartOffset, Math.min(this.#committedEnd, this.durableEndOffset));
   }
 
   advanceHighWatermark(offset: number): void {

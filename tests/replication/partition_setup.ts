@@ -87,9 +87,11 @@ export function timeOnly(time: ManualTime): Io {
   };
 }
 
-export function setUp(options: { readonly state?: Partial<PartitionImage>; readonly settings?: Partial<TopicConfig> } = {}) {
+export function setUp(
+  options: { readonly state?: Partial<PartitionImage>; readonly settings?: Partial<TopicConfig>; readonly log?: MemoryLog } = {},
+) {
   const time = new ManualTime();
-  const log = new MemoryLog({ topicId: TOPIC_ID, partition: 0 }, LOG_SETTINGS);
+  const log = options.log ?? new MemoryLog({ topicId: TOPIC_ID, partition: 0 }, LOG_SETTINGS);
   const partition = new LocalPartition(timeOnly(time), NODE, "orders", log, partitionState(options.state), {
     ...SETTINGS,
     ...options.settings,

@@ -3,7 +3,9 @@ import { Closed, Overloaded, unpooled } from "../../lib/io/mod.ts";
 import { nodeId } from "../../lib/protocol/mod.ts";
 import { type AppendResult, LocalPartition, RecordsNotDeletable } from "../../lib/replication/mod.ts";
 import { DiskFull, OffsetOutOfRange, StorageFenced } from "../../lib/storage/errors.ts";
-import { acknowledged, batch, BATCH_RULES, LOG_SETTINGS, partitionState, SETTINGS, setUp, timeOnly } from "./partition_setup.ts";
+import { settle } from "../broker/handlers/broker_setup.ts";
+import { MemoryLog } from "./memory_log.ts";
+import { acknowledged, batch, BATCH_RULES, LOG_SETTINGS, partitionState, SETTINGS, setUp, timeOnly, TOPIC_ID } from "./partition_setup.ts";
 
 const CLIENT = { internal: false } as const;
 
@@ -351,8 +353,9 @@ test.each([
   "LocalPartition.copy() starts an emptied log again only on a replica that cannot be elected: %s",
   async (_, more, wanted) => {
     const state = { leader: 2, replicas: [nodeId(1), nodeId(2)], isr: [nodeId(2)] };
-    const { log, partition } = setUp({ state });
+    const log = new MemoryLog({ topicId: TOPIC_ID, partition: 0 }, LOG_SETTINGS);
     await log.resetTo(7);
+    const { partition } = setUp({ state, log });
     partition.update(partitionState({ ...state, ...more, leaderEpoch: 5, partitionEpoch: 1 }));
     const { result } = partition.copy(5, 7, { startOffset: 7, previousEpoch: 4, logStartOffset: 3, records: new Uint8Array(0) }, unpooled);
     expect<unknown>([result, log.logEndOffset]).toEqual(wanted);
@@ -368,4 +371,42 @@ test.each([[1, "copied"], [2, "busy"]])("after an unclean election of node %i, n
   partition.update(partitionState({ replicas, leader, isr: [nodeId(leader)], leaderEpoch: 5, uncleanEpoch: 5 }));
   partition.update(partitionState({ replicas, leader: 2, isr: [nodeId(2)], leaderEpoch: 6, uncleanEpoch: 5 }));
   expect<string>(partition.copy(6, 1, first, unpooled).result).toBe(result);
+});
+
+test("a follower that has emptied its log to continue at the leader's log start has its high watermark there", async () => {
+  const replicas = [nodeId(1), nodeId(2)];
+  const { partition } = setUp({ state: { leader: 2, replicas, isr: [nodeId(2)] }, settings: { minInsyncReplicas: 2 } });
+  partition.copy(4, 7, { startOffset: 7, previousEpoch: 4, logStartOffset: 7, records: new Uint8Array(0) }, unpooled);
+  await settle();
+  // With too few in-sync replicas, the new leader cannot advance its high watermark.
+  partition.update(partitionState({ replicas, leaderEpoch: 5, uncleanEpoch: 5 }));
+  expect([partition.logStartOffset, partition.lastStableOffset, partition.highWatermark]).toEqual([7, 7, 7]);
+});
+
+describe("LocalPartition throws InvariantBroken", () => {
+  function withRecords() {
+    const { log, partition } = setUp({ state: { replicas: [nodeId(1), nodeId(2)], isr: [nodeId(1), nodeId(2)] } });
+    ok(partition.append(batch(3), unpooled, CLIENT));
+    log.sync();
+    partition.followerDurable(nodeId(2), 2);
+    return { log, partition };
+  }
+
+  test.each([
+    ["the log ends below the high watermark", { logEndOffset: 1 }, "between the log start and end"],
+    ["the log starts above the high watermark", { logStartOffset: 4 }, "between the log start and end"],
+    ["it commits records that are not on its disk", { durableEndOffset: 2 }, "only records on its disk"],
+  ])("if %s", (_, offsets, rule) => {
+    const { log, partition } = withRecords();
+    Object.assign(log, offsets);
+    expect(() => partition.followerDurable(nodeId(2), 3)).toThrow(rule);
+  });
+
+  test("neither for a damaged log, nor for a follower that reports records which the leader does not have", () => {
+    const { log, partition } = withRecords();
+    partition.followerDurable(nodeId(2), 1_000);
+    expect(partition.highWatermark).toBe(3);
+    Object.assign(log, { logEndOffset: 0, offlineReason: "damaged" });
+    expect(() => partition.followerDurable(nodeId(2), 3)).not.toThrow();
+  });
 });

@@ -32,11 +32,11 @@ export const MODULES: Readonly<Record<string, Module>> = {
     imports: { protocol: "Kafka's names of errors and config sources" },
     types: { state: "reads configs from the metadata image", storage: "converts topic settings to log settings" },
   },
-  raft: { imports: { protocol: "node ids" } },
-  state: { imports: { protocol: "records, ids and error names" } },
+  raft: { imports: { protocol: "node ids", invariant: "checks its rules" } },
+  state: { imports: { protocol: "records, ids and error names", invariant: "checks its decisions" } },
   // ── infrastructure: only `io` uses the machine ──
   io: {
-    imports: {},
+    imports: { invariant: "checks its rules, and exports the assertions to the modules above it" },
     packages: {
       "node:*": "the machine",
       "bun:*": "the machine",
@@ -173,6 +173,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   },
   // ── single files in lib ──
   version: { imports: {} },
+  invariant: { imports: {} },
   node: {
     imports: Object.fromEntries(
       ["admin", "broker", "config", "controller", "coordinator", "io", "protocol", "replication", "state", "storage", "telemetry"].map(
@@ -209,6 +210,7 @@ const MODULE_OF_FILE: Readonly<Record<string, string>> = {
   "lib/embed.ts": "embed",
   "lib/connect.ts": "connect",
   "lib/version.ts": "version",
+  "lib/invariant.ts": "invariant",
 };
 
 /** Files that define shared interfaces. Other modules may import types from them directly. */

@@ -1,10 +1,9 @@
 /** The API below `/v1`: its operations, the OpenAPI document, the documentation page and responses for unknown paths. */
 import { HTTPException } from "hono/http-exception";
 import { isUnexpected, kafkaErrorOf } from "../../broker/mod.ts";
-import { DeadlineExceeded, InvariantBroken } from "../../io/mod.ts";
+import { DeadlineExceeded, InvariantBroken, stopIfBroken } from "../../io/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { VERSION } from "../../version.ts";
-import { stopIfBroken } from "../broken_invariant.ts";
 import type { AdminContext } from "../mod.ts";
 import { problem } from "../problem.ts";
 import type { RequestEnv } from "../requests_in_progress.ts";

@@ -1,4 +1,5 @@
 /** The members and state of a classic consumer group. `rebalance.ts` runs the rebalances. Source: KIP-62, KIP-345, KIP-394. */
+import { broken, invariant } from "../../invariant.ts";
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { Changes } from "./consumer/changes.ts";
 import { type Expiry, expiry } from "./expiry_queue.ts";
@@ -9,6 +10,16 @@ import type { GroupStateName, MemberProtocol, RequestId, StoredGroup } from "./t
 
 /** Protocol type of consumers. The broker can decode the metadata in their JoinGroup requests. */
 const CONSUMER = "consumer";
+
+/** A group is `Dead` while it is deleted, and after a consumer group has replaced it. A failed deletion makes it `Empty` again. */
+const NEXT_STATES: Readonly<Record<GroupStateName, readonly GroupStateName[]>> = {
+  Empty: ["PreparingRebalance", "Dead"],
+  // A group that is loaded in this state starts its rebalance again.
+  PreparingRebalance: ["PreparingRebalance", "CompletingRebalance", "Empty", "Dead"],
+  CompletingRebalance: ["Stable", "PreparingRebalance", "Dead"],
+  Stable: ["PreparingRebalance", "Dead"],
+  Dead: ["Empty"],
+};
 
 export class ClassicGroup {
   readonly groupId: string;
@@ -152,6 +163,10 @@ export class ClassicGroup {
   }
 
   moveTo(state: GroupStateName, nowWallMs: number): void {
+    if (!NEXT_STATES[this.#state].includes(state)) broken(`a group cannot change from ${this.#state} to ${state}`);
+    invariant(state !== "Empty" || this.size === 0, "an empty group has no members");
+    const hasGeneration = state === "CompletingRebalance" || state === "Stable";
+    invariant(!hasGeneration || this.leader !== null && this.#members.has(this.leader), "the leader of a generation is one of its members");
     this.#state = state;
     this.#stateTimestampMs = nowWallMs;
   }

@@ -2,6 +2,7 @@
  * Committed offsets by group, topic and partition. An offset becomes visible when it is durable. The table also tracks offsets that are
  * still being written, because deleting a group or topic must delete those too.
  */
+import { invariant } from "../../invariant.ts";
 import { type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
 import type { CommittedOffset, GroupRecord } from "./types.ts";
 
@@ -136,6 +137,7 @@ export class OffsetTable {
   }
 
   #drop(groupId: string, topic: string, partition: number, entry: Entry): void {
+    invariant(entry.inFlight >= 0, "each write of an offset ends once");
     if (entry.durable !== null || entry.inFlight > 0) return;
     const topics = this.#groups.get(groupId)!;
     const partitions = topics.get(topic)!;

@@ -72,6 +72,10 @@ function refusalOf(state: MetadataState, leader: NodeId, partition: PartitionIma
   if (ineligible !== undefined) {
     return refused("INELIGIBLE_REPLICA", `Node ${ineligible} cannot be in sync: it is fenced or has no replica`);
   }
+  // One of these replicas becomes leader, so the controller must know that each has all committed records.
+  if (!change.isr.includes(leader) && change.isr.some((id) => !partition.isr.includes(id))) {
+    return refused("INELIGIBLE_REPLICA", "A leader that leaves the in-sync replicas cannot add others");
+  }
   const hasLeader = change.isr.length > 0 || partition.elr.some((id) => isActive(state, id));
   return hasLeader ? null : refused("INELIGIBLE_REPLICA", "At least one replica must be in sync");
 }

@@ -6,6 +6,7 @@ import { fenceBrokers, registerBroker, unfenceBroker } from "./decide_brokers.ts
 import { changeConfigs } from "./decide_configs.ts";
 import { changeInSync, electLeaders } from "./decide_leaders.ts";
 import { createPartitions, createTopics, deleteTopics } from "./decide_topics.ts";
+import { checkDecision } from "./invariants.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataRules } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
@@ -19,6 +20,7 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
   decide<Kind extends MetadataCommand["kind"]>(state: MetadataState, command: CommandOf<Kind>): DecisionOf<Kind>;
   decide(state: MetadataState, command: MetadataCommand): Decision<MetadataRecord, MetadataReply> {
     const decision = this.#decide(state, command);
+    checkDecision(state, decision.records);
     return command.isRetry === true ? { ...decision, reply: replyToRetry(decision.reply) } : decision;
   }
 

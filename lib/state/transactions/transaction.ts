@@ -1,5 +1,7 @@
 /** The in-memory state of one transactional id. `transactions_machine.ts` decides when it changes. */
+import { invariant } from "../../invariant.ts";
 import { type Expiry, expiry } from "../groups/expiry_queue.ts";
+import { isEnding } from "./transitions.ts";
 import type { ClientCommand, MarkersToWrite, StoredTransaction } from "./types.ts";
 
 export interface Transaction {
@@ -42,6 +44,7 @@ export function transactionOf(transactionalId: string, stored: StoredTransaction
 }
 
 export function markersOf({ transactionalId, stored }: Transaction): MarkersToWrite {
+  invariant(isEnding(stored), "markers are written only after a transaction is decided");
   const { state, producerId, producerEpoch, partitions, version } = stored;
   return { transactionalId, isCommit: state === "PrepareCommit", producerId, producerEpoch, isNewEpoch: version >= 2, partitions };
 }

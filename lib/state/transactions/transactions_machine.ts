@@ -10,6 +10,7 @@
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { Now } from "../groups/types.ts";
 import { ExpiryQueue } from "../groups/expiry_queue.ts";
+import { checkTransition } from "./invariants.ts";
 import { type Callback, contextAt, refuse, reply, replyTo, type StepContext, wait } from "./step_context.ts";
 import { markersOf, type Transaction, transactionOf } from "./transaction.ts";
 import {
@@ -17,6 +18,7 @@ import {
   completed,
   created,
   ended,
+  hasCurrentEpoch,
   initialized,
   isEnding,
   isEpochExhausted,
@@ -155,7 +157,7 @@ export class TransactionsMachine {
   #addPartitions(context: StepContext, transaction: Transaction, command: AddPartitionsCommand): void {
     const { stored } = transaction;
     if (command.producerId !== stored.producerId) return refuse(context, command, "INVALID_PRODUCER_ID_MAPPING");
-    if (command.producerEpoch !== stored.producerEpoch) return refuse(context, command, "PRODUCER_FENCED");
+    if (!hasCurrentEpoch(command, stored)) return refuse(context, command, "PRODUCER_FENCED");
     const missing = missingFrom(stored, command.partitions);
     if (command.isCheck || missing.size === 0) {
       return this.#whenDurable(context, transaction, (later, error) => reply(later, command, stored, error, missing));
@@ -259,6 +261,7 @@ export class TransactionsMachine {
   /** Changes the state, and replies to `command` when the record is durable. If it cannot be written, the durable state is restored. */
   #write(context: StepContext, transaction: Transaction, next: StoredTransaction, command: ClientCommand | null): void {
     const { transactionalId } = transaction;
+    checkTransition(transaction.stored, next);
     transaction.stored = next;
     transaction.isCommittedEarly = false;
     context.records.push({ transactionalId, value: next });

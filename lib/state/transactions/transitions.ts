@@ -6,7 +6,7 @@ import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { AddPartitionsCommand, EndCommand, InitCommand, StoredTransaction, TransactionPartitions } from "./types.ts";
 
 /** Largest producer epoch. It is never given to a client, so that the coordinator can always fence a producer by bumping its epoch. */
-const EPOCH_MAX = 2 ** 15 - 1;
+export const EPOCH_MAX = 2 ** 15 - 1;
 const NO_PARTITIONS: TransactionPartitions = new Map();
 
 export interface Transition {
@@ -17,6 +17,11 @@ export interface Transition {
 
 export const isEpochExhausted = (epoch: number): boolean => epoch >= EPOCH_MAX - 1;
 export const isEnding = ({ state }: StoredTransaction): boolean => state === "PrepareCommit" || state === "PrepareAbort";
+
+/** Returns whether a request has the epoch of the producer. No producer has `EPOCH_MAX`, and a transaction could not raise it. */
+export function hasCurrentEpoch({ producerEpoch }: AddPartitionsCommand | EndCommand, current: StoredTransaction): boolean {
+  return producerEpoch === current.producerEpoch && producerEpoch < EPOCH_MAX;
+}
 
 export function created({ newProducerId, timeoutMs }: InitCommand, nowMs: number): StoredTransaction {
   return {
@@ -114,7 +119,7 @@ export function ended(current: StoredTransaction, command: EndCommand, nowMs: nu
   );
   if (isRetry) return !isSameResult ? "INVALID_TXN_STATE" : current.producerEpoch === EPOCH_MAX ? "PRODUCER_FENCED" : "repeated";
   if (producerId !== current.producerId) return "INVALID_PRODUCER_ID_MAPPING";
-  if (producerEpoch !== current.producerEpoch) return "PRODUCER_FENCED";
+  if (!hasCurrentEpoch(command, current)) return "PRODUCER_FENCED";
   if (!hasNewEpochs) {
     if (isComplete && isSameResult) return "repeated";
     if (state !== "Ongoing") return "INVALID_TXN_STATE";

@@ -18,7 +18,7 @@ export const PLANTED: readonly PlantedBug[] = [
     "broker",
     "a late EndTxn request ends the next transaction",
     TRANSITIONS,
-    `  if (producerEpoch !== current.producerEpoch) return "PRODUCER_FENCED";\n`,
+    `  if (!hasCurrentEpoch(command, current)) return "PRODUCER_FENCED";\n`,
     `  if (producerEpoch < current.producerEpoch - 1) return "PRODUCER_FENCED";\n`,
   ),
   planted(

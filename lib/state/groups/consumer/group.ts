@@ -1,6 +1,7 @@
 /**
  * The members, target assignment and partitions of a consumer group. `heartbeat.ts` has the rules that change it. Source: KIP-848.
  */
+import { invariant } from "../../../invariant.ts";
 import type { Uuid } from "../../../protocol/ids.ts";
 import type { Int64 } from "../../../protocol/int64.ts";
 import type { AppendCallback } from "../state.ts";
@@ -98,6 +99,7 @@ export class ConsumerGroup {
   }
 
   add(memberId: string, details: MemberDetails): ConsumerMember {
+    invariant(!this.#members.has(memberId), "each member of a group has its own id");
     const member = newMember(this, memberId, details);
     this.#members.set(memberId, member);
     this.#count(member, details);

@@ -52,6 +52,12 @@ function refuseHeartbeat(
     const message = `Group ${group.groupId} has ${group.size} members, and the maximum is ${maxSize}`;
     if (group.size >= maxSize) return { error: "GROUP_MAX_SIZE_REACHED", message };
   }
+  if (isJoining && group.member(memberId) !== null && known?.memberId !== memberId) {
+    return {
+      error: "INVALID_REQUEST",
+      message: `Member ${memberId} is already in group ${group.groupId}, without instance id ${instanceId}`,
+    };
+  }
   if (known === null) {
     const message = `Member ${instanceId ?? memberId} is not in group ${group.groupId}`;
     return isJoining ? null : { error: "UNKNOWN_MEMBER_ID", message };

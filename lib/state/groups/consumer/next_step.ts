@@ -2,6 +2,7 @@
 import type { StepContext } from "../state.ts";
 import { reconcile } from "./assignment.ts";
 import type { ConsumerGroup } from "./group.ts";
+import { checkStep } from "./invariants.ts";
 import type { ConsumerMember } from "./member.ts";
 import type { PartitionList } from "./partitions.ts";
 import type { Subscription } from "./subscription.ts";
@@ -44,6 +45,7 @@ export function takeNextStep(context: StepContext, group: ConsumerGroup, member:
     isTaken: (topicId, partition) => group.isTaken(topicId, partition, memberId),
   });
   if (next === member.assignment) return;
+  checkStep(member.assignment, next, (topicId, partition) => group.isTaken(topicId, partition, memberId));
   group.assign(member, next);
   if (next.state === "unrevoked") context.schedule(member.rebalance, details.rebalanceTimeoutMs);
   else context.cancel(member.rebalance);

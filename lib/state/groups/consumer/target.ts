@@ -6,6 +6,7 @@ import type { Uuid } from "../../../protocol/ids.ts";
 import type { Now } from "../types.ts";
 import type { Assignor, AssignorMember } from "./assignor.ts";
 import type { ConsumerGroup } from "./group.ts";
+import { checkTarget } from "./invariants.ts";
 import { samePartitions } from "./partitions.ts";
 import { rangeAssignor } from "./range_assignor.ts";
 import type { Subscription } from "./subscription.ts";
@@ -89,7 +90,10 @@ export function updateTarget(group: ConsumerGroup, topics: Topics, settings: Con
     const topic = topics.byName.get(name);
     if (topic !== undefined) partitionCounts.set(topic.topicId, topic.partitions.length);
   }
-  for (const [memberId, partitions] of ASSIGNORS[preferredAssignor(group, settings)]({ members, partitionCounts })) {
+  const input = { members, partitionCounts };
+  const target = ASSIGNORS[preferredAssignor(group, settings)](input);
+  checkTarget(input, target);
+  for (const [memberId, partitions] of target) {
     if (!samePartitions(group.target(memberId), partitions)) group.setTarget(memberId, partitions);
   }
   group.targetEpoch = group.epoch;

@@ -78,7 +78,8 @@ export class Distribution {
     const isTaken = new Uint8Array(count);
     for (const member of subscribers) {
       for (const partition of this.#previous[member]!.get(topicId) ?? []) {
-        if (partition >= count || isTaken[partition] === 1 || !this.#mayKeep(member)) continue;
+        // The leader of an upgraded classic group may have assigned any number.
+        if (partition < 0 || partition >= count || isTaken[partition] === 1 || !this.#mayKeep(member)) continue;
         isTaken[partition] = 1;
         this.#add(member, topicId, partition);
       }

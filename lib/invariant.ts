@@ -1,7 +1,9 @@
 /**
- * Assertions for the Raft code. A failed assertion stops the node.
- * `io/errors.ts` has its own `InvariantBroken` class, which cannot be used here because `raft` must not import `io`.
+ * Assertions. A failed assertion stops the node, so input from a client, another node or a disk must never be able to fail one. This file
+ * imports nothing, so that pure modules can use it. The other modules get its exports from `io`.
  */
+
+/** A bug in Barnabas. Stops the node: code that catches this error must not continue. */
 export class InvariantBroken extends Error {
   override readonly name = "InvariantBroken";
 }

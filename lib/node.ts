@@ -268,15 +268,13 @@ export async function startNode(
       listeners.push({ ...listener, bound });
     }
     const { directoryId } = storage.identity;
-    const membership = new Membership(io, controller, nodeId, () => {
-      // Other nodes have taken over because of this node's disk. If the disk is only full, this node can still respond to clients.
-      if (storage.health.state !== "full") server.refuseClients(DISK_STALLED);
-    });
+    const onReplaced = () => server.refuseClients(DISK_STALLED);
+    const membership = new Membership({ io, controller, id: nodeId, rules: controllerOptions.rules, onReplaced });
     opened.push(() => membership.close());
     const registration = { id: nodeId, rack: settings.brokerRack || null, endpoints: listeners.map(endpointOf), directoryId };
     const isReplacement = links !== null && hasLostData(controller.image, nodeId, directoryId);
     // Watch the disk before registering: from then on, producers may have to wait for this node.
-    if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId, config });
+    if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId });
     await unlessInterrupted(membership.register(registration, deadline));
     storage.beginBackgroundWork(); // Clients can write from now on, and the wait for other brokers below may be long.
     if (isReplacement) logCopying(io.clock, controller, nodeId);

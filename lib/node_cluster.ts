@@ -1,10 +1,9 @@
 /** Connects the modules of a node to the other nodes of its cluster. Not used in single-node mode. */
 import { IncomingRequests, type KafkaServer, OutgoingRequests } from "./broker/mod.ts";
-import type { BrokerSettings, ClusterAddresses, NodeSettings } from "./config/mod.ts";
+import type { BrokerSettings, ClusterAddresses } from "./config/mod.ts";
 import {
   Isolation,
   type Membership,
-  metadataRules,
   type NodeController,
   randomUuid,
   READ_LEASE_MS_MAX,
@@ -15,7 +14,7 @@ import { PeerNetwork, RaftPeers } from "./controller/peers/mod.ts";
 import type { Io, Timer } from "./io/mod.ts";
 import { type NodeId, nodeId, toNumberOrInfinity, type Uuid, ZERO_UUID } from "./protocol/mod.ts";
 import { ReplicaReceiver, Replicator, type SenderSettings } from "./replication/mod.ts";
-import { canBeSpared } from "./state/mod.ts";
+import { worksWithout } from "./state/mod.ts";
 import type { Storage } from "./storage/types.ts";
 import { logOf } from "./telemetry/mod.ts";
 
@@ -184,17 +183,15 @@ export interface HealthDependencies {
   readonly server: KafkaServer;
   readonly links: ClusterLinks;
   readonly nodeId: NodeId;
-  readonly config: NodeSettings;
 }
 
 /**
  * Watches this node's health and moves work to other nodes when needed:
  * - If the disk stalls or fails, the node gives up partition leadership. `ClusterLinks.setController` handles Raft leadership.
- * - If the disk is full, the node gives up partition leadership, provided that every partition has enough other replicas.
+ * - If the disk is full, the node leaves the in-sync replicas of each partition that has enough others, until there is space.
  * - If the node is isolated or its metadata is outdated, it refuses clients, so that they use other nodes.
  */
-export function followHealth({ storage, controller, membership, server, links, nodeId, config }: HealthDependencies): void {
-  const rules = metadataRules(config);
+export function followHealth({ storage, controller, membership, server, links, nodeId }: HealthDependencies): void {
   const refuse = (cause: string) => (isRefused: boolean): void => {
     if (isRefused) {
       log("warn", "Closing all client connections, so that clients use other brokers", { cause });
@@ -206,16 +203,13 @@ export function followHealth({ storage, controller, membership, server, links, n
   };
   links.replicator.onOutdated = refuse(OUTDATED);
   new Isolation({ io: links.network.context.io, controller, peers: links.raft, onChange: refuse(ISOLATED) });
-  const isSpared = () => storage.health.state === "full" && canBeSpared(controller.image, nodeId, rules);
+  links.receiver.staysOutOfSync = ({ image, settings }) =>
+    !image.isr.includes(nodeId) && storage.health.state === "full" && worksWithout(image, nodeId, settings.minInsyncReplicas);
   const follow = (): void => {
-    const { state } = storage.health;
     const isResponding = isDiskResponding(storage);
     if (isResponding) server.acceptClients(DISK_STALLED);
-    membership.setAvailable(isResponding && !isSpared(), state === "full");
+    membership.setDisk(!isResponding ? "stalled" : storage.health.state === "full" ? "full" : "ok");
   };
   storage.onHealth(follow);
   follow(); // The disk may have stalled earlier during the start.
-  controller.onApplied(() => {
-    if (storage.health.state === "full") membership.setAvailable(!isSpared(), true);
-  });
 }

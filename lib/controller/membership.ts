@@ -2,10 +2,12 @@
  * Manages this broker's membership in the cluster:
  * - Registers the broker with the controller.
  * - Requests fencing when the broker cannot serve clients.
+ * - Hands over partitions while its disk is full.
  * - Requests unfencing when the broker is healthy but fenced, for example after missed heartbeats.
  */
 import type { Deadline, Io, Timer } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
+import { hasPartitionsToHandOver, type MetadataRules } from "../state/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { READ_LEASE_MS_MAX } from "./read_lease.ts";
 import type { BrokerRegistration, Controller } from "./types.ts";
@@ -14,7 +16,28 @@ import type { BrokerRegistration, Controller } from "./types.ts";
 const RETURN_AFTER_MS = 200;
 const COMMAND_MS = 10_000;
 
-const REPLACED = "Other brokers take over the partitions of this broker";
+/** The state of this broker's disk, as far as it concerns the cluster. */
+export type DiskState = "ok" | "full" | "stalled";
+
+type Change = "fence" | "unfence" | "handOver";
+
+const LOG_LINES: Readonly<Record<Change, { readonly done: string; readonly failed: string }>> = {
+  fence: { done: "Other brokers take over the partitions of this broker", failed: "Cannot fence this broker" },
+  unfence: { done: "This broker takes part in the cluster again", failed: "Cannot unfence this broker" },
+  handOver: {
+    done: "The disk is full. Other brokers take over the partitions that have enough replicas without this broker",
+    failed: "Cannot hand over the partitions of this broker",
+  },
+};
+
+export interface MembershipOptions {
+  readonly io: Io;
+  readonly controller: Controller;
+  readonly id: NodeId;
+  readonly rules: MetadataRules;
+  /** Called when other brokers have taken over because the disk is stalled. */
+  readonly onReplaced: () => void;
+}
 
 const log = logOf("controller");
 
@@ -22,34 +45,29 @@ export class Membership {
   readonly #io: Io;
   readonly #controller: Controller;
   readonly #id: NodeId;
+  readonly #rules: MetadataRules;
   readonly #watching: { cancel(): void };
   readonly #onReplaced: () => void;
   #brokerEpoch: number | null = null;
-  #isAvailable = true;
-  /** True if the disk is full. The controller then fences this broker only if no partition would fall below `min.insync.replicas`. */
-  #isFull = false;
+  #disk: DiskState = "ok";
   /**
    * True once this broker has been fenced at its own request because its disk is stalled. The local metadata cannot show this, since a node
    * with a stalled disk applies no updates.
    */
   #isFencedForStall = false;
-  /** True if this broker has asked to be fenced because its disk is full, and the metadata does not show it as fenced yet. */
-  #awaitsFencing = false;
+  /** Raft index of the local metadata at the last handover. Repeating it with the same metadata would only interrupt reads. */
+  #handedOverAt = -1;
   #isChanging = false;
   #timer: Timer | null = null;
   #isClosed = false;
 
-  /** @param onReplaced called when other brokers have taken over because this one is not available. */
-  constructor(io: Io, controller: Controller, id: NodeId, onReplaced: () => void = () => {}) {
-    this.#onReplaced = onReplaced;
+  constructor({ io, controller, id, rules, onReplaced }: MembershipOptions) {
     this.#io = io;
     this.#controller = controller;
     this.#id = id;
-    this.#watching = controller.onApplied((delta) => {
-      if (!delta.brokersChanged) return;
-      this.#reportIfFenced();
-      this.#check();
-    });
+    this.#rules = rules;
+    this.#onReplaced = onReplaced;
+    this.#watching = controller.onApplied(() => this.#check());
   }
 
   async register(broker: BrokerRegistration, deadline: Deadline): Promise<void> {
@@ -61,11 +79,9 @@ export class Membership {
     registered(await this.#controller.registerBroker(broker, deadline, registered));
   }
 
-  /** Sets whether this broker can serve its partitions. @param isFull true if the reason is a full disk. */
-  setAvailable(isAvailable: boolean, isFull = false): void {
-    this.#isAvailable = isAvailable;
-    this.#isFull = isFull;
-    if (isAvailable) this.#isFencedForStall = this.#awaitsFencing = false;
+  setDisk(disk: DiskState): void {
+    this.#disk = disk;
+    if (disk !== "stalled") this.#isFencedForStall = false;
     this.#check();
   }
 
@@ -83,66 +99,65 @@ export class Membership {
     this.#timer?.cancel();
   }
 
-  /**
-   * True if this broker must ask to be unfenced (it is available again) or to be fenced (it is unavailable). Always false once a newer
-   * process has registered with the same broker id.
-   */
-  get #needsFencingChange(): boolean {
-    const image = this.#controller.image.brokers.get(this.#id);
-    if (this.#isFencedForStall || this.#brokerEpoch === null) return false;
+  /** Returns the change that this broker must request, or null. Always null once a newer process has registered with the same id. */
+  #nextChange(): Change | null {
+    if (this.#isClosed || this.#isFencedForStall || this.#brokerEpoch === null) return null;
+    const { image } = this.#controller;
+    const own = image.brokers.get(this.#id);
     // While the disk hangs, this node applies no metadata. The controller may have registered or unfenced this broker meanwhile.
-    const hasStalledDisk = !this.#isAvailable && !this.#isFull;
-    if (hasStalledDisk) return image === undefined || image.brokerEpoch <= this.#brokerEpoch;
-    return image?.brokerEpoch === this.#brokerEpoch && image.fenced === this.#isAvailable;
+    if (this.#disk === "stalled") return own === undefined || own.brokerEpoch <= this.#brokerEpoch ? "fence" : null;
+    if (own?.brokerEpoch !== this.#brokerEpoch) return null;
+    if (own.fenced) return "unfence";
+    const isDue = this.#disk === "full" && image.index > this.#handedOverAt;
+    return isDue && hasPartitionsToHandOver(image, this.#id, this.#rules) ? "handOver" : null;
   }
 
   #check(): void {
-    if (!this.#needsFencingChange || this.#isClosed || this.#isChanging || this.#timer !== null) return;
-    if (this.#isAvailable) this.#checkLater();
-    else void this.#change(false);
-  }
-
-  /** Logs a message once the fencing that this broker requested because of a full disk appears in the metadata. */
-  #reportIfFenced(): void {
-    if (!this.#awaitsFencing || this.#controller.image.brokers.get(this.#id)?.fenced !== true) return;
-    this.#awaitsFencing = false;
-    log("info", REPLACED);
+    const change = this.#isChanging || this.#timer !== null ? null : this.#nextChange();
+    if (change === "unfence") this.#checkLater();
+    else if (change !== null) void this.#change(change);
   }
 
   #checkLater(): void {
     this.#timer = this.#io.timers.after(RETURN_AFTER_MS, () => {
       this.#timer = null;
-      if (!this.#isClosed && this.#needsFencingChange) void this.#change(this.#isAvailable);
+      const change = this.#nextChange();
+      if (change !== null) void this.#change(change);
     });
   }
 
-  async #change(isReturning: boolean): Promise<void> {
+  async #change(change: Change): Promise<void> {
     this.#isChanging = true;
-    const broker = { id: this.#id, brokerEpoch: this.#brokerEpoch! };
-    const deadline = this.#io.deadlines.in("membership", COMMAND_MS);
-    const unlessNeeded = this.#isFull;
-    const resumeReads = isReturning ? null : this.#controller.readLease.suspend();
+    const resumeReads = change === "unfence" ? null : this.#controller.readLease.suspend();
     try {
-      // Do not wait until this node has applied the change, because its disk may not respond.
-      if (isReturning) await this.#controller.unfenceBroker(broker, deadline);
-      else {
-        await this.#controller.fenceBrokers([{ ...broker, unlessNeeded }], deadline, false);
-        // With a full disk, the controller may have refused. The metadata will show whether this broker is fenced.
-        this.#isFencedForStall = !unlessNeeded && !this.#isAvailable && !this.#isFull;
-        if (this.#isFencedForStall) this.#onReplaced();
-      }
-      if (isReturning) log("info", "This broker takes part in the cluster again");
-      else if (this.#isFull) {
-        this.#awaitsFencing = true;
-        this.#reportIfFenced();
-      } else if (!unlessNeeded) log("info", REPLACED);
+      await this.#request(change);
+      log("info", LOG_LINES[change].done);
     } catch (error) {
-      log("warn", isReturning ? "Cannot unfence this broker" : "Cannot fence this broker", { cause: String(error) });
+      log("warn", LOG_LINES[change].failed, { cause: String(error) });
     }
     this.#isChanging = false;
     if (resumeReads !== null) this.#io.timers.after(READ_LEASE_MS_MAX, resumeReads);
     // Check again only after some time, because this node may not have applied the change yet.
     if (!this.#isClosed) this.#checkLater();
+  }
+
+  /** Waits until the controller has committed the change. Does not wait until this node has applied it, because the disk may not work. */
+  async #request(change: Change): Promise<void> {
+    const broker = { id: this.#id, brokerEpoch: this.#brokerEpoch! };
+    const deadline = this.#io.deadlines.in("membership", COMMAND_MS);
+    const { index } = this.#controller.image;
+    switch (change) {
+      case "unfence":
+        return await this.#controller.unfenceBroker(broker, deadline);
+      case "handOver":
+        await this.#controller.handOverPartitions(broker, deadline);
+        this.#handedOverAt = index;
+        return;
+      case "fence":
+        await this.#controller.fenceBrokers([broker], deadline, false);
+        this.#isFencedForStall = this.#disk === "stalled";
+        if (this.#isFencedForStall) this.#onReplaced();
+    }
   }
 }
 

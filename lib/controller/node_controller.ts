@@ -259,6 +259,9 @@ export class NodeController implements Controller, RaftHost {
   async unfenceBroker(broker: BrokerInstance, deadline: Deadline): Promise<void> {
     await this.#commands.run({ kind: "unfenceBroker", broker }, deadline, false, false);
   }
+  async handOverPartitions(broker: BrokerInstance, deadline: Deadline): Promise<void> {
+    await this.#commands.run({ kind: "handOverPartitions", broker }, deadline, false, false);
+  }
   async changeInSync(changes: readonly InSyncChange[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]> {
     return await this.#commands.run({ kind: "changeInSync", leader: this.#settings.nodeId, changes }, deadline);
   }

@@ -65,7 +65,7 @@ export class ReadLease {
   }
 
   /**
-   * Invalidates the read lease until the returned function is called. A broker must call this before asking to be fenced: the controller
+   * Invalidates the read lease until the returned function is called. A broker must call this before asking to be replaced: the controller
    * grants such a request immediately, without waiting for the lease to expire.
    */
   suspend(): () => void {

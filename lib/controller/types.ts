@@ -92,6 +92,8 @@ export interface Controller {
   fenceBrokers(brokers: readonly BrokerInstance[], deadline: Deadline, untilVisible?: boolean): Promise<void>;
   /** Unfences a broker. Resolves when the change is committed, even if this node has not applied it yet. */
   unfenceBroker(broker: BrokerInstance, deadline: Deadline): Promise<void>;
+  /** Takes a broker out of the partitions that work without it. Resolves when the change is committed, like `unfenceBroker`. */
+  handOverPartitions(broker: BrokerInstance, deadline: Deadline): Promise<void>;
   /** Proposes new in-sync replicas for partitions that this node leads. Results have the order of `changes`. */
   changeInSync(changes: readonly InSyncChange[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]>;
   /**

@@ -14,10 +14,13 @@ type PartitionById = (topicId: Uuid, partition: number) => LocalPartition | null
 /** Maximum total size of the idle buffers kept for reuse. Large enough for one leader that sends at full speed. */
 const IDLE_BYTES_MAX = 16 << 20;
 const BUSY: CopyResult = { result: "busy", endOffset: -1, epoch: -1 };
+const FAILED: CopyResult = { ...BUSY, result: "failed" };
 
 export class ReplicaReceiver implements PurposeHandler {
   readonly buffers: BufferPool;
   #partitionById: PartitionById = () => null;
+  /** Returns whether this node must not join the ISR of a partition, even if it has all records. The leader then tries again later. */
+  staysOutOfSync: (partition: LocalPartition) => boolean = () => false;
 
   /** Registers the receiver with `network`. Must be called before `network.start`. */
   constructor(network: PeerNetwork) {
@@ -50,6 +53,7 @@ export class ReplicaReceiver implements PurposeHandler {
       else {
         partition!.whenCopied(copied.endOffset, item.logStartOffset, (error) => {
           if (error !== null) results[at] = BUSY;
+          else if (this.staysOutOfSync(partition!)) results[at] = FAILED;
           done();
         });
       }

@@ -1,60 +1,54 @@
-import { afterEach, expect, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { type Controller, Membership } from "../../lib/controller/mod.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import { nodeId } from "../../lib/protocol/mod.ts";
-import type { BrokerInstance, MetadataDelta, MetadataImage } from "../../lib/state/mod.ts";
-import { configureLog } from "../../lib/telemetry/mod.ts";
+import type { MetadataRules } from "../../lib/state/mod.ts";
 import { ManualTime } from "../replication/manual_time.ts";
 
 const OWN = nodeId(1);
-const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
-afterEach(() => void configureLog({ level: "error", format: "text", write: () => {} }));
 
-test("a broker with a full disk reports that others take over only when the controller has agreed", async () => {
-  const logged: string[] = [];
-  configureLog({ level: "info", format: "text", write: (line) => logged.push(line) });
-  const io = createMemoryIo({ onFatal: () => {} });
-  let applied: (delta: MetadataDelta, image: MetadataImage) => void = () => {};
-  const own = { id: OWN, brokerEpoch: 5, fenced: false };
-  const image = { brokers: new Map([[OWN, own]]) } as unknown as MetadataImage;
-  const controller = {
-    image,
-    readLease: { suspend: () => () => {} },
-    onApplied: (listener: typeof applied) => {
-      applied = listener;
-      return { cancel() {} };
-    },
-    registerBroker: () => Promise.resolve(5),
-    fenceBrokers: () => Promise.resolve(),
-  } as unknown as Controller;
-  const membership = new Membership(io, controller, OWN);
-  await membership.register({ id: OWN, rack: null, endpoints: [] }, io.deadlines.in("test", 1_000));
-  membership.setAvailable(false, true);
-  await turn();
-  expect(logged).toEqual([]);
-  own.fenced = true;
-  applied({ brokersChanged: true } as MetadataDelta, image);
-  expect(logged).toEqual([expect.stringContaining("Other brokers take over the partitions of this broker")]);
-  membership.close();
-});
-
-test("a broker asks again to be fenced if its disk stalls during a request that the controller may refuse", async () => {
+/** Returns the membership of a broker that shares one partition with another broker. The metadata never shows a requested change. */
+async function registered() {
   const time = new ManualTime();
   const io = { ...createMemoryIo({ onFatal: () => {} }), clock: time, timers: time, deadlines: time.deadlines };
-  const mayRefuse: (boolean | undefined)[] = [];
+  const calls: string[] = [];
+  const call = (name: string) => () => Promise.resolve(void calls.push(name));
   const controller = {
-    image: { brokers: new Map([[OWN, { id: OWN, brokerEpoch: 5, fenced: false }]]) },
-    readLease: { suspend: () => () => {} },
+    image: {
+      index: 7,
+      brokers: new Map([[OWN, { id: OWN, brokerEpoch: 5, fenced: false }]]),
+      topics: new Map([["t", { partitions: [{ replicas: [1, 2], isr: [1, 2] }] }]]),
+      configs: () => new Map(),
+    },
+    readLease: { suspend: () => calls.push("suspend") && call("resume") },
     onApplied: () => ({ cancel() {} }),
     registerBroker: () => Promise.resolve(5),
-    fenceBrokers: ([broker]: readonly BrokerInstance[]) => Promise.resolve(void mayRefuse.push(broker!.unlessNeeded)),
+    fenceBrokers: call("fence"),
+    handOverPartitions: call("hand over"),
   } as unknown as Controller;
-  const membership = new Membership(io, controller, OWN);
+  const rules = { minInSync: () => null } as unknown as MetadataRules;
+  const membership = new Membership({ io, controller, id: OWN, rules, onReplaced: call("replaced") });
   await membership.register({ id: OWN, rack: null, endpoints: [] }, io.deadlines.in("test", 1_000));
-  membership.setAvailable(false, true);
-  membership.setAvailable(false);
-  await turn();
-  time.advance(1_000);
-  expect(mayRefuse).toEqual([true, false]);
-  membership.close();
+  const pass = async (ms: number) => {
+    await new Promise<void>((resolve) => setImmediate(resolve));
+    time.advance(ms);
+  };
+  return { membership, calls, pass };
+}
+
+test("a broker with a full disk hands over once for the same metadata, and serves no reads meanwhile", async () => {
+  const { membership, calls, pass } = await registered();
+  membership.setDisk("full");
+  await pass(1_000);
+  await pass(1_000);
+  expect(calls).toEqual(["suspend", "hand over", "resume"]);
+});
+
+test("a broker asks to be fenced if its disk stalls during a handover", async () => {
+  const { membership, calls, pass } = await registered();
+  membership.setDisk("full");
+  membership.setDisk("stalled");
+  await pass(1_000);
+  await pass(1_000);
+  expect(calls.filter((name) => name !== "suspend" && name !== "resume")).toEqual(["hand over", "fence", "replaced"]);
 });

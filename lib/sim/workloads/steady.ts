@@ -16,6 +16,7 @@ import type { Workload } from "./types.ts";
 
 const KIND = "steady";
 const TOPIC = KIND;
+const UNUSED_TOPIC = "unused";
 const GROUP = "steady-readers";
 const PARTITIONS = 3;
 /** Time for which the producers send records. */
@@ -48,6 +49,9 @@ export const steady: Workload = {
 
   async run(context) {
     await runClient(context, "steady-maker", (client) => createTopic(client, TOPIC, knob(context, "partitions")));
+    // Each node has the only replica of an unused partition. This must not keep the node from handing over the other partitions.
+    const single = context.bootstrap.map((_, at) => [at + 1]);
+    await runClient(context, "unused-maker", (client) => createTopic(client, UNUSED_TOPIC, single.length, {}, single));
     await runAlongside(
       (isOver) => [runClient(context, "steady-member", (client) => consume(client, isOver))],
       () => runClients(context, "steady-producer", produce, { restarts: NO_RESTARTS }),

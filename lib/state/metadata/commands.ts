@@ -66,8 +66,6 @@ export interface BrokerToRegister {
 export interface BrokerInstance {
   readonly id: NodeId;
   readonly brokerEpoch: number;
-  /** If true, fences the broker only if all its partitions meet `min.insync.replicas` without it. Set when the broker's disk is full. */
-  readonly unlessNeeded?: boolean;
 }
 
 /** The in-sync replicas that the leader of a partition proposes. */
@@ -97,9 +95,11 @@ export type MetadataCommand = Command & {
 type Command =
   | { readonly kind: "createCluster"; readonly clusterId: Uuid; readonly features: ReadonlyMap<string, number> }
   | { readonly kind: "registerBroker"; readonly broker: BrokerToRegister }
-  /** Fences brokers that do not respond, cannot write, or are stopping: removes them from all ISRs and elects other leaders. */
+  /** Fences brokers that do not respond, have a stalled disk, or are stopping: removes them from all ISRs and elects other leaders. */
   | { readonly kind: "fenceBrokers"; readonly brokers: readonly BrokerInstance[] }
   | { readonly kind: "unfenceBroker"; readonly broker: BrokerInstance }
+  /** Removes a broker whose disk is full from the ISR of each partition that works without it. */
+  | { readonly kind: "handOverPartitions"; readonly broker: BrokerInstance }
   | { readonly kind: "changeInSync"; readonly leader: NodeId; readonly changes: readonly InSyncChange[] }
   /**
    * Elects the preferred replica as the leader of each partition. With `isRetry`, ELECTION_NOT_NEEDED is reported as success.
@@ -126,6 +126,7 @@ export interface MetadataReplies {
   registerBroker: number;
   fenceBrokers: null;
   unfenceBroker: null;
+  handOverPartitions: null;
   changeInSync: readonly Row<PartitionImage>[];
   electLeaders: readonly Election[];
   createTopics: readonly Row<TopicImage>[];

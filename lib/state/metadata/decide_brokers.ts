@@ -2,7 +2,6 @@
 import { type ConfiguredMinInSync, effectiveMinInSync, type NodeId, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Decision } from "../machine.ts";
 import type { BrokerInstance, BrokerToRegister } from "./commands.ts";
-import { canBeSpared } from "./full_disk.ts";
 import type { PartitionImage, TopicImage } from "./image.ts";
 import { electLeader, eligibleReplicas, forgetReplica, shrinkInSync, withInSync } from "./leadership.ts";
 import type { MetadataRecord } from "./records.ts";
@@ -47,10 +46,7 @@ export function fenceBrokers(
   brokers: readonly BrokerInstance[],
   rules: MetadataRules,
 ): Decision<MetadataRecord, null> {
-  // Several brokers with full disks may request at the same time to be fenced. Only the controller can decide which of them must keep their
-  // partitions.
-  const mustStay = ({ id, unlessNeeded = false }: BrokerInstance) => unlessNeeded && !canBeSpared(state, id, rules);
-  const leaving = brokers.filter((broker) => isCurrent(state, broker) && isActive(state, broker.id) && !mustStay(broker));
+  const leaving = brokers.filter((broker) => isCurrent(state, broker) && isActive(state, broker.id));
   const fenced = new Set(leaving.map(({ id }) => id));
   if (fenced.size === 0) return { records: [], reply: null };
   const records = [...fenced].map((id): MetadataRecord => ({ type: "brokerFenced", id, fenced: true }));
@@ -73,7 +69,7 @@ export function unfenceBroker(state: MetadataState, broker: BrokerInstance, rule
   return { records: [{ type: "brokerFenced", id: broker.id, fenced: false }, ...changed], reply: null };
 }
 
-const isCurrent = (state: MetadataState, { id, brokerEpoch }: BrokerInstance): boolean =>
+export const isCurrent = (state: MetadataState, { id, brokerEpoch }: BrokerInstance): boolean =>
   state.brokers.get(id)?.brokerEpoch === brokerEpoch;
 
 export const isActive = (state: MetadataState, id: NodeId): boolean => state.brokers.get(id)?.fenced === false;

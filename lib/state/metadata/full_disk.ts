@@ -1,22 +1,42 @@
-/** Decides whether the other brokers should take over from a broker whose disk is full. */
-import { effectiveMinInSync, type NodeId } from "../../protocol/mod.ts";
-import type { MetadataImage } from "./image.ts";
-import { type MetadataRules, minInSyncOf } from "./rules.ts";
-
 /**
- * Returns whether every partition on broker `id` would still meet `min.insync.replicas` without that broker.
- *
- * A broker with a full disk is fenced only in this case. In any other case, writes would fail even after fencing, so it is better that the
- * broker keeps serving reads and deletions.
+ * Decides, for each partition, whether the other replicas take over from a broker whose disk is full (docs/decisions/38_full_disks.md).
+ * A partition that needs the broker keeps it: writes would fail in any case, and the broker still serves reads and deletions.
  */
-export function canBeSpared(image: MetadataImage, id: NodeId, rules: MetadataRules): boolean {
-  for (const { configs, partitions } of image.topics.values()) {
-    const needed = minInSyncOf(image, configs, rules);
-    for (const { replicas, isr } of partitions) {
-      if (!replicas.includes(id)) continue;
-      const others = isr.length - (isr.includes(id) ? 1 : 0);
-      if (others < effectiveMinInSync(needed, { replicas })) return false;
-    }
-  }
-  return true;
+import { type ConfiguredMinInSync, effectiveMinInSync, type NodeId } from "../../protocol/mod.ts";
+import type { Decision } from "../machine.ts";
+import type { BrokerInstance } from "./commands.ts";
+import { changePartitions, isActive, isCurrent } from "./decide_brokers.ts";
+import type { MetadataImage, PartitionImage } from "./image.ts";
+import { electLeader, shrinkInSync, withLeader } from "./leadership.ts";
+import type { MetadataRecord } from "./records.ts";
+import { type MetadataRules, minInSyncOf } from "./rules.ts";
+import type { MetadataState } from "./state.ts";
+
+/** Returns whether the other in-sync replicas of a partition meet `min.insync.replicas` without broker `id`. */
+export function worksWithout(partition: PartitionImage, id: NodeId, minInSync: ConfiguredMinInSync): boolean {
+  return partition.isr.length - Number(partition.isr.includes(id)) >= effectiveMinInSync(minInSync, partition);
+}
+
+const mayLeave = (partition: PartitionImage, id: NodeId, minInSync: ConfiguredMinInSync): boolean =>
+  partition.isr.includes(id) && worksWithout(partition, id, minInSync);
+
+/** Returns whether `handOverPartitions` would change a partition. */
+export function hasPartitionsToHandOver(image: MetadataImage, id: NodeId, rules: MetadataRules): boolean {
+  return image.topics.values().some(({ configs, partitions }) => {
+    const minInSync = minInSyncOf(image, configs, rules);
+    return partitions.some((partition) => mayLeave(partition, id, minInSync));
+  });
+}
+
+/** Removes a broker from the ISR of each partition that works without it, and elects other leaders where necessary. */
+export function handOverPartitions(state: MetadataState, broker: BrokerInstance, rules: MetadataRules): Decision<MetadataRecord, null> {
+  if (!isCurrent(state, broker)) return { records: [], reply: null };
+  const records = changePartitions(state, (partition, { configs }) => {
+    const minInSync = minInSyncOf(state, configs, rules);
+    if (!mayLeave(partition, broker.id, minInSync)) return partition;
+    const rest = shrinkInSync(partition, (id) => id === broker.id, minInSync);
+    // A leader that stays gets a new epoch, too. Otherwise it would add the broker again at once, because of its earlier reports.
+    return rest.leader === broker.id ? electLeader(rest, (id) => isActive(state, id), minInSync) : withLeader(rest, rest.leader);
+  });
+  return { records, reply: null };
 }

@@ -17,7 +17,7 @@ export interface BrokerImage {
   readonly brokerEpoch: number;
   /** Id of the broker's data directory. If a broker registers again with a different id, it has lost its data. */
   readonly directoryId: Uuid;
-  /** True if the broker is unreachable, cannot write, or is stopping. A fenced broker leads no partition and is in no ISR. */
+  /** True if the broker is unreachable, has a stalled disk, or is stopping. A fenced broker leads no partition and is in no ISR. */
   readonly fenced: boolean;
 }
 

@@ -66,7 +66,7 @@ export function electUnclean(partition: PartitionImage, isActive: IsActive): Par
  * Sets the leader, and bumps the leader epoch and the partition epoch. The leader epoch changes even if the same broker is elected again,
  * because that broker may have restarted and lost unsynced records.
  */
-function withLeader(partition: PartitionImage, leader: number): PartitionImage {
+export function withLeader(partition: PartitionImage, leader: number): PartitionImage {
   return { ...partition, leader, leaderEpoch: partition.leaderEpoch + 1, partitionEpoch: partition.partitionEpoch + 1 };
 }
 

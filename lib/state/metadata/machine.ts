@@ -7,6 +7,7 @@ import { changeConfigs } from "./decide_configs.ts";
 import { changeInSync, electLeaders } from "./decide_leaders.ts";
 import { createPartitions, createTopics, deleteTopics } from "./decide_topics.ts";
 import { checkDecision } from "./invariants.ts";
+import { handOverPartitions } from "./full_disk.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataRules } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
@@ -34,6 +35,8 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
         return fenceBrokers(state, command.brokers, this.rules);
       case "unfenceBroker":
         return unfenceBroker(state, command.broker, this.rules);
+      case "handOverPartitions":
+        return handOverPartitions(state, command.broker, this.rules);
       case "changeInSync":
         return changeInSync(state, command, this.rules);
       case "electLeaders":

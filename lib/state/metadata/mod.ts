@@ -3,7 +3,7 @@ export * from "./commands.ts";
 export { decodeCommand, decodeReply, encodeCommand, encodeReply } from "./command_codec.ts";
 
 export { deltaBetween } from "./delta.ts";
-export { canBeSpared } from "./full_disk.ts";
+export { hasPartitionsToHandOver, worksWithout } from "./full_disk.ts";
 export { FEATURE_LEVELS, featureLevel, featureLevels } from "./features.ts";
 export type * from "./image.ts";
 export { MetadataMachine } from "./machine.ts";

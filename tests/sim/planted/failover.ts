@@ -16,8 +16,16 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a broker with a stalled disk keeps its partitions",
     tier,
     file: "lib/node_cluster.ts",
-    line: "membership.setAvailable(isResponding && !isSpared(),",
-    wrong: "membership.setAvailable(!isSpared(),",
+    line: "membership.setDisk(!isResponding ? ",
+    wrong: "membership.setDisk(isResponding && !isResponding ? ",
+    seedsMax: 100,
+  },
+  {
+    name: "a broker with a full disk keeps all partitions if one of them needs it",
+    tier,
+    file: "lib/state/metadata/full_disk.ts",
+    line: "image.topics.values().some(",
+    wrong: "image.topics.values().every(",
     seedsMax: 100,
   },
   {

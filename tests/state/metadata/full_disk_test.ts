@@ -17,9 +17,9 @@ test.each([[1, [1, 2]], [2, [1]], [3, []]])(
     run({ kind: "createTopics", topics: [{ name: "t", topicId, partitions: 1, replicationFactor: 3, assignments: [], configs: [] }] });
     for (const id of ids) {
       const { brokerEpoch } = state.brokers.get(id)!;
-      run({ kind: "fenceBrokers", brokers: [{ id, brokerEpoch, unlessNeeded: true }] });
+      run({ kind: "handOverPartitions", broker: { id, brokerEpoch } });
     }
-    expect(ids.filter((id) => state.brokers.get(id)!.fenced)).toEqual(gone.map(nodeId));
-    expect(state.topics.get("t")!.partitions[0]!.leader).not.toBe(-1);
+    const isr = ids.slice(gone.length);
+    expect(state.topics.get("t")!.partitions).toMatchObject([{ leader: isr[0], leaderEpoch: gone.length, isr, elr: [] }]);
   },
 );

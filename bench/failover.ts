@@ -1,7 +1,7 @@
 /**
  * Measures how long producers wait when a node of a cluster fails, and reads everything back at the end:
- * `bun bench/failover.ts FAULT [ROUNDS [KAFKA_ROUNDS]] [--kafka] [--librdkafka NAME=VALUE]`. With `--kafka`, three nodes of Apache Kafka then get the same
- * fault. `--librdkafka` changes a setting of the librdkafka producer.
+ * `bun bench/failover.ts FAULT [ROUNDS [KAFKA_ROUNDS]] [--kafka] [--partitions N] [--librdkafka NAME=VALUE]`. With `--kafka`, three nodes of Apache Kafka then get the same
+ * fault. `--librdkafka` changes a setting of the librdkafka producer. With `--partitions 1`, the producers lose the only leader that they use.
  */
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -25,7 +25,11 @@ const SHORT_TIMEOUT_MS = 2_000;
 
 const { positionals, values: flags } = parseArgs({
   allowPositionals: true,
-  options: { kafka: { type: "boolean", default: false }, librdkafka: { type: "string", multiple: true, default: [] } },
+  options: {
+    kafka: { type: "boolean", default: false },
+    partitions: { type: "string", default: "3" },
+    librdkafka: { type: "string", multiple: true, default: [] },
+  },
 });
 
 async function measure<Kind extends Cluster>(cluster: Kind, directory: string, name: string, fault: Fault<Kind>, rounds: number) {
@@ -33,10 +37,11 @@ async function measure<Kind extends Cluster>(cluster: Kind, directory: string, n
   let scene: Scene | null = null;
   try {
     const requestTimeoutMs = name === "freeze" ? SHORT_TIMEOUT_MS : REQUEST_TIMEOUT_MS;
-    const started = scene = await Scene.start(cluster, directory, requestTimeoutMs, flags.librdkafka);
+    const partitions = Number(flags.partitions);
+    const started = scene = await Scene.start(cluster, { directory, requestTimeoutMs, partitions, librdkafka: flags.librdkafka });
     for (let round = 0; round < rounds; round++) {
       await started.healthy();
-      const { node, leadsMetadata } = await started.leader(round % 3);
+      const { node, leadsMetadata } = await started.leader(round % partitions);
       started.reset();
       let staleReads = (): Promise<readonly string[]> => Promise.resolve([]);
       let during: Readonly<Record<string, number>> = {};

@@ -15,6 +15,7 @@ import {
   KafkaServer,
   type KafkaServerStats,
   NodeRequests,
+  PendingFailovers,
   Readiness,
   remoteMarkers,
   type Services,
@@ -252,6 +253,7 @@ export async function startNode(
       advertisedCheck: new AdvertisedCheck(io.clock, io.net.gateways ?? []),
       nodeRequests,
       stoppedBrokers: new StoppedBrokers(io.clock, controller),
+      pendingFailovers: links === null ? null : new PendingFailovers(io, controller, links.raft),
     };
 
     const forwarding = links === null ? null : new Forwarding(services, links.outgoing);

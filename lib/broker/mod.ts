@@ -22,5 +22,6 @@ export { type Phase, Readiness, type Unready, UNREADY_CODES } from "./readiness.
 export * from "./offset_lookup.ts";
 export { settingsOf } from "./settings_of.ts";
 export type { Services } from "./services.ts";
+export { PendingFailovers } from "./pending_failovers.ts";
 export { StoppedBrokers } from "./stopped_brokers.ts";
 export { TransactionPartitions } from "./transaction_partitions.ts";

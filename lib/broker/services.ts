@@ -12,6 +12,7 @@ import type { FetchBudget } from "./fetch_budget.ts";
 import type { DelayedFetches } from "./delayed_fetches.ts";
 import type { FetchSessions } from "./fetch_session.ts";
 import type { NodeRequests } from "./forwarding/node_requests.ts";
+import type { PendingFailovers } from "./pending_failovers.ts";
 import type { StoppedBrokers } from "./stopped_brokers.ts";
 import type { TransactionPartitions } from "./transaction_partitions.ts";
 
@@ -36,4 +37,6 @@ export interface Services {
   readonly delayedFetches: DelayedFetches;
   readonly advertisedCheck: AdvertisedCheck;
   readonly stoppedBrokers: StoppedBrokers;
+  /** Null on a single node. */
+  readonly pendingFailovers: PendingFailovers | null;
 }

@@ -15,7 +15,7 @@ let scene: Scene;
 
 beforeAll(async () => {
   cluster = await BarnabasCluster.prepare({ directory, withLinks: true, withDisks: true });
-  scene = await Scene.start(cluster, directory, 2_000);
+  scene = await Scene.start(cluster, { directory, requestTimeoutMs: 2_000 });
 }, 5 * MINUTE);
 afterAll(async () => {
   scene?.kill();

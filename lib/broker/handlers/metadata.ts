@@ -5,6 +5,7 @@
  * - Topics can be requested by id since v12 (KIP-516). As in Kafka, v10 and v11 reject ids. If a request has both ids and names, the names
  *   are ignored.
  * - Creates missing topics if the client and `auto.create.topics.enable` allow it. The response already contains them.
+ * - Waits briefly if a leader has just gone down, so that the response can name its successor (pending_failovers.ts).
  * - Logs a warning if the client cannot reach the advertised address (advertised_check.ts).
  * - `offlineReplicas` includes this node if its log is offline. It stays the leader, so that clients get KAFKA_STORAGE_ERROR.
  * - Authorized operations are included on request (KIP-430). v13 has an error for the whole response (KIP-1102).
@@ -41,6 +42,10 @@ export const metadata = handler<MetadataRequest, MetadataResponse>({
       const missing = selection.names.filter((name) => !services.controller.image.topics.has(name) && topicNameProblem(name) === null);
       if (missing.length > 0) problems = await autoCreate(services, missing, context.deadline);
     }
+    // On a forwarding listener, the response is the same for every leader.
+    if (services.pendingFailovers !== null && context.connection.gateway === null) {
+      await services.pendingFailovers.settled(() => existingTopics(selection, services.controller.image), context.deadline);
+    }
     return response(request, selection, problems, context);
   },
 
@@ -61,6 +66,12 @@ function selectedTopics({ topics }: MetadataRequest, apiVersion: number): TopicS
   const ids = [...new Set(topics.map(({ topicId }) => topicId).filter((id) => id !== ZERO_UUID))];
   if (ids.length > 0) return { ids };
   return { names: [...new Set(topics.map(({ name }) => name).filter((name) => name !== null))] };
+}
+
+function existingTopics(selection: TopicSelection, image: MetadataImage): readonly TopicImage[] {
+  if ("all" in selection) return [...image.topics.values()];
+  if ("ids" in selection) return selection.ids.flatMap((id) => image.topicById(id) ?? []);
+  return selection.names.flatMap((name) => image.topics.get(name) ?? []);
 }
 
 function response(

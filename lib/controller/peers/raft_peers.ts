@@ -16,6 +16,7 @@ export class RaftPeers implements Peers, PurposeHandler {
   readonly network: PeerNetwork;
   readonly #peers = new Map<NodeId, Peer>();
   readonly #onDown: ((node: NodeId) => void)[] = [];
+  readonly #onUp: (() => void)[] = [];
   /** For each node that has replied to a pre-vote, the state of its Raft log at its latest reply. */
   readonly #logs = new Map<NodeId, ReportedLog>();
   /** Nodes whose latest message has said that they have a leader. Cleared when this node hears from a leader itself. */
@@ -41,6 +42,11 @@ export class RaftPeers implements Peers, PurposeHandler {
 
   onPeerDown(listener: (node: NodeId) => void): void {
     this.#onDown.push(listener);
+  }
+
+  /** Registers a listener that is called when another node has connected to this one. */
+  onPeerUp(listener: () => void): void {
+    this.#onUp.push(listener);
   }
 
   downSince(node: NodeId): number | null {
@@ -87,6 +93,7 @@ export class RaftPeers implements Peers, PurposeHandler {
 
   onOpen(connection: IncomingConnection): void {
     this.#peers.get(connection.nodeId)!.connected(connection);
+    for (const listener of this.#onUp) listener();
   }
 
   onRequest(connection: IncomingConnection, { apiKey, apiVersion, correlationId }: RequestPrefix, body: Reader): void {

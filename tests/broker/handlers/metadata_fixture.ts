@@ -35,7 +35,7 @@ export async function startBroker(settings: Record<string, unknown> = {}): Promi
   const stoppedBrokers = new StoppedBrokers(io.clock, controller);
   const services = {
     ...{ io, nodeId: nodeId(1), controller, settings: all },
-    ...{ nodeSettings, advertisedCheck, stoppedBrokers, storage: { mayHaveOfflineLogs: false } },
+    ...{ nodeSettings, advertisedCheck, stoppedBrokers, pendingFailovers: null, storage: { mayHaveOfflineLogs: false } },
   } as unknown as Services;
   return {
     ...fixture,

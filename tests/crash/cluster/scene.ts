@@ -4,7 +4,10 @@ import { type Client, groupMember, javaProducer, librdkafkaProducer, type Place 
 import { allInSync, askForEnds, brokersOf, createTopic, eventually, metadataLeader, partitionsOf } from "./metadata.ts";
 import { type BarnabasCluster, type Cluster, NODES } from "./nodes.ts";
 
-export const PARTITIONS = 3;
+export interface SceneOptions extends Pick<Place, "directory" | "requestTimeoutMs" | "librdkafka"> {
+  /** Number of partitions of each topic. Default: 3. */
+  readonly partitions?: number;
+}
 
 interface Produced {
   readonly place: Place;
@@ -23,13 +26,13 @@ export class Scene {
     this.#members = members;
   }
 
-  /** Starts all nodes and clients. `Place` describes the last two parameters. */
-  static async start(cluster: Cluster, directory: string, requestTimeoutMs: number, librdkafka: readonly string[] = []): Promise<Scene> {
+  /** Starts all nodes and clients. */
+  static async start(cluster: Cluster, { partitions = 3, ...options }: SceneOptions): Promise<Scene> {
     await Promise.all(NODES.map((node) => cluster.start(node)));
     const produced: Produced[] = [];
     for (const [topic, start] of [["from-librdkafka", librdkafkaProducer], ["from-java", javaProducer]] as const) {
-      const place = { cluster, topic, partitions: PARTITIONS, directory, requestTimeoutMs, librdkafka };
-      await createTopic(cluster, topic, PARTITIONS);
+      const place = { cluster, topic, partitions, ...options };
+      await createTopic(cluster, topic, partitions);
       produced.push({ place, producer: await start(place) });
     }
     const members = [await groupMember(produced[0]!.place, "member-1"), await groupMember(produced[0]!.place, "member-2")];
@@ -72,9 +75,9 @@ export class Scene {
    * are stale: another node had already acknowledged later records.
    */
   async askFrozen(node: number): Promise<() => Promise<readonly string[]>> {
-    const { place: { topic }, producer } = this.#produced[0]!;
+    const { place: { topic, partitions }, producer } = this.#produced[0]!;
     const known = producer.progress.records.map((records) => Math.max(...records.keys()));
-    const answers = await askForEnds(this.cluster, node, topic, PARTITIONS);
+    const answers = await askForEnds(this.cluster, node, topic, partitions);
     // Instead of answering, the node may close its connections when it continues.
     return async () => {
       const ends = await answers().catch((error: NodeJS.ErrnoException) => error.code === "ECONNRESET" ? [] : Promise.reject(error));

@@ -40,6 +40,8 @@ export async function prepareKafka({ id, directory, port, controllers, heap }: K
       `share.coordinator.state.topic.replication.factor=${replicas}`,
       `share.coordinator.state.topic.min.isr=1`,
       "group.initial.rebalance.delay.ms=0",
+      // Kafka's default. The differential test sets it in Barnabas, and compares the sources of all settings.
+      "max.connection.creation.rate=2147483647",
     ].join("\n"),
   );
   // By default log4j logs only errors, so the "ready" message would be missing.

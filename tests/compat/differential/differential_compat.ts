@@ -26,6 +26,8 @@ const SETTINGS = [
   "transaction.state.log.replication.factor=1",
   "transaction.state.log.min.isr=1",
   "group.initial.rebalance.delay.ms=0",
+  // `Peer` opens a connection for each request. On a fast machine, that exceeds Barnabas's default of 500 per second.
+  "max.connection.creation.rate=2147483647",
 ];
 const STARTED_WITH = ["--node-id", "1", ...SETTINGS.flatMap((setting) => ["--set", setting])];
 

@@ -194,6 +194,30 @@ async function readBack(broker: Broker, where: Where, python: string): Promise<v
 const directory = ownFolder("barnabas-history-");
 afterAll(() => removeFolder(directory));
 
+test("the history has no successful commit for a kafkajs member that is stopped while its commit fails", async () => {
+  const folder = join(directory, "stopped");
+  await mkdir(folder);
+  const proxy = await Proxy.listen(new Draws(seed, "proxy"));
+  const recorder = new Recorder();
+  const broker = new Broker(folder, ["--topic", "records:1"], proxy, null);
+  const where: Where = { recorder, bootstrap: `127.0.0.1:${proxy.port}`, topic: "records", partitions: 1 };
+  try {
+    await broker.start();
+    await (await kafkajsProducer(where, "js", () => 0)).stop();
+    const isRead = recorder.until(() => recorder.counts.read > 0, "a read");
+    const member = await kafkajsMember(where, "jsg", GROUPS[1]!);
+    await isRead;
+    proxy.resetAll();
+    await member.stop();
+    await ownWhole(where, "own", GROUPS);
+    expect(recorder.history.filter(({ kind }) => kind === "committed")).toHaveLength(1);
+    expect(judge(recorder.history)).toEqual([]);
+  } finally {
+    await broker.running?.kill();
+    await proxy.close();
+  }
+}, 60_000);
+
 test(`all oracles accept ${rounds} rounds with ${faultsPerRound} faults each (HISTORY_SEED=${seed})`, async () => {
   const python = await pythonOf("librdkafka");
   try {

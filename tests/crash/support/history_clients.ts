@@ -246,11 +246,17 @@ export async function kafkajsMember(where: Where, name: string, group: string): 
   consumer.on("consumer.group_join", ({ payload: { memberId, memberAssignment, duration } }) => {
     client = `${name}#${++stint}`;
     since = now();
+    membership = { member: memberId, generation: -1 };
     const partitions = Object.entries(memberAssignment).flatMap(([of, numbers]) => numbers.map((partition) => `${of}-${partition}`));
     joined = { kind: "assigned", client, group, member: memberId, invokedAt: since - duration, completedAt: since, partitions };
   });
   consumer.on("consumer.heartbeat", seen);
-  consumer.on("consumer.commit_offsets", seen);
+  // `commitOffsets` also resolves if the commit fails while the consumer stops. Only this event shows that the broker has confirmed it.
+  let outcome: RequestOutcome = "unknown";
+  consumer.on("consumer.commit_offsets", (event) => {
+    outcome = "ok";
+    seen(event);
+  });
   await consumer.connect();
   await consumer.subscribe({ topic, fromBeginning: true });
   await consumer.run({
@@ -265,12 +271,9 @@ export async function kafkajsMember(where: Where, name: string, group: string): 
       }
       if (next < 0) return;
       const at = now();
-      let outcome: RequestOutcome = "ok";
+      outcome = "unknown";
       try {
         await consumer.commitOffsets([{ topic, partition, offset: String(next) }]);
-      } catch (error) {
-        outcome = "unknown";
-        throw error;
       } finally {
         recorder.add({ kind: "committed", ...of, ...membership, invokedAt: at, completedAt: now(), offset: next, outcome });
       }

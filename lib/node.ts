@@ -2,7 +2,7 @@
  * The composition root. Builds the modules from settings and an `Io`, starts them in order and stops them in reverse order. All other logic
  * belongs in the modules.
  */
-import { type AdminNode, openAdmin, type ProcessMeter } from "./admin/mod.ts";
+import { type AdminNode, FactCollector, openAdmin, type ProcessMeter } from "./admin/mod.ts";
 import {
   AdvertisedCheck,
   type BrokerLimits,
@@ -160,7 +160,8 @@ export async function startNode(
   let isUnused = () => true;
   const unlessInterrupted = interruptible(interrupted);
   try {
-    const admin = await openAdminListener(io, settings.adminListener, deadline, meter);
+    const facts = new FactCollector(io, nodeId);
+    const admin = await openAdminListener(io, facts, settings.adminListener, deadline, meter);
     opened.push(() => admin?.close());
 
     const voters = cluster.value?.voters.map(({ id }) => id) ?? [settings.nodeId];
@@ -176,10 +177,10 @@ export async function startNode(
       : clusterLinks(io, settings, storage, cluster.value, clusterId ?? storage.identity.clusterId, tuning.replication);
     if (links !== null) {
       opened.push(() => links.close());
+      facts.connect(links);
       await links.network.start(cluster.value!.listen);
       // Keep the files after a failed start if the node has voted or stored Raft entries. Raft requires that it remembers them.
       isUnused = () => links.term() === 0;
-      admin?.explainStart(links.waitsFor);
     }
     const controllerOptions = controllerSettings(nodeId, config, clusterId, cluster.value, tuning.raft);
     const controller = await unlessInterrupted(openController(io, controllerOptions, storage.raft, links));
@@ -290,6 +291,7 @@ export async function startNode(
     const readiness = new Readiness(storage, controller, server, () => forwarding?.cutOffNodes(gateways) ?? []);
     const followerLags = () => links?.replicator.lags() ?? [];
     const peerConnectionsCreated = () => links?.network.connectionsCreated ?? 0;
+    facts.started({ services, server, readiness, listeners });
     admin?.serve({ services, server, readiness, logs, peerConnectionsCreated, followerLags });
     readiness.phase = "serving";
     return new RunningNode({
@@ -389,9 +391,15 @@ async function createMissing(controller: NodeController, topics: readonly BootTo
   if (refused.length > 0) throw new SettingsRefused(`Cannot create topics at startup: ${refused.join("; ")}`);
 }
 
-async function openAdminListener(io: Io, listener: string, deadline: Deadline, meter?: ProcessMeter): Promise<AdminNode | null> {
+async function openAdminListener(
+  io: Io,
+  facts: FactCollector,
+  listener: string,
+  deadline: Deadline,
+  meter?: ProcessMeter,
+): Promise<AdminNode | null> {
   if (listener === "none") return null;
   const parsed = parseAddress(listener);
   if (!parsed.ok) throw new SettingsRefused(`Invalid "admin.listener": ${parsed.message}`);
-  return await openAdmin(io, { host: parsed.value.host || "0.0.0.0", port: parsed.value.port }, deadline, meter);
+  return await openAdmin(io, facts, { host: parsed.value.host || "0.0.0.0", port: parsed.value.port }, deadline, meter);
 }

@@ -4,6 +4,7 @@
  */
 import { Hono } from "hono";
 import { stopIfBroken } from "../io/mod.ts";
+import type { FactCollector } from "./diagnosis/fact_collector.ts";
 import { browserGuard } from "./guard.ts";
 import type { AdminContext } from "./mod.ts";
 import { problem } from "./problem.ts";
@@ -43,4 +44,12 @@ export function adminApp(needs: AdminContext): Hono {
     return problem("internal-error", error.message);
   });
   return app;
+}
+
+/** Returns the application that makes a diagnosis while the node starts. */
+export function startApp(facts: FactCollector, boundTo: string): Hono {
+  return new Hono().use(browserGuard(boundTo, () => [])).get("/v1/diagnosis", async ({ json }) => {
+    const { diagnose } = await import("./diagnosis/mod.ts");
+    return json(await diagnose(facts), 200, { "cache-control": "no-store" });
+  });
 }

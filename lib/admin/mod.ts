@@ -7,11 +7,13 @@ import type { Address, Deadline, Io } from "../io/mod.ts";
 import { type ProcessMeter, processMeter } from "../io/real/process.ts";
 import type { FollowerLag } from "../replication/mod.ts";
 import type { LogRing } from "../telemetry/mod.ts";
+import type { FactCollector } from "./diagnosis/fact_collector.ts";
 import { DiskSpace } from "./metrics/disk_space.ts";
 import { LeadershipChanges } from "./metrics/leadership_changes.ts";
 import { problem } from "./problem.ts";
 import { type RequestEnv, RequestsInProgress } from "./requests_in_progress.ts";
 
+export { FactCollector } from "./diagnosis/fact_collector.ts";
 export type { ProcessMeter };
 
 export interface AdminDependencies {
@@ -30,6 +32,7 @@ export interface AdminDependencies {
 export interface AdminContext extends AdminDependencies {
   /** Host that the HTTP server listens on. */
   readonly boundTo: string;
+  readonly facts: FactCollector;
   readonly meter: ProcessMeter;
   readonly disk: DiskSpace;
   readonly leadershipChanges: LeadershipChanges;
@@ -37,8 +40,6 @@ export interface AdminContext extends AdminDependencies {
 
 export interface AdminNode {
   readonly address: Address;
-  /** Sets the function that supplies `<reason>` in the HTTP message "The node is starting: <reason>". */
-  explainStart(reason: () => string): void;
   /** Enables all routes. Called when the node is ready. */
   serve(needs: AdminDependencies): void;
   /**
@@ -56,24 +57,29 @@ export interface AdminNode {
  * @param meter source of the process metrics. Closed with the server.
  * @throws {IoFailed} if the address cannot be used.
  */
-export async function openAdmin(io: Io, address: Address, deadline: Deadline, meter: ProcessMeter = processMeter()): Promise<AdminNode> {
-  let reason = () => "it is recovering its data";
+export async function openAdmin(
+  io: Io,
+  facts: FactCollector,
+  address: Address,
+  deadline: Deadline,
+  meter: ProcessMeter = processMeter(),
+): Promise<AdminNode> {
   let app: Promise<{ fetch(request: Request, env: RequestEnv): Response | Promise<Response> }> | null = null;
   const requests = new RequestsInProgress(io);
   try {
     const listener = await io.net.listenHttp(
       address,
-      (request) => requests.run(async (env) => app === null ? starting(request, reason()) : (await app).fetch(request, env)),
+      (request) =>
+        requests.run(async (env) => app === null ? await starting(request, facts, address.host) : (await app).fetch(request, env)),
       deadline,
     );
     return {
       address: listener.address,
-      explainStart: (explain) => void (reason = explain),
       serve(needs) {
         const { nodeId, controller, storage } = needs.services;
         const leadershipChanges = new LeadershipChanges(nodeId, controller);
         app = import("./app.ts").then(({ adminApp }) =>
-          adminApp({ ...needs, boundTo: address.host, meter, disk: new DiskSpace(storage, io.deadlines), leadershipChanges })
+          adminApp({ ...needs, boundTo: address.host, facts, meter, disk: new DiskSpace(storage, io.deadlines), leadershipChanges })
         );
       },
       drain: (deadline) => requests.drain(deadline),
@@ -97,11 +103,14 @@ export async function loadAdmin(): Promise<void> {
   await Promise.all([import("./app.ts"), import("./v1/app.ts")]);
 }
 
-/** Answers HTTP requests during startup: `/livez` succeeds, and all other paths return status 503. */
-function starting(request: Request, cause: string): Response {
-  const reason = `The node is starting: ${cause}`;
+/** Answers HTTP requests during startup: `/livez` and `/v1/diagnosis` succeed, and all other paths return status 503. */
+async function starting(request: Request, facts: FactCollector, boundTo: string): Promise<Response> {
+  const reason = `The node is starting: ${facts.waitsFor()}`;
   const { pathname } = new URL(request.url);
   if (pathname === "/livez") return Response.json({ status: "ok" });
+  if (pathname === "/v1/diagnosis" && request.method === "GET") {
+    return await (await import("./app.ts")).startApp(facts, boundTo).fetch(request);
+  }
   if (pathname === "/readyz") return Response.json({ status: "unavailable", reasons: [reason] }, { status: 503 });
   return problem("starting", `${reason}; retry when "/readyz" reports that it is ready`, { headers: { "retry-after": "1" } });
 }

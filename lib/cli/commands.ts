@@ -29,6 +29,10 @@ export const COMMANDS: Readonly<Record<string, Entry>> = {
     summary: "try out a cluster; show its brokers, quorum, disks, producers and supported APIs",
     load: async () => (await import("./cluster/mod.ts")).clusterGroup,
   },
+  doctor: {
+    summary: "list what is wrong with a node or cluster, and how to fix it",
+    load: async () => (await import("./doctor.ts")).doctorCommand,
+  },
   health: {
     summary: "check whether a broker is ready; exit code 0 or 1",
     load: async () => (await import("./health.ts")).healthCommand,

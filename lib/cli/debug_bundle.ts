@@ -22,7 +22,7 @@ const NAMES_MAX = 100;
 export const debugBundleCommand = command({
   name: "bundle",
   summary: "collect information for troubleshooting in one archive",
-  details: "Contains version, settings without secrets, readiness, metrics, recent log lines, topics and groups, if the node responds,\n" +
+  details: "Contains version, settings without secrets, diagnosis, metrics, recent log lines, topics and groups, if the node responds,\n" +
     "and names and sizes of the files in the data directory. Contains no records. Also works when the node is down.",
   json: "the archive's path, its files, and the information that is missing",
   flags: {
@@ -137,11 +137,13 @@ async function askNode({ host }: Context, admin: string, waitMs: number, texts: 
     return text !== null;
   };
   // If the first request fails, do not wait for the timeouts of all others.
-  if (!await take("/version", "json")) {
-    problems.push("metrics, log lines, topics and groups: the broker does not respond");
+  if (!await take("/readyz", "json")) {
+    problems.push("diagnosis, metrics, log lines, topics and groups: the broker does not respond");
     return;
   }
-  await take("/readyz", "json");
+  // A node that is still starting has a diagnosis, but no OpenAPI document.
+  await take("/v1/diagnosis", "json");
+  await take("/version", "json");
   await take("/metrics", "txt");
   const document = await get("/v1/openapi.json");
   for (const path of document === null ? [] : readable(document)) await take(path, "json");
@@ -149,7 +151,9 @@ async function askNode({ host }: Context, admin: string, waitMs: number, texts: 
 
 function readable(document: string): readonly string[] {
   const { paths = {} } = JSON.parse(document) as { readonly paths?: Readonly<Record<string, object>> };
-  return Object.entries(paths).filter(([path, verbs]) => "get" in verbs && !/[{}]|records|openapi/.test(path)).map(([path]) => path);
+  return Object.entries(paths).filter(([path, verbs]) => "get" in verbs && !/[{}]|records|openapi|diagnosis/.test(path)).map(([path]) =>
+    path
+  );
 }
 
 /**

@@ -23,7 +23,8 @@ export function connectFailure(name: string, isAdvertised: boolean, cause: unkno
   return new KafkaError(error, `Cannot connect to ${name}: ${why}. ${advice}${origin}`, { cause });
 }
 
-function reasonOf(cause: unknown): readonly [why: string, advice: string] {
+/** Returns why a connection attempt has failed, and what to check. */
+export function reasonOf(cause: unknown): readonly [why: string, advice: string] {
   if (cause instanceof DeadlineExceeded) return [`no answer in ${Math.round(cause.budgetMs)} ms`, CHECK_LISTENER];
   if (cause instanceof KafkaError) {
     const protocol = cause.cause instanceof FrameError ? cause.cause.looksLike : null;

@@ -11,6 +11,7 @@ export type { Peers } from "./peers.ts";
 export { CommandTooLarge, NotController } from "./errors.ts";
 export { NodeController } from "./node_controller.ts";
 export { defaultRaftDriverSettings, RaftDriver, type RaftDriverSettings, type RaftHost } from "./raft_driver.ts";
+export type { FactExchange } from "./fact_exchange.ts";
 export { Isolation } from "./isolation.ts";
 export { Membership, untilRegistered } from "./membership.ts";
 export { READ_LEASE_MS_MAX } from "./read_lease.ts";

@@ -7,8 +7,9 @@ import { decode, DecodeError, type NodeId, nodeId, type Reader, type RequestPref
 import { decodeCommand, decodeReply, encodeCommand, encodeReply, type MetadataCommand, type MetadataReplies } from "../state/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { CommandTooLarge, NotController } from "./errors.ts";
+import { FactExchange } from "./fact_exchange.ts";
 import type { IncomingConnection, PurposeHandler } from "./peers/incoming.ts";
-import { Command, DescribeQuorum } from "./peers/messages.ts";
+import { Command, DescribeQuorum, Facts } from "./peers/messages.ts";
 import type { OutgoingConnection } from "./peers/outgoing.ts";
 import type { PeerNetwork } from "./peers/peer_network.ts";
 import type { QuorumStatus } from "./types.ts";
@@ -38,6 +39,7 @@ const ENVELOPE_BYTES = 64;
 const log = logOf("controller");
 
 export class RemoteCommands implements PurposeHandler {
+  readonly facts: FactExchange;
   readonly #network: PeerNetwork;
   readonly #connections = new Map<NodeId, OutgoingConnection>();
   /** Maximum size of a command or a reply. The receiver of a larger one would close the connection, which all commands share. */
@@ -48,6 +50,7 @@ export class RemoteCommands implements PurposeHandler {
   constructor(network: PeerNetwork) {
     this.#network = network;
     this.#bytesMax = network.context.settings.messageBytesMax - ENVELOPE_BYTES;
+    this.facts = new FactExchange(network.context.io, this.#connections);
     network.handle(PURPOSE, this);
     for (const voter of network.others) {
       const connection = network.connectTo(voter, PURPOSE, { onOpen: () => this.#executor?.onConnected(), onWritable() {}, onClose() {} });
@@ -121,6 +124,10 @@ export class RemoteCommands implements PurposeHandler {
     if (apiKey === DescribeQuorum.key) {
       decode(DescribeQuorum.request, apiVersion, body);
       return this.#describeQuorum(connection, correlationId);
+    }
+    if (apiKey === Facts.key) {
+      decode(Facts.request, apiVersion, body);
+      return void this.facts.answer(connection, correlationId);
     }
     if (apiKey !== Command.key) throw new DecodeError("request header", "apiKey", `${apiKey} is unknown`, 0);
     const { isDryRun, budgetMs, command } = decode(Command.request, apiVersion, body);

@@ -301,6 +301,7 @@ export class Groups implements GroupCoordinator {
     return {
       loading: hosts.filter(({ state }) => state === "loading").length,
       active: hosts.filter(({ state }) => state === "active").length,
+      loadFailures: this.#shards.loadFailures,
       groups,
       waiting: hosts.reduce((sum, host) => sum + host.waitingCount, 0),
       rebalances: this.#rebalances,

@@ -40,6 +40,8 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
   readonly #hosts = new Map<number, ShardHost<Command, Append, S>>();
   readonly #toLoad: ShardHost<Command, Append, S>[] = [];
   readonly #retryAt = new Map<number, number>();
+  /** Errors of the partitions whose last load has failed. */
+  readonly #loadFailures = new Map<number, { readonly partition: Partition; readonly cause: string }>();
   readonly #watching: { cancel(): void };
   /** Scheduled retries for partitions that could not be opened, by partition index. */
   readonly #nextOpen = new Map<number, { cancel(): void }>();
@@ -59,6 +61,15 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
   /** All open shards, including those that are loading. */
   get hosts(): readonly ShardHost<Command, Append, S>[] {
     return [...this.#hosts.values()];
+  }
+
+  /** The errors of the partitions that this node leads but cannot load, by partition index. */
+  get loadFailures(): ReadonlyMap<number, string> {
+    const { partitions, topic } = this.#options;
+    const current = [...this.#loadFailures].filter(([index, { partition }]) =>
+      partition === partitions.byName(topic.name, index) && partition.isLeader && this.#hosts.get(index)?.state !== "active"
+    );
+    return new Map(current.map(([index, { cause }]) => [index, cause]));
   }
 
   /** Returns the state machine responsible for `key` (a group id or transactional id). If it is unavailable, returns a Kafka error. */
@@ -168,12 +179,14 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
     try {
       // With too few in-sync replicas, a load waits until another node returns. Other partitions must not wait that long.
       await host.load(loadBufferBytes, this.#budget, () => this.#letNextLoad(host));
+      this.#loadFailures.delete(partition);
       const records = host.partition.logEndOffset - host.partition.logStartOffset;
       log("debug", `Loaded the ${content} of a partition`, { partition, records, elapsedMs: elapsedMs() });
     } catch (error) {
       stopIfBroken(io, error);
       host.close();
       this.#retryAt.set(partition, io.clock.mono() + RELOAD_AFTER_MS);
+      this.#loadFailures.set(partition, { partition: host.partition, cause: error instanceof Error ? error.message : String(error) });
       const properties = { partition, error: String(error), elapsedMs: elapsedMs(), againInMs: RELOAD_AFTER_MS };
       log("warn", `Cannot load the ${content} of a partition. They are not available`, properties);
     }

@@ -92,6 +92,8 @@ export interface GroupStats {
   /** Partitions of `__consumer_offsets` led by this node that are still loading. */
   readonly loading: number;
   readonly active: number;
+  /** Why the last attempt to load a partition has failed, by partition. */
+  readonly loadFailures: ReadonlyMap<number, string>;
   readonly groups: ReadonlyMap<GroupStateName | ConsumerGroupStateName, number>;
   /** Requests that wait for a reply, for example members during a rebalance and pending writes. */
   readonly waiting: number;

@@ -147,6 +147,7 @@ export class NodeStorage implements Storage {
     const wal = this.#wal!;
     return {
       commitSeconds: wal.commitSeconds.counts(),
+      recentCommitMs: wal.recentCommits.medianMs(this.#io.clock.mono()),
       writtenBytes: wal.writtenBytes,
       queuedBytes: wal.queuedBytes,
       unwrittenBytes: this.#writeback.bytes,

@@ -254,6 +254,8 @@ export interface Backpressure {
 export interface StorageStats {
   /** Duration of each group commit. */
   readonly commitSeconds: HistogramCounts;
+  /** Median duration of the latest group commits. 0 if there were too few in the last minute. */
+  readonly recentCommitMs: number;
   /** Bytes written to the WAL since the start. */
   readonly writtenBytes: number;
   /** Bytes that wait for a group commit. */

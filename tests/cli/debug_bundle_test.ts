@@ -69,6 +69,7 @@ test("debug bundle contains the state, settings and file list of a broker, but n
     expect(JSON.parse(files.get("node/readyz.json")!)).toEqual({ status: "ok" });
     expect(JSON.parse(files.get("node/version.json")!)).toMatchObject({ name: "barnabas" });
     expect(files.get("node/metrics.txt")).toContain('barnabas_topic_records_total{topic="orders"} 1');
+    expect(JSON.parse(files.get("node/v1/diagnosis.json")!)).toMatchObject({ nodes: [1], findings: expect.any(Array) });
     expect(files.get("node/v1/topics.json")).toContain("orders");
     expect(JSON.parse(files.get("node/v1/logs.json")!).lines).toContainEqual(expect.stringContaining('"module":"config"'));
     expect(JSON.parse(files.get("node/v1/cluster.json")!)).toMatchObject({ nodeId: 1 });
@@ -93,12 +94,12 @@ test("debug bundle contains the state, settings and file list of a broker, but n
 test("debug bundle works for a stopped broker, and reports missing information", async () => {
   const ended = await run(["debug", "bundle", "--data", data, "--admin", "127.0.0.1:1", "--out", "down.tar.gz"]);
   expect(ended.code).toBe(0);
-  expect(ended.error).toContain("Missing in the archive: /version");
+  expect(ended.error).toContain("Missing in the archive: /readyz");
   const files = await unpacked("down.tar.gz");
   expect([...files.keys()].sort()).toEqual(["bundle.json", "data.json", "settings.json"]);
   expect(JSON.parse(files.get("bundle.json")!)).toMatchObject({
     answered: false,
-    problems: [expect.stringContaining("/version"), expect.stringContaining("does not respond")],
+    problems: [expect.stringContaining("/readyz"), expect.stringContaining("does not respond")],
   });
   expect(JSON.parse(files.get("data.json")!)).toMatchObject({ meta: { formatVersion: 2 }, checkpoint: { clean: true } });
 });

@@ -1,6 +1,6 @@
 /** Checks what clients and load balancers see while a node starts and stops. */
 import { expect, spyOn, test } from "bun:test";
-import { openAdmin } from "../../lib/admin/mod.ts";
+import { FactCollector, openAdmin } from "../../lib/admin/mod.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import type { RunningNode } from "../../lib/node.ts";
 import { Metadata } from "../../lib/protocol/mod.ts";
@@ -11,7 +11,7 @@ import { TestClient } from "./client.ts";
 
 test("/livez is available from the start, and /readyz says why the node is not ready", async () => {
   const io = createMemoryIo({ onFatal: () => {} });
-  const admin = await openAdmin(io, { host: "127.0.0.1", port: 0 }, io.deadlines.in("test", 5_000));
+  const admin = await openAdmin(io, new FactCollector(io, 1), { host: "127.0.0.1", port: 0 }, io.deadlines.in("test", 5_000));
   try {
     const ask = async (path: string) => {
       const reply = await fetch(`http://127.0.0.1:${admin.address.port}${path}`);

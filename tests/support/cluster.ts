@@ -31,6 +31,7 @@ export interface ClusterOptions {
 interface Member {
   disk: MemoryDisk;
   isDiskFull: boolean;
+  clockAheadMs: number;
   /** Address for clients. */
   address: Address;
   process: Process | null;
@@ -55,6 +56,7 @@ export class TestCluster implements AsyncDisposable {
       this.#members.set(id, {
         disk: createMemoryDisk(DISK_BYTES),
         isDiskFull: false,
+        clockAheadMs: 0,
         // `freePort` needs Bun. In other runtimes, the system chooses the port at the first start.
         address: { host: "127.0.0.1", port: typeof Bun === "undefined" ? 0 : freePort() },
         process: null,
@@ -93,8 +95,8 @@ export class TestCluster implements AsyncDisposable {
     return this.#members.get(id)!.address;
   }
 
-  /** Starts a node, or starts it again with its data and under its old address. */
-  async start(id: number): Promise<RunningNode> {
+  /** Starts a node, or starts it again with its data and under its old address. @param settings further settings for this start. */
+  async start(id: number, settings: Readonly<Record<string, string>> = {}): Promise<RunningNode> {
     const member = this.#members.get(id)!;
     const { host, port } = member.address;
     const flags = new Map([
@@ -102,7 +104,7 @@ export class TestCluster implements AsyncDisposable {
       ["controller.quorum.voters", this.ids.map((voter) => `${voter}@${hostOf(voter)}:${PEER_PORT}`).join(",")],
       ["listeners", `${host}:${port}`],
       ["admin.listener", "none"],
-      ...Object.entries(this.#settings),
+      ...Object.entries({ ...this.#settings, ...settings }),
     ]);
     const { given, errors } = loadSettings({ flags });
     if (errors.length > 0) throw new Error(errors.join("; "));
@@ -148,6 +150,11 @@ export class TestCluster implements AsyncDisposable {
   /** Lets the disk of a node report that it has no free space. The node checks this when it starts, and then every second. */
   setDiskFull(id: number, isFull: boolean): void {
     this.#members.get(id)!.isDiskFull = isFull;
+  }
+
+  /** Makes the wall clock of a node wrong. */
+  setClockAhead(id: number, ms: number): void {
+    this.#members.get(id)!.clockAheadMs = ms;
   }
 
   /** Waits until the metadata of every running node fulfils the condition. */
@@ -199,7 +206,7 @@ class Process {
   #diskResponds = Promise.resolve();
 
   constructor(
-    member: Pick<Member, "disk" | "isDiskFull">,
+    member: Pick<Member, "disk" | "isDiskFull" | "clockAheadMs">,
     clock: SteadyClock,
     peerPorts: Map<string, number>,
     onFatal: (why: string) => void,
@@ -222,7 +229,7 @@ class Process {
     const deadlines = createDeadlines(clock, timers);
     this.io = {
       ...real,
-      clock,
+      clock: { mono: () => clock.mono(), wall: () => clock.wall() + member.clockAheadMs },
       timers,
       deadlines,
       cpu: createCpu(deadlines),

@@ -121,7 +121,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   // ── entry points ──
   admin: {
     imports: {
-      client: "chooses the partition for a key",
+      client: "chooses the partition for a key, and probes advertised addresses",
       broker: "the services that it shows and controls",
       config: "settings and addresses",
       io: "the HTTP listener",
@@ -130,7 +130,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       version: "shows the version",
     },
     types: {
-      controller: "metadata changes",
+      controller: "metadata changes, facts of other nodes",
       coordinator: "groups",
       replication: "state of partitions",
       state: "the metadata image",
@@ -144,6 +144,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   cli: {
     imports: {
       node: "`serve` runs a broker",
+      admin: "`doctor` judges the advertised addresses as a node does",
       config: "flags are settings",
       io: "the process and the real machine",
       storage: "exit code for a rejected data directory",

@@ -13,6 +13,7 @@ import { Missing } from "./missing.ts";
 import { Api } from "./operation.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
 import { configRoutes } from "./routes/configs.ts";
+import { diagnosisRoutes } from "./routes/diagnosis.ts";
 import { groupRoutes } from "./routes/groups.ts";
 import { leaderRoutes } from "./routes/leaders.ts";
 import { logRoutes } from "./routes/logs.ts";
@@ -65,6 +66,7 @@ export function v1App(context: AdminContext): V1App {
     onLateError: (error) => stopIfBroken(io, error),
   });
   clusterRoutes(api, context);
+  diagnosisRoutes(api, context);
   leaderRoutes(api, context);
   logRoutes(api, context);
   topicRoutes(api, context);

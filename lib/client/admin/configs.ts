@@ -10,7 +10,7 @@ import type { Cluster, Target } from "../types.ts";
 import type { AdminContext } from "./context.ts";
 import { eachOutcome, failedWith, noAnswer, outcomeOf } from "./outcomes.ts";
 
-const RESOURCE_TYPE = { topic: 2, broker: 4, group: 32 } as const;
+export const RESOURCE_TYPE = { topic: 2, broker: 4, group: 32 } as const;
 const SOURCES: Readonly<Record<number, ConfigEntry["source"]>> = {
   1: "topic",
   2: "dynamic-broker",

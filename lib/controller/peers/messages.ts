@@ -27,6 +27,7 @@ const PING_KEY = 10_001;
 const SNAPSHOT_CHUNK_KEY = 10_006;
 const COMMAND_KEY = 10_008;
 const QUORUM_KEY = 10_010;
+const FACTS_KEY = 10_040;
 
 /** Fields with which a node introduces itself. */
 const introduction = {
@@ -167,6 +168,25 @@ export const DescribeQuorum = api(
       term: int64,
       highWatermark: int64,
       voters: array({ id: int32, logEndOffset: int64, lastFetchMs: int64, lastCaughtUpMs: int64 }),
+    },
+  }),
+);
+
+/** Requests the facts for a diagnosis (`admin/diagnosis/facts.ts`). */
+export const Facts = api(
+  "PeerFacts",
+  message({ name: "PeerFactsRequest", apiKey: FACTS_KEY, versions, flexible: 0, fields: {} }),
+  message({
+    name: "PeerFactsResponse",
+    apiKey: FACTS_KEY,
+    versions,
+    flexible: 0,
+    fields: {
+      /** Why the node has no facts, or null. */
+      failure: nullable(explanation),
+      /** Version of the responding program. The format of `json` depends on it. */
+      version: string,
+      json: bytes,
     },
   }),
 );

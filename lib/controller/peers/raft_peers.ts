@@ -76,6 +76,11 @@ export class RaftPeers implements Peers, PurposeHandler {
     return Array.from(this.#peers.values(), ({ problem }) => problem).filter((problem) => problem !== null);
   }
 
+  /** Returns why one node cannot be reached, or null. */
+  problemOf(node: NodeId): string | null {
+    return this.#peers.get(node)?.problem ?? null;
+  }
+
   /** Returns the reachable nodes whose latest reply to a pre-vote has reported the given state of their Raft log. */
   nodesWithLog(state: ReportedLog): readonly NodeId[] {
     return [...this.#logs.keys()].filter((id) => this.#logs.get(id) === state && this.#peers.get(id)!.problem === null);

@@ -143,6 +143,7 @@ export class Transactions implements TransactionCoordinator {
     return {
       loading: hosts.filter(({ state }) => state === "loading").length,
       active: hosts.filter(({ state }) => state === "active").length,
+      loadFailures: this.#shards.loadFailures,
       states,
       ending: this.#markers.size,
     };

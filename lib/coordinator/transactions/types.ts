@@ -41,6 +41,8 @@ export interface TransactionStats {
   /** Partitions of `__transaction_state` led by this node that are still loading. */
   readonly loading: number;
   readonly active: number;
+  /** Why the last attempt to load a partition has failed, by partition. */
+  readonly loadFailures: ReadonlyMap<number, string>;
   /** Number of transactional ids in each state. */
   readonly states: ReadonlyMap<TransactionStateName, number>;
   /** Number of ended transactions whose marker is still missing in some partitions. */

@@ -13,6 +13,7 @@ import type { EntryBuffer } from "./entry.ts";
 import { alignFrame, type WalPosition } from "./frame.ts";
 import type { WalFile, WalFiles } from "./file.ts";
 import { GroupCommit, type Participant } from "./group_commit.ts";
+import { RecentDurations } from "./recent_durations.ts";
 import { StallDetector } from "./stall_detector.ts";
 
 export interface WalSettings {
@@ -92,6 +93,7 @@ export class Wal {
   readonly #stalls: StallDetector;
   /** Duration of each commit in seconds: write and sync. */
   readonly commitSeconds = new Histogram();
+  readonly recentCommits = new RecentDurations();
   #writtenBytes = 0;
   #fenced: StorageFenced | null = null;
   #closing = false;
@@ -285,6 +287,7 @@ export class Wal {
     this.#stalls.commitEnded();
     const now = this.#io.clock.mono();
     this.commitSeconds.observe((now - startedAt) / 1000);
+    this.recentCommits.add(startedAt, now);
     const { byteLength, next } = written;
     this.#pacer.ended(startedAt, now, group.appends, byteLength + group.bypassedBytes);
     this.#writtenBytes += byteLength;

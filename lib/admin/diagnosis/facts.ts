@@ -1,0 +1,141 @@
+/**
+ * The facts from which a diagnosis is made. Nodes send them to each other as JSON, and only between equal versions. Every list has a limit,
+ * so that the size does not grow with the number of partitions.
+ */
+import type { Unready } from "../../broker/mod.ts";
+
+/** Maximum number of examples in a `Sample`. */
+export const EXAMPLES_MAX = 5;
+
+/** The size of a list, and its first items. */
+export interface Sample<T> {
+  readonly count: number;
+  readonly examples: readonly T[];
+}
+
+export const sampleOf = <T>(all: readonly T[]): Sample<T> => ({ count: all.length, examples: all.slice(0, EXAMPLES_MAX) });
+
+/** The facts of all nodes, as one node has collected them. */
+export interface ClusterFacts {
+  /** The node that has collected the facts. */
+  readonly nodeId: number;
+  /** All voters, ordered by id. Only the collecting node while it recovers its data. */
+  readonly nodes: readonly (Answered | Silent | OtherVersion)[];
+}
+
+export interface Answered {
+  readonly kind: "answered";
+  readonly id: number;
+  readonly facts: NodeFacts;
+  /** Limits for the time by which the node's clock is ahead of the collecting node's. They differ by the duration of the request. */
+  readonly clockAheadMs: { readonly min: number; readonly max: number };
+}
+
+export interface Silent {
+  readonly kind: "silent";
+  readonly id: number;
+  readonly cause: string;
+}
+
+export interface OtherVersion {
+  readonly kind: "other version";
+  readonly id: number;
+  readonly version: string;
+}
+
+export interface NodeFacts {
+  readonly wallMs: number;
+  /** Nodes with which this node cannot exchange Raft messages. */
+  readonly unreachable: readonly { readonly node: number; readonly cause: string }[];
+  /** The reason why the node is still starting. Null after the start. */
+  readonly waitsFor: string | null;
+  /** Null during the start. */
+  readonly broker: BrokerFacts | null;
+}
+
+export interface BrokerFacts {
+  /** The reasons of `/readyz`. */
+  readonly unready: readonly Unready[];
+  /** Number of Raft leaders that were elected in the last `ELECTIONS_WINDOW_MS`. */
+  readonly recentElections: number;
+  readonly snapshotFailure: string | null;
+  /** Null if the disk does not report its size in time. */
+  readonly disk: { readonly totalBytes: number; readonly usableBytes: number } | null;
+  /** Size of all partitions on this node. */
+  readonly logBytes: number;
+  /** Median duration of the latest group commits. 0 if there were too few. */
+  readonly recentCommitMs: number;
+  readonly offlineReplicas: Sample<PartitionProblem>;
+  readonly unloadableGroups: Sample<PartitionProblem>;
+  readonly unloadableTransactions: Sample<PartitionProblem>;
+  readonly transactions: TransactionFacts;
+  readonly listeners: readonly ListenerFacts[];
+  /** Whether the node has received a Produce or Fetch request. Clients send these only to advertised addresses. */
+  readonly hasServedRecords: boolean;
+  readonly metadata: MetadataFacts;
+}
+
+export const ELECTIONS_WINDOW_MS = 600_000;
+
+/** A partition as the command line names it: `orders:3`. */
+export type PartitionName = string;
+
+export interface PartitionProblem {
+  readonly partition: PartitionName;
+  readonly cause: string;
+}
+
+export interface TransactionFacts {
+  /** Open transactions without a record in the last `IDLE_TRANSACTION_MS`, in the partitions that this node leads. */
+  readonly idle: readonly { readonly partition: PartitionName; readonly producerId: number }[];
+  /**
+   * Producers whose transaction is unfinished or has just ended, according to this node's coordinator. Null if the coordinator has not
+   * loaded all of them, or if there are too many.
+   */
+  readonly knownProducers: readonly number[] | null;
+  /** Transactional ids whose transaction has been open for `LONG_TRANSACTION_MS`. */
+  readonly long: Sample<string>;
+}
+
+export const IDLE_TRANSACTION_MS = 60_000;
+export const LONG_TRANSACTION_MS = 300_000;
+
+export interface ListenerFacts {
+  readonly name: string;
+  /** The advertised `host:port`. */
+  readonly address: string;
+  readonly isForwarding: boolean;
+  /** Whether the listener accepts other machines, but advertises a loopback address. That is usual for the published port of a container. */
+  readonly mayBePublished: boolean;
+}
+
+/** A summary of the metadata that a node has. */
+export interface MetadataFacts {
+  /** Raft index of the last applied entry. */
+  readonly index: number;
+  readonly clusterId: string;
+  readonly fenced: readonly number[];
+  /** Partitions without a leader that continue when an eligible replica returns. */
+  readonly leaderless: ImpairedPartitions;
+  /** Partitions without a leader of which no replica is known to have all committed records. */
+  readonly lost: ImpairedPartitions;
+  readonly underMinInSync: ImpairedPartitions;
+  /** Partitions with a replica that is not in sync, unless they are in one of the lists above. */
+  readonly underReplicated: ImpairedPartitions;
+  readonly internalTopics: readonly InternalTopicFacts[];
+}
+
+export interface ImpairedPartitions extends Sample<PartitionName> {
+  /** The nodes that these partitions wait for. */
+  readonly nodes: readonly number[];
+  /** Examples of partitions without a leader in which an unclean election is possible, because a replica is active. */
+  readonly electable: readonly PartitionName[];
+}
+
+export interface InternalTopicFacts {
+  readonly name: string;
+  /** Smallest number of replicas of a partition. */
+  readonly replicaCount: number;
+  /** Registered brokers that have no replica of that partition. */
+  readonly otherBrokers: readonly number[];
+}

@@ -1,0 +1,456 @@
+/** Turns the facts of a cluster into findings. Pure. The advertised addresses are checked in `addresses.ts`. */
+import { VERSION } from "../../version.ts";
+import type { Answered, BrokerFacts, ClusterFacts, ImpairedPartitions, MetadataFacts, PartitionProblem, Sample } from "./facts.ts";
+import { ELECTIONS_WINDOW_MS, IDLE_TRANSACTION_MS, LONG_TRANSACTION_MS, sampleOf } from "./facts.ts";
+import { type Finding, type Fix, fix, nodesText, ordered, sampleText } from "./finding.ts";
+
+/** Smallest difference between two clocks that is reported. Synchronized clocks differ by milliseconds. */
+const CLOCK_DIFFERENCE_MS = 2_000;
+/** Median duration of a group commit from which a disk counts as slow. Even a spinning disk needs only a tenth of this. */
+const SLOW_COMMIT_MS = 250;
+/** Free share of a disk below which it is nearly full. */
+const FREE_SHARE_MIN = 0.15;
+/** Free space that is enough on any disk, as long as the partitions could also double in size. */
+const AMPLE_BYTES = 10 * 2 ** 30;
+const INTERNAL_REPLICAS_MIN = 3;
+
+/** The facts, in the form that the rules need. */
+interface Cluster extends ClusterFacts {
+  readonly answered: readonly Answered[];
+  /** The nodes that have started. */
+  readonly brokers: readonly Broker[];
+  /** The newest metadata of any node. Null if no node has started. */
+  readonly metadata: MetadataFacts | null;
+}
+
+type Broker = BrokerFacts & { readonly id: number };
+
+export function findingsOf(facts: ClusterFacts): readonly Finding[] {
+  const answered = facts.nodes.filter((node) => node.kind === "answered");
+  const brokers = brokersOf(facts);
+  const metadata = brokers.map(({ metadata }) => metadata).sort((a, b) => b.index - a.index)[0] ?? null;
+  const cluster = { ...facts, answered, brokers, metadata };
+  return ordered([
+    ...[missingNodes, startingNodes, connections, controller, clocks, partitions, internalTopics, transactions].flatMap((rule) => [
+      ...rule(cluster),
+    ]),
+    ...[availability, diskState, diskLimits, damage].flatMap((rule) => brokers.flatMap((broker) => [...rule(broker, cluster)])),
+  ]);
+}
+
+/** Returns the facts of the nodes that have answered and have started. */
+export function brokersOf({ nodes }: ClusterFacts): readonly Broker[] {
+  return nodes.flatMap((node) => node.kind === "answered" && node.facts.broker !== null ? [{ ...node.facts.broker, id: node.id }] : []);
+}
+
+const isInCluster = ({ nodes }: Cluster): boolean => nodes.length > 1;
+/** Returns the severity of a problem that stops one node. In a cluster, the other nodes take over. */
+const severityOfOutage = (cluster: Cluster): Finding["severity"] => isInCluster(cluster) ? "warning" : "error";
+const reasonOf = ({ unready }: Broker, code: Broker["unready"][number]["code"]): string | undefined =>
+  unready.find((reason) => reason.code === code)?.message;
+
+function lacksMajority({ nodes }: Cluster): boolean {
+  return 2 * nodes.filter(({ kind }) => kind !== "silent").length <= nodes.length;
+}
+
+const CHECK_NETWORK = fix("Check the network and the firewalls between the nodes, and the addresses in --voters");
+const REPORT = fix("If the problem stays, collect the logs and metrics of the node for a bug report", "barnabas debug bundle");
+
+// ── nodes ───────────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+function* missingNodes(cluster: Cluster): Iterable<Finding> {
+  const { nodeId, nodes, answered } = cluster;
+  const silent = nodes.filter((node) => node.kind === "silent");
+  if (lacksMajority(cluster)) {
+    const ids = silent.map(({ id }) => id);
+    yield {
+      id: "no-majority",
+      severity: "error",
+      nodes: ids,
+      problem: `Node ${nodeId} reaches no majority of the ${nodes.length} nodes: no answer from ${nodesText(ids)}`,
+      impact: "Without a majority, producers and consumers wait, and topics cannot be changed. No record is lost",
+      fixes: [
+        fix("Start the missing nodes with their own settings and data directories"),
+        fix(`If they run, node ${nodeId} is cut off. Ask one of them`, "barnabas doctor --url HOST:PORT"),
+      ],
+    };
+  }
+  for (const { id, cause } of silent) {
+    const connected = answered.filter((node) => node.id !== nodeId && node.facts.unreachable.every(({ node }) => node !== id));
+    const isRunning = connected.length > 0 && cluster.metadata?.fenced.includes(id) === false;
+    yield {
+      id: "node-unreachable",
+      severity: "warning",
+      nodes: [id],
+      problem: `Node ${id} does not answer node ${nodeId}: ${cause}`,
+      impact: "The cluster works only while a majority of its nodes run and reach each other",
+      fixes: isRunning ? [CHECK_NETWORK] : [
+        fix(`Start node ${id} with the same settings and data directory. If it exits, the last line of its log names the reason`),
+        fix("If its data is lost, start it with the same --node-id and --voters and an empty data directory. It copies everything"),
+        fix("If it runs, it may be recovering its data, or be cut off. Ask it directly", "barnabas doctor --url HOST:PORT"),
+      ],
+    };
+  }
+  for (const { id, version } of nodes.filter((node) => node.kind === "other version")) {
+    yield {
+      id: "versions-differ",
+      severity: "warning",
+      nodes: [id],
+      problem: `Node ${id} runs version ${version}, and node ${nodeId} version ${VERSION}`,
+      impact: `Different versions have not been tested together, and this diagnosis does not cover node ${id}`,
+      fixes: [fix("Restart all nodes with the newer version")],
+    };
+  }
+}
+
+function* startingNodes(cluster: Cluster): Iterable<Finding> {
+  for (const { id, facts: { waitsFor } } of cluster.answered) {
+    if (waitsFor === null) continue;
+    yield {
+      id: "node-starting",
+      severity: cluster.brokers.length === 0 ? "error" : "warning",
+      nodes: [id],
+      problem: `Node ${id} is still starting: ${waitsFor}`,
+      impact: "The node serves no clients yet",
+      fixes: [fix("Start the nodes that it waits for, if any. Do not restart this node: it continues by itself")],
+    };
+  }
+}
+
+/** Finds nodes that run, but cannot reach each other. */
+function* connections({ answered }: Cluster): Iterable<Finding> {
+  const broken = answered.flatMap(({ id, facts }) =>
+    facts.unreachable.filter(({ node }) => answered.some((other) => other.id === node)).map((link) => ({ id, ...link }))
+  );
+  for (const { id, node, cause } of broken) {
+    if (node < id && broken.some((back) => back.id === node && back.node === id)) continue;
+    yield {
+      id: "nodes-disconnected",
+      severity: "warning",
+      nodes: [id, node],
+      problem: `Nodes ${id} and ${node} run, but are not connected. Node ${id} reports: ${cause}`,
+      impact: "These nodes cannot copy records from each other, and cannot form a majority together",
+      fixes: [CHECK_NETWORK],
+    };
+  }
+}
+
+function* controller(cluster: Cluster): Iterable<Finding> {
+  const { brokers, nodes } = cluster;
+  const without = brokers.filter((broker) => reasonOf(broker, "no_metadata_leader") !== undefined).map(({ id }) => id);
+  if (without.length > 0 && !lacksMajority(cluster)) {
+    yield {
+      id: "no-controller",
+      severity: "error",
+      nodes: without,
+      problem: `A majority of the nodes run, but no controller is known to ${nodesText(without)}`,
+      impact: "Without a controller, consumers wait, topics cannot be changed, and failed leaders are not replaced",
+      fixes: [fix("Fix the problems of disks and of starting nodes first: such nodes may be unable to vote"), CHECK_NETWORK, REPORT],
+    };
+  }
+  const elections = Math.max(0, ...brokers.map(({ recentElections }) => recentElections));
+  // A rolling restart causes up to one election for each node.
+  if (elections > nodes.length) {
+    yield {
+      id: "repeated-elections",
+      severity: "warning",
+      nodes: [],
+      problem: `The nodes have elected a controller ${elections} times in the last ${ELECTIONS_WINDOW_MS / 60_000} minutes`,
+      impact: "Clients wait during each election. Unless nodes were restarted, the network, a disk or a machine is unreliable",
+      fixes: [fix("Check the machines for restarts, overload and swapping"), CHECK_NETWORK],
+    };
+  }
+}
+
+function* availability(broker: Broker, cluster: Cluster): Iterable<Finding> {
+  const { id, unready } = broker;
+  const severity = severityOfOutage(cluster);
+  if (reasonOf(broker, "draining") !== undefined) {
+    const fixes = [fix("Start the node again after it has exited")];
+    yield { id: "node-stopping", severity, nodes: [id], problem: `Node ${id} is stopping`, impact: "It will serve no more clients", fixes };
+    return;
+  }
+  const refusals = unready.filter(({ code }) => code === "refusing_clients" || code === "cannot_forward");
+  if (refusals.length > 0) {
+    yield {
+      id: "node-refuses-clients",
+      severity,
+      nodes: [id],
+      problem: refusals.map(({ message }) => message.replace("The node", `Node ${id}`)).join(". "),
+      impact: "Clients must use other nodes. The node accepts them again by itself when the cause is gone",
+      fixes: [reasonOf(broker, "storage_stalled") === undefined ? CHECK_NETWORK : checkDisk(id)],
+    };
+  }
+  if (cluster.metadata!.fenced.includes(id)) {
+    yield {
+      id: "node-fenced",
+      severity,
+      nodes: [id],
+      problem: `Node ${id} runs, but is fenced`,
+      impact: "The node leads no partitions and is not in sync. It returns by itself when the cause is gone",
+      fixes: [unready.some(({ code }) => code.startsWith("storage_")) ? fix(`Fix the problem of the disk of node ${id}`) : CHECK_NETWORK],
+    };
+  }
+}
+
+/** Compares each clock with the median one, so that the finding names the clock that is probably wrong. */
+function* clocks({ answered }: Cluster): Iterable<Finding> {
+  const middleOf = ({ clockAheadMs: { min, max } }: Answered) => (min + max) / 2;
+  const median = answered.toSorted((a, b) => middleOf(a) - middleOf(b))[answered.length >> 1]!;
+  for (const node of answered) {
+    const certainMs = Math.max(node.clockAheadMs.min - median.clockAheadMs.max, median.clockAheadMs.min - node.clockAheadMs.max);
+    if (certainMs < CLOCK_DIFFERENCE_MS) continue;
+    const seconds = Math.round((middleOf(node) - middleOf(median)) / 1000);
+    yield {
+      id: "clocks-differ",
+      severity: "warning",
+      nodes: [node.id],
+      problem: `The clock of node ${node.id} is ${Math.abs(seconds)} s ${seconds > 0 ? "ahead of" : "behind"} that of node ${median.id}`,
+      impact: "Retention, timestamps of records, and timeouts of transactions depend on the node that leads a partition",
+      fixes: [fix("Synchronize the clocks of all machines, for example with systemd", "timedatectl set-ntp true")],
+    };
+  }
+}
+
+// ── disks ───────────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+const checkDisk = (id: number): Fix => fix(`Look for errors of the disk on the machine of node ${id}`, "dmesg");
+
+const FREE_SPACE: readonly Fix[] = [
+  fix("Enlarge the disk, or delete files of other programs. Never remove files from the data directory"),
+  fix("Or find the largest topics", "barnabas cluster log-dirs --replicas"),
+  fix("Then keep their records for a shorter time. This deletes older records", "barnabas config set topic/TOPIC retention.ms=3600000"),
+  fix("Or delete all their records now. The space is free a minute later", "barnabas topic delete-records TOPIC --before latest"),
+];
+
+const sizeText = (bytes: number): string => bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB` : `${(bytes / 2 ** 30).toFixed(1)} GiB`;
+const spaceText = ({ disk }: Broker): string =>
+  disk === null ? "" : `: ${sizeText(disk.usableBytes)} of ${sizeText(disk.totalBytes)} are free`;
+
+function* diskState(broker: Broker, cluster: Cluster): Iterable<Finding> {
+  const { id, snapshotFailure } = broker;
+  const about = { severity: "error", nodes: [id] } as const;
+  const takeOver = isInCluster(cluster) ? ". Other nodes take over its partitions if they can" : "";
+  const failure = reasonOf(broker, "storage_failed");
+  if (failure !== undefined) {
+    const fixes = [checkDisk(id), fix("Then start the node again")];
+    yield { id: "disk-failed", ...about, problem: `Node ${id}: ${failure}`, impact: `The node stores nothing and exits${takeOver}`, fixes };
+  }
+  if (reasonOf(broker, "storage_stalled") !== undefined) {
+    const impact = `The node acknowledges no records, and exits if this lasts longer than "wal.sync.exit.ms"${takeOver}`;
+    yield { id: "disk-stalled", ...about, problem: `The disk of node ${id} does not complete a write`, impact, fixes: [checkDisk(id)] };
+  }
+  if (reasonOf(broker, "storage_full") !== undefined) {
+    const impact = `The node rejects new records with KAFKA_STORAGE_ERROR until it has space again${takeOver}`;
+    yield { id: "disk-full", ...about, problem: `The disk of node ${id} is full${spaceText(broker)}`, impact, fixes: FREE_SPACE };
+  }
+  if (snapshotFailure !== null) {
+    yield {
+      id: "snapshot-failed",
+      severity: "warning",
+      nodes: [id],
+      problem: `Node ${id} cannot store a snapshot of the metadata: ${snapshotFailure}`,
+      impact: "Nothing is lost, but the metadata log grows, and the next start takes longer",
+      fixes: [checkDisk(id)],
+    };
+  }
+}
+
+/** Finds disks that still work, but are close to their limits. */
+function* diskLimits(broker: Broker): Iterable<Finding> {
+  const { id, disk, logBytes, recentCommitMs, unready } = broker;
+  if (unready.some(({ code }) => code.startsWith("storage_"))) return;
+  if (disk !== null && disk.usableBytes < Math.min(disk.totalBytes * FREE_SHARE_MIN, Math.max(AMPLE_BYTES, logBytes))) {
+    yield {
+      id: "disk-nearly-full",
+      severity: "warning",
+      nodes: [id],
+      problem: `The disk of node ${id} is nearly full${spaceText(broker)}`,
+      impact: "When the disk is full, the node rejects new records",
+      fixes: FREE_SPACE,
+    };
+  }
+  if (recentCommitMs >= SLOW_COMMIT_MS) {
+    yield {
+      id: "disk-slow",
+      severity: "warning",
+      nodes: [id],
+      problem: `The disk of node ${id} is slow: a write takes ${Math.round(recentCommitMs)} ms`,
+      impact: "Producers wait for this disk, with acks=all also if the node is only a follower",
+      fixes: [fix("Check whether other programs use the disk, or whether it has reached a limit of its provider"), checkDisk(id)],
+    };
+  }
+}
+
+function problemsText({ count, examples }: Sample<PartitionProblem>): string {
+  return `${sampleText({ count, examples: examples.map(({ partition }) => partition) }, "partition")}: ${examples[0]!.cause}`;
+}
+
+function* damage({ id, offlineReplicas, unloadableGroups, unloadableTransactions }: Broker, cluster: Cluster): Iterable<Finding> {
+  const restore = isInCluster(cluster)
+    ? fix(`If all partitions of node ${id} are in sync on another node, restart it with an empty data directory. It copies everything`)
+    : fix("Stop the broker, restore the damaged files from a backup, and start it again");
+  const about = { severity: "error", nodes: [id] } as const;
+  if (offlineReplicas.count > 0) {
+    const [topic] = offlineReplicas.examples[0]!.partition.split(":");
+    const giveUp = fix(
+      "Without a backup, delete the topic. This deletes the records of all its partitions",
+      `barnabas topic delete ${topic}`,
+    );
+    yield {
+      id: "replicas-offline",
+      ...about,
+      problem: `Node ${id} has missing or damaged files in ${problemsText(offlineReplicas)}`,
+      impact: isInCluster(cluster)
+        ? "Clients can use these partitions only if another replica is in sync"
+        : "Clients cannot use these partitions",
+      fixes: isInCluster(cluster) ? [restore] : [restore, giveUp],
+    };
+  }
+  if (unloadableGroups.count > 0) {
+    yield {
+      id: "groups-not-loaded",
+      ...about,
+      problem: `Node ${id} cannot load the consumer groups of ${problemsText(unloadableGroups)}`,
+      impact: "These groups get COORDINATOR_NOT_AVAILABLE, and no groups can be listed",
+      fixes: [restore, fix("As a last resort, delete the committed offsets of all groups", "barnabas topic delete __consumer_offsets")],
+    };
+  }
+  if (unloadableTransactions.count > 0) {
+    yield {
+      id: "transactions-not-loaded",
+      ...about,
+      problem: `Node ${id} cannot load the transactions of ${problemsText(unloadableTransactions)}`,
+      impact: "Their producers get COORDINATOR_NOT_AVAILABLE, and their open transactions block consumers with read_committed",
+      fixes: [
+        restore,
+        fix("As a last resort, delete the state of all transactions. Open ones then hang", "barnabas topic delete __transaction_state"),
+      ],
+    };
+  }
+}
+
+// ── partitions and transactions ─────────────────────────────────────────────────────────────────────────────────────────
+
+function* partitions({ metadata, brokers }: Cluster): Iterable<Finding> {
+  if (metadata === null) return;
+  const { leaderless, lost, underMinInSync, underReplicated, fenced } = metadata;
+  const bringBack = (nodes: readonly number[]): readonly Fix[] => {
+    const active = nodes.filter((id) => !fenced.includes(id) && brokers.some((broker) => broker.id === id && broker.unready.length === 0));
+    const away = nodes.filter((id) => !active.includes(id));
+    return [
+      ...away.length > 0 ? [fix(`Bring ${nodesText(away)} back: see the other findings`)] : [],
+      ...active.length > 0
+        ? [fix(`Wait for ${nodesText(active)} to copy the missing records. This shows the rest`, "barnabas cluster info")]
+        : [],
+    ];
+  };
+  if (lost.count > 0) {
+    yield {
+      id: "partitions-lost",
+      severity: "error",
+      nodes: lost.nodes,
+      problem: `No replica is known to have all records of ${sampleText(lost, "partition")}`,
+      impact: "These partitions have no leader, and cannot be read or written",
+      fixes: [
+        fix(`Start ${nodesText(lost.nodes)}, if necessary with an empty data directory`),
+        ...uncleanElection(lost, "Continue with the records that a running replica has. This loses all others, even acknowledged ones"),
+      ],
+    };
+  }
+  if (leaderless.count > 0) {
+    yield {
+      id: "partitions-leaderless",
+      severity: "error",
+      nodes: leaderless.nodes,
+      problem: `There is no leader for ${sampleText(leaderless, "partition")}`,
+      impact: "These partitions cannot be read or written. They continue without a loss when a replica with all records returns",
+      fixes: [
+        fix(`Bring ${nodesText(leaderless.nodes)} back: see the other findings`),
+        ...uncleanElection(leaderless, "Only if that is impossible, let another replica lead. This loses acknowledged records"),
+      ],
+    };
+  }
+  if (underMinInSync.count > 0) {
+    yield {
+      id: "partitions-under-min-isr",
+      severity: "error",
+      nodes: underMinInSync.nodes,
+      problem: `Fewer replicas than "min.insync.replicas" are in sync in ${sampleText(underMinInSync, "partition")}`,
+      impact: "Producers with acks=all get NOT_ENOUGH_REPLICAS, and consumers get no new records",
+      fixes: bringBack(underMinInSync.nodes),
+    };
+  }
+  if (underReplicated.count > 0) {
+    yield {
+      id: "partitions-under-replicated",
+      severity: "warning",
+      nodes: underReplicated.nodes,
+      problem: `Replicas on ${nodesText(underReplicated.nodes)} are not in sync in ${sampleText(underReplicated, "partition")}`,
+      impact: "Another failure may stop these partitions. Do not stop another node now",
+      fixes: bringBack(underReplicated.nodes),
+    };
+  }
+}
+
+function uncleanElection({ electable }: ImpairedPartitions, action: string): readonly Fix[] {
+  return electable.length === 0 ? [] : [fix(action, `barnabas cluster elect-leaders ${electable.join(" ")} --lose-records`)];
+}
+
+function* internalTopics({ metadata }: Cluster): Iterable<Finding> {
+  for (const { name, replicaCount, otherBrokers } of metadata?.internalTopics ?? []) {
+    if (replicaCount >= INTERNAL_REPLICAS_MIN || otherBrokers.length === 0) continue;
+    yield {
+      id: "internal-topic-replicas",
+      severity: "warning",
+      nodes: otherBrokers,
+      problem: `Partitions of ${name} have only ${replicaCount} of the ${replicaCount + otherBrokers.length} possible replicas`,
+      impact: "The failure of one node can stop consumer groups or transactions, and the loss of its disk can lose their state",
+      fixes: [fix("Restart the nodes, one after the other. Each node gets the missing replicas when it starts")],
+    };
+  }
+}
+
+function* transactions({ brokers, nodes }: Cluster): Iterable<Finding> {
+  // A transaction hangs if no coordinator knows it. That is certain only if all coordinators have answered.
+  const isComplete = brokers.length === nodes.length && brokers.every(({ transactions }) => transactions.knownProducers !== null);
+  const known = new Set(brokers.flatMap(({ transactions }) => transactions.knownProducers ?? []));
+  const unknown = brokers.flatMap(({ transactions }) => transactions.idle).filter(({ producerId }) => !known.has(producerId));
+  if (isComplete && unknown.length > 0) {
+    const hanging = sampleOf([...new Set(unknown.map(({ partition }) => partition))]);
+    const olderThan = `--older-than ${IDLE_TRANSACTION_MS / 60_000}m`;
+    yield {
+      id: "transactions-hanging",
+      severity: "error",
+      nodes: [],
+      problem: `Transactions that no coordinator knows are open in ${sampleText(hanging, "partition")}`,
+      impact: "These transactions never end. Consumers with read_committed get no newer records, and compaction stops",
+      fixes: [
+        fix("List them", `barnabas transaction find-hanging ${olderThan}`),
+        fix("Abort them", `barnabas transaction abort-hanging ${hanging.examples.join(" ")} ${olderThan}`),
+      ],
+    };
+  }
+  const count = brokers.reduce((sum, { transactions }) => sum + transactions.long.count, 0);
+  if (count > 0) {
+    const { examples } = sampleOf(brokers.flatMap(({ transactions }) => transactions.long.examples));
+    const minutes = LONG_TRANSACTION_MS / 60_000;
+    yield {
+      id: "transactions-long",
+      severity: "warning",
+      nodes: [],
+      problem: `Open for more than ${minutes} minutes: ${sampleText({ count, examples }, "transaction")}`,
+      impact: "Consumers with read_committed get no newer records until the producer ends its transaction, or its timeout passes",
+      fixes: [
+        fix(
+          "Check whether their applications are slow or have stopped",
+          `barnabas transaction list --state Ongoing --older-than ${minutes}m`,
+        ),
+        // Clients choose these ids. Only harmless ones may appear in a command that the user copies into a shell.
+        fix("Abort a transaction, and then restart its application", `barnabas transaction abort ${examples.find(isPlainWord) ?? "ID"}`),
+      ],
+    };
+  }
+}
+
+const isPlainWord = (text: string): boolean => /^\w[\w.:@/+-]*$/.test(text);

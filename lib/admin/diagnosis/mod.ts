@@ -1,0 +1,57 @@
+/**
+ * Makes a diagnosis of a cluster: collects facts, probes the advertised addresses, and turns the results into findings. The HTTP API and
+ * `barnabas doctor` share this code. Source: docs/decisions/40_diagnosis.md.
+ */
+import { identifyBroker } from "../../client/mod.ts";
+import type { Io } from "../../io/mod.ts";
+import { addressReport, type Advertised, advertisedIn, type Probe, type ProbedAddress, probeOf } from "./addresses.ts";
+import type { FactCollector } from "./fact_collector.ts";
+import { type Finding, ordered } from "./finding.ts";
+import { findingsOf } from "./findings.ts";
+
+export { type Finding, type Fix, fix, nodesText } from "./finding.ts";
+
+export interface Diagnosis {
+  /** The node that has made the diagnosis. */
+  readonly nodeId: number;
+  /** The nodes that have answered. */
+  readonly nodes: readonly number[];
+  readonly findings: readonly Finding[];
+  readonly notes: readonly string[];
+  readonly addresses: readonly ProbedAddress[];
+}
+
+/** Time in which a cluster ends normal transitions, for example until a node that has just started is in sync. */
+const SETTLE_MS = 1_000;
+/** Time limit of a probe. Without a majority, a broker delays each of the two requests by half a second. */
+const PROBE_MS = 3_000;
+
+export async function diagnose(collector: FactCollector): Promise<Diagnosis> {
+  const { io } = collector;
+  let facts = await collector.collect();
+  if (findingsOf(facts).length > 0) {
+    await new Promise<void>((resolve) => io.timers.after(SETTLE_MS, resolve));
+    facts = await collector.collect();
+  }
+  const advertised = advertisedIn(facts);
+  const probes = await probeAll(io, advertised);
+  const addresses = advertised.map((address, at) => ({ ...address, fromNode: probes[at]! }));
+  const { findings, notes } = addressReport(facts.nodeId, addresses, null);
+  const nodes = facts.nodes.filter(({ kind }) => kind === "answered").map(({ id }) => id);
+  return { nodeId: facts.nodeId, nodes, findings: ordered([...findingsOf(facts), ...findings]), notes, addresses };
+}
+
+/** Probes the addresses from this machine too, and judges them again. Also returns the addresses that work from here. */
+export async function withOwnProbes(io: Io, diagnosis: Diagnosis): Promise<Diagnosis & { readonly reachable: readonly string[] }> {
+  const { nodeId, addresses } = diagnosis;
+  const probes = await probeAll(io, addresses);
+  const { findings, notes } = addressReport(nodeId, addresses, probes);
+  const others = diagnosis.findings.filter(({ id }) => !id.startsWith("address-"));
+  const reachable = addresses.filter((_, at) => probes[at]!.outcome === "ok").map(({ address }) => address);
+  return { ...diagnosis, findings: ordered([...others, ...findings]), notes, reachable };
+}
+
+function probeAll(io: Io, addresses: readonly Advertised[]): Promise<readonly Probe[]> {
+  const nodes = [...new Set(addresses.map(({ node }) => node))];
+  return Promise.all(addresses.map(async (one) => probeOf(one, await identifyBroker(io, one.address, nodes, PROBE_MS))));
+}

@@ -1,0 +1,201 @@
+/** The pure part of the diagnosis: which facts lead to which findings. */
+import { expect, test } from "bun:test";
+import { addressReport, type Probe, type ProbedAddress, probeOf } from "../../lib/admin/diagnosis/addresses.ts";
+import type { Answered, BrokerFacts, ClusterFacts, MetadataFacts } from "../../lib/admin/diagnosis/facts.ts";
+import { FINDING_IDS } from "../../lib/admin/diagnosis/finding.ts";
+import { findingsOf } from "../../lib/admin/diagnosis/findings.ts";
+import type { Unready } from "../../lib/broker/mod.ts";
+import { COMMANDS, isGroup } from "../../lib/cli/commands.ts";
+import { parseCommand } from "../../lib/cli/parse.ts";
+
+const GIB = 2 ** 30;
+const NONE = { count: 0, examples: [], electable: [], nodes: [] };
+const METADATA: MetadataFacts = {
+  ...{ index: 10, clusterId: "c", fenced: [], internalTopics: [{ name: "__consumer_offsets", replicaCount: 3, otherBrokers: [4, 5] }] },
+  ...{ leaderless: NONE, lost: NONE, underMinInSync: NONE, underReplicated: NONE },
+};
+const HEALTHY: BrokerFacts = {
+  unready: [],
+  recentElections: 0,
+  snapshotFailure: null,
+  disk: { totalBytes: 100 * GIB, usableBytes: 50 * GIB },
+  logBytes: GIB,
+  recentCommitMs: 5,
+  offlineReplicas: NONE,
+  unloadableGroups: NONE,
+  unloadableTransactions: NONE,
+  transactions: { idle: [], knownProducers: [], long: NONE },
+  listeners: [],
+  hasServedRecords: false,
+  metadata: METADATA,
+};
+
+type Node = ClusterFacts["nodes"][number];
+
+function node(id: number, broker: Partial<BrokerFacts> | null = {}, more: Partial<Answered["facts"]> = {}): Answered {
+  const facts = { wallMs: 0, unreachable: [], waitsFor: null, broker: broker === null ? null : { ...HEALTHY, ...broker }, ...more };
+  return { kind: "answered", id, clockAheadMs: { min: 0, max: 0 }, facts };
+}
+const silent = (id: number): Node => ({ kind: "silent", id, cause: "no program listens there" });
+const cluster = (...nodes: Node[]): ClusterFacts => ({ nodeId: 1, nodes });
+/** Returns three nodes, of which the second has the given facts. */
+const second = (broker: Partial<BrokerFacts>) => cluster(node(1), node(2, broker), node(3));
+const unready = (code: Unready["code"]) => ({ unready: [{ code, message: "The node has a reason" }] });
+const newer = (metadata: Partial<MetadataFacts>) => ({ metadata: { ...METADATA, index: 11, ...metadata } });
+const cutFrom = (other: number) => ({ unreachable: [{ node: other, cause: "no response" }] });
+const ahead = (id: number, min: number, max: number): Node => ({ ...node(id), clockAheadMs: { min, max } });
+const disk = (totalGib: number, usableGib: number) => ({ disk: { totalBytes: totalGib * GIB, usableBytes: usableGib * GIB } });
+const MANY = { count: 5000, examples: ["a:0", "a:1"], electable: ["a:1"], nodes: [3] };
+const DAMAGED = { count: 1, examples: [{ partition: "a:0", cause: "wrong checksum" }] };
+const IDLE = { transactions: { ...HEALTHY.transactions, idle: [{ partition: "a:0", producerId: 7 }] } };
+const knows = (knownProducers: number[] | null) => ({ transactions: { ...HEALTHY.transactions, knownProducers } });
+const long = (id: string) => ({ transactions: { ...HEALTHY.transactions, long: { count: 1, examples: [id] } } });
+
+/** Each finding is written as its severity, its id and its nodes. */
+const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
+  ["a healthy node", cluster(node(1)), []],
+  ["a healthy cluster", second({}), []],
+  ["one node down", cluster(node(1), node(2, {}, cutFrom(3)), silent(3)), ["warning node-unreachable 3"]],
+  ["two nodes down", cluster(node(1, unready("no_metadata_leader")), silent(2), silent(3)), [
+    "error no-majority 2,3",
+    "warning node-unreachable 2",
+    "warning node-unreachable 3",
+  ]],
+  ["a majority without a leader", second(unready("no_metadata_leader")), ["error no-controller 2"]],
+  ["a broken link", cluster(node(1), node(2, {}, cutFrom(3)), node(3, {}, cutFrom(2))), ["warning nodes-disconnected 2,3"]],
+  ["a link that is broken in one direction", cluster(node(1), node(2), node(3, {}, cutFrom(2))), ["warning nodes-disconnected 3,2"]],
+  ["a single node that starts", cluster(node(1, null, { waitsFor: "it is recovering its data" })), ["error node-starting 1"]],
+  ["one of three that starts", cluster(node(1), node(2), node(3, null, { waitsFor: "a leader" })), ["warning node-starting 3"]],
+  ["a node that stops", second({ ...unready("draining"), ...newer({ fenced: [2] }) }), ["warning node-stopping 2"]],
+  ["another version", cluster(node(1), node(2), { kind: "other version", id: 3, version: "9.0.0" }), ["warning versions-differ 3"]],
+  ["a failed disk", second(unready("storage_failed")), ["error disk-failed 2"]],
+  ["a stalled disk", second({ ...unready("storage_stalled"), recentCommitMs: 900 }), ["error disk-stalled 2"]],
+  ["a full disk", second({ ...unready("storage_full"), ...disk(100, 0) }), ["error disk-full 2"]],
+  ["a nearly full disk", second(disk(100, 9)), ["warning disk-nearly-full 2"]],
+  ["a large disk that other programs have filled", second(disk(1000, 100)), []],
+  ["a large disk that partitions have filled", second({ ...disk(1000, 100), logBytes: 800 * GIB }), ["warning disk-nearly-full 2"]],
+  ["a small disk", second(disk(2, 1)), []],
+  ["a slow disk", second({ recentCommitMs: 400 }), ["warning disk-slow 2"]],
+  ["a failed snapshot", second({ snapshotFailure: "EIO" }), ["warning snapshot-failed 2"]],
+  ["the elections of a rolling restart", second({ recentElections: 3 }), []],
+  ["more elections", second({ recentElections: 4 }), ["warning repeated-elections "]],
+  ["a node that refuses clients", second(unready("refusing_clients")), ["warning node-refuses-clients 2"]],
+  ["a node that cannot forward", second(unready("cannot_forward")), ["warning node-refuses-clients 2"]],
+  ["a node that does not know that it is fenced", second(newer({ fenced: [3] })), ["warning node-fenced 3"]],
+  ["outdated metadata", second(newer({ index: 9, fenced: [3], leaderless: MANY })), []],
+  ["a clock that is ahead", cluster(node(1), node(2), ahead(3, 5000, 5010)), ["warning clocks-differ 3"]],
+  ["a wrong clock on the collecting node", cluster(node(1), ahead(2, 5000, 5010), ahead(3, 5000, 5010)), ["warning clocks-differ 1"]],
+  ["a slow answer", cluster(node(1), node(2), ahead(3, 1000, 9000)), []],
+  ["an offline replica", cluster(node(1, { offlineReplicas: DAMAGED })), ["error replicas-offline 1"]],
+  ["lost partitions", second(newer({ lost: MANY })), ["error partitions-lost 3"]],
+  ["leaderless partitions", second(newer({ leaderless: MANY })), ["error partitions-leaderless 3"]],
+  ["replicas that are not in sync", second(newer({ underReplicated: MANY, underMinInSync: MANY })), [
+    "error partitions-under-min-isr 3",
+    "warning partitions-under-replicated 3",
+  ]],
+  ["an internal topic with one replica", second(newer({ internalTopics: [{ name: "__t", replicaCount: 1, otherBrokers: [2, 3] }] })), [
+    "warning internal-topic-replicas 2,3",
+  ]],
+  ["the same on a single node", cluster(node(1, newer({ internalTopics: [{ name: "__t", replicaCount: 1, otherBrokers: [] }] }))), []],
+  ["damaged groups", second({ unloadableGroups: DAMAGED }), ["error groups-not-loaded 2"]],
+  ["damaged transactions", second({ unloadableTransactions: DAMAGED }), ["error transactions-not-loaded 2"]],
+  ["a transaction that no coordinator knows", second(IDLE), ["error transactions-hanging "]],
+  ["a transaction that another node coordinates", cluster(node(1, knows([7])), node(2, IDLE), node(3)), []],
+  ["a transaction whose coordinator may be loading", cluster(node(1, knows(null)), node(2, IDLE), node(3)), []],
+  ["a transaction whose coordinator may be silent", cluster(node(1), node(2, IDLE), silent(3)), ["warning node-unreachable 3"]],
+  ["a long transaction", second(long("billing-1")), ["warning transactions-long "]],
+];
+
+test.each(CASES)("findingsOf() judges %s", (_, facts, expected) => {
+  expect(findingsOf(facts).map(({ severity, id, nodes }) => `${severity} ${id} ${nodes}`)).toEqual([...expected]);
+});
+
+test("findingsOf() counts partitions, and names only a few", () => {
+  const [finding] = findingsOf(second(newer({ leaderless: MANY })));
+  expect(finding!.problem).toBe("There is no leader for 5000 partitions (a:0, a:1 and 4998 more)");
+});
+
+test("findingsOf() keeps ids with special characters out of commands", () => {
+  const commandFor = (id: string) => findingsOf(second(long(id)))[0]!.fixes.at(-1)!.command;
+  expect(["billing-1", "a; rm x", "--yes"].map(commandFor)).toEqual(
+    ["billing-1", "ID", "ID"].map((id) => `barnabas transaction abort ${id}`),
+  );
+});
+
+const PROBES: Readonly<Record<string, Probe>> = {
+  "+": { outcome: "ok", detail: "works" },
+  "-": { outcome: "unreachable", detail: "does not answer" },
+  "x": { outcome: "misdirected", detail: "leads to node 9" },
+};
+const probes = (text: string): readonly Probe[] => [...text].map((sign) => PROBES[sign]!);
+
+/** Returns one listener of several nodes. @param fromNode one sign of `PROBES` for each node. */
+const listener = (name: string, fromNode: string, more: Partial<ProbedAddress> = {}): readonly ProbedAddress[] =>
+  probes(fromNode).map((probe, at) => ({
+    ...{ node: at + 1, clusterId: "c", name, address: `${name}-${at + 1}:9092`, isForwarding: false, mayBePublished: false },
+    ...{ hasServedRecords: false, fromNode: probe, ...more },
+  }));
+const COMPOSE = [...listener("IN", "+++"), ...listener("OUT", "+x-", { mayBePublished: true })];
+
+const ADDRESS_CASES: readonly (readonly [string, readonly ProbedAddress[], string | null, readonly string[], number])[] = [
+  ["working addresses", listener("A", "+++"), "+++", [], 0],
+  [
+    "one address for all nodes",
+    listener("A", "+xx", { address: "localhost:9092", mayBePublished: true }),
+    null,
+    ["address-shared 1,2,3"],
+    0,
+  ],
+  ["a load balancer", listener("A", "+++", { address: "lb:9092", isForwarding: true }), "+++", [], 0],
+  [
+    "a load balancer that is down",
+    listener("A", "---", { address: "lb:9092", isForwarding: true }),
+    "---",
+    ["address-unreachable 1,2,3"],
+    0,
+  ],
+  ["a misspelled host", listener("A", "+-+"), "+-+", ["address-unreachable 2"], 0],
+  ["swapped addresses", listener("A", "+xx"), null, ["address-misdirected 2", "address-misdirected 3"], 0],
+  ["containers, from their host", COMPOSE, "---+++", [], 0],
+  ["containers, from inside", COMPOSE, "++++x-", [], 2],
+  ["containers, over HTTP", COMPOSE, null, [], 2],
+  ["containers with an unpublished port", COMPOSE, "---++-", ["address-unreachable 3"], 0],
+  [
+    "a container whose port is published under another number",
+    listener("A", "+", { mayBePublished: true }),
+    "-",
+    ["address-unreachable 1"],
+    0,
+  ],
+  ["a firewall before one node", listener("A", "+++"), "+-+", ["address-unreachable 2"], 0],
+  ["a user who reaches only the HTTP API", listener("A", "+++"), "---", [], 3],
+  ["a public address that works only for clients", listener("A", "-", { hasServedRecords: true }), null, [], 1],
+];
+
+test.each(ADDRESS_CASES)("addressReport() judges %s", (_, addresses, fromUser, expected, noteCount) => {
+  const { findings, notes } = addressReport(1, addresses, fromUser === null ? null : probes(fromUser));
+  expect([findings.map(({ id, nodes }) => `${id} ${nodes}`), notes.length]).toEqual([[...expected], noteCount]);
+});
+
+test("probeOf() accepts another node of the cluster only for a forwarding listener", () => {
+  const outcome = (isForwarding: boolean, clusterId: string, nodeId: number) =>
+    probeOf(listener("A", "+", { isForwarding })[0]!, { ok: true, clusterId, nodeId }).outcome;
+  expect([outcome(false, "c", 1), outcome(false, "c", 2), outcome(false, "d", 1)]).toEqual(["ok", "misdirected", "misdirected"]);
+  expect([outcome(true, "c", 2), outcome(true, "d", 1)]).toEqual(["ok", "misdirected"]);
+});
+
+test("every kind of finding has a case here, and suggests only valid command lines", async () => {
+  const findings = [
+    ...CASES.flatMap(([, facts]) => findingsOf(facts)),
+    ...ADDRESS_CASES.flatMap(([, addresses]) => addressReport(1, addresses, null).findings),
+  ];
+  // Only the command line reports that there is no answer.
+  expect(new Set(["no-answer", ...findings.map(({ id }) => id)])).toEqual(new Set(FINDING_IDS));
+  for (const line of findings.flatMap(({ fixes }) => fixes.map(({ command }) => command ?? ""))) {
+    const [program, first, ...rest] = line.split(" ");
+    if (program !== "barnabas") continue;
+    const called = await COMMANDS[first!]!.load();
+    const command = isGroup(called) ? called.commands.find(({ name }) => name === rest[0])! : called;
+    expect(() => parseCommand(command, isGroup(called) ? rest.slice(1) : rest, {}), line).not.toThrow();
+  }
+});

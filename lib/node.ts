@@ -207,6 +207,13 @@ export async function startNode(
     });
     replicas.start(controller.image);
     links?.receiver.serve((topicId, partition) => replicas.byId(topicId, partition));
+    const remoteReplicas = links?.replicator.remote ?? null;
+    if (remoteReplicas !== null) {
+      storage.repairFrom({
+        of: (id) => replicas.otherReplicasOf(id),
+        read: (...range) => remoteReplicas.read(...range),
+      });
+    }
     controller.onApplied((delta, image) => replicas.apply(delta, image));
     opened.push(() => replicas.close());
 

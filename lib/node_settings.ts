@@ -22,6 +22,8 @@ export function storageSettings(settings: BrokerSettings, inMemory: boolean): St
     producersPerLogMax: settings.producersPerPartitionMax,
     retentionCheckMs: toNumberOrInfinity(settings.logRetentionCheckIntervalMs),
     compactionBufferBytes: toNumberOrInfinity(settings.logCleanerDedupeBufferSize),
+    scrubBytesPerSecond: toNumberOrInfinity(settings.logScrubBytesPerSecond),
+    scrubIntervalMs: toNumberOrInfinity(settings.logScrubIntervalMs),
     log: logOf("storage"),
     ...(inMemory ? MEMORY_STORAGE_SETTINGS : {}),
   };

@@ -11,7 +11,7 @@ import { CommandTooLarge, NotController } from "../controller/mod.ts";
 import { Closed, DeadlineExceeded, InvariantBroken, IoFailed, Overloaded } from "../io/mod.ts";
 import type { KafkaErrorName } from "../protocol/mod.ts";
 import { RecordsNotDeletable } from "../replication/mod.ts";
-import { CorruptLog, DiskFull, OffsetOutOfRange, StorageFenced } from "../storage/mod.ts";
+import { CorruptLog, DiskFull, OffsetOutOfRange, RecordsUnavailable, StorageFenced } from "../storage/mod.ts";
 
 /** Kinds of errors that clients handle differently. */
 type Failure =
@@ -97,6 +97,6 @@ function failureOf(error: unknown): Failure {
   if (error instanceof DiskFull) return "diskFull";
   if (error instanceof CorruptLog) return "corrupt";
   if (error instanceof Closed) return "closed";
-  if (error instanceof IoFailed) return "ioFailed";
+  if (error instanceof IoFailed || error instanceof RecordsUnavailable) return "ioFailed";
   return "unexpected";
 }

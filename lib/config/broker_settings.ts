@@ -225,6 +225,16 @@ const logs = [
     min: 1_048_576,
     kafka: "takes 128 MiB by default, for all cleaner threads",
   }),
+  long(
+    "log.scrub.bytes.per.second",
+    8_388_608,
+    "Rate at which the broker reads all stored records in the background to find damage; 0 turns this off",
+    { ...own, min: 0 },
+  ),
+  long("log.scrub.interval.ms", 86_400_000, "Pause between two such checks. The first one begins at most 10 minutes after the start", {
+    ...own,
+    min: 1,
+  }),
   limit(
     "log.min.free.bytes",
     -1,

@@ -5,7 +5,7 @@
 import type { OutgoingConnection, PeerNetwork, Voter } from "../controller/peers/mod.ts";
 import type { Io, Lease } from "../io/mod.ts";
 import type { NodeId } from "../protocol/mod.ts";
-import { OffsetOutOfRange } from "../storage/mod.ts";
+import { CorruptLog, OffsetOutOfRange, RecordsUnavailable } from "../storage/mod.ts";
 import type { LogRead } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { FollowerProgress } from "./follower_progress.ts";
@@ -97,6 +97,10 @@ export class FollowerSender {
     this.#followed.set(partition, followed);
     this.#slowCheck.watch(partition, progress);
     this.#add(followed);
+  }
+
+  get connection(): OutgoingConnection {
+    return this.#connection;
   }
 
   /** Returns whether the follower has been behind or unreachable for too long. */
@@ -244,7 +248,10 @@ export class FollowerSender {
       this.#diskReads--;
       this.#allowRead();
       if (error instanceof OffsetOutOfRange) progress.rewind(partition.logStartOffset);
-      else log("warn", "Cannot read records for a follower", { topic: partition.topic, follower: this.id, cause: String(error) });
+      // Storage logs damage once, however often it is read.
+      else if (!(error instanceof CorruptLog || error instanceof RecordsUnavailable)) {
+        log("warn", "Cannot read records for a follower", { topic: partition.topic, follower: this.id, cause: String(error) });
+      }
       this.#retry(followed, error instanceof OffsetOutOfRange ? this.#settings.retryMs : this.#settings.failedRetryMs);
     });
   }

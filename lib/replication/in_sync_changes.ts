@@ -66,10 +66,11 @@ export class InSyncChanges {
     }
     // A leader with a damaged log removes itself from the in-sync replicas, so that another replica becomes leader. It adds no followers,
     // because it may not know which records are committed.
-    const others = partition.isDamaged ? next.filter((id) => id !== leader && isr.includes(id)) : [];
+    const { mustResign } = partition;
+    const others = mustResign ? next.filter((id) => id !== leader && isr.includes(id)) : [];
     if (others.length > 0) return others;
     // If it is the only in-sync replica, an empty list asks the controller to elect an eligible leader replica.
-    if (partition.isDamaged && isr.length === 1 && elr.some((id) => this.#controller.isActive(id))) return [];
+    if (mustResign && isr.length === 1 && elr.some((id) => this.#controller.isActive(id))) return [];
     return isChanged ? next : null;
   }
 

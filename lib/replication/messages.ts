@@ -2,9 +2,26 @@
  * Messages with which a partition's leader sends records to its followers. Kafka's followers fetch records instead. Here the leader sends
  * them, as in Raft, which saves a request for each batch.
  */
-import { api, array, int32, int64, int8, message, PEER_MESSAGE_VERSIONS as versions, records, tagged, uuid } from "../protocol/mod.ts";
+import {
+  api,
+  array,
+  bool,
+  bytes,
+  explanation,
+  int32,
+  int64,
+  int8,
+  message,
+  nullable,
+  PEER_MESSAGE_VERSIONS as versions,
+  records,
+  tagged,
+  uuid,
+} from "../protocol/mod.ts";
 
 const REPLICATE_KEY = 10_020;
+const READ_REPLICA_KEY = 10_021;
+const DIGEST_REPLICA_KEY = 10_022;
 
 export const Replicate = api(
   "PeerReplicate",
@@ -47,6 +64,58 @@ export const Replicate = api(
         endOffset: int64,
         epoch: int32,
       }),
+    },
+  }),
+);
+
+/** First version of the protocol between nodes that has `ReadReplica` and `DigestReplica`. */
+export const READ_REPLICA_VERSION = 4;
+
+const range = { topicId: uuid, partition: int32, fromOffset: int64, endOffset: int64 };
+/** Why the node cannot answer, or null. The other fields are valid only without a problem. */
+const problem = nullable(explanation);
+
+/** Asks any replica for records that are damaged on the sender. `ReplicaCopy` describes the fields of the response. */
+export const ReadReplica = api(
+  "PeerReadReplica",
+  message({ name: "PeerReadReplicaRequest", apiKey: READ_REPLICA_KEY, versions, flexible: 0, fields: range }),
+  message({
+    name: "PeerReadReplicaResponse",
+    apiKey: READ_REPLICA_KEY,
+    versions,
+    flexible: 0,
+    fields: {
+      problem,
+      /** False if the records are deleted or damaged on this replica, too. */
+      hasRecords: bool,
+      records: bytes,
+      highWatermark: int64,
+      uncleanEpoch: int32,
+      isCompacted: bool,
+      cleanedTo: int64,
+      purgeOffset: int64,
+    },
+  }),
+);
+
+/** Asks any replica for the checksum of some records. `LogDigest` describes the fields of the response. */
+export const DigestReplica = api(
+  "PeerDigestReplica",
+  message({ name: "PeerDigestReplicaRequest", apiKey: DIGEST_REPLICA_KEY, versions, flexible: 0, fields: range }),
+  message({
+    name: "PeerDigestReplicaResponse",
+    apiKey: DIGEST_REPLICA_KEY,
+    versions,
+    flexible: 0,
+    fields: {
+      problem,
+      logStartOffset: int64,
+      highWatermark: int64,
+      isCompacted: bool,
+      nextOffset: int64,
+      checksum: int64,
+      repaired: int32,
+      damage: nullable(explanation),
     },
   }),
 );

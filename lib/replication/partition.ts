@@ -15,7 +15,7 @@ import { appendRefusal, MARKER_ERRORS } from "./errors.ts";
 import { FirstBatches } from "./first_batches.ts";
 import { FollowerLog } from "./follower_log.ts";
 import type { CopyResult, LeaderRecords } from "./messages.ts";
-import { orLetOthersLead, readableEnd, readRecords } from "./partition_reads.ts";
+import { readableEnd, readRecords } from "./partition_reads.ts";
 import { type PartitionInput, PartitionState } from "./partition_state.ts";
 import { checkProducerBatch } from "./producer_batch.ts";
 import { ReadableBytes } from "./readable_bytes.ts";
@@ -52,7 +52,6 @@ export class LocalPartition implements Partition {
   /** Whether a callback for the next sync is registered with the log. */
   #awaitsSync = false;
   readonly #durable = (error: Error | null) => this.#synced(error);
-  readonly #orLetOthersLead = <T>(read: Promise<T>) => orLetOthersLead(read, this, this.#log, () => this.#listener?.updated(this));
 
   /** @param listener null on a single node. @param firstLedEpoch first leader epoch in which this node may lead the partition. */
   constructor(
@@ -106,6 +105,14 @@ export class LocalPartition implements Partition {
   /** Whether the log is offline because records are missing or cannot be read. */
   get isDamaged(): boolean {
     return this.#log.offlineReason !== null;
+  }
+  /** Whether another replica should lead: the log is offline, or has damaged records that can be neither repaired nor committed. */
+  get mustResign(): boolean {
+    return this.isDamaged || this.#log.hasUnrepairedFrom(this.highWatermark);
+  }
+  /** The reads that any replica offers to the others. */
+  get log(): Pick<PartitionLog, "readCopy" | "digest"> {
+    return this.#log;
   }
   get isHighWatermarkCurrent(): boolean {
     return this.highWatermark >= this.#epochStart;
@@ -192,7 +199,7 @@ export class LocalPartition implements Partition {
 
   async read(request: ReadRequest, deadline: Deadline): Promise<PartitionRead> {
     if (this.isDamaged) this.#listener?.updated(this);
-    return await this.#orLetOthersLead(readRecords(this.#log, this, request, deadline));
+    return await readRecords(this.#log, this, request, deadline);
   }
 
   availableBytes(offset: number, reader: Reader): number {
@@ -284,9 +291,14 @@ export class LocalPartition implements Partition {
     return this.#log.readRecent(fromOffset, maxBytes);
   }
 
-  /** Reads the next records for a follower from the segments. @throws {OffsetOutOfRange} @throws {CorruptLog} */
-  readFromDisk(fromOffset: number, maxBytes: number, deadline: Deadline): Promise<LogRead> {
-    return this.#orLetOthersLead(this.#log.read(fromOffset, this.#log.durableEndOffset, maxBytes, true, deadline));
+  /** Reads the next records for a follower from the segments. @throws {OffsetOutOfRange} @throws {CorruptLog} @throws {RecordsUnavailable} */
+  async readFromDisk(fromOffset: number, maxBytes: number, deadline: Deadline): Promise<LogRead> {
+    try {
+      return await this.#log.read(fromOffset, this.#log.durableEndOffset, maxBytes, true, deadline);
+    } catch (error) {
+      if (this.mustResign) this.#listener?.updated(this);
+      throw error;
+    }
   }
 
   /** Call this when a follower has reported that its log begins at `logStart`, and that it has synced all records below `end`. */

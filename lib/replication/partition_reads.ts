@@ -1,10 +1,9 @@
 /** Reads the records of a partition for a fetch request, and finds the aborted transactions among them (KIP-98). */
 import type { Deadline } from "../io/deadline.ts";
-import { Closed, unpooled } from "../io/mod.ts";
+import { unpooled } from "../io/mod.ts";
 import { forEachBatch, lastOffsetOf } from "../protocol/records/mod.ts";
-import { CorruptLog, OffsetOutOfRange } from "../storage/mod.ts";
+import { OffsetOutOfRange } from "../storage/mod.ts";
 import type { AbortedTransaction, LogRead, PartitionLog } from "../storage/types.ts";
-import type { LocalPartition } from "./partition.ts";
 import type { Partition, PartitionRead, Reader, ReadRequest } from "./types.ts";
 
 const NOTHING: LogRead = { chunks: [], byteLength: 0, lease: unpooled };
@@ -43,29 +42,6 @@ export async function readRecords(
   } catch (error) {
     records.lease.release();
     throw error;
-  }
-}
-
-/**
- * Awaits `read` and returns its result. If the leader's log turns out to be corrupt and another replica is in sync, takes the log offline
- * to force a leader change.
- * @param takenOffline called after the log was taken offline.
- * @throws {Closed} if the log was taken offline. The client then looks for the new leader.
- */
-export async function orLetOthersLead<T>(
-  read: Promise<T>,
-  partition: LocalPartition,
-  log: PartitionLog,
-  takenOffline: () => void,
-): Promise<T> {
-  const wasDamaged = partition.isDamaged;
-  try {
-    return await read;
-  } catch (error) {
-    if (wasDamaged || !(error instanceof CorruptLog) || !partition.isLeader || partition.image.isr.length < 2) throw error;
-    log.takeOffline(error.message);
-    takenOffline();
-    throw new Closed(`partition "${partition.topic}-${partition.partition}" on this node`);
   }
 }
 

@@ -1,13 +1,14 @@
 /**
  * Receives records from the leaders of the partitions that this node follows. Answers a request when all its records are on this node's
- * disk.
+ * disk. Also answers the reads of other replicas (`remote_replicas.ts`).
  */
 import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../controller/peers/mod.ts";
-import { BufferPool, type Lease } from "../io/mod.ts";
+import { BufferPool, type Io, type Lease } from "../io/mod.ts";
 import { decode, DecodeError, type Reader, type RequestPrefix, type Uuid } from "../protocol/mod.ts";
 import { PURPOSE } from "./follower_sender.ts";
-import { COPY_RESULTS, type CopyResult, Replicate } from "./messages.ts";
+import { COPY_RESULTS, type CopyResult, DigestReplica, ReadReplica, Replicate } from "./messages.ts";
 import type { LocalPartition } from "./partition.ts";
+import { answerDigest, answerRead } from "./remote_replicas.ts";
 
 type PartitionById = (topicId: Uuid, partition: number) => LocalPartition | null;
 
@@ -18,12 +19,14 @@ const FAILED: CopyResult = { ...BUSY, result: "failed" };
 
 export class ReplicaReceiver implements PurposeHandler {
   readonly buffers: BufferPool;
+  readonly #io: Io;
   #partitionById: PartitionById = () => null;
   /** Returns whether this node must not join the ISR of a partition, even if it has all records. The leader then tries again later. */
   staysOutOfSync: (partition: LocalPartition) => boolean = () => false;
 
   /** Registers the receiver with `network`. Must be called before `network.start`. */
   constructor(network: PeerNetwork) {
+    this.#io = network.context.io;
     this.buffers = new BufferPool({ idleBytesMax: IDLE_BYTES_MAX }, network.context.io);
     network.handle(PURPOSE, this);
   }
@@ -37,6 +40,13 @@ export class ReplicaReceiver implements PurposeHandler {
   onClose(): void {}
 
   onRequest(connection: IncomingConnection, { apiKey, apiVersion, correlationId }: RequestPrefix, body: Reader, lease: Lease): void {
+    if (apiKey === ReadReplica.key || apiKey === DigestReplica.key) {
+      const range = decode(ReadReplica.request, apiVersion, body);
+      const log = this.#partitionById(range.topicId, range.partition)?.log ?? null;
+      return void (apiKey === ReadReplica.key
+        ? answerRead(this.#io, log, range).then((response) => connection.respond(ReadReplica, correlationId, response))
+        : answerDigest(this.#io, log, range).then((response) => connection.respond(DigestReplica, correlationId, response)));
+    }
     if (apiKey !== Replicate.key) throw new DecodeError("request header", "apiKey", `${apiKey} is unknown`, 0);
     const { partitions } = decode(Replicate.request, apiVersion, body);
     const results: CopyResult[] = [];

@@ -3,7 +3,7 @@
  */
 import type { TopicConfig } from "../config/mod.ts";
 import type { Io, Timer } from "../io/mod.ts";
-import { type NodeId, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
+import { type NodeId, type TopicIdPartition, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
 import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "../state/metadata/image.ts";
 import type { PartitionLog, Storage } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
@@ -78,6 +78,12 @@ export class ReplicaSet implements Partitions {
     for (const { partitions } of this.#byId.values()) {
       for (const partition of partitions) if (partition !== undefined) yield partition;
     }
+  }
+
+  /** Returns the other nodes with a replica of the partition, those in sync first. Returns null if this node does not host it. */
+  otherReplicasOf({ topicId, partition }: TopicIdPartition): readonly NodeId[] | null {
+    const image = this.byId(topicId, partition)?.image;
+    return image === undefined ? null : [...new Set([...image.isr, ...image.replicas])].filter((id) => id !== this.#dependencies.nodeId);
   }
 
   /**

@@ -6,10 +6,12 @@ import { FollowerSender, type SenderEvents } from "./follower_sender.ts";
 import { InSyncChanges, type InSyncController } from "./in_sync_changes.ts";
 import { OutdatedMetadata } from "./outdated_metadata.ts";
 import type { LocalPartition } from "./partition.ts";
+import { RemoteReplicas } from "./remote_replicas.ts";
 import type { ReplicationListener } from "./replication_listener.ts";
 import { defaultSenderSettings, type SenderSettings } from "./sender_settings.ts";
 
 export class Replicator implements ReplicationListener {
+  readonly remote: RemoteReplicas;
   readonly #senders: readonly FollowerSender[];
   readonly #inSync: InSyncChanges;
   readonly #lags = new FollowerLags();
@@ -36,6 +38,7 @@ export class Replicator implements ReplicationListener {
     };
     this.#outdated = new OutdatedMetadata(network.context.io, (isOutdated) => this.onOutdated(isOutdated));
     this.#senders = network.others.map((voter) => new FollowerSender(network, voter, all, events));
+    this.remote = new RemoteReplicas(network.context.io, this.#senders.map(({ connection }) => connection));
   }
 
   /** Starts or stops replicating a partition after its leader or replicas have changed. */

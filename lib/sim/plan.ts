@@ -78,6 +78,9 @@ export type DiskFault =
 /** The machine fails, and returns after `forMs` with the same node id and an empty disk. */
 export type ReplacementFault = NodeFault & Lasting & { readonly kind: "newDisk" };
 
+/** A segment or index of a running node of a cluster gets a changed byte, becomes shorter or disappears (`cluster/file_damage.ts`). */
+export type DamageFault = NodeFault & { readonly kind: "damage" };
+
 /** Network faults. `from` and `to` are machine names rather than node ids, so that they can also refer to clients. */
 export type NetFault =
   /** All connections of the node are reset. */
@@ -94,7 +97,7 @@ export type NetFault =
  */
 export type LeaderFault = Timed & Lasting & { readonly kind: "leaderCut"; readonly messages: number };
 
-export type Fault = ProcessFault | ClientFault | DiskFault | ReplacementFault | NetFault | LeaderFault;
+export type Fault = ProcessFault | ClientFault | DiskFault | ReplacementFault | DamageFault | NetFault | LeaderFault;
 
 export interface RunResult {
   /** The first broken invariant, or null. */

@@ -96,6 +96,7 @@ const FAULTS: { readonly [Kind in Fault["kind"]]: readonly FieldsOf<Fault, Kind>
   writeFails: ["node"],
   readFails: ["node"],
   bitRot: ["node"],
+  damage: ["node"],
   newDisk: ["node", "forMs"],
   reset: ["node"],
   cut: ["from", "to", "forMs"],

@@ -8,13 +8,18 @@ import {
   type DecodedRecord,
   encodeRecords,
   hasLogAppendTime,
+  MAGIC_V2,
+  patchBaseOffset,
   patchCrc,
+  patchLeaderEpoch,
+  readBatchHeader,
   readInt16,
   writeInt16,
   writeInt32,
   writeInt64,
 } from "../protocol/records/mod.ts";
 
+const MAGIC_AT = 16;
 const ATTRIBUTES_AT = 21;
 const COMPRESSION_MASK = 0x07;
 const TRANSACTIONAL = 0x10;
@@ -74,6 +79,18 @@ export function fillerFor(bytes: Uint8Array, at: number, header: BatchHeader): U
   writeInt32(batch, 53, -1);
   patchCrc(batch, 0);
   return batch;
+}
+
+/** Returns an empty placeholder batch for the offsets from `from` to `end`. */
+export function emptyBatch(from: number, end: number, leaderEpoch: number): Uint8Array {
+  const header = new Uint8Array(BATCH_HEADER_BYTES);
+  patchBaseOffset(header, 0, from);
+  patchLeaderEpoch(header, 0, leaderEpoch);
+  header[MAGIC_AT] = MAGIC_V2;
+  writeInt32(header, 23, end - from - 1);
+  writeInt64(header, 27, -1);
+  writeInt64(header, 35, -1);
+  return fillerFor(header, 0, readBatchHeader(header));
 }
 
 function setAttributes(batch: Uint8Array, set: number, clear: number): void {

@@ -7,24 +7,17 @@
  */
 import { type Io, IoFailed } from "../io/mod.ts";
 import { type Int64, INT64_MAX, minInt64, subtractInt64 } from "../protocol/mod.ts";
-import {
-  BATCH_HEADER_BYTES,
-  type BatchHeader,
-  hasValidCrc,
-  isControl,
-  lastOffsetOf,
-  maxTimestampOf,
-  readBatchHeader,
-} from "../protocol/records/mod.ts";
+import { BATCH_HEADER_BYTES, type BatchHeader, hasValidCrc, isControl, lastOffsetOf, readBatchHeader } from "../protocol/records/mod.ts";
 import { fillerFor } from "./compacted_batch.ts";
 import { CompactionDecoder, TooLarge } from "./compaction_decoder.ts";
 import { AbortedBatches, CompactionFilter, textOf } from "./compaction_filter.ts";
 import { misplaced } from "./log/batch_place.ts";
-import { CorruptLog } from "./errors.ts";
+import { CorruptLog, isFileDamage, RecordsUnavailable } from "./errors.ts";
 import { RELATIVE_OFFSET_MAX } from "./log/index_entries.ts";
 import type { StoredLog } from "./log/partition_log.ts";
-import { Segment } from "./log/segment.ts";
+import type { Segment } from "./log/segment.ts";
 import type { StorageSettings } from "./settings.ts";
+import { SwapWriter } from "./swap_writer.ts";
 
 export interface CompactionPlan {
   readonly log: StoredLog;
@@ -47,6 +40,7 @@ const WRITE_BYTES = 1024 * 1024;
 export function planCompaction(log: StoredLog, nowMs: number): CompactionPlan | null {
   const { cleanupPolicy, minCompactionLagMs, maxCompactionLagMs, minCleanableDirtyRatio } = log.settings;
   if (!cleanupPolicy.compact || log.offlineReason !== null || log.isClosed) return null;
+  if (log.damage.isRepairable && log.damage.range !== null) return null;
   const limit = Math.min(log.firstUnstableOffset, log.highWatermark, log.producerStates.committedOffset);
   const active = log.segments.at(-1);
   if (active !== undefined && subtractInt64(nowMs, active.firstTimestamp) > Math.min(maxCompactionLagMs, log.settings.segmentMs)) {
@@ -71,9 +65,10 @@ export function planCompaction(log: StoredLog, nowMs: number): CompactionPlan | 
   return { log, segments, endOffset, truncations: log.truncations };
 }
 
-/** Rewrites the planned segments. Takes the log offline if a segment is missing or damaged, and leaves that segment unchanged. */
+/** Rewrites the planned segments. Leaves a missing or damaged segment unchanged, and starts its repair or takes the log offline. */
 export async function compact(io: Io, settings: StorageSettings, plan: CompactionPlan, nowMs: number): Promise<void> {
   const { log, segments, endOffset, truncations } = plan;
+  if (log.truncations !== truncations) return;
   const decoder = new CompactionDecoder(io, settings.decompressedBytesMax);
   await log.flush();
   try {
@@ -93,12 +88,16 @@ export async function compact(io: Io, settings: StorageSettings, plan: Compactio
     // Retention or DeleteRecords has removed some of the segments. The next run compacts the others.
     const isTrimmed = isMissing && log.segments[0]?.base !== segments[0]!.base;
     if (isTruncated || isTrimmed) return;
-    if (isMissing || error instanceof CorruptLog) log.takeOffline(error.message);
+    if (log.damage.isRepairable && log.offlineReason === null && isReadDamage(error)) log.damage.suspect([segments[0]!.base, endOffset]);
+    else if (isMissing || error instanceof CorruptLog) log.takeOffline(error.message);
     else if (error instanceof TooLarge) {
       settings.log("warn", TOO_LARGE, { log: log.store.directory, offset: error.offset, cause: error.message });
     } else throw error;
   }
 }
+
+const isReadDamage = (error: unknown): boolean =>
+  error instanceof RecordsUnavailable || isFileDamage(error) && !(error instanceof IoFailed && error.op.startsWith("sync"));
 
 const TOO_LARGE = "Cannot compact a log: one of its batches is too large after decompression";
 
@@ -165,9 +164,10 @@ async function rewrite(
   kept: CompactionFilter,
   cleanedTo: number,
 ): Promise<boolean> {
-  const segment = new Segment(group[0]!.base);
+  const writer = new SwapWriter(log, group);
+  const { segment } = writer;
   try {
-    await writeSwap(log, decoder, group, kept, segment);
+    await writeSwap(log, decoder, group, kept, writer);
   } catch (error) {
     // The incomplete file may be what has filled the disk.
     await log.store.dropSwap(segment);
@@ -178,32 +178,14 @@ async function rewrite(
   return swapped;
 }
 
-/** Copies the surviving records of `group` to the swap file of `segment`, and syncs that file. */
+/** Copies the surviving records of `group` to the swap file, and syncs that file. */
 async function writeSwap(
   log: StoredLog,
   decoder: CompactionDecoder,
   group: readonly Segment[],
   kept: CompactionFilter,
-  segment: Segment,
+  writer: SwapWriter,
 ): Promise<void> {
-  let chunks: Uint8Array[] = [];
-  let waiting = 0;
-  // Retention needs the age of the segment even if its records have no timestamps.
-  const newest = group.at(-1)!;
-  const lastWriteMs = newest.writtenUntilMs(log.segments.find(({ base }) => base > newest.base));
-  const add = (bytes: Uint8Array): void => {
-    segment.add(lastOffsetOf(bytes), maxTimestampOf(bytes), bytes.length, log.settings.indexIntervalBytes, lastWriteMs);
-    segment.addAborted(bytes, 0);
-    chunks.push(bytes);
-    waiting += bytes.length;
-  };
-  const write = async (): Promise<void> => {
-    if (waiting === 0) return;
-    const [written, position] = [chunks, segment.size - waiting];
-    chunks = [];
-    waiting = 0;
-    await log.store.writeSwap(segment, written, position);
-  };
   /** The last batch that was removed. Null if none was. */
   let last = null as { readonly bytes: Uint8Array; readonly header: BatchHeader } | null;
   for (const old of group) {
@@ -212,20 +194,16 @@ async function writeSwap(
     while (from.position < old.written) {
       from = await scanChecked(decoder, log, old, (bytes, at, header) => {
         const batch = kept.of(bytes, at, header);
-        if (batch !== null) add(batch);
+        if (batch !== null) writer.add(batch);
         else last = { bytes: bytes.slice(at, at + BATCH_HEADER_BYTES), header };
-        return waiting < WRITE_BYTES;
+        return writer.waitingBytes < WRITE_BYTES;
       }, from);
-      await write();
+      await writer.write();
     }
   }
   // A segment must not be empty, so add a batch that has only the offsets of the last removed batch.
-  if (segment.size === 0 && last !== null) add(fillerFor(last.bytes, 0, last.header));
-  await write();
-  segment.written = segment.synced = segment.size;
-  segment.made = true;
-  segment.seal();
-  await log.store.syncSwap(segment);
+  if (writer.segment.size === 0 && last !== null) writer.add(fillerFor(last.bytes, 0, last.header));
+  await writer.finish();
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Errors of the storage module. `broker/error_mapping.ts` maps them to Kafka error codes. */
+import { IoFailed } from "../io/mod.ts";
 
 export class OffsetOutOfRange extends Error {
   override readonly name = "OffsetOutOfRange";
@@ -15,6 +16,15 @@ export const RESTORE_ADVICE = "Restore a single broker from a backup. In a clust
 export class CorruptLog extends Error {
   override readonly name = "CorruptLog";
 }
+
+/** Records are damaged on this node, and another replica may still restore them. The caller can try again soon. */
+export class RecordsUnavailable extends Error {
+  override readonly name = "RecordsUnavailable";
+}
+
+/** Returns whether the error of a file operation means that the file has lost data. */
+export const isFileDamage = (error: unknown): error is CorruptLog | IoFailed =>
+  error instanceof CorruptLog || error instanceof IoFailed && (error.code === "ENOENT" || error.code === "EIO");
 
 /** The log is being truncated, because the partition has a new leader. Nothing was appended. The caller can try again soon. */
 export class LogTruncating extends Error {

@@ -1,6 +1,6 @@
 /**
- * Checks the directories of all logs in the background after a start, so that the start itself does not wait for thousands of files. Takes
- * logs with missing or short segments offline, and removes files that no log needs.
+ * Checks the directories of all logs in the background after a start, so that the start itself does not wait for thousands of files. Reports
+ * missing or short segments, and removes files that no log needs.
  */
 import type { StoredLog } from "./log/partition_log.ts";
 import type { PendingDeletions } from "./pending_deletions.ts";

@@ -111,7 +111,7 @@ export class Maintenance {
     for (const plan of plans) {
       if (this.#stopped || plan.log.offlineReason !== null) continue;
       io.coveragePoint("storage.compaction");
-      await plan.log.unlessClosed(() => compact(io, settings, plan, nowMs));
+      await plan.log.unlessClosed(() => plan.log.rewriting(() => compact(io, settings, plan, nowMs)));
     }
   }
 

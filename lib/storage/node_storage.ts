@@ -2,6 +2,8 @@
 import { BufferPool, type BufferPoolStats, type Deadline, type Io, IoFailed } from "../io/mod.ts";
 import type { TopicIdPartition, Uuid } from "../protocol/ids.ts";
 import { Checkpoint } from "./checkpoint.ts";
+import { Repairs } from "./damage/repairs.ts";
+import { Scrubber } from "./damage/scrubber.ts";
 import type { DataDirectory, DirectoryMeta } from "./data_directory.ts";
 import { DiskFull } from "./errors.ts";
 import { syncFreshDirectories } from "./fresh_directories.ts";
@@ -22,7 +24,7 @@ import { PendingDeletions } from "./pending_deletions.ts";
 import { recover } from "./recovery.ts";
 import { DEFAULT_LOG_SETTINGS, type StorageSettings } from "./settings.ts";
 import { DiskSpaceMonitor } from "./disk_space_monitor.ts";
-import type { Backpressure, LogSettings, Storage, StorageHealth, StorageStats } from "./types.ts";
+import type { Backpressure, DamageReport, LogSettings, OtherReplicas, Storage, StorageHealth, StorageStats } from "./types.ts";
 import { WalFiles } from "./wal/file.ts";
 import type { WalPosition } from "./wal/frame.ts";
 import type { GroupCommit } from "./wal/group_commit.ts";
@@ -49,6 +51,8 @@ export class NodeStorage implements Storage {
   readonly #checkpoint: Checkpoint;
   readonly #space: DiskSpaceMonitor;
   readonly #maintenance: Maintenance;
+  readonly #repairs: Repairs;
+  readonly #scrubber: Scrubber;
   readonly #pendingDeletions: PendingDeletions;
   readonly #logDependencies: LogDependencies & { readonly pool: BufferPool };
   readonly #healthListeners: ((health: StorageHealth) => void)[];
@@ -108,6 +112,11 @@ export class NodeStorage implements Storage {
       unwritten: (log, byteLength, isInNetworkBuffer) => this.#writeback.unwritten(log, byteLength, isInNetworkBuffer),
       written: (byteLength, isInNetworkBuffer) => this.#writeback.written(byteLength, isInNetworkBuffer),
       changed: (log) => this.#checkpoint.changed(log),
+      damaged: (log) => {
+        this.#checkpoint.changed(log);
+        this.#repairs.add(log);
+      },
+      countDamage: (what) => void this.#repairs.counts[what]++,
       wentOffline: () => void (this.mayHaveOfflineLogs = true),
       removeLater: (delayMs, what, remove) => this.#pendingDeletions.later(delayMs, what, remove),
       whenFree: (directory) => this.#pendingDeletions.whenFree(directory),
@@ -117,14 +126,25 @@ export class NodeStorage implements Storage {
       settings,
       logs: () => this.#logs.values(),
       inspected: () => this.inspected,
-      checkpoint: (logs) => {
-        // Include these logs even if they have no new records. They may have a new, empty segment, and after a restart the log must
-        // continue in that segment.
-        for (const log of logs) this.#checkpoint.changed(log);
-        return this.#checkpoint.runAnew();
-      },
+      checkpoint: (logs) => this.#checkpointOf(logs),
       failed: (error) => this.#backgroundFailed("maintenance", error),
     });
+    this.#repairs = new Repairs({
+      io,
+      inspected: () => this.inspected,
+      checkpoint: (log) => this.#checkpointOf([log]),
+      failed: (error) => this.#backgroundFailed("repair", error),
+    });
+    this.#scrubber = new Scrubber(io, settings, () => this.#logs.values());
+  }
+
+  get damage(): DamageReport {
+    return { current: this.#repairs.current, ...this.#repairs.counts, scrubbedBytes: this.#scrubber.scrubbedBytes };
+  }
+
+  /** Sets the source for the repair of damaged records. Call this before `beginBackgroundWork`. */
+  repairFrom(replicas: OtherReplicas): void {
+    this.#repairs.replicas = replicas;
   }
 
   get health(): StorageHealth {
@@ -282,7 +302,7 @@ export class NodeStorage implements Storage {
   }
 
   /**
-   * Starts the background tasks: segment writes, checkpoints, retention, compaction and the check of the log directories.
+   * Starts the background tasks: segment writes, checkpoints, retention, compaction, and the search for and repair of damage.
    * This is a separate step to keep startup fast. Until this call, new records go only to the WAL.
    */
   beginBackgroundWork(): void {
@@ -293,12 +313,20 @@ export class NodeStorage implements Storage {
     // A checkpoint writes the buffered records to their segments, which frees their memory.
     this.#io.onIdle?.(() => this.#writeback.bytes > 0 && void this.#checkpoint.run());
     this.inspected = this.#inspect();
+    this.#repairs.start();
+    this.#scrubber.start();
   }
 
   /** @internal Closes all files after a failed start. */
   async abandon(): Promise<void> {
     await this.#writeback.abandon();
     await this.#files.close();
+  }
+
+  /** Writes a checkpoint that includes these logs even if they have no new records. After a restart, a log may need its new, empty segment. */
+  #checkpointOf(logs: readonly StoredLog[]): Promise<boolean> {
+    for (const log of logs) this.#checkpoint.changed(log);
+    return this.#checkpoint.runAnew();
   }
 
   async #inspect(): Promise<void> {
@@ -308,7 +336,7 @@ export class NodeStorage implements Storage {
 
   async #close(): Promise<void> {
     try {
-      await this.#pendingDeletions.stop();
+      await Promise.all([this.#pendingDeletions.stop(), this.#scrubber.stop(), this.#repairs.stop()]);
       await this.inspected;
       await this.#maintenance.idle();
       // Monitor the free space until the WAL is closed, so that commits that wait for space can still complete.

@@ -95,8 +95,15 @@ export interface StorageSettings {
   /** Maximum decompressed size of a batch for compaction and timestamp search. */
   readonly decompressedBytesMax: number;
 
+  /** Rate at which the scrubber reads the segments. 0 disables the scrubber. */
+  readonly scrubBytesPerSecond: number;
+  /** Pause between two passes of the scrubber. */
+  readonly scrubIntervalMs: number;
+
   readonly log: StorageLog;
 }
+
+export const isInCluster = ({ voters }: Pick<StorageSettings, "voters">): boolean => (voters?.length ?? 1) > 1;
 
 const MIB = 1024 * 1024;
 
@@ -133,6 +140,8 @@ export const DEFAULT_STORAGE_SETTINGS: Omit<StorageSettings, "nodeId"> = {
   retentionCheckMs: 300_000,
   compactionBufferBytes: 32 * MIB,
   decompressedBytesMax: 128 * MIB,
+  scrubBytesPerSecond: 8 * MIB,
+  scrubIntervalMs: 86_400_000,
   log() {},
 };
 

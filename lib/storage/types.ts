@@ -7,7 +7,7 @@
  */
 import type { Deadline } from "../io/deadline.ts";
 import type { Lease } from "../io/buffers.ts";
-import type { TopicIdPartition, Uuid } from "../protocol/ids.ts";
+import type { NodeId, TopicIdPartition, Uuid } from "../protocol/ids.ts";
 import type { Int64 } from "../protocol/int64.ts";
 import type { AbortedOffsets, TransactionMarker } from "../protocol/records/mod.ts";
 import type { Entry, HardState, SnapshotMeta } from "../raft/types.ts";
@@ -91,6 +91,58 @@ export interface LogRead {
   readonly lease: Lease;
 }
 
+/**
+ * - `repairing`: the first attempt to repair the damage is in progress.
+ * - `waiting`: the repair is not possible yet, usually because a replica is unreachable.
+ * - `lost`: no other replica has the records. Reads of them fail with CORRUPT_MESSAGE.
+ */
+export type DamageState = "repairing" | "waiting" | "lost";
+
+/** Records that this node cannot read: the offsets from `offset` to `nextOffset` (exclusive). */
+export interface Damage extends TopicIdPartition {
+  readonly offset: number;
+  readonly nextOffset: number;
+  readonly cause: string;
+  readonly state: DamageState;
+}
+
+export interface DamageReport {
+  /** The damage that is not repaired yet. */
+  readonly current: readonly Damage[];
+  /** Numbers of damaged places in segments and indexes since the node started. */
+  readonly found: number;
+  readonly repaired: number;
+  /** Bytes that the scrubber has checked since the node started. */
+  readonly scrubbedBytes: number;
+}
+
+/** Intact batches of one replica for the repair of another one, with the state of the log that they come from. */
+export interface ReplicaCopy extends Pick<PartitionLog, "highWatermark" | "uncleanEpoch" | "isCompacted" | "purgeOffset"> {
+  /** Empty if the log has no batch in the requested range. */
+  readonly records: Uint8Array;
+  /** End offset up to which compaction has processed the log. */
+  readonly cleanedTo: number;
+}
+
+/** A checksum of some committed records, for the comparison of replicas, with the state of the log afterward. */
+export interface LogDigest extends Pick<PartitionLog, "logStartOffset" | "highWatermark" | "isCompacted"> {
+  /** Offset after the records that were checked. Equal logs stop at the same offset. */
+  readonly nextOffset: number;
+  readonly checksum: number;
+  /** Number of damaged places that were repaired meanwhile. */
+  readonly repaired: number;
+  /** Description of the damaged records at which the check has stopped, or null. `nextOffset` lies after them. */
+  readonly damage: string | null;
+}
+
+/** The replicas on other nodes, from which damaged records are restored. */
+export interface OtherReplicas {
+  /** Returns the other nodes with a replica of the partition, or null if the partition is not open on this node. */
+  of(id: TopicIdPartition): readonly NodeId[] | null;
+  /** Calls `PartitionLog.readCopy` on another node. If the node does not answer, resolves to the reason. */
+  read(node: NodeId, id: TopicIdPartition, fromOffset: number, endOffset: number): Promise<ReplicaCopy | null | string>;
+}
+
 export interface PartitionLog extends TopicIdPartition {
   /** First offset that can be read. DeleteRecords and retention advance it. Only `truncateTo` can lower it. */
   readonly logStartOffset: number;
@@ -165,10 +217,17 @@ export interface PartitionLog extends TopicIdPartition {
   whenDurable(offset: number, done: (error: Error | null) => void): void;
   /**
    * Reads complete batches, beginning with the one that contains `fromOffset`, up to `endOffset` (exclusive) and `maxBytes`. With
-   * `atLeastOne`, returns the first batch even if it is larger than `maxBytes`. Verifies checksums (HAZARDS W4).
-   * @throws {OffsetOutOfRange} @throws {CorruptLog}
+   * `atLeastOne`, returns the first batch even if it is larger than `maxBytes`. Verifies checksums (HAZARDS W4), and waits
+   * briefly for the repair of damaged records.
+   * @throws {OffsetOutOfRange} @throws {CorruptLog} @throws {RecordsUnavailable}
    */
   read(fromOffset: number, endOffset: number, maxBytes: number, atLeastOne: boolean, deadline: Deadline): Promise<LogRead>;
+  /** Reads some batches for the repair of another replica. Returns null if the records at `fromOffset` are deleted or damaged here. */
+  readCopy(fromOffset: number, endOffset: number, deadline: Deadline): Promise<ReplicaCopy | null>;
+  /** Reads the first few megabytes between two offsets and the indexes of their segments, and waits briefly for the repair of damage. */
+  digest(fromOffset: number, endOffset: number, deadline: Deadline): Promise<LogDigest>;
+  /** Returns whether the repair of some records from `offset` on has failed. */
+  hasUnrepairedFrom(offset: number): boolean;
   /**
    * Returns whole batches from `fromOffset` to the log end, or null if they are not in memory. The first batch may exceed `maxBytes`.
    * Includes records that are not durable yet, so that the leader and its followers can sync them in parallel.
@@ -211,8 +270,6 @@ export interface PartitionLog extends TopicIdPartition {
    */
   resetTo(offset: number, deadline: Deadline): Promise<void>;
   configure(settings: LogSettings): void;
-  /** Makes all further use of this log fail, and logs the reason. Its files stay as they are. */
-  takeOffline(reason: string): void;
 }
 
 /** Durable state of Raft. Its entries and hard state share the WAL's group commits with partition appends. */
@@ -271,6 +328,7 @@ export interface Storage {
   /** `directoryId` is the random id of the data directory. A node that returns with another one has lost its data. */
   readonly identity: { readonly directoryId: Uuid };
   readonly stats: StorageStats;
+  readonly damage: DamageReport;
   readonly backpressure: Backpressure;
   /** All logs: those recovered at startup and those created since. */
   logs(): Iterable<PartitionLog>;

@@ -136,6 +136,22 @@ export const METRICS = {
     [],
     "`barnabas_partitions_offline > 0`",
   ),
+  damageFound: counter(
+    "damage_found_total",
+    "places",
+    "Damaged places that this broker has found in its segments and indexes",
+    [],
+    "any increase: check the disk",
+  ),
+  damageRepaired: counter("damage_repaired_total", "places", "Damaged places that this broker has repaired"),
+  damageUnrepaired: gauge(
+    "damage_unrepaired",
+    "places",
+    "Damaged places whose records this broker cannot read now",
+    [],
+    "`barnabas_damage_unrepaired > 0` for 1 minute",
+  ),
+  scrubbedBytes: counter("scrubbed_bytes_total", "bytes", "Stored records that this broker has checked in the background"),
   partitionsLeaderless: gauge(
     "partitions_leaderless",
     "partitions",

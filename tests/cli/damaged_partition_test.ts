@@ -75,14 +75,14 @@ test("the log names the topic and the offset after each damaged batch, once", as
   expect(lines).toMatchObject([{ ...line, offset: 1, nextOffset: 2 }, { ...line, offset: 3, nextOffset: 4 }]);
 });
 
-test("the log also names a damaged batch before one that it has already named", async () => {
+test("the log also names a damaged batch before the one that was read", async () => {
   const lines = storageErrors();
   await using cluster = await TestCluster.start({ nodes: 1 });
   const { log } = await createOrders(cluster);
   for (const offset of [1, 3]) await damage(cluster, log, offset, 67);
   const deadline = cluster.node(1).services.io.deadlines.in("test", 5_000);
   for (const offset of [3, 1, 3, 1]) await expect(log.read(offset, 5, 1_000, true, deadline)).rejects.toThrow("checksum");
-  expect(lines).toMatchObject([{ offset: 3, nextOffset: 4 }, { offset: 1, nextOffset: 2 }]);
+  expect(lines).toMatchObject([{ offset: 1, nextOffset: 2 }, { offset: 3, nextOffset: 4 }]);
 });
 
 test("the offset in the log skips the batches that a damaged length makes unreachable", async () => {
@@ -198,7 +198,7 @@ test.each([10_500, 31_500])("fetches that time out every %d ms are shown as one 
   expect(shown).toEqual([[], ["Still trying to read orders-0 at offset 2: no answer"], []]);
 });
 
-test.each([[1, "restore its files from a backup"], [3, "restart it with an empty data directory. Do not restore a backup"]])(
+test.each([[1, "restore its files from a backup"], [3, "remove the cause and restart the node"]])(
   "with %d nodes, the line about an offline partition advises: %s",
   async (nodes, advice) => {
     const lines = storageErrors();

@@ -1,6 +1,6 @@
-/** A node of a cluster whose copy of a partition is damaged. */
+/** A node of a cluster whose copy of a partition is offline. `repair_test.ts` has the damage that a node repairs. */
 import { expect, test } from "bun:test";
-import { Admin, Consumer, Producer } from "../../lib/connect.ts";
+import { Admin, Producer } from "../../lib/connect.ts";
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import type { MetadataImage } from "../../lib/state/mod.ts";
 import { TestCluster } from "../support/cluster.ts";
@@ -22,32 +22,6 @@ test("another node leads a partition whose log is damaged, and producers continu
   await cluster.until(othersAreInSync);
   const [latest] = await admin.listOffsets([{ topic: "orders", partition: 0, position: "latest" }]);
   expect(latest).toMatchObject({ ok: true, value: 2 });
-});
-
-test("a damaged byte on the leader's disk reaches no consumer, and another node leads", async () => {
-  await using cluster = await TestCluster.start();
-  const { bootstrapServers } = cluster;
-  await using admin = await Admin.connect({ bootstrapServers });
-  await admin.createTopics([{ name: "orders", assignments: new Map([[0, [1, 2, 3]]]) }]);
-  await using producer = await Producer.connect({ bootstrapServers });
-  for (const value of ["a", "b", "c"]) await producer.send({ topic: "orders", value });
-
-  const { services: { storage, io }, controller } = cluster.node(1);
-  const log = storage.log(controller.image.topics.get("orders")!.topicId, 0) as StoredLog;
-  await log.flush();
-  const [segment] = log.segments;
-  const deadline = io.deadlines.in("test", 1_000);
-  const file = await io.disk.open(log.store.path(segment!, ".log"), { mode: "write" }, deadline);
-  await file.write([new Uint8Array([0x55])], segment!.written - 3, deadline);
-  await file.close(deadline);
-
-  await using consumer = await Consumer.connect({ bootstrapServers, autoOffsetReset: "earliest" });
-  consumer.assign([{ topic: "orders", partition: 0 }]);
-  const values: string[] = [];
-  while (values.length < 3) for (const { value } of await consumer.poll(1_000)) values.push(new TextDecoder().decode(value!));
-  expect(values).toEqual(["a", "b", "c"]);
-  await cluster.until(othersAreInSync);
-  expect(log.offlineReason).toContain("checksum");
 });
 
 test("a damaged replica that was elected as the last one lets an eligible replica lead when that one returns", async () => {

@@ -238,8 +238,16 @@ export class MemoryLog implements PartitionLog {
     for (const { bytes } of this.batches) this.#apply(bytes);
   }
 
-  takeOffline(reason: string): void {
-    this.offlineReason ??= reason;
+  readCopy(): never {
+    throw new Error("A log in memory is never repaired");
+  }
+
+  digest(): never {
+    throw new Error("A log in memory is never verified");
+  }
+
+  hasUnrepairedFrom(): boolean {
+    return false;
   }
 
   get isCompacted(): boolean {

@@ -232,9 +232,7 @@ test("a log with a damaged base offset never returns records of another offset",
       expect(error).toBeInstanceOf(CorruptLog);
       return null;
     });
-    // Reads after the damage may fail too, up to the next index entry, because they scan from an earlier position.
-    if (from < 10) expect([from, read?.byteLength]).toEqual([from, bytes.length / 20]);
-    if (from === 10 || from === 11) expect([from, read]).toEqual([from, null]);
+    expect([from, read?.byteLength]).toEqual([from, from === 10 ? undefined : bytes.length / 20]);
     if (read !== null) expect(Number(new DataView(read.chunks[0]!.buffer, read.chunks[0]!.byteOffset).getBigInt64(0))).toBe(from);
     read?.lease.release();
     await storage.close(deadline(io));

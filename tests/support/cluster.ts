@@ -90,6 +90,11 @@ export class TestCluster implements AsyncDisposable {
     return running;
   }
 
+  /** Returns the disk of a node, which also works while the node is stopped. */
+  disk(id: number): Disk {
+    return this.#members.get(id)!.disk;
+  }
+
   /** Address of a node for clients. */
   address(id: number): Address {
     return this.#members.get(id)!.address;

@@ -108,7 +108,7 @@ function metadata(scrape: Scrape, { services: { controller, nodeId } }: AdminCon
 }
 
 async function storage(scrape: Scrape, { services: { storage, settings }, disk }: AdminContext): Promise<void> {
-  const { health, stats } = storage;
+  const { health, stats, damage } = storage;
   for (const state of STORAGE_STATES) scrape.set(M.storageState, health.state === state ? 1 : 0, { state });
   scrape.histogram(M.walCommitSeconds, stats.commitSeconds, {});
   scrape.set(M.walWrittenBytes, stats.writtenBytes, {});
@@ -123,6 +123,10 @@ async function storage(scrape: Scrape, { services: { storage, settings }, disk }
   }
   scrape.set(M.logsSize, sizeBytes, {});
   scrape.set(M.partitionsOffline, offline, {});
+  scrape.set(M.damageFound, damage.found, {});
+  scrape.set(M.damageRepaired, damage.repaired, {});
+  scrape.set(M.damageUnrepaired, damage.current.length, {});
+  scrape.set(M.scrubbedBytes, damage.scrubbedBytes, {});
   const space = await disk.look();
   if (space === null) return;
   scrape.set(M.diskFree, space.usableBytes, {});

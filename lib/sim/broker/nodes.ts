@@ -1,11 +1,12 @@
 /** The brokers of a simulation: one, or several that form a cluster. Each runs on its own machine with its own disk. */
 import type { RunningNode } from "../../node.ts";
 import type { MetadataDelta } from "../../state/mod.ts";
+import { damageLeft, FileDamage, type NodeWithDisk } from "../cluster/file_damage.ts";
 import { PageCacheDisk } from "../disk/disk.ts";
 import type { HistoryEvent } from "../history.ts";
 import { Machine } from "../machine.ts";
 import type { Network } from "../net/network.ts";
-import type { DiskFault, Plan, ProcessFault, ReplacementFault } from "../plan.ts";
+import type { DamageFault, DiskFault, Plan, ProcessFault, ReplacementFault } from "../plan.ts";
 import { allowsSingleCopy } from "../workloads/min_in_sync.ts";
 import type { World } from "../world.ts";
 import { diskOptionsOf, settingsOf, targetedShareOf, tuningOf } from "./knobs.ts";
@@ -31,6 +32,7 @@ const COPIES_MIN = 2;
 
 export class Nodes {
   readonly #world: World;
+  readonly #damage: FileDamage;
   readonly #nodes: readonly SimulatedNode[];
   /** Number of disks that must have each acknowledged record. */
   readonly #copiesMin: number;
@@ -41,6 +43,7 @@ export class Nodes {
 
   constructor(world: World, network: Network, { nodes, knobs, workloads }: Plan, { hasAdminApi, onStarted }: NodesOptions) {
     this.#world = world;
+    this.#damage = new FileDamage(world);
     this.#copiesMin = nodes === 1 || allowsSingleCopy(workloads) ? 1 : COPIES_MIN;
     this.#nodes = Array.from({ length: nodes }, (_, at) => {
       const name = nodeName(at + 1);
@@ -116,6 +119,21 @@ export class Nodes {
     this.#lost = { disk, recordIds: new Set(recordIds.filter((recordId) => disk.isDurable(recordId))) };
     supervised.apply({ ...fault, kind: "powerLoss" });
     disk.erase();
+  }
+
+  /** Damages a file of a node. Does nothing if the node is not running. */
+  damage(fault: DamageFault): void {
+    const victim = this.#withDisks.find(({ node }) => node.services.nodeId === fault.node);
+    if (victim !== undefined) this.#damage.apply(victim, this.#withDisks);
+  }
+
+  /** Returns a description of damage that a running node has not repaired yet, or null. */
+  damageLeft(): string | null {
+    return this.#withDisks.map(damageLeft).find((left) => left !== null) ?? null;
+  }
+
+  get #withDisks(): readonly NodeWithDisk[] {
+    return this.#nodes.flatMap(({ supervised: { running }, disk }) => running === null ? [] : [{ node: running, disk }]);
   }
 
   /** Triggers the crashes that are waiting for an election, on each node that leads one of the changed partitions. */

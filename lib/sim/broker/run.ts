@@ -80,6 +80,11 @@ export class BrokerRun {
     return this.#plan.faults.some(({ kind }) => kind === "bitRot");
   }
 
+  /** Whether the plan damages files that the cluster must repair. One of the copies of a record may then be lost for a while. */
+  get #needsRepairs(): boolean {
+    return this.#plan.faults.some(({ kind }) => kind === "damage");
+  }
+
   /** True if the plan has a `syncLies` fault: the disk reports syncs that it has not done. The run then skips its durability checks. */
   get #hasFalseSyncs(): boolean {
     return this.#plan.faults.some(({ kind }) => kind === "syncLies");
@@ -154,6 +159,7 @@ export class BrokerRun {
     if (this.#world.now > this.#plan.horizonMs) return;
     if (isOfClient(fault)) this.#applyToClient(fault);
     else if (isOfNetwork(fault)) this.#network.apply(fault);
+    else if (fault.kind === "damage") this.#nodes.damage(fault);
     else if (fault.kind === "newDisk" && this.#plan.nodes > 1) this.#nodes.replaceDisk(fault, this.#recordIds);
     else if (fault.kind === "leaderCut" || fault.kind === "newDisk") {
       throw new Error(`This tier does not support the fault "${fault.kind}"`);
@@ -206,7 +212,10 @@ export class BrokerRun {
   #compareNodes(isolation: Isolation = "read_uncommitted"): void {
     const checks = this.#clusterChecks;
     if (checks === null) return;
-    const difference = (): string | null => this.#nodes.areServing ? checks.differenceOf(this.#nodes.running) : "a node is starting";
+    const difference = (): string | null => {
+      if (!this.#nodes.areServing) return "a node is starting";
+      return checks.differenceOf(this.#nodes.running) ?? (this.#needsRepairs ? this.#nodes.damageLeft() : null);
+    };
     let nextAt = 0;
     let isEqual = false;
     const areEqual = (): boolean => {
@@ -281,7 +290,8 @@ export class BrokerRun {
         this.#recordIds.push(recordId);
         return recordId;
       },
-      isDurable: (recordId) => this.#hasFalseSyncs || this.#isDamaged || this.#isUnclean || this.#nodes.isDurable(recordId),
+      isDurable: (recordId) =>
+        this.#hasFalseSyncs || this.#isDamaged || this.#needsRepairs || this.#isUnclean || this.#nodes.isDurable(recordId),
       count: (name, by = 1) => this.#count(name, by),
     };
   }

@@ -137,6 +137,13 @@ export function drawLostDisk(draws: Draws, situation: Situation): readonly Fault
   return draws.chance(0.5) ? [lost] : [lost, ...[allAtOnce(draws, at, situation)].flat()];
 }
 
+/** Returns faults that damage files of the nodes. */
+export function drawDamage(draws: Draws, situation: Situation): readonly Fault[] {
+  return Array.from({ length: Math.ceil(draws.skewed(2, 60)) }, () => ({
+    ...{ kind: "damage", at: Math.round(draws.between(FIRST_AT_MS, situation.horizonMs)), node: anyNode(draws, situation) },
+  }));
+}
+
 /** Returns a fault that keeps one node away for seconds while the clients work, so that its replicas fall far behind. */
 export function drawLongAbsence(draws: Draws, situation: Situation): Fault {
   const kind = draws.pick(["kill", "powerLoss", "stop", "pause"] as const);

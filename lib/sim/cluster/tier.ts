@@ -13,7 +13,7 @@ import { httpCluster } from "../workloads/http_cluster.ts";
 import { atLeastOne } from "../workloads/knobs.ts";
 import { allowsSingleCopy, minInSync } from "../workloads/min_in_sync.ts";
 import { workloadOf } from "../workloads/mod.ts";
-import { drawClusterFaults, drawLongAbsence, drawLostDisk } from "./draw_faults.ts";
+import { drawClusterFaults, drawDamage, drawLongAbsence, drawLostDisk } from "./draw_faults.ts";
 import { drawBalancerKnobs, isBalanced } from "./load_balancer.ts";
 
 /** Fraction of runs with five nodes instead of three. */
@@ -22,6 +22,8 @@ const FIVE_NODES_CHANCE = 0.1;
 const THREE_REPLICAS_CHANCE = 0.5;
 /** Fraction of runs in which one node loses its disk. */
 const LOST_DISK_CHANCE = 0.2;
+/** Fraction of runs in which files are damaged, unless a disk is lost or records may have only one copy. */
+const DAMAGE_CHANCE = 0.3;
 const HORIZON_MS = 10_000;
 const GROUPS_HORIZON_MS = 20_000;
 /** Number of additional client machines that faults can target. Workloads create such machines for tasks like setting up topics. */
@@ -83,6 +85,12 @@ export function drawReplicationKnobs(draws: Draws): Plan["knobs"] {
     "replication.unreachableMs": Math.ceil(draws.skewed(50, 1_000)),
   };
 }
+
+/** Returns settings under which records soon move from memory to their files, and the scrubber reads them several times in a run. */
+const drawDamageKnobs = (draws: Draws): Plan["knobs"] => ({
+  "storage.checkpointMs": atLeastOne(draws.skewed(50, 1_000)),
+  "log.scrub.interval.ms": atLeastOne(draws.skewed(500, 8_000)),
+});
 
 /** Settings of the brokers and of the retention workload. */
 interface Cleanup {
@@ -159,7 +167,11 @@ export const clusterTier: Tier = {
     const losesDisk = draws("lost disk?").chance(LOST_DISK_CHANCE) && !allowsSingleCopy(workloads);
     const lostDisk = losesDisk ? drawLostDisk(draws("lost disk"), situation) : [];
     const absence = cleanup === null && !changesMinInSync ? [] : [drawLongAbsence(draws("absence"), situation)];
-    const faults = [...drawClusterFaults(draws("faults"), situation), ...lostDisk, ...absence].sort((a, b) => a.at - b.at);
+    // After retention on one replica, the others cannot restore these records any more.
+    const expires = (cleanup?.workload["retentionBytes"] ?? 0) + (cleanup?.workload["retentionMs"] ?? 0) > 0;
+    const isDamaged = draws("damage?").chance(DAMAGE_CHANCE) && lostDisk.length === 0 && !expires && !allowsSingleCopy(workloads);
+    const damage = isDamaged ? drawDamage(draws("damage"), situation) : [];
+    const faults = [...drawClusterFaults(draws("faults"), situation), ...lostDisk, ...absence, ...damage].sort((a, b) => a.at - b.at);
     const allowsHttp = (kind === "log" || kind === "sequences") && !faults.some((fault) => fault.kind === "drift");
     if (allowsHttp && draws("http?").chance(HTTP_CHANCE)) workloads.push(httpCluster.plan(draws("http")));
     return {
@@ -173,6 +185,7 @@ export const clusterTier: Tier = {
         ...drawSnapshotKnobs(draws("snapshots")),
         ...consumerGroupSettings(draws("consumer groups")),
         ...(kind === consumerGroups.kind && STEADY_COORDINATOR),
+        ...(isDamaged && drawDamageKnobs(draws("damage knobs"))),
         ...cleanup?.brokers,
         ...balancer,
         ...(situation.nodes === 5 && draws("three replicas?").chance(THREE_REPLICAS_CHANCE) && { "default.replication.factor": 3 }),

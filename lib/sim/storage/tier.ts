@@ -153,6 +153,7 @@ function happen(run: StorageRun, fault: Fault): void {
     case "throttle":
     case "leaderCut":
     case "newDisk":
+    case "damage":
     case "clientPause":
     case "clientDrift":
       throw new Violation(`The storage tier does not support the fault "${fault.kind}"`);

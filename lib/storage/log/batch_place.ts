@@ -32,3 +32,14 @@ export function misplaced(bounds: SegmentBounds, bytes: Uint8Array, at: number, 
   // The epoch is -1 (unknown) for deleted records, which the epoch history no longer covers.
   return epoch < 0 || epoch === found ? null : `the batch has leader epoch ${found}, expected ${epoch}`;
 }
+
+/**
+ * Returns whether the batch at `at` reaches into the offsets of the next one, if `bytes` has that batch's header. In a segment with gaps,
+ * this is the only sign of a base offset that damage has made slightly larger.
+ */
+export function overlapsNext(bounds: SegmentBounds, bytes: Uint8Array, at: number, bytesLeft: number): boolean {
+  if (bounds.isDense) return false;
+  const size = batchSize(bytes, at);
+  return at + size + BATCH_HEADER_BYTES <= bytes.length && baseOffsetOf(bytes, at + size) <= lastOffsetOf(bytes, at) &&
+    misplaced(bounds, bytes, at + size, bytesLeft - size, -1) === null;
+}

@@ -95,6 +95,10 @@ export class SegmentIndex {
   get hasAborted(): boolean {
     return this.abortedCount > 0 || this.#newAborted.length > 0;
   }
+  /** Number of transactions that markers in this segment have aborted. */
+  get abortedTotal(): number {
+    return this.abortedCount + this.#newAborted.length;
+  }
   /** Whether all entries are in memory: the index files are either loaded or empty. */
   get isComplete(): boolean {
     return this.loaded !== null || this.offsetCount === 0 && this.abortedCount === 0;
@@ -153,6 +157,16 @@ export class SegmentIndex {
     }
     const at = low * OFFSET_ENTRY_BYTES;
     return { relativeOffset: readInt32(bytes, at), position: readInt32(bytes, at + 4) };
+  }
+
+  /** Returns the entries in memory whose batches begin after the file position `after`, in order. */
+  entriesAfter(after: number): readonly IndexEntry[] {
+    const entries: IndexEntry[] = [];
+    const add = (relativeOffset: number, position: number) => position > after && entries.push({ relativeOffset, position });
+    const { offsets } = this.loaded ?? EMPTY;
+    for (let at = 0; at < offsets.length; at += OFFSET_ENTRY_BYTES) add(readInt32(offsets, at), readInt32(offsets, at + 4));
+    for (let at = 0; at < this.#newOffsets.length; at += 2) add(this.#newOffsets[at]!, this.#newOffsets[at + 1]!);
+    return entries;
   }
 
   /** Returns the relative offset from which to scan for the first record with `timestamp >= target`. The whole index must be in memory. */

@@ -5,6 +5,7 @@
 import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
 import type { Int64 } from "../../protocol/mod.ts";
 import { hasValidCrc, readBatchHeader } from "../../protocol/records/mod.ts";
+import { CorruptLog, isFileDamage } from "../errors.ts";
 import type { FileCache } from "../file_cache.ts";
 import type { IndexCache } from "./index_cache.ts";
 import { ABORTED_ENTRY_BYTES, abortedBy, type AbortedEntry } from "./aborted_transactions.ts";
@@ -59,11 +60,44 @@ export class IndexFiles {
   /**
    * Loads the index files. If they are missing or wrong, rebuilds the index from the log. @param isDense whether the segment has no gaps
    * between its offsets.
+   * @throws {CorruptLog} if the log is damaged, too, and the rebuilt index would lack aborted transactions.
    */
   async load(segment: Segment, isDense: boolean): Promise<void> {
     const { index } = segment;
     if (index.isComplete) return this.#dependencies.indexes.touch(index);
+    if (segment.isIndexLost) throw this.#lost(segment);
+    await this.#readFiles(segment);
+    if (!index.isComplete) await this.rebuild(segment, isDense);
+  }
+
+  /** Like `load`, for callers that can do without the index: they begin at the start of the segment then. */
+  async loadIfPossible(segment: Segment, isDense: boolean): Promise<void> {
     try {
+      await this.load(segment, isDense);
+    } catch (error) {
+      if (!isFileDamage(error)) throw error;
+    }
+  }
+
+  /** Reads the index files again, even if they are in memory. Returns false if they are damaged. The next `load` then rebuilds the index. */
+  async verify(segment: Segment): Promise<boolean> {
+    const { index } = segment;
+    const { version, offsetCount, timeCount, abortedCount } = index;
+    if (offsetCount + abortedCount === 0 || await this.#readFiles(segment)) return true;
+    // The result means nothing if the files were written meanwhile.
+    if (index.version !== version || index.offsetCount + index.timeCount + index.abortedCount !== offsetCount + timeCount + abortedCount) {
+      return true;
+    }
+    index.loaded = null;
+    this.#dependencies.indexes.forget(index);
+    return false;
+  }
+
+  /** Reads the index files into memory. Returns false if they are missing or wrong. */
+  async #readFiles(segment: Segment): Promise<boolean> {
+    const { index } = segment;
+    try {
+      const { version } = index;
       const { offsetsCrc, timesCrc, abortedCrc } = index;
       const offsets = new Uint8Array(index.offsetCount * OFFSET_ENTRY_BYTES);
       const times = new Uint8Array(index.timeCount * TIME_ENTRY_BYTES);
@@ -74,17 +108,18 @@ export class IndexFiles {
         await this.#readFile(segment, ".txnindex", aborted, deadline);
       const read = { offsets, times, aborted };
       if (isWhole && isPlausibleIndex(read, segment.written) && hasMatchingChecksums(read, { offsetsCrc, timesCrc, abortedCrc })) {
-        // If new entries were written to the files after the read began, its result is incomplete. The index is then rebuilt below.
-        const isCurrent = offsets.length === index.offsetCount * OFFSET_ENTRY_BYTES &&
+        // If new entries were written to the files after the read began, its result is incomplete. `load` then rebuilds the index.
+        const isCurrent = version === index.version && offsets.length === index.offsetCount * OFFSET_ENTRY_BYTES &&
+          times.length === index.timeCount * TIME_ENTRY_BYTES &&
           aborted.length === index.abortedCount * ABORTED_ENTRY_BYTES;
         if (isCurrent) index.loaded = read;
         this.#dependencies.indexes.touch(index);
+        return true;
       }
     } catch (error) {
-      // The file is missing or unreadable: rebuild the index from the log.
       if (!(error instanceof IoFailed)) throw error;
     }
-    if (!index.isComplete) await this.rebuild(segment, isDense);
+    return false;
   }
 
   /**
@@ -100,21 +135,26 @@ export class IndexFiles {
     const times: { readonly timestamp: Int64; readonly relativeOffset: number }[] = [];
     let maxTimestamp: Int64 = -1;
     let bytesSinceEntry = 0, maxTimestampOffset = 0, expected = segment.base;
-    await this.#store.scan(segment, 0, segment.written, (bytes, at, size, position) => {
+    let isDamaged = false;
+    const { written } = segment;
+    const stop = await this.#store.scan(segment, 0, written, (bytes, at, size, position) => {
       const header = readBatchHeader(bytes, at);
       const relative = header.baseOffset + header.lastOffsetDelta - segment.base;
       if (header.maxTimestamp > maxTimestamp) [maxTimestamp, maxTimestampOffset] = [header.maxTimestamp, relative];
       const follows = isDense ? header.baseOffset === expected : header.baseOffset >= expected;
       expected = header.baseOffset + header.lastOffsetDelta + 1;
       // Index only intact batches, because readers trust the index.
-      if (bytesSinceEntry > intervalBytes && follows && hasValidCrc(bytes, at)) {
+      const isIntact = follows && hasValidCrc(bytes, at);
+      isDamaged ||= !isIntact;
+      if (bytesSinceEntry > intervalBytes && isIntact) {
         entries.push(relative, position);
-        times.push({ timestamp: maxTimestamp, relativeOffset: maxTimestampOffset });
+        // The timestamps of a damaged batch are unknown. A later time entry could hide them from a search after the repair.
+        if (!isDamaged) times.push({ timestamp: maxTimestamp, relativeOffset: maxTimestampOffset });
         bytesSinceEntry = 0;
       }
       bytesSinceEntry += size;
-      const transaction = abortedBy(bytes, at);
-      if (transaction !== null && hasValidCrc(bytes, at)) aborted.push(transaction);
+      const transaction = isIntact ? abortedBy(bytes, at) : null;
+      if (transaction !== null) aborted.push(transaction);
     });
     // A truncation or another rebuild has replaced the entries during this scan, which may have seen batches that are gone now.
     if (index.version !== version) return;
@@ -122,10 +162,16 @@ export class IndexFiles {
     // see, so scan again.
     if (index.abortedCount > abortedCount) return await this.rebuild(segment, isDense, intervalBytes);
     const unwritten = index.newAbortedFrom(expected);
+    segment.isIndexLost ||= (isDamaged || stop < written) && aborted.length + unwritten.length !== index.abortedTotal && index.hasAborted;
+    if (segment.isIndexLost) throw this.#lost(segment);
     index.clear();
     for (const transaction of [...aborted, ...unwritten]) index.addAborted(transaction);
     for (let i = 0; i < entries.length; i += 2) index.add(entries[i]!, entries[i + 1]!);
     for (const { timestamp, relativeOffset } of times) index.addTime(timestamp, relativeOffset);
+  }
+
+  #lost(segment: Segment): CorruptLog {
+    return new CorruptLog(`Cannot rebuild the index of "${this.#store.path(segment, ".log")}": the segment is damaged`);
   }
 
   async #writeFile(segment: Segment, suffix: string, bytes: Uint8Array, at: number): Promise<void> {

@@ -6,7 +6,7 @@ import { Closed } from "../../io/mod.ts";
 import { OffsetOutOfRange } from "../errors.ts";
 import type { LogDependencies } from "./log_dependencies.ts";
 import type { LogRepair } from "./log_repair.ts";
-import type { LogChange, LogState } from "./log_state.ts";
+import type { LogChange, LogState, SwappedSegment } from "./log_state.ts";
 import type { StoredLog } from "./partition_log.ts";
 import type { Segment } from "./segment.ts";
 
@@ -77,11 +77,12 @@ export class LogChanges {
   }
 
   /**
-   * Replaces segments with their compacted version.
+   * Replaces segments with their compacted or repaired version.
    * @param truncations the log's truncation counter at the start of the compaction.
+   * @param cleanedTo the new value of `LogState.cleanedTo`. Null if `segment` comes from a repair, which leaves no gaps of its own.
    * @returns false if the log was truncated or one of the old segments was deleted during the compaction.
    */
-  swap(replaced: readonly Segment[], segment: Segment, cleanedTo: number, truncations: number): Promise<boolean> {
+  swap(replaced: readonly Segment[], segment: Segment, cleanedTo: number | null, truncations: number): Promise<boolean> {
     return this.#inTurn(async () => {
       const { segments } = this.#state;
       const at = segments.indexOf(replaced[0]!);
@@ -91,11 +92,14 @@ export class LogChanges {
       ) {
         return false;
       }
-      const change = { kind: "swap", replaced: replaced.map(({ base }) => base), segment: JSON.stringify(segment.serialize(0)) } as const;
+      const swapped: SwappedSegment = cleanedTo === null ? { restored: segment.serialize(0) } : segment.serialize(0);
+      const change = { kind: "swap", replaced: replaced.map(({ base }) => base), segment: JSON.stringify(swapped) } as const;
       await this.#change(change, () =>
         this.#state.replaceFiles(async () => {
           await this.#log.store.finishSwap(replaced, segment);
           segments.splice(at, replaced.length, segment);
+          // A compaction that was planned before a repair must not run. It would write a swap file without a new checkpoint.
+          if (cleanedTo === null) return void this.#state.truncations++;
           this.#state.cleanedTo = cleanedTo;
           this.#state.sparseTo = Math.max(this.#state.sparseTo, this.#state.endOf(segment));
         }));

@@ -27,6 +27,9 @@ export interface LogDependencies extends StoreDependencies {
   written(byteLength: number, isInNetworkBuffer: boolean): void;
   /** Includes the log in the next checkpoint. */
   changed(log: StoredLog): void;
+  /** Reports that a log has a new hole, or records that may be damaged. */
+  damaged(log: StoredLog): void;
+  countDamage(what: "found" | "repaired"): void;
   /** Reports that a log has gone offline. */
   wentOffline(): void;
   /** Runs `remove` after the delay. If the storage closes earlier, the next start removes the files. */

@@ -1,14 +1,13 @@
 /**
  * Reads a log and searches it by timestamp (KIP-734). New batches come from memory, older ones from the segment files.
- * Takes the log offline if a file is missing.
+ * A read that finds damage waits for its repair. On a single node, a missing file takes the log offline.
  */
 import { type Deadline, IoFailed } from "../../io/mod.ts";
 import type { Int64 } from "../../protocol/mod.ts";
 import { forEachBatch, lastOffsetOf } from "../../protocol/records/mod.ts";
-import { CorruptLog, OffsetOutOfRange } from "../errors.ts";
+import { CorruptLog, isFileDamage, OffsetOutOfRange, RecordsUnavailable } from "../errors.ts";
 import type { LogRead, TimestampOffset } from "../types.ts";
 import type { AbortedEntry } from "./aborted_transactions.ts";
-import { reportDamage, reportGap } from "./damage_reports.ts";
 import type { LogState } from "./log_state.ts";
 import type { Segment } from "./segment.ts";
 import { EMPTY_READ } from "./segment_reader.ts";
@@ -25,7 +24,15 @@ export class LogReads {
     this.#decompressedBytesMax = decompressedBytesMax;
   }
 
-  async read(fromOffset: number, endOffset: number, maxBytes: number, atLeastOne: boolean, deadline: Deadline): Promise<LogRead> {
+  /** @param waitsForRepair false for the repair of another replica, which may be the one that this log waits for. */
+  async read(
+    fromOffset: number,
+    endOffset: number,
+    maxBytes: number,
+    atLeastOne: boolean,
+    deadline: Deadline,
+    waitsForRepair = true,
+  ): Promise<LogRead> {
     this.#log.phase.check();
     if (fromOffset < this.#log.start || fromOffset > this.#log.end) throw new OffsetOutOfRange(fromOffset, this.#log.start, this.#log.end);
     let from = fromOffset;
@@ -34,13 +41,12 @@ export class LogReads {
       if (from >= end) return EMPTY_READ;
       if (this.#log.tail.start <= from) return this.#log.tail.read(from, end, maxBytes, atLeastOne);
       const segment = this.#log.segmentOf(from);
-      const read = await this.#readSegment(segment, from, end, maxBytes, atLeastOne, deadline);
+      const read = await this.#readSegment(segment, from, end, maxBytes, atLeastOne, deadline, waitsForRepair);
       if (read === "again") continue;
       if (read !== null) return read;
       // The segment's file has no more batches. The next ones are in the next segment or in memory.
       const next = this.#log.segments[this.#log.segments.indexOf(segment) + 1];
       const available = Math.min(next?.base ?? Infinity, this.#log.tail.start);
-      if (next !== undefined && from < available && this.#log.boundsOf(segment).isDense) this.#throwGap(segment, from, available);
       from = Math.max(from, available);
       if (from === Infinity || next === undefined && this.#log.tail.start > from) return EMPTY_READ;
     }
@@ -123,16 +129,25 @@ export class LogReads {
     try {
       // Load the index again if the cache has already dropped it.
       while (isCurrent()) {
+        if (segment.isIndexLost) throw new CorruptLog(`Cannot use the index of "${this.#log.store.path(segment, ".log")}": it is damaged`);
         if (segment.index.isComplete) return true;
         await this.#log.store.index.load(segment, this.#log.boundsOf(segment).isDense);
       }
     } catch (error) {
       // The files of a closed log may already be deleted.
-      if (isCurrent() && !this.#log.phase.isClosed) throw error;
+      if (isCurrent() && !this.#log.phase.isClosed) throw this.#withoutIndex(segment, error);
     }
     await this.#log.filesReplaced;
     this.#log.phase.check();
     return false;
+  }
+
+  /** Returns the error for a read that needs an index which cannot be loaded. Starts the repair of the segment, if that is possible. */
+  #withoutIndex(segment: Segment, error: unknown): unknown {
+    const { damage } = this.#log;
+    if (!damage.isRepairable || !isFileDamage(error)) return error;
+    if (segment.holes.length === 0) damage.suspectSegment(segment);
+    return segment.holes.some(({ state }) => state === "lost") ? new CorruptLog(error.message) : new RecordsUnavailable(error.message);
   }
 
   /** Yields the segments up to `endOffset`. Safe to use even if segments are deleted or replaced during the iteration. */
@@ -173,7 +188,7 @@ export class LogReads {
 
   /**
    * Reads batches from a segment file, starting at offset `from`. Returns null if the file ends before that offset.
-   * Returns "again" if the segment was deleted, replaced or truncated during the read, so that the caller retries.
+   * Returns "again" if the segment was deleted, replaced, truncated or repaired during the read, so that the caller retries.
    */
   async #readSegment(
     segment: Segment,
@@ -182,17 +197,22 @@ export class LogReads {
     maxBytes: number,
     atLeastOne: boolean,
     deadline: Deadline,
+    waitsForRepair: boolean,
   ): Promise<LogRead | null | "again"> {
-    if (segment.written === 0) return null;
-    const { truncations } = segment;
+    const log = this.#log;
+    const { truncations, holes, written } = segment;
+    const bounds = log.boundsOf(segment);
+    const fileEnd = Math.min(bounds.end, log.tail.start);
     try {
-      const read = await this.#log.store.reader.read(segment, this.#log.boundsOf(segment), from, end, maxBytes, atLeastOne, deadline);
-      if (this.#log.filesReplaced === null && this.#log.segments.includes(segment)) return read;
+      const read = written === 0 ? null : await log.store.reader.read(segment, bounds, from, end, maxBytes, atLeastOne, deadline);
+      if (read === null && bounds.isDense && from < fileEnd && segment !== log.segments.at(-1)) throw this.#gap(segment, from, fileEnd);
+      if (log.filesReplaced === null && log.segments.includes(segment)) return read;
       read?.lease.release();
     } catch (error) {
-      if (this.#log.filesReplaced === null && this.#log.segments.includes(segment) && segment.truncations === truncations) {
-        if (error instanceof CorruptLog) await reportDamage(this.#log, segment, from, error, deadline);
-        if (error instanceof IoFailed && error.code === "ENOENT") this.#log.phase.takeOffline(`segment ${segment.base} is missing`);
+      if (log.filesReplaced === null && log.segments.includes(segment) && segment.truncations === truncations) {
+        if (error instanceof CorruptLog || log.damage.isRepairable && isFileDamage(error)) {
+          await log.damage.readFailed(segment, from, error, holes, waitsForRepair ? deadline : null);
+        } else if (error instanceof IoFailed && error.code === "ENOENT") log.phase.takeOffline(`segment ${segment.base} is missing`);
         else throw error;
       }
     }
@@ -203,14 +223,12 @@ export class LogReads {
     return "again";
   }
 
-  /** Reports an offset gap that compaction cannot explain, which means that the disk has lost records. @throws {CorruptLog} always. */
-  #throwGap(segment: Segment, from: number, next: number): never {
+  /** Returns the error for an offset gap that compaction cannot explain, which means that the disk has lost records. */
+  #gap(segment: Segment, from: number, next: number): CorruptLog {
     const path = this.#log.store.path(segment, ".log");
-    const error = new CorruptLog(
+    return new CorruptLog(
       `Cannot read "${path}": the records from offset ${from} to ${next - 1} are missing. The log continues at offset ${next}`,
     );
-    reportGap(this.#log, segment, from, next, error);
-    throw error;
   }
 
   #range(from: number, end: number, least: number, deadline: Deadline): SearchRange {

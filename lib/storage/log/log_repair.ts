@@ -1,15 +1,17 @@
 /**
- * Makes the files of a log and its state in memory consistent after a restart, a truncation or an interrupted compaction. Takes the log
- * offline if a repair would lose records (HAZARDS W4, W8). Runs during recovery, or within `StoredLog.inTurn`.
+ * Makes the files of a log and its state in memory consistent after a restart, a truncation or an interrupted compaction. Never removes
+ * records because of damage (HAZARDS W4, W8): a single node takes the log offline, and a cluster restores them (`log_damage.ts`). Runs during recovery, or within `StoredLog.inTurn`.
  */
 import { IoFailed } from "../../io/mod.ts";
 import { hasValidCrc, lastOffsetOf, maxTimestampOf } from "../../protocol/records/mod.ts";
-import { CorruptLog, RESTORE_ADVICE } from "../errors.ts";
-import type { LogState } from "./log_state.ts";
+import { CorruptLog, isFileDamage, RESTORE_ADVICE } from "../errors.ts";
+import { misplaced } from "./batch_place.ts";
+import type { LogState, SwappedSegment } from "./log_state.ts";
 import { Segment, type SerializedSegment } from "./segment.ts";
 
 /** Error codes that concern a single file. The log with this file goes offline, and the node continues. */
 const UNUSABLE = new Set(["EISDIR", "ENOTDIR", "EACCES", "EPERM", "EIO", "ELOOP"]);
+const CANNOT_BE_USED = "cannot be used";
 
 export class LogRepair {
   readonly #log: LogState;
@@ -46,7 +48,17 @@ export class LogRepair {
     // is complete again.
     const rest = this.#log.splitSegment(segment, saved);
     this.#log.store.expectNoDirectory();
-    this.#log.phase.reportMissing(problem, this.#log.endOf(rest));
+    this.#reportMissing(rest, problem);
+  }
+
+  #reportMissing(segment: Segment, problem: string): void {
+    if (this.#isRestorable(problem)) this.#log.damage.suspectSegment(segment);
+    else this.#log.phase.reportMissing(problem, this.#log.endOf(segment));
+  }
+
+  /** Returns whether records from another replica can solve the problem of a file. They cannot if the node may not use the file. */
+  #isRestorable(problem: string): boolean {
+    return this.#log.damage.isRepairable && (!problem.includes(CANNOT_BE_USED) || problem.endsWith("EIO"));
   }
 
   /** Ends recovery. Takes the log offline if it has lost records that it should still contain. */
@@ -55,7 +67,7 @@ export class LogRepair {
   }
 
   /**
-   * Takes the log offline if segment files are missing or too short, and removes unused files. Runs after startup, to keep recovery fast.
+   * Reports segment files that are missing or too short, and removes unused files. Runs after startup, to keep recovery fast.
    */
   async inspect(): Promise<void> {
     const log = this.#log;
@@ -64,7 +76,7 @@ export class LogRepair {
     await log.store.removeOthers(log.segments, false);
     for (const segment of log.segments) {
       const problem = segment.made ? await this.#problemOf(segment, log.store.sizeOf(segment)) : null;
-      if (problem !== null) return log.phase.takeOffline(problem);
+      if (problem !== null) this.#reportMissing(segment, problem);
     }
   }
 
@@ -105,9 +117,10 @@ export class LogRepair {
     this.#changed();
   }
 
-  /** Replays the last step of a compaction, in case a crash interrupted it: replaces the old segments with the compacted one. */
-  async replaySwap(replaced: readonly number[], saved: SerializedSegment): Promise<void> {
-    const segment = Segment.restore(saved, this.#log.io.clock.wall());
+  /** Replays the last step of a compaction or a repair, in case a crash interrupted it: replaces the old segments with the new one. */
+  async replaySwap(replaced: readonly number[], saved: SwappedSegment): Promise<void> {
+    const isRestored = "restored" in saved;
+    const segment = Segment.restore(isRestored ? saved.restored : saved, this.#log.io.clock.wall());
     const at = this.#log.segments.findIndex(({ base }) => base === replaced[0]);
     if (at < 0) return;
     const old = this.#log.segments.filter(({ base }) => replaced.includes(base));
@@ -119,7 +132,7 @@ export class LogRepair {
       await this.#log.store.index.rebuild(segment, false);
     }
     this.#log.segments.splice(at, old.length, segment);
-    this.#log.sparseTo = Math.max(this.#log.sparseTo, this.#log.endOf(segment));
+    if (!isRestored) this.#log.sparseTo = Math.max(this.#log.sparseTo, this.#log.endOf(segment));
     this.#changed();
   }
 
@@ -128,22 +141,32 @@ export class LogRepair {
    * gap or inside a batch.
    *
    * The caller stores the result in the WAL, so that recovery can replay the truncation without the segment file.
-   * @throws {CorruptLog} if the segment is damaged. The log is then offline.
+   * @throws {CorruptLog} if the segment is damaged on a single node. The log is then offline.
    */
   async endBefore(offset: number): Promise<number> {
     const log = this.#log;
     if (offset < log.start) return offset;
     if (offset >= log.tail.start) return Math.max(log.start, log.tail.endBefore(offset));
     const segment = log.segmentOf(offset);
-    let end = segment.base;
-    const problem = await this.#problemOf(segment, log.store.sizeOf(segment));
-    if (problem !== null) log.phase.takeOffline(problem);
-    log.phase.check();
-    await this.#scanTo(segment, await this.#indexedBefore(segment, offset), offset, (bytes, at) => {
-      end = lastOffsetOf(bytes, at) + 1;
-    });
-    log.phase.check();
-    return Math.max(log.start, end);
+    try {
+      const problem = await this.#problemOf(segment, log.store.sizeOf(segment));
+      if (problem !== null && !this.#isRestorable(problem)) log.phase.takeOffline(problem);
+      log.phase.check();
+      const { end } = await this.#scanTo(segment, await this.#indexedBefore(segment, offset), offset);
+      log.phase.check();
+      return Math.max(log.start, end);
+    } catch (error) {
+      this.#rethrowUnlessRestorable(error);
+      return offset;
+    }
+  }
+
+  /** Returns if the error means damage that other replicas can repair. Otherwise throws it, and takes a corrupt log offline. */
+  #rethrowUnlessRestorable(error: unknown): void {
+    const { damage, phase } = this.#log;
+    if (damage.isRepairable && phase.isUsable && isFileDamage(error)) return;
+    if (error instanceof CorruptLog) phase.takeOffline(error.message);
+    throw error;
   }
 
   /**
@@ -165,9 +188,14 @@ export class LogRepair {
       log.start = log.end = log.durableEnd = offset;
       log.producers.clear();
     } else if (last?.made === true) {
-      if (!isRecovering) await this.#shorten(last, offset);
-      else if (await this.#isMissing(last)) this.#continueWithout(last, offset);
-      else await this.#shortenAndVerify(last, offset);
+      try {
+        if (!isRecovering) await this.#shorten(last, offset);
+        else if (await this.#isMissing(last)) this.#continueWithout(last, offset);
+        else await this.#shortenAndVerify(last, offset);
+      } catch (error) {
+        this.#rethrowUnlessRestorable(error);
+        await this.#continueAfterDamage(last, offset);
+      }
       if (!log.phase.isUsable) return;
     }
     log.epochs.truncate(log.end);
@@ -187,11 +215,9 @@ export class LogRepair {
     do await log.store.index.load(segment, log.boundsOf(segment).isDense); while (!segment.index.isComplete);
     const from = segment.rewind(offset);
     const nowMs = log.io.clock.wall();
-    let end = segment.base;
-    const position = await this.#scanTo(segment, from, offset, (bytes, at, size) => {
+    const { position, end } = await this.#scanTo(segment, from, offset, (bytes, at, size) => {
       segment.add(lastOffsetOf(bytes, at), maxTimestampOf(bytes, at), size, log.settings.indexIntervalBytes, nowMs);
       segment.addAborted(bytes, at);
-      end = lastOffsetOf(bytes, at) + 1;
     });
     if (!log.phase.isUsable) return;
     await log.store.truncate(segment, position);
@@ -204,6 +230,8 @@ export class LogRepair {
    */
   async #shortenAndVerify(segment: Segment, offset: number): Promise<void> {
     const { store } = this.#log;
+    // Do not cut the file at damaged records that other replicas can restore.
+    if (this.#log.damage.isRepairable) await this.#scanTo(segment, 0, offset);
     await store.truncate(segment, await store.scan(segment, 0, segment.written, (bytes, at) => lastOffsetOf(bytes, at) < offset));
     // The file may have been truncated and written again after the checkpoint, so its synced size is unknown.
     segment.synced = 0;
@@ -219,24 +247,43 @@ export class LogRepair {
   }
 
   /**
-   * Visits the batches that end before `offset`, starting at file position `from`. Returns the position where the scan stopped.
-   * If a batch is damaged, takes the log offline: truncating at that batch could remove valid records after it.
+   * Visits the batches that end before `offset`, starting at file position `from`. Returns the position and the offset after them.
+   * @throws {CorruptLog} if a batch is damaged or missing. Truncating at that batch could remove valid records after it.
    */
   async #scanTo(
     segment: Segment,
     from: number,
     offset: number,
-    visit: (bytes: Uint8Array, at: number, size: number) => void,
-  ): Promise<number> {
+    visit?: (bytes: Uint8Array, at: number, size: number) => void,
+  ): Promise<{ readonly position: number; readonly end: number }> {
+    const bounds = this.#log.boundsOf(segment);
+    let end = from === 0 ? segment.base : -1;
     let isFound = false;
-    const position = await this.#log.store.scan(segment, from, segment.written, (bytes, at, size) => {
+    const position = await this.#log.store.scan(segment, from, segment.written, (bytes, at, size, position) => {
+      if (!hasValidCrc(bytes, at) || misplaced(bounds, bytes, at, segment.written - position, end) !== null) return false;
       isFound = lastOffsetOf(bytes, at) >= offset;
-      if (isFound || !hasValidCrc(bytes, at)) return false;
-      visit(bytes, at, size);
+      if (isFound) return false;
+      visit?.(bytes, at, size);
+      end = lastOffsetOf(bytes, at) + 1;
       return true;
     });
-    if (!isFound && position < segment.written) this.#log.phase.takeOffline(`segment ${segment.base} is damaged at byte ${position}`);
-    return position;
+    if (end >= offset || end >= 0 && (isFound || position === segment.written)) return { position, end };
+    throw new CorruptLog(`segment ${segment.base} is damaged at byte ${position}`);
+  }
+
+  /**
+   * Truncates the log to `offset` without changing the damaged file of its last segment: continues in a new segment. The batches after
+   * `offset` are then a hole of the old segment, and its repair removes them.
+   */
+  async #continueAfterDamage(segment: Segment, offset: number): Promise<void> {
+    const log = this.#log;
+    log.io.coveragePoint("storage.repair.truncated");
+    segment.size = segment.written;
+    segment.isIndexLost = true;
+    if (segment.base >= offset) await log.store.remove(log.segments.pop()!, false);
+    else log.damage.suspect([segment.base, offset]);
+    log.end = log.durableEnd = offset;
+    log.segments.push(new Segment(offset));
   }
 
   /**
@@ -247,9 +294,9 @@ export class LogRepair {
     const log = this.#log;
     log.io.coveragePoint("storage.recovery.cutRemoved");
     // If all its records are truncated, the new segment has the same file name. Then only the new one may remain.
-    if (segment.base === offset) log.segments.pop();
-    else log.phase.reportMissing(`segment ${segment.base} is missing`, offset);
     log.end = log.durableEnd = offset;
+    if (segment.base === offset) log.segments.pop();
+    else this.#reportMissing(segment, `segment ${segment.base} is missing`);
     log.segments.push(new Segment(offset));
     log.store.expectNoDirectory();
   }
@@ -292,7 +339,7 @@ export class LogRepair {
       if (!(error instanceof IoFailed)) throw error;
       if (error.code === "ENOENT") return `segment ${base} is missing`;
       if (!UNUSABLE.has(error.code)) throw error;
-      return `segment ${base} cannot be used: ${error.message}`;
+      return `segment ${base} ${CANNOT_BE_USED}: ${error.message}`;
     }
   }
 
@@ -321,12 +368,27 @@ export class LogRepair {
         isComplete = false;
         continue;
       }
-      const position = isRecovering || from <= segment.base || segment.written === 0 ? 0 : await this.#indexedBefore(segment, from);
-      await log.store.scan(segment, position, segment.written, (bytes, at) => {
-        // Compare the last offset of the batch: the first batch of a log may begin before the log start.
-        if (lastOffsetOf(bytes, at) >= from) log.applyToProducers(bytes, at, Infinity);
-      });
+      try {
+        const position = isRecovering || from <= segment.base || segment.written === 0 ? 0 : await this.#indexedBefore(segment, from);
+        isComplete = await this.#applyToProducers(segment, position, from) && isComplete;
+      } catch (error) {
+        this.#rethrowUnlessRestorable(error);
+        isComplete = false;
+      }
     }
     if (!isComplete && statesAtEnd !== null) log.producers.correct(statesAtEnd);
+  }
+
+  /** Applies the intact batches from the offset `from` on to the producer states. Returns false if some batches are damaged. */
+  async #applyToProducers(segment: Segment, position: number, from: number): Promise<boolean> {
+    const log = this.#log;
+    const bounds = log.boundsOf(segment);
+    let isIntact = true;
+    const stop = await log.store.scan(segment, position, segment.written, (bytes, at, size) => {
+      if (!hasValidCrc(bytes, at) || misplaced(bounds, bytes, at, size, -1) !== null) isIntact = false;
+      // Compare the last offset of the batch: the first batch of a log may begin before the log start.
+      else if (lastOffsetOf(bytes, at) >= from) log.applyToProducers(bytes, at, Infinity);
+    });
+    return isIntact && stop === segment.written;
   }
 }

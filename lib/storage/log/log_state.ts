@@ -16,30 +16,39 @@ import {
   readEndTransactionMarker,
   wholeBatchAt,
 } from "../../protocol/records/mod.ts";
-import type { StorageLog } from "../settings.ts";
+import { isInCluster, type StorageLog } from "../settings.ts";
 import type { LogSettings } from "../types.ts";
 import type { SegmentBounds } from "./batch_place.ts";
 import { EpochHistory } from "./epochs.ts";
-import { reportOffline } from "./damage_reports.ts";
+import { LogDamage } from "./log_damage.ts";
 import type { LogDependencies } from "./log_dependencies.ts";
 import { LogPhase } from "./log_phase.ts";
+import type { StoredLog } from "./partition_log.ts";
 import { ProducerStates } from "./producers.ts";
 import { Segment, type SerializedSegment } from "./segment.ts";
 import type { SegmentStore } from "./segment_store.ts";
 import { type SerializedLog, serializeLog } from "./serialized_log.ts";
 import { Tail } from "./tail.ts";
 
+const SINGLE_BROKER_ADVICE = "restore its files from a backup and restart, or delete the topic";
+/** A node of a cluster repairs missing and damaged segments. Its logs go offline only if it cannot use or change their files. */
+const CLUSTER_ADVICE = "remove the cause and restart the node";
+
 /** A change to the files of a log. The change is written to the WAL before the files are changed. */
 export type LogChange =
   | { readonly kind: "logStart" | "truncate"; readonly offset: number }
-  /** Base offsets of the replaced segments, and the `SerializedSegment` of the new one as JSON. */
+  /** Base offsets of the replaced segments, and the `SwappedSegment` as JSON. */
   | { readonly kind: "swap"; readonly replaced: readonly number[]; readonly segment: string };
+
+/** The new segment after a compaction, or after a repair. */
+export type SwappedSegment = SerializedSegment | { readonly restored: SerializedSegment };
 
 export class LogState {
   readonly topicId: Uuid;
   readonly partition: number;
   readonly store: SegmentStore;
   readonly phase: LogPhase;
+  readonly damage: LogDamage;
   readonly tail = new Tail();
   readonly epochs = new EpochHistory();
   readonly producers: ProducerStates;
@@ -83,8 +92,10 @@ export class LogState {
   /** Writes a structured line to the node's log. */
   readonly report: StorageLog;
   readonly io: Io;
+  readonly #owner: StoredLog;
 
-  constructor(dependencies: LogDependencies, topicId: Uuid, partition: number, settings: LogSettings, store: SegmentStore) {
+  constructor(dependencies: LogDependencies, owner: StoredLog, settings: LogSettings) {
+    const { topicId, partition, store } = this.#owner = owner;
     const { io, settings: storage } = dependencies;
     this.io = io;
     this.report = storage.log;
@@ -93,7 +104,15 @@ export class LogState {
     this.settings = settings;
     this.store = store;
     this.producers = new ProducerStates(storage.producersPerLogMax);
-    this.phase = new LogPhase(this, (reason) => reportOffline(dependencies, this, reason));
+    this.damage = new LogDamage(this, isInCluster(storage), {
+      changed: () => dependencies.damaged(owner),
+      count: dependencies.countDamage,
+    });
+    this.phase = new LogPhase(this, (reason) => {
+      dependencies.wentOffline();
+      const advice = isInCluster(storage) ? CLUSTER_ADVICE : SINGLE_BROKER_ADVICE;
+      this.report("error", `A partition is offline: ${advice}`, { topicId, partition, directory: store.directory, reason });
+    });
   }
 
   /** End offset of the records that are both committed and durable on this node. Never below the log start. */
@@ -184,7 +203,7 @@ export class LogState {
   /** Returns the first segment with an abort marker, searching from the segment that contains `offset`. Returns null if there is none. */
   abortsFrom(offset: number): Segment | null {
     for (let at = this.#segmentAt(offset); offset < this.end && at < this.segments.length; at++) {
-      if (this.segments[at]!.index.hasAborted) return this.segments[at]!;
+      if (this.segments[at]!.index.hasAborted || this.segments[at]!.isIndexLost) return this.segments[at]!;
     }
     return null;
   }
@@ -213,6 +232,24 @@ export class LogState {
   /** While compaction replaces segment files, a promise that resolves when it has finished. Otherwise null. Never rejects. */
   get filesReplaced(): Promise<void> | null {
     return this.#filesReplaced;
+  }
+
+  /** Whether a truncation or a swap is in progress, so that the files may not match the state in memory. */
+  get isChangingFiles(): boolean {
+    return this.#filesReplaced !== null || this.phase.isTruncating;
+  }
+
+  /** Waits until the change in progress has ended. */
+  whenFilesChanged(): Promise<void> {
+    return this.#owner.inTurn(() => Promise.resolve());
+  }
+
+  /** Returns a function that tells whether the segment is still part of the log, and its file has only grown since this call. */
+  watch(segment: Segment): () => boolean {
+    const [logCount, segmentCount] = [this.truncations, segment.truncations];
+    return () =>
+      this.truncations === logCount && segment.truncations === segmentCount && this.phase.isUsable && !this.isChangingFiles &&
+      this.segments.includes(segment);
   }
 
   /** Runs `work`, which replaces segment files. Readers wait until it ends. */

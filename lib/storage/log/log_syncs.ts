@@ -2,6 +2,7 @@
  * Syncs the segment files of one log and writes its index files, for checkpoints, writeback and large commits.
  * Segments may be deleted during this work, and so may the whole log. Errors from their files are ignored.
  */
+import { IoFailed } from "../../io/mod.ts";
 import type { LogState } from "./log_state.ts";
 import type { Segment } from "./segment.ts";
 import type { SegmentSyncs } from "./segment_syncs.ts";
@@ -42,7 +43,7 @@ export class LogSyncs {
   /** Syncs the segment files and their directory at once. The caller must already have its turn in `SegmentSyncs`. */
   async syncSegments(): Promise<void> {
     await this.#eachSegment((segment) => this.#state.store.sync(segment));
-    await this.#state.store.syncNames().catch((error: unknown) => this.#unlessClosed(error));
+    await this.#state.store.syncNames().catch((error: unknown) => this.#failed(error, this.#state.segments));
   }
 
   /** Runs `work` for each segment in order. Ignores errors if the segment or the log was deleted meanwhile. */
@@ -52,14 +53,19 @@ export class LogSyncs {
       try {
         await work(segment);
       } catch (error) {
-        if (this.#state.segments.includes(segment)) this.#unlessClosed(error);
+        if (this.#state.segments.includes(segment)) this.#failed(error, [segment]);
       }
     }
   }
 
-  /** Rethrows `error` if the log is open. Ignores it if the log is closed, because the files may have been deleted. */
-  #unlessClosed(error: unknown): void {
-    if (!this.#state.phase.isClosed) throw error;
-    this.#state.io.coveragePoint("storage.log.deleted_meanwhile");
+  /**
+   * Ignores `error` if the log is closed, because the files may have been deleted. Starts a repair if the files of `segments` have
+   * disappeared and other replicas may have their records. Rethrows any other error.
+   */
+  #failed(error: unknown, segments: readonly Segment[]): void {
+    const { phase, damage, io } = this.#state;
+    if (phase.isClosed) return io.coveragePoint("storage.log.deleted_meanwhile");
+    if (!damage.isRepairable || !(error instanceof IoFailed && error.code === "ENOENT")) throw error;
+    for (const segment of segments) damage.suspectSegment(segment);
   }
 }

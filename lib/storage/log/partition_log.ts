@@ -13,10 +13,12 @@ import type { AbortedEntry } from "./aborted_transactions.ts";
 import type {
   ActiveProducer,
   EpochEnd,
+  LogDigest,
   LogRead,
   LogSettings,
   MarkerCheck,
   PartitionLog,
+  ReplicaCopy,
   SequenceCheck,
   TimestampOffset,
   TransactionMarker,
@@ -26,14 +28,17 @@ import type { SegmentBounds } from "./batch_place.ts";
 import { DurableWaiters } from "./durable_waiters.ts";
 import { LogAppends } from "./log_appends.ts";
 import { LogChanges } from "./log_changes.ts";
+import type { LogDamage } from "./log_damage.ts";
 import type { LogDependencies } from "./log_dependencies.ts";
 import { LogReads } from "./log_reads.ts";
 import { LogRepair } from "./log_repair.ts";
 import { LogState } from "./log_state.ts";
 import { LogSyncs } from "./log_syncs.ts";
 import type { ProducerStates } from "./producers.ts";
+import { digestOf, readCopy } from "./replica_reads.ts";
 import { Segment } from "./segment.ts";
 import { SegmentStore } from "./segment_store.ts";
+import { SegmentWalk } from "./segment_walk.ts";
 import { restoreLog, type SerializedLog } from "./serialized_log.ts";
 import { TailWriter } from "./tail_writer.ts";
 
@@ -58,6 +63,8 @@ export class StoredLog implements PartitionLog, Participant {
   readonly #waiters = new DurableWaiters();
   /** Settles when the last operation queued by `inTurn` has finished. */
   #turn: Promise<unknown> = Promise.resolve();
+  /** Settles when the last operation queued by `rewriting` has finished. */
+  #rewrites: Promise<unknown> = Promise.resolve();
 
   constructor(dependencies: LogDependencies, topicId: Uuid, partition: number, settings: LogSettings, directory: string, exists: boolean) {
     this.#dependencies = dependencies;
@@ -66,7 +73,8 @@ export class StoredLog implements PartitionLog, Participant {
     this.walId.set(uuidToBytes(topicId));
     writeInt32(this.walId, 16, partition);
     this.store = new SegmentStore(dependencies, directory, exists);
-    this.#state = new LogState(dependencies, topicId, partition, settings, this.store);
+    this.#state = new LogState(dependencies, this, settings);
+    if (this.damage.isRepairable) this.store.onRecreated = (segment) => this.damage.suspectSegment(segment);
     this.#appends = new LogAppends(dependencies, this, this.#state);
     this.#reads = new LogReads(this.#state, dependencies.settings.decompressedBytesMax);
     this.repair = new LogRepair(this.#state, () => dependencies.changed(this));
@@ -89,6 +97,9 @@ export class StoredLog implements PartitionLog, Participant {
   }
   get offlineReason(): string | null {
     return this.#state.phase.offlineReason;
+  }
+  get damage(): LogDamage {
+    return this.#state.damage;
   }
   get cleanedTo(): number {
     return this.#state.cleanedTo;
@@ -227,6 +238,18 @@ export class StoredLog implements PartitionLog, Participant {
 
   read(fromOffset: number, endOffset: number, maxBytes: number, atLeastOne: boolean, deadline: Deadline): Promise<LogRead> {
     return this.#reads.read(fromOffset, endOffset, maxBytes, atLeastOne, deadline);
+  }
+
+  readCopy(fromOffset: number, endOffset: number, deadline: Deadline): Promise<ReplicaCopy | null> {
+    return readCopy(this, this.#reads, fromOffset, endOffset, deadline);
+  }
+
+  digest(fromOffset: number, endOffset: number, deadline: Deadline): Promise<LogDigest> {
+    return digestOf(this, fromOffset, endOffset, deadline);
+  }
+
+  hasUnrepairedFrom(offset: number): boolean {
+    return this.damage.holes.some(({ nextOffset, state }) => nextOffset > offset && state !== "repairing");
   }
 
   readRecent(fromOffset: number, maxBytes: number): LogRead | null {
@@ -370,12 +393,46 @@ export class StoredLog implements PartitionLog, Participant {
     return this.#changes.swap(replaced, segment, cleanedTo, truncations);
   }
 
+  /** Like `swap`, for a segment whose damaged records were replaced by copies. */
+  swapRestored(replaced: readonly Segment[], segment: Segment, truncations: number): Promise<boolean> {
+    return this.#changes.swap(replaced, segment, null, truncations);
+  }
+
+  /** Prepares for copies from other replicas, which are compacted only up to `cleanedTo` and may have gaps below `sparseTo`. */
+  expectCopies(cleanedTo: number, sparseTo: number): void {
+    this.#state.sparseTo = Math.max(this.#state.sparseTo, this.#state.cleanedTo, sparseTo);
+    this.#state.cleanedTo = Math.min(this.#state.cleanedTo, cleanedTo);
+  }
+
+  /** Runs `work`, which writes swap files, after all earlier calls have finished. */
+  rewriting(work: () => Promise<void>): Promise<void> {
+    const done = this.#rewrites.then(work);
+    this.#rewrites = done.then(() => {}, () => {}); // Errors go to the caller only.
+    return done;
+  }
+
+  walk(segment: Segment): SegmentWalk {
+    return new SegmentWalk(this.#state, segment);
+  }
+
+  /** Opens the files of a segment again, because an open file can still be read after it was removed. Rebuilds a damaged index. */
+  async checkFiles(segment: Segment): Promise<void> {
+    const isCurrent = this.#state.watch(segment);
+    if (!isCurrent()) return;
+    this.store.closeFiles(segment);
+    if (await this.store.index.verify(segment) || !isCurrent()) return;
+    await this.store.index.loadIfPossible(segment, this.boundsOf(segment).isDense);
+    if (!segment.index.isComplete || !isCurrent()) return;
+    this.damage.indexRebuilt(segment);
+    this.#dependencies.changed(this);
+  }
+
   /** Truncates the log to `offset` during recovery. A batch that contains `offset` is removed whole. */
   replayTruncate(offset: number): Promise<void> {
     return this.#changes.replayTruncate(offset);
   }
 
-  /** Takes the log offline if segment files are missing or too short, and removes unused files. Runs after startup. */
+  /** Reports segment files that are missing or too short, and removes unused files. Runs after startup. */
   inspect(): Promise<void> {
     return this.inTurn(() => this.repair.inspect());
   }

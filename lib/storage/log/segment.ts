@@ -3,7 +3,7 @@ import { type Int64, int64FromJson, int64ToJson, type JsonInt64, subtractInt64 }
 import type { LogSettings } from "../types.ts";
 import { abortedBy } from "./aborted_transactions.ts";
 import { OFFSET_ENTRY_BYTES, RELATIVE_OFFSET_MAX, SegmentIndex, type SerializedAborted } from "./index_entries.ts";
-import { VerifiedRanges } from "./verified_ranges.ts";
+import type { Hole } from "./log_damage.ts";
 
 /** Maximum size of an index file. Kafka's default for `segment.index.bytes`. */
 const INDEX_BYTES_MAX = 10 * 1024 * 1024;
@@ -44,7 +44,7 @@ export class Segment {
   bypassEnd = 0;
   /** Number of bytes of the file that are synced to disk. At most `max(written, bypassEnd)`. */
   synced = 0;
-  /** Number of times the file was truncated. Lets a sync detect a truncation that happened while it was running. */
+  /** Number of times the file was truncated or repaired. Lets a sync or a read detect a change that happened while it was running. */
   truncations = 0;
   maxTimestamp: Int64 = -1;
   /** Last offset of the batch that has the largest timestamp. In a tie, the earliest batch wins. */
@@ -55,9 +55,10 @@ export class Segment {
   lastWriteMs = -1;
   /** Whether the file exists. */
   made = false;
-  readonly verified = new VerifiedRanges();
-  /** Offsets whose damage has been logged, with an exclusive `end`. Failed reads of these offsets are not logged again. */
-  reportedDamage: readonly { readonly start: number; readonly end: number }[] = [];
+  /** The parts of the file that are known to be damaged, in order. Replaced as a whole after each change. */
+  holes: readonly Hole[] = [];
+  /** Whether the index may lack aborted transactions, and the file is too damaged to rebuild it. */
+  isIndexLost = false;
   #bytesSinceIndex = 0;
   /** File positions at which readers stopped. The key is the offset of the next batch. The oldest position comes first. */
   readonly #cursors = new Map<number, number>();
@@ -152,7 +153,6 @@ export class Segment {
     this.maxTimestampOffset = -1;
     this.#bytesSinceIndex = 0;
     this.#cursors.clear();
-    this.verified.truncate(0);
   }
 
   /**
@@ -176,7 +176,7 @@ export class Segment {
     this.bypassEnd = Math.min(this.bypassEnd, size);
     this.truncations++;
     this.synced = Math.min(this.synced, size);
-    this.verified.truncate(size);
+    this.holes = this.holes.filter(({ position }) => position < size);
     this.#cursors.clear();
   }
 

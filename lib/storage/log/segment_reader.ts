@@ -1,12 +1,12 @@
 /**
  * Reads whole batches from a segment's file and detects damage (HAZARDS W4). Checks that each batch follows the previous one and fits the
- * segment. Verifies each checksum on the first read after the node started. Writes nothing.
+ * segment. Verifies each checksum on every read. Writes nothing.
  */
 import { type BufferPool, type Deadline, unpooled } from "../../io/mod.ts";
-import { BATCH_HEADER_BYTES, batchSize, forEachBatch, hasValidCrc, lastOffsetOf } from "../../protocol/records/mod.ts";
+import { BATCH_HEADER_BYTES, batchSize, hasValidCrc, lastOffsetOf } from "../../protocol/records/mod.ts";
 import { CorruptLog } from "../errors.ts";
 import type { LogRead } from "../types.ts";
-import { misplaced, type SegmentBounds } from "./batch_place.ts";
+import { misplaced, overlapsNext, type SegmentBounds } from "./batch_place.ts";
 import type { Segment } from "./segment.ts";
 import type { SegmentStore } from "./segment_store.ts";
 
@@ -42,17 +42,22 @@ export class SegmentReader {
     let expected = from;
     let expectedLast = -1;
     if (position < 0) {
-      await this.#store.index.load(segment, bounds.isDense);
+      await this.#store.index.loadIfPossible(segment, bounds.isDense);
       // Start at an earlier batch, because the offset of a batch is checked against the batch before it.
       const entry = segment.index.entryAt(from - segment.base - 1);
       position = entry.position;
       expected = position === 0 ? segment.base : -1;
       expectedLast = entry.relativeOffset < 0 ? -1 : segment.base + entry.relativeOffset;
+      // If a known hole lies between that batch and `from`, start after the hole.
+      const hole = segment.holes.findLast(({ nextOffset, endPosition }) => nextOffset <= from && endPosition > entry.position);
+      if (hole !== undefined) [position, expected, expectedLast] = [hole.endPosition, hole.nextOffset, -1];
       skip = Math.min(READ_BYTES_MIN, from - segment.base > 0 ? READ_BYTES_MIN : 0);
     }
     let want = Math.max(Math.min(maxBytes + skip, 64 * 1024 * 1024), READ_BYTES_MIN);
     while (position < segment.written) {
-      const length = Math.min(want, segment.written - position);
+      // Stop before the next known hole, because a read that includes it may fail as a whole.
+      const limit = segment.holes.find((hole) => hole.position > position)?.position ?? segment.written;
+      const length = Math.min(want, limit - position);
       const piece = this.#pool.take(length);
       let keep = false;
       try {
@@ -66,37 +71,26 @@ export class SegmentReader {
         }
         expectedLast = -1;
         while ((size = this.#batchAt(segment, bounds, bytes, start, position, next)) > 0 && lastOffsetOf(bytes, start) < from) {
+          // Check skipped batches, too. With a damaged last offset, the batch that the caller needs would be skipped.
+          this.#checkContent(segment, bounds, bytes, start, position);
           next = lastOffsetOf(bytes, start) + 1;
           start += size;
         }
-        let stop = start;
-        let after = next;
-        while (
-          (stop === start || this.#problemAt(segment, bounds, bytes, stop, position, after) === null) &&
-          (size = this.#batchAt(segment, bounds, bytes, stop, position, after)) > 0 && lastOffsetOf(bytes, stop) < end &&
-          (stop + size - start <= maxBytes || atLeastOne && stop === start)
-        ) {
-          after = lastOffsetOf(bytes, stop) + 1;
-          stop += size;
-        }
-        if (stop > start) {
-          stop = this.#verify(segment, bytes, start, stop, position);
-          segment.leaveCursor(lastOffsetOf(bytes, lastBatchAt(bytes, start, stop)) + 1, position + stop);
+        if (size > 0) {
+          // Check the batch before its size and offset decide whether it is returned.
+          this.#checkContent(segment, bounds, bytes, start, position);
+          if (lastOffsetOf(bytes, start) >= end || size > maxBytes && !atLeastOne) return EMPTY_READ;
+          const { stop, after } = intactAfter(bounds, bytes, start, segment.written - position, end, maxBytes);
+          segment.leaveCursor(after, position + stop);
           keep = true;
           return { chunks: [bytes.subarray(start, stop)], byteLength: stop - start, lease: piece };
-        }
-        if (size > 0) {
-          // The batch seems to be larger than `maxBytes` or to end after `end`. Verify its checksum first, because the size or offset may
-          // be damaged.
-          if (!hasValidCrc(bytes, stop)) throw this.#damaged(segment, position + stop, "the batch fails its checksum");
-          return EMPTY_READ;
         }
         // The buffer has no complete batch from `from` on. If batches were skipped, continue after them. Otherwise, use a larger buffer.
         if (start > 0) {
           position += start;
           expected = next;
         } else want = Math.max(want * 2, bytes.length >= BATCH_HEADER_BYTES ? batchSize(bytes, 0) : 0);
-        if (start === 0 && length === segment.written - position) throw this.#damaged(segment, position, "the file ends inside a batch");
+        if (start === 0 && length === limit - position) throw this.#damaged(segment, position, "the file ends inside a batch");
       } finally {
         if (!keep) piece.release();
       }
@@ -115,30 +109,18 @@ export class SegmentReader {
    */
   #batchAt(segment: Segment, bounds: SegmentBounds, bytes: Uint8Array, at: number, position: number, expected: number): number {
     if (bytes.length - at < BATCH_HEADER_BYTES) return 0;
-    const problem = this.#problemAt(segment, bounds, bytes, at, position, expected);
+    const problem = misplaced(bounds, bytes, at, segment.written - position - at, expected);
     if (problem !== null) throw this.#damaged(segment, position + at, problem);
     const size = batchSize(bytes, at);
     return size <= bytes.length - at ? size : 0;
   }
 
-  /** Returns why the batch at `at` cannot belong to this segment. Returns null if it can, or if the buffer ends inside its header. */
-  #problemAt(segment: Segment, bounds: SegmentBounds, bytes: Uint8Array, at: number, position: number, expected: number): string | null {
-    if (bytes.length - at < BATCH_HEADER_BYTES) return null;
-    return misplaced(bounds, bytes, at, segment.written - position - at, expected);
-  }
-
-  /**
-   * Verifies the checksums of the batches from `start` to `stop`. Returns the position of the first damaged batch, or
-   * `stop` if all are valid.
-   * @throws {CorruptLog} if the batch at `start` is damaged.
-   */
-  #verify(segment: Segment, bytes: Uint8Array, start: number, stop: number, position: number): number {
-    if (segment.verified.has(position + start, position + stop)) return stop;
-    let end = start;
-    while (end < stop && hasValidCrc(bytes, end)) end += batchSize(bytes, end);
-    if (end === start) throw this.#damaged(segment, position + start, "the batch fails its checksum");
-    segment.verified.add(position + start, position + end);
-    return end;
+  /** Checks the complete batch at `at`. @throws {CorruptLog} if it is damaged. */
+  #checkContent(segment: Segment, bounds: SegmentBounds, bytes: Uint8Array, at: number, position: number): void {
+    if (!hasValidCrc(bytes, at)) throw this.#damaged(segment, position + at, "the batch fails its checksum");
+    if (overlapsNext(bounds, bytes, at, segment.written - position - at)) {
+      throw this.#damaged(segment, position + at, "the offsets of two batches overlap");
+    }
   }
 
   #damaged(segment: { readonly base: number }, position: number, why: string): CorruptLog {
@@ -148,16 +130,28 @@ export class SegmentReader {
   }
 }
 
-/** Returns the position of the last batch between `start` and `stop`. */
-function lastBatchAt(bytes: Uint8Array, start: number, stop: number): number {
-  let last = start;
-  forEachBatch(
-    bytes,
-    (at) => {
-      last = at;
-    },
-    start,
-    stop,
+/**
+ * Returns the position and the offset after the batch at `start` and the intact batches that follow it, up to the offset `end` and
+ * `maxBytes`. @param bytesLeft size of the rest of the segment, from the beginning of `bytes`.
+ */
+function intactAfter(
+  bounds: SegmentBounds,
+  bytes: Uint8Array,
+  start: number,
+  bytesLeft: number,
+  end: number,
+  maxBytes: number,
+): { readonly stop: number; readonly after: number } {
+  const limit = Math.min(bytes.length, start + maxBytes);
+  let stop = start;
+  let after: number;
+  do {
+    after = lastOffsetOf(bytes, stop) + 1;
+    stop += batchSize(bytes, stop);
+  } while (
+    stop + BATCH_HEADER_BYTES <= limit && misplaced(bounds, bytes, stop, bytesLeft - stop, after) === null &&
+    stop + batchSize(bytes, stop) <= limit && lastOffsetOf(bytes, stop) < end && hasValidCrc(bytes, stop) &&
+    !overlapsNext(bounds, bytes, stop, bytesLeft - stop)
   );
-  return last;
+  return { stop, after };
 }

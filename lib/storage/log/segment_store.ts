@@ -35,6 +35,8 @@ export class SegmentStore {
   readonly directory: string;
   readonly index: IndexFiles;
   readonly reader: SegmentReader;
+  /** Called when the file of a segment is missing and has been created again. If null, the write fails instead. */
+  onRecreated: ((segment: Segment) => void) | null = null;
   readonly #dependencies: StoreDependencies;
   #directoryMade: boolean;
   #mayExist = false;
@@ -79,22 +81,49 @@ export class SegmentStore {
     segment.bypassEnd = position + byteLength;
   }
 
-  /** Writes to the segment's file. Creates the file and the log's directory if necessary. */
+  /** Replaces damaged bytes of the segment's file. The data is durable after `sync`. */
+  async overwrite(segment: Segment, chunks: readonly Uint8Array[], position: number): Promise<void> {
+    await this.#writeAt(segment, chunks, position);
+    segment.truncations++;
+    segment.synced = Math.min(segment.synced, position);
+  }
+
+  /** Writes to the segment's file. If the file has disappeared, creates it again: the missing bytes are a hole that can be repaired. */
   async #writeAt(segment: Segment, chunks: readonly Uint8Array[], position: number, options?: WriteOptions): Promise<void> {
-    if (!this.#directoryMade) {
-      await this.#dependencies.whenFree(this.directory);
-      await this.#dependencies.io.disk.makeDirectory(this.directory, this.#deadline("segment.makeDirectory"));
-      this.#directoryMade = this.#fresh = true;
+    try {
+      await this.#writeFile(segment, chunks, position, segment.made ? "write" : "create", options);
+    } catch (error) {
+      if (this.onRecreated === null || !(error instanceof IoFailed && error.code === "ENOENT")) throw error;
+      this.expectNoDirectory();
+      await this.#writeFile(segment, chunks, position, "create", options);
+      this.onRecreated(segment);
     }
+  }
+
+  /** Creates the log's directory if necessary. */
+  async #writeFile(
+    segment: Segment,
+    chunks: readonly Uint8Array[],
+    position: number,
+    mode: "write" | "create",
+    options?: WriteOptions,
+  ): Promise<void> {
+    if (!this.#directoryMade) await this.makeDirectory();
     // The cache may still have a file with this name that a deleted log has created, but could not write.
     if (!segment.made) this.#dependencies.files.forget(this.path(segment, ".log"));
-    await this.#dependencies.files.use(this.path(segment, ".log"), segment.made ? "write" : "create", async (file) => {
+    await this.#dependencies.files.use(this.path(segment, ".log"), mode, async (file) => {
       // Remove old content: a deleted log or an interrupted large commit may have left a file with this name.
       if (!segment.made) await file.truncate(0, this.#deadline("segment.truncate"));
       await file.write(chunks, position, this.#deadline("segment.write"), options);
     });
-    if (!segment.made) this.#namesDirty = true;
+    if (mode === "create") this.#namesDirty = true;
     segment.made = true;
+  }
+
+  async makeDirectory(): Promise<void> {
+    await this.#dependencies.whenFree(this.directory);
+    await this.#dependencies.io.disk.makeDirectory(this.directory, this.#deadline("segment.makeDirectory"));
+    this.#directoryMade = this.#fresh = true;
   }
 
   /**
@@ -238,9 +267,13 @@ export class SegmentStore {
   /** Closes the cached files and drops the loaded indexes of these segments. Call it before their files are moved or replaced. */
   forgetFiles(segments: readonly Segment[]): void {
     for (const segment of segments) {
-      for (const suffix of SUFFIXES) this.#dependencies.files.forget(this.path(segment, suffix));
+      this.closeFiles(segment);
       this.#dependencies.indexes.forget(segment.index);
     }
+  }
+
+  closeFiles(segment: Segment): void {
+    for (const suffix of SUFFIXES) this.#dependencies.files.forget(this.path(segment, suffix));
   }
 
   /** Replaces the old segments with the compacted one, whose swap file must be complete and synced. Can be repeated after a crash. */

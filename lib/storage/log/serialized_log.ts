@@ -1,6 +1,7 @@
 /** The form in which checkpoints and large commits save the state of a log, and the conversion in both directions. Opens no file. */
 import type { Uuid } from "../../protocol/ids.ts";
 import { int64ToJson } from "../../protocol/mod.ts";
+import type { OffsetRange } from "./log_damage.ts";
 import type { LogChange, LogState } from "./log_state.ts";
 import type { CommittedProducers, ProducerRow } from "./producer_rows.ts";
 import type { EndedRow } from "./producers.ts";
@@ -20,6 +21,8 @@ export interface SerializedLog {
   readonly uncleanEpoch?: number;
   readonly sparseTo?: number;
   readonly rebuiltTo?: number;
+  /** Offsets among which some are damaged. Absent if no damage is known. */
+  readonly damage?: OffsetRange;
   readonly epochs: readonly (readonly [number, number])[];
   readonly producers: readonly ProducerRow[];
   /** Producer states to which a truncation can roll back. Absent in checkpoints written by older Barnabas versions. */
@@ -51,6 +54,7 @@ export function serializeLog(log: LogState, end: number, producers: readonly Pro
     if (later.position === 0) return [base, 0, -1, -1, -1, ...index];
     return [base, later.position, int64ToJson(later.maxBefore), later.maxOffsetBefore, firstTimestamp, ...index];
   }).filter(([base, size], index) => size > 0 || index === 0 || base <= end);
+  const damage = log.damage.range;
   return {
     topicId: log.topicId,
     partition: log.partition,
@@ -67,6 +71,7 @@ export function serializeLog(log: LogState, end: number, producers: readonly Pro
     committedProducers: log.producers.serializeCommitted(),
     endedTransactions: log.producers.serializeEnded(end),
     segments,
+    ...damage === null ? {} : { damage },
     ...pending === null ? {} : { pending },
   };
 }
@@ -87,4 +92,5 @@ export function restoreLog(log: LogState, saved: SerializedLog): void {
   const nowMs = log.io.clock.wall();
   log.segments = segments.map((saved) => Segment.restore(saved, nowMs));
   for (const segment of log.segments) segment.made = segment.size > 0;
+  if (saved.damage !== undefined) log.damage.suspect(saved.damage);
 }

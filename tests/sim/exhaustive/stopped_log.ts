@@ -59,6 +59,8 @@ export class StoppedLog {
       unwritten: nothing,
       written: nothing,
       changed: nothing,
+      damaged: () => {},
+      countDamage: () => {},
       wentOffline: nothing,
       removeLater: nothing,
       whenFree: never,

@@ -35,7 +35,7 @@ export const PLANTED: readonly PlantedBug[] = [
   bug(
     "the directory entries of new segments are not synced",
     "log/segment_store.ts",
-    "    if (!segment.made) this.#namesDirty = true;\n",
+    '    if (mode === "create") this.#namesDirty = true;\n',
     "",
   ),
   bug(
@@ -307,7 +307,7 @@ export const PLANTED: readonly PlantedBug[] = [
   bug(
     "a large commit writes to a file whose name is not durable",
     "log/log_syncs.ts",
-    "    await this.#state.store.syncNames().catch((error: unknown) => this.#unlessClosed(error));\n",
+    "    await this.#state.store.syncNames().catch((error: unknown) => this.#failed(error, this.#state.segments));\n",
     "",
   ),
   bug(

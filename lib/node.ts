@@ -40,11 +40,21 @@ import { coordinatorSettings, Groups, MarkerWriter, Transactions, transactionSet
 import { type Address, type Deadline, type Io } from "./io/mod.ts";
 import { nodeId as toNodeId, type Uuid } from "./protocol/mod.ts";
 import { ReplicaSet, type SenderSettings } from "./replication/mod.ts";
-import { clusterLinks, DISK_STALLED, followHealth } from "./node_cluster.ts";
+import { clusterLinks, DISK_STALLED, followHealth, peerNetwork } from "./node_cluster.ts";
+import { openOrRepair, OutdatedDirectory } from "./node_repair.ts";
 import { type NodeParts, stopNode } from "./node_stop.ts";
 import { CLUSTER_LIMITS, controllerSettings, kafkaLimits, type RaftTuning, storageSettings } from "./node_settings.ts";
 import { topicNameProblem } from "./state/mod.ts";
-import { DataDirectoryRefused, type LogSettings, openStorage, startupRollback, type StorageSettings, TopicNameLog } from "./storage/mod.ts";
+import {
+  DataDirectoryRefused,
+  type DirectoryRepair,
+  type LogSettings,
+  openStorage,
+  readIdentity,
+  startupRollback,
+  type StorageSettings,
+  TopicNameLog,
+} from "./storage/mod.ts";
 import { logOf, type LogRing } from "./telemetry/mod.ts";
 
 export interface NodeOptions {
@@ -142,8 +152,18 @@ export class RunningNode {
  * Starts a node and resolves when clients can connect. On an error, everything that was opened is closed again.
  * @throws {SettingsRefused} @throws {DataDirectoryRefused} @throws {IoFailed}
  */
-export async function startNode(
+export async function startNode(options: NodeOptions): Promise<RunningNode> {
+  try {
+    return await start(options, null);
+  } catch (error) {
+    if (!(error instanceof OutdatedDirectory)) throw error;
+    return await start(options, "outdated");
+  }
+}
+
+async function start(
   { io, config, directory, inMemory, topics = [], logs = null, meter, tuning = {}, interrupted }: NodeOptions,
+  repair: DirectoryRepair | null,
 ): Promise<RunningNode> {
   let deadline = io.deadlines.in("start", START_MS);
   const settings = config.values;
@@ -158,7 +178,7 @@ export async function startNode(
   const rollback = await startupRollback(io, directory, deadline);
   const opened: (() => Promise<void> | void)[] = [];
   let isUnused = () => true;
-  const unlessInterrupted = interruptible(interrupted);
+  const { unlessInterrupted, interrupt } = interruptible(interrupted);
   try {
     const facts = new FactCollector(io, nodeId);
     const admin = await openAdminListener(io, facts, settings.adminListener, deadline, meter);
@@ -168,13 +188,18 @@ export async function startNode(
     const storageOptions = { ...storageSettings(settings, inMemory), voters, ...tuning.storage };
     const named = new TopicNameLog(storageOptions.log);
     opened.push(() => named.release());
-    const storage = await openStorage(io, { ...storageOptions, log: named.log }, directory, false);
+    const open = (repair: DirectoryRepair | null) => openStorage(io, { ...storageOptions, log: named.log, repair }, directory, false);
+    const network = async () => {
+      const identity = await readIdentity(io, directory, io.deadlines.in("start", START_MS));
+      return peerNetwork(io, { nodeId, clusterId: () => identity?.clusterId ?? null }, cluster.value!);
+    };
+    const storage = await (cluster.value === null ? open(null) : openOrRepair({ directory, open, network, interrupted }, repair));
     opened.push(() => storage.close(deadline));
 
     const clusterId = clusterIdOf(settings.clusterId);
     const links = cluster.value === null
       ? null
-      : clusterLinks(io, settings, storage, cluster.value, clusterId ?? storage.identity.clusterId, tuning.replication);
+      : clusterLinks(io, settings, storage, cluster.value, clusterId ?? storage.identity.clusterId, interrupt, tuning.replication);
     if (links !== null) {
       opened.push(() => links.close());
       facts.connect(links);
@@ -206,7 +231,7 @@ export async function startNode(
       ...(links === null ? {} : { replicator: links.replicator }),
     });
     replicas.start(controller.image);
-    links?.receiver.serve((topicId, partition) => replicas.byId(topicId, partition));
+    links?.receiver.serve(replicas);
     const remoteReplicas = links?.replicator.remote ?? null;
     if (remoteReplicas !== null) {
       storage.repairFrom({
@@ -281,8 +306,9 @@ export async function startNode(
     const onReplaced = () => server.refuseClients(DISK_STALLED);
     const membership = new Membership({ io, controller, id: nodeId, rules: controllerOptions.rules, onReplaced });
     opened.push(() => membership.close());
-    const registration = { id: nodeId, rack: settings.brokerRack || null, endpoints: listeners.map(endpointOf), directoryId };
     const isReplacement = links !== null && hasLostData(controller.image, nodeId, directoryId);
+    const shorterLogs = links === null || isReplacement ? [] : await unlessInterrupted(links.replicator.shorterLogs(replicas.all()));
+    const registration = { id: nodeId, rack: settings.brokerRack || null, endpoints: listeners.map(endpointOf), directoryId, shorterLogs };
     // Watch the disk before registering: from then on, producers may have to wait for this node.
     if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId });
     await unlessInterrupted(membership.register(registration, deadline));
@@ -301,6 +327,7 @@ export async function startNode(
     facts.started({ services, server, readiness, listeners });
     admin?.serve({ services, server, readiness, logs, peerConnectionsCreated, followerLags });
     readiness.phase = "serving";
+    links?.disk.started();
     return new RunningNode({
       services,
       storage,
@@ -334,16 +361,21 @@ export async function startNode(
   }
 }
 
-/** Returns a function that makes a promise interruptible: the wrapped promise rejects with `StartInterrupted` if `signal` is aborted. */
-function interruptible(signal: AbortSignal | undefined): <T>(work: Promise<T>) => Promise<T> {
-  if (signal === undefined) return (work) => work;
-  return (work) =>
+/**
+ * Lets events end the start while it waits. A promise that `unlessInterrupted` wraps rejects with the error passed to `interrupt`, or with
+ * `StartInterrupted` if `signal` is aborted.
+ */
+function interruptible(signal: AbortSignal | undefined) {
+  const { promise: interruption, resolve: interrupt } = Promise.withResolvers<Error>();
+  const stop = () => interrupt(new StartInterrupted("The start was interrupted"));
+  if (signal?.aborted) stop();
+  else signal?.addEventListener("abort", stop, { once: true });
+  const unlessInterrupted = <T>(work: Promise<T>): Promise<T> =>
     new Promise((resolve, reject) => {
-      const stop = () => reject(new StartInterrupted("The start was interrupted"));
-      if (signal.aborted) stop();
-      else signal.addEventListener("abort", stop, { once: true });
+      interruption.then(reject);
       work.then(resolve, reject);
     });
+  return { unlessInterrupted, interrupt };
 }
 
 /** Returns the advertised endpoint of a listener, to which clients connect. */

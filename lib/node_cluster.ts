@@ -10,12 +10,13 @@ import {
   RemoteCommands,
   untilRegistered,
 } from "./controller/mod.ts";
-import { PeerNetwork, RaftPeers } from "./controller/peers/mod.ts";
+import { type LocalNode, PeerNetwork, RaftPeers } from "./controller/peers/mod.ts";
 import type { Io, Timer } from "./io/mod.ts";
+import { OutdatedCheck, type OutdatedDirectory } from "./node_repair.ts";
 import { type NodeId, nodeId, toNumberOrInfinity, type Uuid, ZERO_UUID } from "./protocol/mod.ts";
 import { ReplicaReceiver, Replicator, type SenderSettings } from "./replication/mod.ts";
 import { worksWithout } from "./state/mod.ts";
-import type { Storage } from "./storage/types.ts";
+import type { NodeStorage, Storage } from "./storage/mod.ts";
 import { logOf } from "./telemetry/mod.ts";
 
 // The start of a node can throw this error, and `cli` may not import `controller`.
@@ -30,6 +31,7 @@ const IN_SYNC_MS = 10_000;
 
 export interface ClusterLinks {
   readonly network: PeerNetwork;
+  readonly disk: OutdatedCheck;
   readonly raft: RaftPeers;
   readonly commands: RemoteCommands;
   readonly replicator: Replicator;
@@ -61,28 +63,38 @@ const log = logOf("controller");
 
 const isDiskResponding = ({ health }: Pick<Storage, "health">): boolean => health.state !== "stalled" && health.state !== "failed";
 
+/** Creates the connections of a new process to the other nodes, without connecting yet. */
+export function peerNetwork(io: Io, local: Omit<LocalNode, "incarnationId">, { voters }: ClusterAddresses): PeerNetwork {
+  const nodes = voters.map(({ id, host, port }) => ({ id: nodeId(id), address: { host, port } }));
+  return new PeerNetwork(io, { ...local, incarnationId: randomUuid(io) }, nodes);
+}
+
 /**
  * Creates the modules that communicate with other nodes, without connecting yet.
  * @param clusterId null if this node does not know the cluster id yet.
+ * @param onOutdated called if another node shows during the start that the data directory is an old copy.
  */
 export function clusterLinks(
   io: Io,
   settings: BrokerSettings,
-  storage: Pick<Storage, "health" | "onHealth">,
-  { voters }: ClusterAddresses,
+  storage: NodeStorage,
+  cluster: ClusterAddresses,
   clusterId: Uuid | null,
+  onOutdated: (error: OutdatedDirectory) => void,
   tuning: Partial<SenderSettings> = {},
 ): ClusterLinks {
+  const { voters } = cluster;
   let controller: NodeController | null = null;
+  const disk = new OutdatedCheck(io, storage, () => controller?.core.isLearner !== false, onOutdated);
   const local = {
     nodeId: nodeId(settings.nodeId),
-    incarnationId: randomUuid(io),
+    disk,
     clusterId: () => {
       const current = controller?.image.clusterId ?? ZERO_UUID;
       return current === ZERO_UUID ? clusterId : current;
     },
   };
-  const network = new PeerNetwork(io, local, voters.map(({ id, host, port }) => ({ id: nodeId(id), address: { host, port } })));
+  const network = peerNetwork(io, local, cluster);
   const inSync = {
     readLeaseMs: READ_LEASE_MS_MAX,
     change: (changes: Parameters<NodeController["changeInSync"]>[0]) =>
@@ -113,8 +125,10 @@ export function clusterLinks(
     }
     const empty = emptyNodesThatBlock();
     if (empty.length > 0) {
-      return `Waiting for nodes with data: nodes that started with an empty data directory (${empty.join(", ")}) cannot vote. ` +
-        `Start a majority of the ${voters.length} nodes with their own data directory, or each with its own backup`;
+      return `Waiting for nodes with data: nodes that started with an empty or outdated data directory (${
+        empty.join(", ")
+      }) cannot vote. ` +
+        `Start a majority of the ${voters.length} nodes with their own data directory. If it is lost, see "barnabas cluster rescue --help"`;
     }
     return hasMajority() ? "The nodes are electing a leader" : `Waiting for other nodes: a majority of the ${voters.length} nodes must run`;
   };
@@ -139,6 +153,7 @@ export function clusterLinks(
   };
   return {
     network,
+    disk,
     raft,
     commands: new RemoteCommands(network),
     replicator: new Replicator(network, inSync, { lagMs: toNumberOrInfinity(settings.replicaLagTimeMaxMs), ...tuning }),

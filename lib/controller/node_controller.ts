@@ -26,6 +26,7 @@ import type { RaftStore } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { CommandRouter } from "./command_router.ts";
 import { NotController } from "./errors.ts";
+import { withJoiningVoter } from "./joining_voters.ts";
 import { LeaderTasks } from "./leader_tasks.ts";
 import { MetadataReads } from "./metadata_reads.ts";
 import type { Peers } from "./peers.ts";
@@ -150,7 +151,7 @@ export class NodeController implements Controller, RaftHost {
     this.#stateCheck = settings.voters.length === 1 ? null : new StateCheck({
       io,
       checksum: () => stateChecksum(this.#state),
-      voterCount: () => raft.status.voters.length,
+      voterCount: () => settings.voters.length,
       request: () => raft.role === "leader" && this.#inBackground({ kind: "checkState" }),
       isStarted: () => this.#isStarted,
       report: (index, checksum) => this.#inBackground({ kind: "reportState", id: settings.nodeId, index, checksum }),
@@ -343,6 +344,14 @@ export class NodeController implements Controller, RaftHost {
   stepped(): void {
     this.#propagation.check();
     this.readLease.check();
+    this.#addJoiningVoter();
+  }
+
+  #addJoiningVoter(): void {
+    const { raft } = this.#driver;
+    if (raft.voters.length === this.#settings.voters.length || !raft.mayChangeVoters) return;
+    const voters = withJoiningVoter(raft.status, this.#settings.voters);
+    if (voters !== null) this.#driver.submit({ kind: "changeVoters", voters, now: this.#io.clock.mono() });
   }
 
   takeSnapshot(): Uint8Array {

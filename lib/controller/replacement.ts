@@ -22,7 +22,7 @@ export function logCopying(clock: Io["clock"], controller: Pick<Controller, "ima
   const topics = [...controller.image.topics.values()];
   const own = topics.flatMap(({ partitions }) => partitions.filter(({ replicas }) => replicas.includes(id)));
   const partitions = own.filter(({ replicas }) => replicas.length > 1).length;
-  log("info", "This node has a new data directory, and copies its partitions from the other nodes", { partitions });
+  log("info", "This node has a new or outdated data directory, and copies its partitions from the other nodes", { partitions });
   if (own.length > partitions) {
     log("warn", "Cannot copy partitions whose only replica was on this node", { partitions: own.length - partitions });
   }

@@ -19,8 +19,12 @@ export const defaultMinInSync = (replicaCount: number): number => replicaCount >
 
 /**
  * Returns the number of in-sync replicas that a partition needs to commit records. The controller and the leader must agree on it (KIP-966).
- * It never exceeds the number of replicas, so a partition with one replica stays writable with any setting.
+ * It never exceeds the number of replicas, so a partition with one replica stays writable with any setting. Replicas that are still being
+ * added do not count.
  */
-export function effectiveMinInSync(configured: ConfiguredMinInSync, { replicas }: { readonly replicas: readonly number[] }): number {
-  return Math.min(configured ?? defaultMinInSync(replicas.length), replicas.length);
+export function effectiveMinInSync(
+  configured: ConfiguredMinInSync,
+  { replicas, adding }: { readonly replicas: readonly number[]; readonly adding?: readonly number[] },
+): number {
+  return Math.min(configured ?? defaultMinInSync(replicas.length), replicas.length - (adding?.length ?? 0));
 }

@@ -3,6 +3,7 @@
  * snapshot instead. `state.ts` tracks which entries are durable and committed.
  */
 import { broken, invariant } from "../invariant.ts";
+import { isBehind } from "./longest_log.ts";
 import type { Entry, SnapshotMeta } from "./types.ts";
 
 export class RaftLog {
@@ -93,7 +94,7 @@ export class RaftLog {
    * @param lastIndex Index of the last entry in the candidate's log.
    */
   isUpToDate(lastIndex: number, lastTerm: number): boolean {
-    return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);
+    return !isBehind({ lastIndex, lastTerm }, this);
   }
 
   /**

@@ -16,6 +16,7 @@ import { Founding } from "./founding.ts";
 import { broken } from "../invariant.ts";
 import { LeaderContact } from "./leader_contact.ts";
 import type { RaftLog } from "./log.ts";
+import { type LogEnd, LongestLog } from "./longest_log.ts";
 import { majority } from "./quorum.ts";
 import { Replication } from "./replication.ts";
 import { checkRaftSettings, type RaftSettings } from "./settings.ts";
@@ -42,6 +43,7 @@ export class Raft {
   #replication: Replication | null = null;
   #reported: { role: Role; term: number; leader: NodeId | null } | null = null;
 
+  readonly #longestLog = new LongestLog();
   #started = false;
   #votes = new Map<NodeId, boolean>();
 
@@ -78,6 +80,17 @@ export class Raft {
   get leaderCommit(): number | null {
     return this.#leaderCommit;
   }
+  get voters(): readonly NodeId[] {
+    return this.#voters.current;
+  }
+  /** Whether this node leads, has committed an entry of its term, and has no other change of the voters in progress. */
+  get mayChangeVoters(): boolean {
+    const { commit, term } = this.#state;
+    return this.#replication !== null && this.#log.termAt(commit) === term && this.#voters.changedAt <= commit;
+  }
+  get isLearner(): boolean {
+    return this.#state.learnerId !== 0;
+  }
   get lastIndex(): number {
     return this.#log.lastIndex;
   }
@@ -92,7 +105,7 @@ export class Raft {
       lastIndex: this.#log.lastIndex,
       durableIndex: this.#state.durable,
       voters: this.#voters.current,
-      isLearner: this.#state.learnerId !== 0,
+      isLearner: this.isLearner,
       followers: this.#replication?.followers ?? [],
     };
   }
@@ -163,6 +176,7 @@ export class Raft {
   #start(now: number): void {
     this.#started = true;
     this.#leaderContact.started(now);
+    this.#longestLog.trustOthersUntil(now + this.#settings.electionMaxMs);
     this.#election.reset(now);
     this.#election.startBy(now + (this.#state.isOnlyVoter ? 0 : this.#settings.firstElectionMs));
   }
@@ -174,7 +188,7 @@ export class Raft {
       return replication.tick(now);
     }
     if (now < this.#election.at || !this.#voters.includes(this.#id)) return;
-    if (this.#state.isOnlyVoter) this.#campaign(now);
+    if (this.#state.isOnlyVoter && this.#state.learnerId === 0) this.#campaign(now);
     else this.#preCampaign(now);
   }
 
@@ -258,9 +272,15 @@ export class Raft {
     return this.#role === "leader" || now < this.#leaderContact.endsAt;
   }
 
+  /** Returns whether a node with this log has all entries that the local node may have confirmed. */
+  #mayLead({ lastIndex, lastTerm }: LogEnd, now: number): boolean {
+    return this.#log.isUpToDate(lastIndex, lastTerm) && this.#longestLog.allows({ lastIndex, lastTerm }, now);
+  }
+
   #onPreVote(message: VoteRequest, now: number): void {
+    this.#longestLog.seen(message);
     const isPossible = !this.#hasLeaderContact(now) && this.#state.learnerId === 0;
-    const granted = isPossible && message.term > this.#state.term && this.#log.isUpToDate(message.lastIndex, message.lastTerm);
+    const granted = isPossible && message.term > this.#state.term && this.#mayLead(message, now);
     if (isPossible && !granted) this.#electSoon(now); // The other node cannot win, but this one may.
     // Forget the sender's lease only after deciding. Otherwise nodes that start together would all win a pre-vote and split the votes.
     if (message.term > this.#state.term) this.#doesNotLead(message.from, now);
@@ -276,7 +296,7 @@ export class Raft {
     // Do not vote while the previous leader may have a lease. The new term alone does not prove that this leader has resigned.
     if (this.#state.votedFor === null && !message.isTransfer && this.#hasLeaderContact(now)) return;
     const free = this.#state.votedFor === null ? this.#role === "follower" && this.#leader === null : this.#state.votedFor === message.from;
-    const granted = free && this.#state.learnerId === 0 && this.#log.isUpToDate(message.lastIndex, message.lastTerm);
+    const granted = free && this.#state.learnerId === 0 && this.#mayLead(message, now);
     if (granted) {
       this.#state.votedFor = message.from;
       this.#election.reset(now);
@@ -292,7 +312,8 @@ export class Raft {
     const yes = [...this.#votes.values()].filter((vote) => vote).length;
     if (yes >= needed) {
       if (isCandidate) this.#lead(now);
-      else if (!this.#hasLeaderContact(now)) this.#campaign(now); // this node must not vote for itself earlier than for others
+      // This node votes for itself only if it would vote for another node with the same log.
+      else if (!this.#hasLeaderContact(now) && this.#mayLead(this.#log, now)) this.#campaign(now);
     } else if (this.#votes.size - yes >= needed) {
       this.#becomeFollower(this.#state.term, null, now);
     }
@@ -329,6 +350,7 @@ export class Raft {
         if (this.#role !== "follower" || this.#leader !== message.from) this.#becomeFollower(this.#state.term, message.from, now);
         this.#leaderCommit ??= message.kind === "append" ? message.commit : message.meta.index;
         this.#leaderContact.heard(message.from, message.term, now);
+        this.#longestLog.trustOthersUntil(-Infinity);
         this.#election.reset(now);
         if (message.kind === "append" && message.promotes === this.#state.learnerId) this.#state.learnerId = 0;
         return message.kind === "append" ? acceptAppend(this.#state, message, now) : acceptSnapshot(this.#state, message, now);
@@ -365,8 +387,7 @@ export class Raft {
   }
 
   #changeVoters(voters: readonly NodeId[], now: number): void {
-    const ownTermCommitted = this.#log.termAt(this.#state.commit) === this.#state.term;
-    if (!ownTermCommitted || this.#voters.changedAt > this.#state.commit || !differsByOne(this.#voters.current, voters)) return;
+    if (!this.mayChangeVoters || !differsByOne(this.#voters.current, voters)) return;
     this.#replication?.append([{ kind: "membership", data: encodeVoters(voters) }], now);
   }
 

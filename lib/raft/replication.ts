@@ -19,7 +19,7 @@ export class Replication {
   readonly #state: RaftState;
   readonly #term: number;
   #heartbeatAt: number;
-  /** All voters except this node. */
+  /** All voters and observers except this node. */
   #followers: Progress[];
   /** Reused buffer for majority calculations. */
   readonly #values: number[] = [];
@@ -34,7 +34,7 @@ export class Replication {
     this.#term = state.term;
     this.#heartbeatAt = now + state.settings.heartbeatMs;
     const next = state.log.lastIndex + 1;
-    this.#followers = state.voters.except(state.id).map((id) => new Progress(id, next, now));
+    this.#followers = state.others.map((id) => new Progress(id, next, now));
     for (const follower of this.#followers) {
       follower.hasResponded = votes.get(follower.id) === true;
       if (follower.id === deposed) follower.replyReceivedAt = -Infinity;
@@ -59,7 +59,8 @@ export class Replication {
     let best: Progress | undefined;
     for (const follower of this.#followers) {
       const isResponsive = follower.hasResponded && follower.answeredSentAt > respondedAfter;
-      if (follower.learnerId === 0 && isResponsive && (best === undefined || follower.match > best.match)) best = follower;
+      const isVoter = follower.learnerId === 0 && this.#state.voters.includes(follower.id);
+      if (isVoter && isResponsive && (best === undefined || follower.match > best.match)) best = follower;
     }
     return best?.id;
   }
@@ -100,8 +101,8 @@ export class Replication {
 
   /** Rebuilds the list of followers from the current voters. Called as soon as a membership change is appended to the log. */
   #followVoters(now: number): void {
-    const { id: own, log, voters } = this.#state;
-    this.#followers = voters.except(own).map((id) => this.#follower(id) ?? new Progress(id, log.lastIndex, now));
+    const { log, others } = this.#state;
+    this.#followers = others.map((id) => this.#follower(id) ?? new Progress(id, log.lastIndex, now));
   }
 
   received(message: AppendReply, now: number): void {
@@ -194,7 +195,9 @@ export class Replication {
     const values = this.#values;
     let count = 0;
     if (voters.includes(id)) values[count++] = own;
-    for (const follower of this.#followers) values[count++] = follower.learnerId === 0 ? of(follower) : -Infinity;
+    for (const follower of this.#followers) {
+      if (voters.includes(follower.id)) values[count++] = follower.learnerId === 0 ? of(follower) : -Infinity;
+    }
     return reachedByMajority(values, count);
   }
 }

@@ -14,7 +14,8 @@ import { Voters } from "./voters.ts";
 export interface RaftOptions {
   readonly id: NodeId;
   /**
-   * Voters of a new cluster. Ignored if `recovered` contains a snapshot or a membership entry, because these contain the current voters.
+   * All nodes of the cluster. They are the voters, unless `recovered` contains a snapshot or a membership entry with other voters. A node
+   * that is not a voter receives the log as an observer.
    */
   readonly voters: readonly NodeId[];
   /**
@@ -41,6 +42,8 @@ export class RaftState {
   readonly settings: RaftSettings;
   readonly log: RaftLog;
   readonly voters: Voters;
+  /** All nodes of the cluster, including those that are not voters. */
+  readonly members: readonly NodeId[];
   readonly ready = new ReadyBuilder();
   readonly lease: FollowerLease;
 
@@ -72,11 +75,13 @@ export class RaftState {
     this.lease = new FollowerLease(learnerId);
     this.log = new RaftLog(snapshot, entries);
     this.voters = new Voters(voters, snapshot?.meta ?? null, entries);
+    this.members = voters;
     this.term = Math.max(hardState?.term ?? 0, this.log.lastTerm);
     this.votedFor = this.term === hardState?.term ? hardState.votedFor : null;
     // Do not test whether the log is empty: it may contain a snapshot from the leader, which is stored before the first hard state.
     const isNew = hardState === null && !this.isOnlyVoter;
-    this.learnerId = this.#submittedLearnerId = isNew ? learnerId : hardState?.learnerId ?? 0;
+    // A learner gets a new id at each start, so that the leader does not rely on entries that an old copy of its disk may lack.
+    this.learnerId = this.#submittedLearnerId = isNew ? learnerId : hardState?.learnerId ? learnerId || hardState.learnerId : 0;
     this.commit = Math.max(this.log.snapshotIndex, Math.min(hardState?.commit ?? 0, this.log.lastIndex));
     this.#applied = this.log.snapshotIndex;
     this.#durable = this.#submittedIndex = this.log.lastIndex;
@@ -97,6 +102,10 @@ export class RaftState {
   }
   get isOnlyVoter(): boolean {
     return this.voters.current.length === 1 && this.voters.current[0] === this.id;
+  }
+  /** The nodes to which this node sends its log if it leads: all other voters and observers. */
+  get others(): readonly NodeId[] {
+    return [...new Set([...this.voters.current, ...this.members])].filter((id) => id !== this.id);
   }
 
   // ── changes of the log ──────────────────────────────────────────────────────────────────────────────────────────────

@@ -72,12 +72,14 @@ export interface RaftStatus {
   readonly lastIndex: number;
   readonly durableIndex: number;
   readonly voters: readonly NodeId[];
-  /** Whether this node may not vote yet, because it has started without data. */
+  /** Whether this node may not vote yet, because it has started without data or with an old copy of it. */
   readonly isLearner: boolean;
   /** State of the followers. Empty if this node is not the leader. Times are monotonic milliseconds of this node; -Infinity means never. */
   readonly followers: readonly {
     readonly id: NodeId;
     readonly match: number;
+    /** 0 unless the follower is a learner. */
+    readonly learnerId: number;
     /** Index of the last entry that the follower has certainly applied. */
     readonly applied: number;
     readonly answeredSentAt: number;

@@ -35,6 +35,8 @@ type CopyAction =
   | { readonly kind: "reset"; readonly offset: number }
   /** Empty the log and continue at offset 0. */
   | { readonly kind: "startAgain" }
+  /** The leader lacks committed records from `offset` on without an unclean election, for example because of an old disk. Keep them. */
+  | { readonly kind: "keep"; readonly offset: number }
   /** The leader's records are incomplete or have a wrong CRC. */
   | { readonly kind: "damaged" };
 
@@ -51,10 +53,13 @@ const DAMAGED: CopyAction = { kind: "damaged" };
  * @param uncleanEpoch the leader epoch that began with the partition's latest unclean election. 0 if there was none.
  */
 export function planCopy(log: LogView, leader: LeaderRecords, mayEmpty: boolean, uncleanEpoch = 0): CopyPlan {
+  // Only an unclean election after the last local record can have given up committed records.
+  const keptEnd = log.latestEpoch >= uncleanEpoch ? log.highWatermark : 0;
+  if (leader.startOffset < keptEnd && endsBeforeEpoch(log, leader.startEpoch ?? -1)) return { kind: "keep", offset: leader.startOffset };
   if (mayEmpty && (mustStartAgain(log, leader) || isOutdatedByElection(log, leader, uncleanEpoch))) return START_AGAIN;
   const difference = differenceBefore(log, leader);
   if (difference !== null) return difference;
-  const action = areIntact(leader.records) ? compareRecords(log, leader, mayEmpty) : DAMAGED;
+  const action = areIntact(leader.records) ? compareRecords(log, leader, mayEmpty, keptEnd) : DAMAGED;
   if (!isEmpty(log)) return action;
   // The log's deleted records are from a later epoch, so an unclean election has lost them. The log could not store the earlier epoch.
   if (mayEmpty && action.kind === "append" && leaderEpochOf(leader.records, action.at) < log.latestEpoch) return START_AGAIN;
@@ -103,8 +108,16 @@ function differenceBefore(log: LogView, { startOffset, previousEpoch, logStartOf
   return { kind: "differs", epoch: leaderEpoch, endOffset: Math.min(endOffset, startOffset, logEndOffset) };
 }
 
-/** Compares the logs from `startOffset` on, and returns the action for the first batch that the local log does not have. */
-function compareRecords(log: LogView, { startOffset, startEpoch = -1, records }: LeaderRecords, mayEmpty: boolean): CopyAction {
+/**
+ * Compares the logs from `startOffset` on, and returns the action for the first batch that the local log does not have.
+ * @param keptEnd end of the committed records that the leader must have.
+ */
+function compareRecords(
+  log: LogView,
+  { startOffset, startEpoch = -1, records }: LeaderRecords,
+  mayEmpty: boolean,
+  keptEnd: number,
+): CopyAction {
   const { logEndOffset, highWatermark } = log;
   // The leader may have no batch to compare at `startOffset`, because its log ends there or was compacted. After an unclean election,
   // the local records there may even be below the high watermark.
@@ -119,7 +132,11 @@ function compareRecords(log: LogView, { startOffset, startEpoch = -1, records }:
     const endsInGap = endOffset < logEndOffset && baseOffset >= logEndOffset;
     if (endsInGap && !mayKeepEnd(log, leaderEpochOf(records, at), mayEmpty)) return { kind: "truncate", offset: endOffset };
     if (baseOffset >= logEndOffset) return at === 0 ? APPEND_ALL : { kind: "append", at };
-    if (lastOffsetOf(records, at) >= logEndOffset || !hasBatch(log, records, at)) return { kind: "truncate", offset: baseOffset };
+    if (lastOffsetOf(records, at) >= logEndOffset || !hasBatch(log, records, at)) {
+      // A compacted log may merely lack the batch, and does not know its epoch then.
+      const isReplaced = baseOffset >= log.logStartOffset && baseOffset < keptEnd && !log.isCompacted;
+      return { kind: isReplaced ? "keep" : "truncate", offset: baseOffset };
+    }
     endOffset = lastOffsetOf(records, at) + 1;
   }
   return { kind: "present", endOffset };

@@ -12,6 +12,8 @@ import type { CopyResult, LeaderRecords } from "./messages.ts";
 const BUSY: CopyResult = { result: "busy", endOffset: -1, epoch: -1 };
 const FAILED: CopyResult = { result: "failed", endOffset: -1, epoch: -1 };
 const CHANGE_MS = 30_000;
+const LEADER_LACKS_RECORDS = "The leader of a partition lacks committed records. This replica keeps them and stays out of sync. " +
+  "To give them up, save what you need from its segments, and start this node with an empty data directory";
 const log = logOf("replication");
 
 export class FollowerLog {
@@ -21,6 +23,8 @@ export class FollowerLog {
   #isChanging = false;
   /** Whether the last attempt to truncate or empty the log failed. Cleared once the failure has been reported to the leader. */
   #hasFailed = false;
+  /** Whether this log has reported that its leader lacks committed records. */
+  #hasKeptCommitted = false;
   readonly #onChanged: () => void;
   /** Pending deletion of records at the beginning of the log. Null if there is none. */
   #deletion: Promise<void> | null = null;
@@ -92,6 +96,8 @@ export class FollowerLog {
         return this.#resetTo(plan.offset);
       case "startAgain":
         return this.#startAgain();
+      case "keep":
+        return this.#keepCommitted(plan.offset);
       case "damaged":
         return this.#refuseDamaged();
     }
@@ -141,6 +147,13 @@ export class FollowerLog {
       0,
       () => this.#log.truncateTo(0, this.#io.deadlines.in("replica.truncate", CHANGE_MS)),
     );
+  }
+
+  #keepCommitted(offset: number): CopyResult {
+    const { topicId, partition, highWatermark } = this.#log;
+    if (!this.#hasKeptCommitted) log("error", LEADER_LACKS_RECORDS, { topicId, partition, offset, highWatermark });
+    this.#hasKeptCommitted = true;
+    return FAILED;
   }
 
   #refuseDamaged(): CopyResult {

@@ -9,7 +9,7 @@ import { CorruptLog, OffsetOutOfRange, RecordsUnavailable } from "../storage/mod
 import type { LogRead } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { FollowerProgress } from "./follower_progress.ts";
-import { COPY_RESULTS, type CopyResult, Replicate } from "./messages.ts";
+import { COPY_RESULTS, type CopyResult, LOG_ENDS_SINCE, Replicate } from "./messages.ts";
 import type { LocalPartition } from "./partition.ts";
 import { endOf, hasNews, itemOf, type ReplicateItem } from "./replicate_items.ts";
 import type { SenderSettings } from "./sender_settings.ts";
@@ -58,6 +58,7 @@ export class FollowerSender {
   readonly #waitingToRead = new Set<Followed>();
   readonly #events: SenderEvents;
   readonly #slowCheck: SlowFollowerCheck;
+  #onConnected: (() => void) | null = null;
   #inFlightBytes = 0;
   #inFlightRequests = 0;
   /** Number of segment file reads that are in progress, or whose records have not been sent yet. */
@@ -75,6 +76,7 @@ export class FollowerSender {
     this.#connection = network.connectTo(voter, PURPOSE, {
       onOpen: () => {
         this.#slowCheck.connected();
+        this.#onConnected?.();
         this.#schedule();
       },
       onWritable: () => this.#schedule(),
@@ -101,6 +103,14 @@ export class FollowerSender {
 
   get connection(): OutgoingConnection {
     return this.#connection;
+  }
+
+  /** Lets the comparison of logs use the connection. See `ComparedNode`. */
+  whileConnected(use: (connection: OutgoingConnection) => void): { cancel(): void } {
+    const connection = this.#connection;
+    this.#onConnected = () => void (connection.version >= LOG_ENDS_SINCE && use(connection));
+    if (connection.isOpen) this.#onConnected();
+    return { cancel: () => void (this.#onConnected = null) };
   }
 
   /** Returns whether the follower has been behind or unreachable for too long. */

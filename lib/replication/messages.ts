@@ -22,6 +22,9 @@ import {
 const REPLICATE_KEY = 10_020;
 const READ_REPLICA_KEY = 10_021;
 const DIGEST_REPLICA_KEY = 10_022;
+const LOG_ENDS_KEY = 10_023;
+/** First version of the protocol between nodes that has `LogEnds`. */
+export const LOG_ENDS_SINCE = 4;
 
 export const Replicate = api(
   "PeerReplicate",
@@ -97,6 +100,34 @@ export const ReadReplica = api(
     },
   }),
 );
+
+/** Asks where the logs of another node end. The node answers as soon as it has opened its partitions. See `log_comparison.ts`. */
+export const LogEnds = api(
+  "PeerLogEnds",
+  message({
+    name: "PeerLogEndsRequest",
+    apiKey: LOG_ENDS_KEY,
+    versions,
+    flexible: 0,
+    fields: { partitions: array({ topicId: uuid, partition: int32 }) },
+  }),
+  message({
+    name: "PeerLogEndsResponse",
+    apiKey: LOG_ENDS_KEY,
+    versions,
+    flexible: 0,
+    fields: {
+      /** One `LogEnd` per partition, in request order. `endOffset` is -1 if the node has no usable replica. */
+      partitions: array({ epoch: int32, endOffset: int64 }),
+    },
+  }),
+);
+
+/** The end of the records of a replica that may be committed, and the leader epoch of the last one. */
+export interface LogEnd {
+  readonly epoch: number;
+  readonly endOffset: number;
+}
 
 /** Asks any replica for the checksum of some records. `LogDigest` describes the fields of the response. */
 export const DigestReplica = api(

@@ -14,7 +14,7 @@ import { accepted, refused } from "./append_results.ts";
 import { appendRefusal, MARKER_ERRORS } from "./errors.ts";
 import { FirstBatches } from "./first_batches.ts";
 import { FollowerLog } from "./follower_log.ts";
-import type { CopyResult, LeaderRecords } from "./messages.ts";
+import type { CopyResult, LeaderRecords, LogEnd } from "./messages.ts";
 import { readableEnd, readRecords } from "./partition_reads.ts";
 import { type PartitionInput, PartitionState } from "./partition_state.ts";
 import { checkProducerBatch } from "./producer_batch.ts";
@@ -125,6 +125,11 @@ export class LocalPartition implements Partition {
   }
   get logEndOffset(): number {
     return this.#log.logEndOffset;
+  }
+  /** End of the records that may be committed. Only a leader knows that its later records are not. */
+  get logEnd(): LogEnd {
+    const endOffset = this.isLeader && this.isHighWatermarkCurrent ? this.highWatermark : this.#log.logEndOffset;
+    return { epoch: this.#log.epochAt(endOffset - 1), endOffset };
   }
   get purgeOffset(): number {
     return this.#log.purgeOffset;
@@ -392,8 +397,8 @@ export class LocalPartition implements Partition {
   #step(input: PartitionInput): void {
     const { leaderEpoch: epochBefore, highWatermark: committedBefore } = this.#state;
     const { hasLostLeadership, hasNewHighWatermark } = this.#state.step(input);
-    invariant(this.leaderEpoch >= epochBefore, "the leader epoch never decreases");
-    invariant(this.highWatermark >= committedBefore, "only a truncation lowers the high watermark");
+    invariant(this.#state.leaderEpoch >= epochBefore, "the leader epoch never decreases");
+    invariant(this.#state.highWatermark >= committedBefore, "only a truncation lowers the high watermark");
     this.#checkOffsets(hasNewHighWatermark);
     if (hasLostLeadership) this.#failWaiters("NOT_LEADER_OR_FOLLOWER");
     if (!hasNewHighWatermark) return;

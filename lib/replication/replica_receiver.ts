@@ -4,23 +4,31 @@
  */
 import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../controller/peers/mod.ts";
 import { BufferPool, type Io, type Lease } from "../io/mod.ts";
-import { decode, DecodeError, type Reader, type RequestPrefix, type Uuid } from "../protocol/mod.ts";
+import { decode, DecodeError, type Reader, type RequestPrefix, type TopicIdPartition, type Uuid } from "../protocol/mod.ts";
 import { PURPOSE } from "./follower_sender.ts";
-import { COPY_RESULTS, type CopyResult, DigestReplica, ReadReplica, Replicate } from "./messages.ts";
+import { COPY_RESULTS, type CopyResult, DigestReplica, type LogEnd, LogEnds, ReadReplica, Replicate } from "./messages.ts";
 import type { LocalPartition } from "./partition.ts";
 import { answerDigest, answerRead } from "./remote_replicas.ts";
 
-type PartitionById = (topicId: Uuid, partition: number) => LocalPartition | null;
+/** The partitions of this node. */
+export interface ServedReplicas {
+  byId(topicId: Uuid, partition: number): LocalPartition | null;
+  /** Whether this node has lost or forgotten data, and the metadata does not show that yet. */
+  readonly hasLostData: boolean;
+}
 
 /** Maximum total size of the idle buffers kept for reuse. Large enough for one leader that sends at full speed. */
 const IDLE_BYTES_MAX = 16 << 20;
 const BUSY: CopyResult = { result: "busy", endOffset: -1, epoch: -1 };
 const FAILED: CopyResult = { ...BUSY, result: "failed" };
+const NO_LOG: LogEnd = { epoch: -1, endOffset: -1 };
 
 export class ReplicaReceiver implements PurposeHandler {
   readonly buffers: BufferPool;
   readonly #io: Io;
-  #partitionById: PartitionById = () => null;
+  #replicas: ServedReplicas | null = null;
+  /** Answers to `LogEnds` requests that wait for `serve`, at most one per connection. */
+  readonly #postponed = new Map<IncomingConnection, () => void>();
   /** Returns whether this node must not join the ISR of a partition, even if it has all records. The leader then tries again later. */
   staysOutOfSync: (partition: LocalPartition) => boolean = () => false;
 
@@ -32,21 +40,26 @@ export class ReplicaReceiver implements PurposeHandler {
   }
 
   /** Starts accepting records. Before this call, the receiver answers `busy` for every partition, which makes the leaders retry. */
-  serve(partitionById: PartitionById): void {
-    this.#partitionById = partitionById;
+  serve(replicas: ServedReplicas): void {
+    this.#replicas = replicas;
+    for (const answer of this.#postponed.values()) answer();
+    this.#postponed.clear();
   }
 
   onOpen(): void {}
-  onClose(): void {}
+  onClose(connection: IncomingConnection): void {
+    this.#postponed.delete(connection);
+  }
 
   onRequest(connection: IncomingConnection, { apiKey, apiVersion, correlationId }: RequestPrefix, body: Reader, lease: Lease): void {
     if (apiKey === ReadReplica.key || apiKey === DigestReplica.key) {
       const range = decode(ReadReplica.request, apiVersion, body);
-      const log = this.#partitionById(range.topicId, range.partition)?.log ?? null;
+      const log = this.#replicas?.byId(range.topicId, range.partition)?.log ?? null;
       return void (apiKey === ReadReplica.key
         ? answerRead(this.#io, log, range).then((response) => connection.respond(ReadReplica, correlationId, response))
         : answerDigest(this.#io, log, range).then((response) => connection.respond(DigestReplica, correlationId, response)));
     }
+    if (apiKey === LogEnds.key) return this.#sendLogEnds(connection, correlationId, decode(LogEnds.request, apiVersion, body).partitions);
     if (apiKey !== Replicate.key) throw new DecodeError("request header", "apiKey", `${apiKey} is unknown`, 0);
     const { partitions } = decode(Replicate.request, apiVersion, body);
     const results: CopyResult[] = [];
@@ -57,7 +70,7 @@ export class ReplicaReceiver implements PurposeHandler {
       connection.respond(Replicate, correlationId, { partitions: rows });
     };
     for (const [at, item] of partitions.entries()) {
-      const partition = this.#partitionById(item.topicId, item.partition);
+      const partition = this.#replicas?.byId(item.topicId, item.partition) ?? null;
       const copied = results[at] = partition === null ? BUSY : partition.copy(item.leaderEpoch, item.highWatermark, item, lease);
       if (copied.result !== "copied") done();
       else {
@@ -69,5 +82,15 @@ export class ReplicaReceiver implements PurposeHandler {
       }
     }
     done();
+  }
+
+  #sendLogEnds(connection: IncomingConnection, correlationId: number, keys: readonly TopicIdPartition[]): void {
+    const replicas = this.#replicas;
+    if (replicas === null) return void this.#postponed.set(connection, () => this.#sendLogEnds(connection, correlationId, keys));
+    const partitions = keys.map((key) => {
+      const partition = replicas.hasLostData ? null : replicas.byId(key.topicId, key.partition);
+      return partition === null || partition.mustResign ? NO_LOG : partition.logEnd;
+    });
+    connection.respond(LogEnds, correlationId, { partitions });
   }
 }

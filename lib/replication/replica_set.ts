@@ -53,6 +53,8 @@ export class ReplicaSet implements Partitions {
   #count = 0;
   /** Whether this node has lost its data, and has not registered with its new data directory yet. */
   #hasLostData = false;
+  /** Broker epoch of this node's previous process, until this one has registered. Otherwise undefined. */
+  #previousEpoch: number | undefined;
 
   constructor(dependencies: ReplicaSetDependencies) {
     this.#dependencies = dependencies;
@@ -63,6 +65,10 @@ export class ReplicaSet implements Partitions {
   /** Number of open partitions. */
   get size(): number {
     return this.#count;
+  }
+
+  get hasLostData(): boolean {
+    return this.#hasLostData;
   }
 
   byName(topic: string, partition: number): Partition | null {
@@ -95,6 +101,7 @@ export class ReplicaSet implements Partitions {
    */
   start(image: MetadataImage): void {
     const { io, storage, replicator, nodeId } = this.#dependencies;
+    this.#previousEpoch = image.brokers.get(nodeId)?.brokerEpoch;
     this.#checkDirectories(image);
     for (const topic of image.topics.values()) {
       if (replicator === undefined && this.#count >= OPENED_PER_TURN) this.#postpone(topic);
@@ -152,6 +159,7 @@ export class ReplicaSet implements Partitions {
       this.#directories.set(id, directoryId);
       if (before !== ZERO_UUID && before !== directoryId) replicator?.followerReplaced(id, this.all());
     }
+    if (brokers.get(nodeId)?.brokerEpoch !== this.#previousEpoch) this.#previousEpoch = undefined;
     const registered = brokers.get(nodeId)?.directoryId ?? ZERO_UUID;
     this.#hasLostData = registered !== ZERO_UUID && registered !== storage.identity.directoryId;
   }
@@ -202,8 +210,9 @@ export class ReplicaSet implements Partitions {
     const settings = settingsOf(topic);
     for (const decided of topic.partitions) {
       // Until this node registers, the controller may elect it because of records that it has lost. If it led, its followers would remove
-      // these records, too. The registration elects another leader.
-      const state = this.#hasLostData && decided.leader === nodeId ? { ...decided, leader: -1 } : decided;
+      // these records, too. The registration elects a leader again.
+      const mayLackRecords = this.#hasLostData || this.#previousEpoch !== undefined && decided.replicas.length > 1;
+      const state = mayLackRecords && decided.leader === nodeId ? { ...decided, leader: -1 } : decided;
       const present = hosted?.partitions[state.partition];
       if (!state.replicas.includes(nodeId)) {
         if (present !== undefined) this.#remove(present, hosted!, "NOT_LEADER_OR_FOLLOWER");

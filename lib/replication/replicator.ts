@@ -1,9 +1,11 @@
 /** Copies the records of the partitions that this node leads to their followers, and keeps the in-sync replicas up to date. */
 import type { PeerNetwork } from "../controller/peers/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
+import type { ShorterLog } from "../state/mod.ts";
 import { type FollowerLag, FollowerLags } from "./follower_lags.ts";
 import { FollowerSender, type SenderEvents } from "./follower_sender.ts";
 import { InSyncChanges, type InSyncController } from "./in_sync_changes.ts";
+import { findShorterLogs } from "./log_comparison.ts";
 import { OutdatedMetadata } from "./outdated_metadata.ts";
 import type { LocalPartition } from "./partition.ts";
 import { RemoteReplicas } from "./remote_replicas.ts";
@@ -12,6 +14,7 @@ import { defaultSenderSettings, type SenderSettings } from "./sender_settings.ts
 
 export class Replicator implements ReplicationListener {
   readonly remote: RemoteReplicas;
+  readonly #network: PeerNetwork;
   readonly #senders: readonly FollowerSender[];
   readonly #inSync: InSyncChanges;
   readonly #lags = new FollowerLags();
@@ -21,6 +24,7 @@ export class Replicator implements ReplicationListener {
 
   /** The replicator must be created before `network.start` is called. */
   constructor(network: PeerNetwork, inSync: InSyncController, settings: Partial<SenderSettings> = {}) {
+    this.#network = network;
     const all = { ...defaultSenderSettings, readLeaseMs: inSync.readLeaseMs, ...settings };
     this.#inSync = new InSyncChanges(network.context.io, inSync, (partition, follower) => this.#isTooSlow(partition, follower));
     const events: SenderEvents = {
@@ -39,6 +43,11 @@ export class Replicator implements ReplicationListener {
     this.#outdated = new OutdatedMetadata(network.context.io, (isOutdated) => this.onOutdated(isOutdated));
     this.#senders = network.others.map((voter) => new FollowerSender(network, voter, all, events));
     this.remote = new RemoteReplicas(network.context.io, this.#senders.map(({ connection }) => connection));
+  }
+
+  /** Returns the partitions in which other replicas have more records. Call this once, before the broker registers. */
+  shorterLogs(partitions: Iterable<LocalPartition>): Promise<readonly ShorterLog[]> {
+    return findShorterLogs(this.#network.context.io, this.#network.nodeId, this.#senders, partitions);
   }
 
   /** Starts or stops replicating a partition after its leader or replicas have changed. */

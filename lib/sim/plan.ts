@@ -75,8 +75,17 @@ export type DiskFault =
    */
   | NodeFault & { readonly kind: "bitRot" };
 
-/** The machine fails, and returns after `forMs` with the same node id and an empty disk. */
-export type ReplacementFault = NodeFault & Lasting & { readonly kind: "newDisk" };
+/** The machine fails, and returns after `forMs` with the same node id, but without some of its data. */
+export type ReplacementFault =
+  /** The disk is empty. */
+  | NodeFault & Lasting & { readonly kind: "newDisk" }
+  /**
+   * The disk is copied at `at`, while the node runs. At least `ageMs` later, the machine fails and the copy is put back. Unless
+   * `othersDownMs` is 0, all other nodes are killed at that moment, and stay down for so long.
+   */
+  | NodeFault & Lasting & { readonly kind: "oldCopy"; readonly ageMs: number; readonly othersDownMs: number }
+  /** One bit flips in a file that the node reads when it starts: the WAL, the checkpoint, Raft's files or the state of other nodes. */
+  | NodeFault & Lasting & { readonly kind: "startFileRot" };
 
 /** A segment or index of a running node of a cluster gets a changed byte, becomes shorter or disappears (`cluster/file_damage.ts`). */
 export type DamageFault = NodeFault & { readonly kind: "damage" };

@@ -98,6 +98,8 @@ const FAULTS: { readonly [Kind in Fault["kind"]]: readonly FieldsOf<Fault, Kind>
   bitRot: ["node"],
   damage: ["node"],
   newDisk: ["node", "forMs"],
+  oldCopy: ["node", "forMs", "ageMs", "othersDownMs"],
+  startFileRot: ["node", "forMs"],
   reset: ["node"],
   cut: ["from", "to", "forMs"],
   leaderCut: ["messages", "forMs"],

@@ -3,12 +3,26 @@ import { type Deadline, type Io, IoFailed } from "../io/mod.ts";
 import { type Uuid, uuidFromBytes } from "../protocol/mod.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
 import { DataDirectoryRefused, RESTORE_ADVICE } from "./errors.ts";
+import { MANIFEST_FILE } from "./manifest.ts";
 import type { StorageSettings } from "./settings.ts";
 
 /** Version of the directory's format. Increased with each change that older versions of Barnabas would misread. */
 export const FORMAT_VERSION = 2;
 const META_FILE = "meta.json";
 export const LOCK_FILE = "lock";
+/** Folder for the files that the latest repair has set aside. The node never reads them. */
+export const DAMAGED_FOLDER = "damaged";
+
+/**
+ * What a node of a cluster gives up before it recovers from the other nodes (decision 35). After each of these, the node may not vote
+ * until it has caught up.
+ * - `outdated`: the directory is an old copy. It keeps all files, but gets a new id, so that its replicas count as out of sync.
+ * - `wal`: the WAL is damaged. The directory gets a new id, and the logs are rebuilt from their segments.
+ * - `raft`: Raft's files are damaged. The node copies the metadata again, and its replicas are not affected.
+ */
+export type DirectoryRepair = "outdated" | "wal" | "raft";
+
+const SET_ASIDE: Readonly<Record<DirectoryRepair, readonly string[]>> = { outdated: [], wal: ["wal", MANIFEST_FILE], raft: ["raft"] };
 
 export interface DirectoryMeta {
   readonly formatVersion: number;
@@ -18,6 +32,8 @@ export interface DirectoryMeta {
   readonly voters?: readonly number[];
   /** Random id of this directory. If a node returns with another id, it has lost its data. */
   readonly directoryId: Uuid;
+  /** The repair in progress. After a crash, the next start repeats it. */
+  readonly repair?: DirectoryRepair;
 }
 
 export interface DataDirectory {
@@ -26,6 +42,8 @@ export interface DataDirectory {
   readonly isNew: boolean;
   /** Saves the cluster id if the directory has none yet. @throws {DataDirectoryRefused} if the directory belongs to another cluster. */
   setClusterId(clusterId: Uuid, deadline: Deadline): Promise<void>;
+  /** Records that the repair is complete. */
+  endRepair(deadline: Deadline): Promise<void>;
   /**
    * Checks that the directory and its `meta.json` still exist.
    * @throws {DataDirectoryRefused} if they were removed while the node was running.
@@ -35,32 +53,38 @@ export interface DataDirectory {
 }
 
 /**
- * Locks the data directory and checks its content. Initializes a new directory.
+ * Locks the data directory and checks its content. Initializes a new directory. Begins or continues a repair.
  * @throws {DataDirectoryRefused} if this node cannot use it.
  */
 export async function claimDataDirectory(
   io: Io,
   directory: string,
-  { nodeId, clusterId, voters }: Pick<StorageSettings, "nodeId" | "clusterId" | "voters">,
+  { nodeId, clusterId, voters, repair: newRepair }: Pick<StorageSettings, "nodeId" | "clusterId" | "voters" | "repair">,
   deadline: Deadline,
 ): Promise<DataDirectory> {
   const lock = await lockDirectory(io, directory, deadline);
   try {
     const found = await readMeta(io, directory, deadline);
     if (found !== null) check(found, directory, { nodeId, clusterId, voters });
-    const directoryId = found?.directoryId ?? uuidFromBytes(io.random("directory").bytes(16));
+    const keepsId = newRepair === null || newRepair === "raft";
+    const directoryId = (keepsId ? found?.directoryId : undefined) ?? uuidFromBytes(io.random("directory").bytes(16));
+    const repair = newRepair ?? found?.repair;
+    const isFirstDamage = found?.repair === undefined && newRepair !== null && newRepair !== "outdated";
+    if (isFirstDamage) await io.disk.removeDirectory(`${directory}/${DAMAGED_FOLDER}`, deadline);
     let meta: DirectoryMeta = {
       formatVersion: FORMAT_VERSION,
       nodeId,
       clusterId: clusterId ?? found?.clusterId ?? null,
       ...(found?.voters === undefined ? {} : { voters: found.voters }),
       directoryId,
+      ...(repair === undefined ? {} : { repair }),
     };
     const save = (deadline: Deadline) => replaceFile(io, directory, META_FILE, [new TextEncoder().encode(JSON.stringify(meta))], deadline);
     // Sync the parent directory before `meta.json` is created. Later starts find `meta.json` and skip this sync.
     if (found === null) await syncParent(io, directory, deadline);
     const isCurrent = found?.formatVersion === FORMAT_VERSION && found.clusterId === meta.clusterId && found.directoryId === directoryId;
-    if (!isCurrent) await save(deadline);
+    if (!isCurrent || newRepair !== null) await save(deadline);
+    if (repair !== undefined) await setAside(io, directory, SET_ASIDE[repair], deadline);
     return {
       get meta() {
         return meta;
@@ -70,6 +94,11 @@ export async function claimDataDirectory(
         if (meta.clusterId === id) return;
         check(meta, directory, { nodeId, clusterId: id, voters });
         meta = { ...meta, clusterId: id, ...((voters?.length ?? 0) > 1 ? { voters: voters! } : {}) };
+        await save(deadline);
+      },
+      async endRepair(deadline) {
+        const { repair: _, ...rest } = meta;
+        meta = rest;
         await save(deadline);
       },
       async verify(deadline) {
@@ -86,6 +115,32 @@ export async function claimDataDirectory(
     lock.release();
     throw error;
   }
+}
+
+/** Moves files and folders of the data directory into `DAMAGED_FOLDER`. */
+async function setAside(io: Io, directory: string, names: readonly string[], deadline: Deadline): Promise<void> {
+  if (names.length === 0) return;
+  const folder = `${directory}/${DAMAGED_FOLDER}`;
+  await io.disk.makeDirectory(folder, deadline);
+  const moved = await io.disk.list(folder, deadline);
+  for (const { name, kind } of await io.disk.list(directory, deadline)) {
+    if (!names.includes(name)) continue;
+    const path = `${directory}/${name}`;
+    // If the name was already moved, an interrupted repair has created it again.
+    if (!moved.some((entry) => entry.name === name)) await io.disk.rename(path, `${folder}/${name}`, deadline);
+    else if (kind === "directory") await io.disk.removeDirectory(path, deadline);
+    else await io.disk.removeFile(path, deadline);
+  }
+  await io.disk.syncDirectory(folder, deadline);
+  await io.disk.syncDirectory(directory, deadline);
+}
+
+/** Returns the identity of a data directory without locking it, or null if it is empty. @throws {DataDirectoryRefused} */
+export function readIdentity(io: Io, directory: string, deadline: Deadline): Promise<DirectoryMeta | null> {
+  return readMeta(io, directory, deadline).catch((error: unknown) => {
+    if (error instanceof IoFailed && error.code === "ENOENT") return null;
+    throw error instanceof IoFailed ? refusedBySystem(directory, error) : error;
+  });
 }
 
 async function lockDirectory(io: Io, directory: string, deadline: Deadline): Promise<{ release(): void }> {

@@ -8,14 +8,21 @@ export class OffsetOutOfRange extends Error {
   }
 }
 
-/** Advice for errors about damaged or missing files. A node of a cluster must not use a backup: it could vote twice or lose records. */
+/** Advice for errors about damaged or missing files. */
 export const RESTORE_ADVICE = "Restore a single broker from a backup. In a cluster, start the node with an empty data directory instead, " +
   'if all its partitions have an in-sync replica on another node. See "A file is damaged" in docs/operations.md';
 
 /** Acknowledged data on disk is damaged or missing. Recovery reports this instead of truncating the log (HAZARDS W4). */
 export class CorruptLog extends Error {
   override readonly name = "CorruptLog";
+  /** The message without the advice that follows it if a recovery has failed. */
+  get damage(): string {
+    return this.message.split(". Nothing was changed")[0]!;
+  }
 }
+
+/** The files of Raft are damaged or incomplete. The WAL and the logs may be intact. */
+export class CorruptRaft extends CorruptLog {}
 
 /** Records are damaged on this node, and another replica may still restore them. The caller can try again soon. */
 export class RecordsUnavailable extends Error {

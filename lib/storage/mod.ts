@@ -5,6 +5,7 @@ import { MANIFEST_FILE, readManifest } from "./manifest.ts";
 import { NodeStorage } from "./node_storage.ts";
 import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "./settings.ts";
 
+export { DAMAGED_FOLDER, type DirectoryRepair, readIdentity } from "./data_directory.ts";
 export * from "./errors.ts";
 export type * from "./types.ts";
 export { type StartupRollback, startupRollback } from "./startup_rollback.ts";
@@ -17,6 +18,7 @@ export {
 } from "./settings.ts";
 export { isSequenceBefore } from "./log/sequences.ts";
 export { NodeStorage } from "./node_storage.ts";
+export { RETIRED, type Witness } from "./witness.ts";
 export { TopicNameLog } from "./topic_name_log.ts";
 
 const REBUILD = "it is rebuilt from all segments. Segments that were lost too cannot be detected: compare the topics with a backup";
@@ -48,7 +50,7 @@ export async function openStorage(
     if (manifest === "damaged") {
       all.log("warn", `The checkpoint is damaged: ${REBUILD}`, { path: `${directory}/${MANIFEST_FILE}` });
       manifest = null;
-    } else if (manifest === null && !claim.isNew) {
+    } else if (manifest === null && !claim.isNew && claim.meta.repair !== "wal") {
       all.log("warn", `The checkpoint is missing: ${REBUILD}`, { path: `${directory}/${MANIFEST_FILE}` });
     }
     const storage = new NodeStorage(io, all, directory, claim);

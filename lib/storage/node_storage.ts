@@ -29,12 +29,16 @@ import { WalFiles } from "./wal/file.ts";
 import type { WalPosition } from "./wal/frame.ts";
 import type { GroupCommit } from "./wal/group_commit.ts";
 import { Wal } from "./wal/wal.ts";
+import { Witness } from "./witness.ts";
 import { Writeback } from "./writeback.ts";
 
 const FILE_MS = 30_000;
 
 export class NodeStorage implements Storage {
   readonly raft: StoredRaft;
+  readonly witness: Witness;
+  /** Value of `walSequence` at the end of the recovery. */
+  recoveredSequence = 0;
   /** Number of WAL bytes that were replayed at startup. */
   replayedBytes = 0;
   /** Resolves when the directories of all logs have been checked after the start. */
@@ -76,6 +80,7 @@ export class NodeStorage implements Storage {
       durableWrites: settings.durableWriteBytesMax > 0,
     });
     this.raft = new StoredRaft(io, `${directory}/raft`);
+    this.witness = new Witness(io, directory, (error) => this.#backgroundFailed("witness", error));
     this.#space = new DiskSpaceMonitor(io, directory, settings, () => this.#spaceChanged());
     this.#writeback = new Writeback(io, settings, {
       drained: () => this.#wal?.wake(),
@@ -151,6 +156,11 @@ export class NodeStorage implements Storage {
     const wal = this.#wal;
     const state = wal === null || wal.state === "ok" ? this.#space.isFull ? "full" : "ok" : wal.state;
     return { state, syncRunningMs: wal?.runningMs ?? 0, reason: reasonOf(state, this.#directory, wal?.fenced ?? null) };
+  }
+
+  /** Sequence number of the next WAL frame. All earlier frames are durable. It never decreases, not even in a crash. */
+  get walSequence(): number {
+    return this.#wal!.position.sequence;
   }
 
   get backpressure(): Backpressure {
@@ -253,6 +263,7 @@ export class NodeStorage implements Storage {
       topicsDirectory: `${this.#directory}/topics`,
       files: this.#walFiles,
       raft: this.raft,
+      discardsRaft: this.identity.repair === "raft",
       fileMs: FILE_MS,
       find: (topicId, partition) => this.log(topicId, partition),
       open: (topicId, partition, exists) => this.#openLog(topicId, partition, DEFAULT_LOG_SETTINGS, exists),
@@ -263,6 +274,7 @@ export class NodeStorage implements Storage {
     for (const log of this.#logs.values()) log.repair.endRecovery();
     const { file, at, replayedFrames, replayedBytes, replayedAppends, generations, oldGenerations } = recovered;
     this.replayedBytes = replayedBytes;
+    this.recoveredSequence = at.sequence;
     this.#generations = [...generations];
     const { syncs } = this.#logDependencies;
     const largeCommits = new LargeCommits(this.#io, syncs, this.#settings.largeCommitBytes, `${this.#directory}/topics`);
@@ -299,6 +311,15 @@ export class NodeStorage implements Storage {
     const replayed = { frames: replayedFrames, bytes: replayedBytes, ms: Math.round(this.#io.clock.mono() - startedAt) };
     if (replayedFrames > 0) this.#settings.log("info", "Replayed the WAL since the last checkpoint", replayed);
     await this.#space.check();
+    if (this.identity.voters !== undefined) await this.witness.load(this.#settings.log, this.#io.deadlines.in("witness.load", FILE_MS));
+    if (this.identity.repair !== undefined) await this.#completeRepair();
+  }
+
+  async #completeRepair(): Promise<void> {
+    await this.raft.demote(this.#io.deadlines.in("raft.demote", FILE_MS));
+    // The checkpoint keeps later starts from replaying the Raft entries that the repair has skipped.
+    if (!await this.#checkpoint.run()) throw this.#wal!.fenced ?? new IoFailed("write", this.#directory, "ENOSPC");
+    await this.#claim.endRepair(this.#io.deadlines.in("storage.repair", FILE_MS));
   }
 
   /**
@@ -346,7 +367,9 @@ export class NodeStorage implements Storage {
       if (isLeftToRecovery) await this.#writeback.abandon();
       await stopped;
       if (!isLeftToRecovery && this.#wal!.fenced === null) await this.#checkpoint.last();
+      await this.witness.close(this.#wal!.fenced === null && !this.#space.isFull);
     } finally {
+      await this.witness.close(false);
       this.#space.stop();
       this.#writeback.stop();
       for (const log of this.#logs.values()) {

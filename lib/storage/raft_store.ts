@@ -6,7 +6,7 @@ import { type Deadline, DeadlineExceeded, invariant, type Io } from "../io/mod.t
 import { readInt32, writeInt32 } from "../protocol/records/mod.ts";
 import type { Entry, HardState, SnapshotMeta } from "../raft/types.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
-import { CorruptLog, RESTORE_ADVICE } from "./errors.ts";
+import { CorruptRaft, RESTORE_ADVICE } from "./errors.ts";
 import { EntryGap, RaftImage } from "./raft_image.ts";
 import type { RaftStore } from "./types.ts";
 import { areValidEntries, EntryBuffer, forEachEntry, type RaftWalEntry } from "./wal/entry.ts";
@@ -14,6 +14,8 @@ import type { GroupCommit } from "./wal/group_commit.ts";
 
 const STATE_FILE = "state";
 const SNAPSHOT_FILE = "snapshot";
+/** Marks a learner. The value does not matter, because a learner chooses a new id at each start. */
+const ANY_LEARNER_ID = 1;
 const NO_BATCHES = new Uint8Array(0);
 
 export interface Snapshot {
@@ -119,7 +121,7 @@ export class StoredRaft implements RaftStore {
    * Loads the snapshot and the state file. Call `replay` afterwards to add the newer entries from the WAL.
    * @param atLeast the Raft index recorded in the checkpoint. The files must cover all entries up to this index.
    * @param isClean whether the node stopped cleanly.
-   * @throws {CorruptLog} if the files are damaged or end before `atLeast`. Starting with such files would lose the metadata of topics.
+   * @throws {CorruptRaft} if the files are damaged or end before `atLeast`. Starting with such files would lose the metadata of topics.
    */
   async load(deadline: Deadline, atLeast: number, isClean: boolean): Promise<void> {
     const snapshot = await readWholeFile(this.#io, `${this.#directory}/${SNAPSHOT_FILE}`, deadline);
@@ -151,13 +153,13 @@ export class StoredRaft implements RaftStore {
 
   /**
    * Checks after the WAL replay that the Raft log reaches the stored commit index.
-   * @throws {CorruptLog} if the log ends earlier, which means that files were lost.
+   * @throws {CorruptRaft} if the log ends earlier, which means that files were lost.
    */
   checkCommitted(): void {
     const { hardState, lastIndex } = this.#durable;
     const commit = hardState?.commit ?? 0;
     if (lastIndex >= commit) return;
-    throw new CorruptLog(
+    throw new CorruptRaft(
       `Cannot recover Raft: "${this.#directory}" is too old: entries up to ${commit} were committed, but the last one found is ${lastIndex}. ` +
         `Nothing was changed. Put that folder back if it was moved. ${RESTORE_ADVICE}`,
     );
@@ -177,6 +179,13 @@ export class StoredRaft implements RaftStore {
     this.#recovered = { hardState, entries: [...entries], snapshot: this.#snapshot };
     // Release the snapshot's memory. Raft has already received the snapshot through `recovered`.
     this.#snapshot = null;
+  }
+
+  /** Makes this node a learner, which may not vote until it has caught up (`raft/founding.ts`). Call this before Raft starts. */
+  async demote(deadline: Deadline): Promise<void> {
+    const hardState = { term: 0, votedFor: null, commit: 0, ...this.recovered.hardState, learnerId: ANY_LEARNER_ID };
+    await this.persist(hardState, [], deadline);
+    this.#recovered = { ...this.recovered, hardState };
   }
 
   /**
@@ -206,7 +215,7 @@ export class StoredRaft implements RaftStore {
       image.take(hardState, entries);
     } catch (error) {
       if (!(error instanceof EntryGap)) throw error;
-      throw new CorruptLog(
+      throw new CorruptRaft(
         `Cannot recover Raft: entry ${error.index} does not follow entry ${image.lastIndex}: "${this.#directory}" lacks the entries between them. ` +
           `Nothing was changed. Put that folder back if it was moved. ${RESTORE_ADVICE}`,
       );
@@ -229,16 +238,16 @@ export class StoredRaft implements RaftStore {
     this.#isMade = true;
   }
 
-  #tooOld(isMissing: boolean, atLeast: number): CorruptLog {
+  #tooOld(isMissing: boolean, atLeast: number): CorruptRaft {
     const what = isMissing ? `"${this.#directory}/${STATE_FILE}" is missing` : `"${this.#directory}" is too old`;
-    return new CorruptLog(
+    return new CorruptRaft(
       `Cannot recover Raft: ${what}: the checkpoint expects entry ${atLeast}, but the last one found is ${this.#durable.lastIndex}. ` +
         `Nothing was changed. Put that folder back if it was moved. ${RESTORE_ADVICE}`,
     );
   }
 
-  #damaged(name: string): CorruptLog {
-    return new CorruptLog(
+  #damaged(name: string): CorruptRaft {
+    return new CorruptRaft(
       `Cannot recover Raft: "${this.#directory}/${name}" is damaged. Nothing was changed. ${RESTORE_ADVICE}`,
     );
   }

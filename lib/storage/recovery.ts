@@ -23,6 +23,8 @@ export interface RecoveryDependencies {
   readonly topicsDirectory: string;
   readonly files: WalFiles;
   readonly raft: StoredRaft;
+  /** True if Raft's files were set aside. Raft's entries in the WAL are then skipped. */
+  readonly discardsRaft: boolean;
   readonly fileMs: number;
   find(topicId: Uuid, partition: number): StoredLog | null;
   /** Creates the log in memory. @param exists whether the log's directory is on disk. */
@@ -58,7 +60,7 @@ export async function recover(dependencies: RecoveryDependencies, manifest: Mani
   const { io, nodeId, files, raft, keptBytesMax } = dependencies;
   const generations = await files.list();
   const isClean = isCleanStop(manifest, generations);
-  await raft.load(deadlineOf(dependencies, "raft.load"), manifest?.raftIndex ?? 0, isClean);
+  if (!dependencies.discardsRaft) await raft.load(deadlineOf(dependencies, "raft.load"), manifest?.raftIndex ?? 0, isClean);
   const from = manifest?.wal ?? await startOf(dependencies, generations[0] ?? 0);
   const source = { io, nodeId, generations, path: (generation: number) => files.path(generation), keptBytesMax };
   const replay = new Replay(dependencies);
@@ -225,7 +227,7 @@ class Replay {
    */
   raft({ entries, batches, header: { sequence } }: ScannedFrame, states: LogStates): void {
     forEachEntry(entries, batches, {
-      raft: (entry) => this.#dependencies.raft.replay(entry),
+      raft: (entry) => void (this.#dependencies.discardsRaft || this.#dependencies.raft.replay(entry)),
       logState: (entry) => states.add(entry, sequence),
     });
   }

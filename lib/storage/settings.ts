@@ -1,5 +1,6 @@
 /** Settings of a node's storage, with their defaults. `node.ts` derives them from the broker's configuration. */
 import type { Uuid } from "../protocol/ids.ts";
+import type { DirectoryRepair } from "./data_directory.ts";
 import type { LogSettings } from "./types.ts";
 
 /** Writes a structured log line. */
@@ -11,6 +12,8 @@ export interface StorageSettings {
   readonly clusterId: Uuid | null;
   /** Ids of all nodes of the cluster, which must match those stored in the data directory. Null skips this check. */
   readonly voters: readonly number[] | null;
+  /** The repair to begin before the recovery. Null for a normal start. */
+  readonly repair: DirectoryRepair | null;
 
   /** Size of a preallocated WAL file. A larger group commit makes its file larger. */
   readonly walFileBytes: number;
@@ -110,6 +113,7 @@ const MIB = 1024 * 1024;
 export const DEFAULT_STORAGE_SETTINGS: Omit<StorageSettings, "nodeId"> = {
   clusterId: null,
   voters: null,
+  repair: null,
   walFileBytes: 64 * MIB,
   walPreallocate: true,
   walSparesMax: 4,

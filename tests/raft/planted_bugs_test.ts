@@ -83,8 +83,8 @@ function plant(line: string, wrong: string): string {
   for (const file of readdirSync(source)) {
     const text = readFileSync(source + file, "utf8");
     places += text.split(line).length - 1;
-    const elsewhere = new URL("../../lib/protocol/", import.meta.url).pathname;
-    writeFileSync(join(copy, file), text.replaceAll(line, wrong).replaceAll("../protocol/", elsewhere));
+    const elsewhere = new URL("../../lib/", import.meta.url).pathname;
+    writeFileSync(join(copy, file), text.replaceAll(line, wrong).replaceAll('"../', `"${elsewhere}`));
   }
   expect(places).toBeGreaterThan(0);
   return join(copy, "mod.ts");

@@ -33,6 +33,7 @@ const append = (at = 0): CopyPlan => ({ kind: "append", at });
 const present = (endOffset: number): CopyPlan => ({ kind: "present", endOffset });
 const differs = (epoch: number, endOffset: number): CopyPlan => ({ kind: "differs", epoch, endOffset });
 const truncate = (offset: number): CopyPlan => ({ kind: "truncate", offset });
+const keep = (offset: number): CopyPlan => ({ kind: "keep", offset });
 const reset = (offset: number): CopyPlan => ({ kind: "reset", offset });
 const AGAIN: CopyPlan = { kind: "startAgain" };
 const DAMAGED: CopyPlan = { kind: "damaged" };
@@ -70,7 +71,9 @@ const RULES: readonly (readonly [name: string, log: Log, leader: LeaderRecords, 
 
   ["refuses a wrong CRC", {}, from(4, 3, wrongCrc), DAMAGED],
   ["refuses an incomplete batch", {}, from(4, 3, records(3, 4).subarray(0, -1)), DAMAGED],
-  ["truncates an end from before the leader's epoch there", { highWatermark: 4 }, from(3, 3, undefined, { startEpoch: 4 }), truncate(3)],
+  ["truncates an end from before the leader's epoch there", { highWatermark: 3 }, from(3, 3, undefined, { startEpoch: 4 }), truncate(3)],
+  ["keeps a committed end that the leader lacks", { highWatermark: 4 }, from(3, 3, undefined, { startEpoch: 4 }), keep(3)],
+  ["keeps a committed record that the leader has replaced", { highWatermark: 4 }, from(2, 1, records(2, 2)), keep(2)],
   ["truncates uncommitted records in a gap of the leader's log", { highWatermark: 3 }, from(2, 1, records(3, 6)), truncate(3)],
   ["keeps committed records in a gap of the leader's log", { highWatermark: 4 }, from(2, 1, records(3, 6)), append()],
   ["truncates a later epoch in a gap of the leader's log", { highWatermark: 4 }, from(2, 1, records(2, 6)), truncate(2)],
@@ -111,6 +114,7 @@ for (const [name, log, leader, plan, ifMayEmpty = plan] of RULES) {
 const COMPACTED: Log = { isCompacted: true, highWatermark: 4 };
 /** The latest unclean election began epoch 4. The columns are those of `RULES`. */
 const AFTER_ELECTION: typeof RULES = [
+  ["truncates a committed end that the leader lacks", { highWatermark: 4 }, from(3, 3, undefined, { startEpoch: 4 }), truncate(3)],
   ["starts again if a compacted log has lost records", COMPACTED, from(2, 1, records(4, 2)), truncate(2), AGAIN],
   ["starts again even if a compacted log has the leader's epochs", COMPACTED, from(4, 3, records(4, 4)), append(), AGAIN],
   [

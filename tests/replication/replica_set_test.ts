@@ -41,21 +41,24 @@ test("ReplicaSet.apply() opens only partitions with a replica on this node", () 
   expect(replicaSet.byName("orders", 1)).toBeNull();
 });
 
-test("ReplicaSet.apply() lets a node with a new data directory lead nothing before it has registered", () => {
+test.each([true, false])("ReplicaSet.apply() lets a node lead nothing before it has registered (new data directory: %p)", (isNew) => {
   const { replicaSet, storage } = replicas();
   const ids = [NODE, nodeId(2), nodeId(3)];
   const orders = (leader: number, leaderEpoch: number) =>
     topicImage("orders", 1, 1, { partitions: [partitionState({ replicas: ids, isr: ids, leader, leaderEpoch })] });
-  const registeredWith = (directoryId: Uuid) => [{ id: NODE, brokerEpoch: 1, fenced: false, rack: null, endpoints: [], directoryId }];
-  const lost = registeredWith("LLLLLLLLLLLLLLLLLLLLLA" as Uuid);
+  const registeredWith = (
+    directoryId: Uuid,
+    brokerEpoch: number,
+  ) => [{ id: NODE, brokerEpoch, fenced: false, rack: null, endpoints: [], directoryId }];
+  const lost = registeredWith(isNew ? "LLLLLLLLLLLLLLLLLLLLLA" as Uuid : storage.identity.directoryId, 1);
   replicaSet.start(metadataImage([orders(2, 0)], lost));
   const partition = replicaSet.byName("orders", 0)!;
 
-  // The controller does not know yet that the data is lost. The followers would replace their records with those of this node.
+  // The controller does not know yet that data may be lost. The followers would replace their records with those of this node.
   replicaSet.apply(metadataDelta({ topicsChanged: [orders(NODE, 1)] }), metadataImage([orders(NODE, 1)], lost));
   expect(partition.append(batch(), unpooled, { internal: false })).toMatchObject({ ok: false, error: "NOT_LEADER_OR_FOLLOWER" });
 
-  const current = registeredWith(storage.identity.directoryId);
+  const current = registeredWith(storage.identity.directoryId, 2);
   replicaSet.apply(metadataDelta({ topicsChanged: [orders(2, 2)], brokersChanged: true }), metadataImage([orders(2, 2)], current));
   replicaSet.apply(metadataDelta({ topicsChanged: [orders(NODE, 3)] }), metadataImage([orders(NODE, 3)], current));
   expect(partition.isLeader).toBe(true);

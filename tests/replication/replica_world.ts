@@ -84,7 +84,7 @@ export class Replica {
       warn: () => {},
     });
     this.replicas.start(this.metadata);
-    receiver.serve((topicId, partition) => this.replicas?.byId(topicId, partition) ?? null);
+    receiver.serve({ byId: (topicId, partition) => this.replicas?.byId(topicId, partition) ?? null, hasLostData: false });
     world.run({ kind: "registerBroker", broker: { id: this.id, rack: null, endpoints: [], directoryId: ZERO_UUID } });
   }
 

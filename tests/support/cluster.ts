@@ -10,10 +10,12 @@ import { createMemoryDisk, createMemoryIo, type MemoryDisk } from "../../lib/io/
 import { createRealNet } from "../../lib/io/real/net.ts";
 import { type BootTopic, type RunningNode, startNode } from "../../lib/node.ts";
 import type { MetadataImage } from "../../lib/state/mod.ts";
+import { copyFolder } from "./files.ts";
 import { freePort } from "./free_ports.ts";
 import { guardedDisk } from "./guarded_disk.ts";
 import { SteadyClock } from "./steady_clock.ts";
 
+export const DIRECTORY = "memory";
 const DISK_BYTES = 1 << 30;
 const PEER_PORT = 9093;
 const hostOf = (id: number): string => `node-${id}`;
@@ -115,7 +117,7 @@ export class TestCluster implements AsyncDisposable {
     if (errors.length > 0) throw new Error(errors.join("; "));
     const process = member.process = new Process(member, this.#clock, this.#peerPorts, (why) => this.#failed(`Node ${id}: ${why}`));
     const config = new NodeSettings(given);
-    const running = await startNode({ io: process.io, config, directory: "memory", inMemory: true, topics: this.#topics });
+    const running = await startNode({ io: process.io, config, directory: DIRECTORY, inMemory: true, topics: this.#topics });
     member.address = running.listeners[0]!.bound;
     return member.running = running;
   }
@@ -150,6 +152,14 @@ export class TestCluster implements AsyncDisposable {
   /** Replaces the disk of a stopped node by an empty one. */
   replaceDisk(id: number): void {
     this.#members.get(id)!.disk = createMemoryDisk(DISK_BYTES);
+  }
+
+  /** Copies the disk of a node. The returned function puts the copy back, and may be called once after the node has stopped. */
+  async copyDisk(id: number): Promise<() => void> {
+    const member = this.#members.get(id)!;
+    const copy = createMemoryDisk(DISK_BYTES);
+    await copyFolder(member.disk, copy, "");
+    return () => void (member.disk = copy);
   }
 
   /** Lets the disk of a node report that it has no free space. The node checks this when it starts, and then every second. */

@@ -6,10 +6,11 @@ import { features } from "./features.ts";
 import { logDirs } from "./log_dirs.ts";
 import { producers } from "./producers.ts";
 import { quorum } from "./quorum.ts";
+import { rescue } from "./rescue.ts";
 import { start } from "./start.ts";
 
 export const clusterGroup: CommandGroup = {
   name: "cluster",
   summary: "try out a cluster; show its brokers, quorum, disks, producers and supported APIs",
-  commands: [start, info, brokers, quorum, electLeaders, logDirs, producers, features],
+  commands: [start, info, brokers, quorum, electLeaders, rescue, logDirs, producers, features],
 };

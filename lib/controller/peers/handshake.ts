@@ -1,5 +1,6 @@
 /** Decides whether two nodes may connect to each other. Both sides of a new connection check the same rules. */
 import { type NodeId, PEER_VERSIONS, type Uuid } from "../../protocol/mod.ts";
+import type { Witness } from "../../storage/mod.ts";
 
 /** Name that identifies Raft connections in the handshake between nodes. */
 export const RAFT_PURPOSE = "raft";
@@ -23,11 +24,28 @@ export interface LocalNode {
   readonly incarnationId: Uuid;
   /** Returns null until the node belongs to a cluster. */
   clusterId(): Uuid | null;
+  /** Absent if the node has no usable data directory. */
+  readonly disk?: LocalDisk;
+}
+
+/** The means with which nodes find out that one of them has forgotten what it had confirmed (decision 35). */
+export interface LocalDisk {
+  readonly directoryId: Uuid;
+  /** Knows the WAL progress of the other nodes. */
+  readonly witness: Pick<Witness, "record" | "sequenceBefore">;
+  /** Returns the WAL progress to report to other nodes, or null while this node is a learner. */
+  sequence(): number | null;
+  /**
+   * Compares this node's WAL with the progress that it has reported to another node before its start.
+   * Returns why this node must not talk to other nodes, or null.
+   */
+  check(node: NodeId, reportedSequence: number): string | null;
 }
 
 /** Creates the introduction of this node for the handshake. */
 export class Identity {
   readonly nodeId: NodeId;
+  readonly disk: LocalDisk | null;
   readonly #local: LocalNode;
   readonly #voters: readonly NodeId[];
   /**
@@ -38,6 +56,7 @@ export class Identity {
 
   constructor(local: LocalNode, voters: readonly NodeId[]) {
     this.nodeId = local.nodeId;
+    this.disk = local.disk ?? null;
     this.#local = local;
     this.#voters = voters;
   }

@@ -16,6 +16,7 @@ import {
   readRequestPrefix,
   REQUEST_BYTES_MIN,
   type RequestPrefix,
+  type Uuid,
   Writer,
 } from "../../protocol/mod.ts";
 import { FramedSocket, type FrameHandler } from "./framed_socket.ts";
@@ -45,7 +46,7 @@ type PeerApi<Response> = HeaderOf & { readonly response: Message<unknown, Respon
 const HELLO_BYTES_MAX = 4 * 1024;
 
 /** The handshake request of another node: its identity, what the connection is for (such as `raft`), and the node it wants to reach. */
-export type HelloRequest = Introduction & { readonly purpose: string; readonly receiverId: number };
+export type HelloRequest = Introduction & { readonly purpose: string; readonly receiverId: number; readonly directoryId: Uuid };
 
 /** State after a successful handshake. */
 interface Opened {
@@ -94,11 +95,12 @@ export class IncomingConnection implements FrameHandler {
   }
 
   open(own: Introduction, peer: HelloRequest, handler: PurposeHandler): void {
-    const { settings } = this.#context;
+    const { settings, identity } = this.#context;
     this.#opened = { peer, handler, version: commonVersion(own, peer) };
     this.socket.frameBytesMax = settings.messageBytesMax;
     this.socket.buffers = handler.buffers ?? null;
-    this.socket.write(this.#encode(Hello, 0, this.#greetingId!, { ...own, problem: null }));
+    const reportedSequence = identity.disk?.witness.sequenceBefore(peer) ?? 0;
+    this.socket.write(this.#encode(Hello, 0, this.#greetingId!, { ...own, problem: null, reportedSequence }));
     // The other node sends the pings, and closes the connection if this node does not answer them. This check only detects that the other
     // node has disappeared.
     this.socket.watch(longestPingInterval(settings, peer.purpose, this.#opened.version) * settings.missedPingsMax, 2, () => true);

@@ -20,6 +20,7 @@ import {
   tagged,
   uint16,
   uuid,
+  ZERO_UUID,
 } from "../../protocol/mod.ts";
 
 const HELLO_KEY = 10_000;
@@ -59,6 +60,8 @@ export const Hello = api(
       purpose: string,
       /** Node that the sender wants to reach. */
       receiverId: int32,
+      /** Id of the sender's data directory. */
+      directoryId: tagged(0, 0, uuid, ZERO_UUID),
     },
   }),
   message({
@@ -70,6 +73,8 @@ export const Hello = api(
       ...introduction,
       /** Why the connection was rejected, or null if it was accepted. */
       problem: nullable(explanation),
+      /** WAL sequence number that earlier processes have reported for the data directory in the request. 0 if there is none. */
+      reportedSequence: tagged(0, 0, int64, 0),
     },
   }),
 );
@@ -190,6 +195,12 @@ export const Facts = api(
     },
   }),
 );
+
+/** First version in which nodes send `WalProgress`. */
+export const WAL_PROGRESS_SINCE = 4;
+
+/** Reports that the sender has synced all WAL frames below `sequence`. Precedes Raft messages and pings, and has no response. */
+export const WalProgress = message({ name: "PeerWalProgress", apiKey: 10_011, versions, flexible: 0, fields: { sequence: int64 } });
 
 // ── Raft messages without a response. Field names follow `raft/types.ts`. The connection identifies sender and receiver. ──
 

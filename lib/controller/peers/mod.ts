@@ -2,7 +2,7 @@
  * Entry point of `controller/peers`, which connects the nodes of a cluster. It is separate from `controller/mod.ts` because a single-node
  * broker does not need this code.
  */
-export type { LocalNode } from "./handshake.ts";
+export type { LocalDisk, LocalNode } from "./handshake.ts";
 export type { IncomingConnection, PurposeHandler } from "./incoming.ts";
 export type { OutgoingConnection } from "./outgoing.ts";
 export type { PeerStats } from "./peer.ts";

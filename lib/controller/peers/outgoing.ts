@@ -13,6 +13,7 @@ import {
   readInt32,
   RESPONSE_BYTES_MIN,
   Writer,
+  ZERO_UUID,
 } from "../../protocol/mod.ts";
 import type { ConnectionLog } from "./connection_log.ts";
 import { FramedSocket, type FrameHandler } from "./framed_socket.ts";
@@ -42,6 +43,8 @@ export interface OutgoingOwner {
   onClose(byPeer: boolean): void;
   /** Called each time the other machine refuses a connection, because no program listens at the address. */
   onRefused?(): void;
+  /** Called before each ping. */
+  onPing?(): void;
 }
 
 /** The header and the request and response schemas of an API between nodes. */
@@ -145,9 +148,9 @@ export class OutgoingConnection implements FrameHandler {
     this.#socket?.close("this node is stopping");
   }
 
-  /** Sends an encoded message that needs no response. Call it only if `isWritable`. */
-  send(frame: Uint8Array): void {
-    this.#socket?.write([frame]);
+  /** Sends encoded messages that need no response. A failure closes the connection before this returns. */
+  send(...frames: readonly Uint8Array[]): void {
+    if (frames.length > 0) this.#socket?.write(frames);
   }
 
   /**
@@ -199,13 +202,16 @@ export class OutgoingConnection implements FrameHandler {
     this.created++;
     this.isPeerRunning = true;
     framed.closeAfter(settings.helloMs, `no response to the handshake within ${settings.helloMs} ms`);
-    const introduction = { ...identity.introduce(), purpose: this.#purpose, receiverId: this.peerId };
+    const directoryId = identity.disk?.directoryId ?? ZERO_UUID;
+    const introduction = { ...identity.introduce(), purpose: this.#purpose, receiverId: this.peerId, directoryId };
     this.#request(Hello, 0, introduction, (other) => {
       const own = identity.introduce();
       const isOther = other.nodeId !== this.peerId && other.nodeId !== own.nodeId;
       const problem = other.problem ??
         (isOther ? wrongNode(this.peerId, other.nodeId) : problemBetween(own, other));
       if (problem === null) {
+        const forgotten = identity.disk?.check(this.peerId, other.reportedSequence) ?? null;
+        if (forgotten !== null) return framed.close(forgotten);
         identity.accepted(other);
         return this.#opened(framed, commonVersion(own, other));
       }
@@ -225,8 +231,10 @@ export class OutgoingConnection implements FrameHandler {
     const pings = this.#pings = new PingSchedule(this.#context.settings, this.#purpose, version);
     socket.watch(pingMs, missedPingsMax, () => {
       const isDue = pings.tick(this.#pending.size > 0);
-      if (isDue) this.request(Ping, {}, NOTHING);
-      return isDue;
+      if (!isDue) return false;
+      this.#owner.onPing?.();
+      if (this.isOpen) this.request(Ping, {}, NOTHING);
+      return true;
     });
     this.#owner.onOpen();
   }

@@ -3,9 +3,10 @@ import { type NodeId, Writer } from "../../protocol/mod.ts";
 import type { Message } from "../../raft/types.ts";
 import { RAFT_PURPOSE } from "./handshake.ts";
 import type { IncomingConnection } from "./incoming.ts";
+import { WAL_PROGRESS_SINCE, WalProgress } from "./messages.ts";
 import type { OutgoingConnection, PeerContext } from "./outgoing.ts";
 import type { PeerNetwork, Voter } from "./peer_network.ts";
-import { encodeRaft, type RaftMessage } from "./raft_codec.ts";
+import { encodeRaft, frameOf, type RaftMessage } from "./raft_codec.ts";
 import { SendQueue } from "./send_queue.ts";
 import { SnapshotReceiver, SnapshotSender } from "./snapshot_transfer.ts";
 
@@ -41,6 +42,8 @@ export class Peer {
   readonly #sender: SnapshotSender;
   readonly #writer = new Writer();
   #incoming: IncomingConnection | null = null;
+  /** WAL progress that was last sent on the current connection. */
+  #reportedSequence = 0;
   #messagesSent = 0;
   #oversizedDropped = 0;
   #receivedBefore = 0;
@@ -57,7 +60,9 @@ export class Peer {
     this.connection = network.connectTo(voter, RAFT_PURPOSE, {
       onOpen: () => this.#sendQueued(),
       onWritable: () => this.#sendQueued(),
+      onPing: () => this.connection.send(...this.#progressFrames()),
       onClose: (byPeer) => {
+        this.#reportedSequence = 0;
         this.#sender.interrupted();
         network.checkConnectionsTo(voter.id);
         if (byPeer && this.#incoming === null) this.#down();
@@ -84,10 +89,19 @@ export class Peer {
     this.#sender.sendNext();
   }
 
+  /** Returns a report of how far this node's WAL has grown, if that is news. It must precede messages that depend on the WAL. */
+  #progressFrames(): readonly Uint8Array[] {
+    const sequence = this.#context.identity.disk?.sequence() ?? 0;
+    const { version } = this.connection;
+    if (sequence <= this.#reportedSequence || version < WAL_PROGRESS_SINCE) return [];
+    this.#reportedSequence = sequence;
+    return [frameOf(WalProgress, { sequence }, version, this.#writer)];
+  }
+
   #write(message: RaftMessage): void {
     const frame = encodeRaft(message, this.connection.version, this.#writer);
     if (frame.length > this.#context.settings.messageBytesMax) return this.#dropOversized(message.kind, frame.length);
-    this.connection.send(frame);
+    this.connection.send(...this.#progressFrames(), frame);
     this.#messagesSent++;
   }
 

@@ -74,8 +74,13 @@ export class PeerNetwork {
   /** Listens for the other voters and connects to them. Returns the address. @throws {IoFailed} if the address cannot be used. */
   async start(listen: Address): Promise<Address> {
     const address = await this.#listener.listen(listen, this.context.io.deadlines.in("peer.listen", LISTEN_MS));
-    for (const connection of this.#connections) connection.connect();
+    this.connect();
     return address;
+  }
+
+  /** Connects to the other voters. Call this instead of `start` if this node only sends requests. */
+  connect(): void {
+    for (const connection of this.#connections) connection.connect();
   }
 
   /** Number of connections that this node has opened since startup. Once all nodes are connected, it grows only through reconnects. */

@@ -31,7 +31,7 @@ export function encodeRaft(message: RaftMessage, version: number, writer: Writer
   }
 }
 
-function frameOf<Draft>(request: Schema<unknown, Draft>, fields: Draft, version: number, writer: Writer): Uint8Array {
+export function frameOf<Draft>(request: Schema<unknown, Draft>, fields: Draft, version: number, writer: Writer): Uint8Array {
   const api = { key: request.apiKey!, flexibleSince: request.flexibleSince, request };
   const [frame] = encodeRequest(api, { apiVersion: version, correlationId: 0, clientId: null }, fields, writer);
   return frame!;

@@ -4,7 +4,7 @@ import { decode, DecodeError, type NodeId, type Reader, type RequestPrefix } fro
 import type { Message } from "../../raft/types.ts";
 import { RAFT_PURPOSE } from "./handshake.ts";
 import type { IncomingConnection, PurposeHandler } from "./incoming.ts";
-import { SnapshotChunk } from "./messages.ts";
+import { SnapshotChunk, WalProgress } from "./messages.ts";
 import { Peer, type PeerStats } from "./peer.ts";
 import type { PeerNetwork } from "./peer_network.ts";
 import { decodeRaft } from "./raft_codec.ts";
@@ -105,6 +105,11 @@ export class RaftPeers implements Peers, PurposeHandler {
     const from = connection.nodeId;
     const to = this.network.nodeId;
     const peer = this.#peers.get(from)!;
+    if (apiKey === WalProgress.apiKey) {
+      const { directoryId, incarnationId } = connection.peer;
+      const { sequence } = decode(WalProgress, apiVersion, body);
+      return this.network.context.identity.disk?.witness.record({ nodeId: from, directoryId, incarnationId, sequence });
+    }
     if (apiKey === SnapshotChunk.key) {
       const chunk = decode(SnapshotChunk.request, apiVersion, body);
       const { nextOffset, snapshot } = peer.snapshots.receive(chunk);

@@ -109,16 +109,32 @@ export class Nodes {
   }
 
   /**
-   * Restarts a node with an empty disk. Does nothing until all nodes are voters, because the others must form a majority without it. Also
-   * does nothing the second time, because two lost disks may have the only copies of a record.
+   * Restarts a node without some of its data. Does nothing until all nodes are voters, because the others must form a majority without it.
+   * Also does nothing the second time, because two such disks may have had the only copies of a record.
    * @param recordIds the ids of all records that the clients have created so far.
+   * @param whenWhole calls its argument after a delay, once all nodes run and are in sync. A node that returns with old data is only noticed
+   * if one of the others knows better (decision 35).
    */
-  replaceDisk(fault: ReplacementFault, recordIds: readonly string[]): void {
-    if (this.#lost !== null || this.#voters.size < this.#nodes.length) return;
+  replaceDisk(fault: ReplacementFault, recordIds: readonly string[], whenWhole: (afterMs: number, inject: () => void) => void): void {
     const { supervised, disk } = this.#nodes[fault.node - 1]!;
-    this.#lost = { disk, recordIds: new Set(recordIds.filter((recordId) => disk.isDurable(recordId))) };
-    supervised.apply({ ...fault, kind: "powerLoss" });
-    disk.erase();
+    const fail = (): boolean => {
+      if (this.#lost !== null || this.#voters.size < this.#nodes.length) return false;
+      this.#lost = { disk, recordIds: new Set(recordIds.filter((recordId) => disk.isDurable(recordId))) };
+      supervised.apply({ ...fault, kind: "powerLoss" });
+      return true;
+    };
+    if (fault.kind === "newDisk") return void (fail() && disk.erase());
+    const copy = fault.kind === "oldCopy" ? disk.copyFiles() : null;
+    whenWhole(fault.kind === "oldCopy" ? fault.ageMs : 0, () => {
+      if (disk.freeBytes === 0 || !fail()) return;
+      if (fault.kind === "startFileRot") {
+        supervised.needsOthersToStart = true;
+        return disk.flipBit((path) => START_FILE.test(path));
+      }
+      disk.restoreFiles(copy!);
+      const others = fault.othersDownMs === 0 ? [] : this.#nodes.filter((node) => node.disk !== disk);
+      for (const other of others) other.supervised.apply({ ...fault, kind: "kill", forMs: fault.othersDownMs });
+    });
   }
 
   /** Damages a file of a node. Does nothing if the node is not running. */
@@ -206,3 +222,6 @@ const isOfProcess = (fault: ProcessFault | DiskFault): fault is ProcessFault => 
  * Other files are excluded because corruption there would either look like a torn WAL write or just keep the broker from starting.
  */
 const canRot = (path: string): boolean => path.includes("/topics/");
+
+/** Paths of the files that the fault `startFileRot` damages. */
+const START_FILE = /\.wal$|\/(?:checkpoint|peers|raft\/state|raft\/snapshot)$/;

@@ -11,7 +11,7 @@ import { PageCacheDisk } from "../disk/disk.ts";
 import { formatRecordId } from "../disk/types.ts";
 import { formatHistory, type HistoryEvent } from "../history.ts";
 import { Network } from "../net/network.ts";
-import type { ClientFault, Fault, NetFault, Plan, RunResult, WorkloadPlan } from "../plan.ts";
+import type { ClientFault, Fault, NetFault, Plan, ReplacementFault, RunResult, WorkloadPlan } from "../plan.ts";
 import { configureLog } from "../../telemetry/mod.ts";
 import type { Draws } from "../random.ts";
 import { Violation, World } from "../world.ts";
@@ -160,10 +160,21 @@ export class BrokerRun {
     if (isOfClient(fault)) this.#applyToClient(fault);
     else if (isOfNetwork(fault)) this.#network.apply(fault);
     else if (fault.kind === "damage") this.#nodes.damage(fault);
-    else if (fault.kind === "newDisk" && this.#plan.nodes > 1) this.#nodes.replaceDisk(fault, this.#recordIds);
-    else if (fault.kind === "leaderCut" || fault.kind === "newDisk") {
+    else if (isReplacement(fault) && this.#plan.nodes > 1) {
+      this.#nodes.replaceDisk(fault, this.#recordIds, (afterMs, inject) => this.#whenWhole(afterMs, inject));
+    } else if (fault.kind === "leaderCut" || isReplacement(fault)) {
       throw new Error(`This tier does not support the fault "${fault.kind}"`);
     } else this.#nodes.apply(fault, () => this.#world.now > this.#plan.horizonMs);
+  }
+
+  /** Calls `inject` at least `afterMs` from now, when all nodes run, are in sync and have the same Raft log. Never after the horizon. */
+  #whenWhole(afterMs: number, inject: () => void): void {
+    this.#world.after(afterMs, "fault.whenWhole", null, () => {
+      if (this.#world.now > this.#plan.horizonMs) return;
+      const raftEnds = new Set(this.#nodes.running.map(({ controller }) => controller.core.lastIndex));
+      if (this.#hasRecovered && raftEnds.size === 1) inject();
+      else this.#whenWhole(COMPARISON_MS, inject);
+    });
   }
 
   /** Applies a fault to a client machine. Does nothing if no client runs on this machine yet. */
@@ -341,6 +352,8 @@ function setClock({ clock }: Machine, draws: Draws, knobs: Plan["knobs"]): void 
 
 const NET_FAULTS: ReadonlySet<string> = new Set<NetFault["kind"]>(["reset", "cut", "halfOpen", "throttle"]);
 const isOfClient = (fault: Fault): fault is ClientFault => fault.kind === "clientPause" || fault.kind === "clientDrift";
+const REPLACEMENTS: ReadonlySet<string> = new Set<ReplacementFault["kind"]>(["newDisk", "oldCopy", "startFileRot"]);
+const isReplacement = (fault: Fault): fault is ReplacementFault => REPLACEMENTS.has(fault.kind);
 const isOfNetwork = (fault: Fault): fault is NetFault => NET_FAULTS.has(fault.kind);
 
 function sumOf(text: string): number {

@@ -38,6 +38,8 @@ export class SupervisedNode {
   readonly #onStarted: (node: RunningNode) => void;
   /** True if a fault has damaged data on disk. */
   #isDamaged = false;
+  /** True if a file that the node needs for its start is damaged. The start then fails while the other nodes do not answer. */
+  needsOthersToStart = false;
   #isGivenUp = false;
   #starts = 0;
   #exits = 0;
@@ -209,7 +211,8 @@ export class SupervisedNode {
       this.#isGivenUp = true;
       return this.machine.end("process");
     }
-    const isExplained = isDiskError(error) && this.#expectedExits.explain(messageOf(error), this.#world.now);
+    const isUnanswered = this.needsOthersToStart && error instanceof CorruptLog && error.message.includes("did not answer");
+    const isExplained = isUnanswered || isDiskError(error) && this.#expectedExits.explain(messageOf(error), this.#world.now);
     if (!isExplained) this.#world.fail(`The node refused to start: ${textOf(error)}`);
     this.machine.end("process");
     this.#backOff();

@@ -144,6 +144,14 @@ export function drawDamage(draws: Draws, situation: Situation): readonly Fault[]
   }));
 }
 
+/** Returns a fault after which a node has old or damaged files. Young copies are frequent, because they are the hardest to notice. */
+export function drawForgetfulDisk(draws: Draws, situation: Situation): Fault {
+  const at = Math.round(draws.between(FIRST_AT_MS, situation.horizonMs / 2));
+  const fault = { at, node: anyNode(draws, situation), forMs: duration(draws, 3_000) };
+  if (draws.chance(0.3)) return { ...fault, kind: "startFileRot" };
+  return { ...fault, kind: "oldCopy", ageMs: duration(draws, 5_000), othersDownMs: draws.chance(0.6) ? duration(draws, 2_000) : 0 };
+}
+
 /** Returns a fault that keeps one node away for seconds while the clients work, so that its replicas fall far behind. */
 export function drawLongAbsence(draws: Draws, situation: Situation): Fault {
   const kind = draws.pick(["kill", "powerLoss", "stop", "pause"] as const);

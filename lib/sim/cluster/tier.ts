@@ -13,7 +13,7 @@ import { httpCluster } from "../workloads/http_cluster.ts";
 import { atLeastOne } from "../workloads/knobs.ts";
 import { allowsSingleCopy, minInSync } from "../workloads/min_in_sync.ts";
 import { workloadOf } from "../workloads/mod.ts";
-import { drawClusterFaults, drawDamage, drawLongAbsence, drawLostDisk } from "./draw_faults.ts";
+import { drawClusterFaults, drawDamage, drawForgetfulDisk, drawLongAbsence, drawLostDisk } from "./draw_faults.ts";
 import { drawBalancerKnobs, isBalanced } from "./load_balancer.ts";
 
 /** Fraction of runs with five nodes instead of three. */
@@ -24,6 +24,8 @@ const THREE_REPLICAS_CHANCE = 0.5;
 const LOST_DISK_CHANCE = 0.2;
 /** Fraction of runs in which files are damaged, unless a disk is lost or records may have only one copy. */
 const DAMAGE_CHANCE = 0.3;
+/** Fraction of the other runs in which one node returns with an old copy of its disk, or with a damaged file that it needs to start. */
+const FORGETFUL_DISK_CHANCE = 0.25;
 const HORIZON_MS = 10_000;
 const GROUPS_HORIZON_MS = 20_000;
 /** Number of additional client machines that faults can target. Workloads create such machines for tasks like setting up topics. */
@@ -165,7 +167,9 @@ export const clusterTier: Tier = {
     const clients = Array.from({ length: workload.clients + EXTRA_MACHINES }, (_, at) => clientName(at + 1));
     const situation = { horizonMs, nodes: draws("five nodes?").chance(FIVE_NODES_CHANCE) ? 5 : 3, clients };
     const losesDisk = draws("lost disk?").chance(LOST_DISK_CHANCE) && !allowsSingleCopy(workloads);
-    const lostDisk = losesDisk ? drawLostDisk(draws("lost disk"), situation) : [];
+    const forgets = draws("forgetful disk?").chance(FORGETFUL_DISK_CHANCE) && !allowsSingleCopy(workloads);
+    const forgetfulDisk = forgets ? [drawForgetfulDisk(draws("forgetful disk"), situation)] : [];
+    const lostDisk = losesDisk ? drawLostDisk(draws("lost disk"), situation) : forgetfulDisk;
     const absence = cleanup === null && !changesMinInSync ? [] : [drawLongAbsence(draws("absence"), situation)];
     // After retention on one replica, the others cannot restore these records any more.
     const expires = (cleanup?.workload["retentionBytes"] ?? 0) + (cleanup?.workload["retentionMs"] ?? 0) > 0;

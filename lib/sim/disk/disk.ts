@@ -13,7 +13,7 @@ import type { SimFile } from "./file.ts";
 import { Kernel } from "./kernel.ts";
 import { RecordIdIndex } from "./record_id_index.ts";
 import { type MountedDisk, SimMount } from "./mount.ts";
-import { DirectoryTree } from "./directory_tree.ts";
+import { DirectoryTree, partsOf } from "./directory_tree.ts";
 import type { SimDisk } from "./types.ts";
 
 export interface PageCacheDiskOptions {
@@ -97,11 +97,35 @@ export class PageCacheDisk implements SimDisk, MountedDisk {
     this.world.coveragePoint("disk.erased");
   }
 
+  /** Returns the current content of all files by path, like a snapshot of the file system. */
+  copyFiles(): ReadonlyMap<string, Uint8Array> {
+    return new Map(Array.from(this.tree.files(), ([path, file]) => {
+      const bytes = new Uint8Array(file.size);
+      file.read(bytes, 0);
+      return [path, bytes];
+    }));
+  }
+
+  /** Replaces all files durably by the result of `copyFiles`. No process may be running, and the disk must not be full. */
+  restoreFiles(files: ReadonlyMap<string, Uint8Array>): void {
+    this.erase();
+    for (const [path, bytes] of files) {
+      const parts = partsOf(path);
+      this.tree.makeDirectory(parts.slice(0, -1).join("/"));
+      const file = this.tree.open(path, "exclusive");
+      this.write(file, [bytes], 0, path);
+      file.makeDurable(0, bytes.length);
+      this.trackUnsynced(file);
+      for (const at of parts.keys()) this.tree.endSync(this.tree.directory("restore", parts.slice(0, at).join("/")), this.tree.lastChange);
+    }
+    this.world.coveragePoint("disk.restored");
+  }
+
   apply(fault: DiskFault): void {
     this.faults.apply(fault, this.world.now);
     this.world.coveragePoint(`disk.${fault.kind}`);
     if (fault.kind === "syncStalls") this.kernel.applyStall();
-    if (fault.kind === "bitRot") this.#flipBit();
+    if (fault.kind === "bitRot") this.flipBit(this.#canRot);
   }
 
   heal(): void {
@@ -194,9 +218,10 @@ export class PageCacheDisk implements SimDisk, MountedDisk {
     if (torn > 0) this.world.coveragePoint("disk.torn");
   }
 
-  #flipBit(): void {
+  /** Flips one bit in a random file whose path `canRot` accepts. */
+  flipBit(canRot: (path: string) => boolean): void {
     const draws = this.world.draws(`disk/${this.#name}/rot`);
-    const files = [...this.tree.files()].filter(([path, file]) => file.durableSize > 0 && this.#canRot(path));
+    const files = [...this.tree.files()].filter(([path, file]) => file.durableSize > 0 && canRot(path));
     if (files.length === 0) return;
     const [, file] = draws.pick(files);
     this.world.trace.add("disk.rot", this.world.now, 0, file.flipBit(draws));

@@ -154,6 +154,8 @@ function happen(run: StorageRun, fault: Fault): void {
     case "leaderCut":
     case "newDisk":
     case "damage":
+    case "oldCopy":
+    case "startFileRot":
     case "clientPause":
     case "clientDrift":
       throw new Violation(`The storage tier does not support the fault "${fault.kind}"`);

@@ -32,7 +32,7 @@ const topicParts = ({ name, topicId, internal, partitions, configs }: TopicImage
   topicId,
   internal,
   configParts(configs),
-  // Omits `uncleanEpoch`. A node with an older version does not have that field, and a different checksum would stop it.
+  // Omits `uncleanEpoch` and `adding`. A node with an older version does not have these fields, and a different checksum would stop it.
   ...partitions.map(({ partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr }) =>
     [partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr] as const
   ),

@@ -60,6 +60,15 @@ export interface BrokerToRegister {
   readonly directoryId?: Uuid;
   readonly rack: string | null;
   readonly endpoints: readonly EndpointImage[];
+  /** Partitions that the broker must not lead before it has caught up. */
+  readonly shorterLogs?: readonly ShorterLog[];
+}
+
+/** A partition in which a restarted broker lacks records that the broker `longerOn` has. They may be committed. */
+export interface ShorterLog {
+  readonly topicId: Uuid;
+  readonly partition: number;
+  readonly longerOn: NodeId;
 }
 
 /** Identifies one run of a broker by its broker epoch. Commands with the epoch of an earlier run have no effect. */
@@ -100,6 +109,8 @@ type Command =
   | { readonly kind: "unfenceBroker"; readonly broker: BrokerInstance }
   /** Removes a broker whose disk is full from the ISR of each partition that works without it. */
   | { readonly kind: "handOverPartitions"; readonly broker: BrokerInstance }
+  /** Finds the partitions of which no other broker has all committed records. Changes nothing. */
+  | { readonly kind: "findOnlyCopies"; readonly id: NodeId }
   | { readonly kind: "changeInSync"; readonly leader: NodeId; readonly changes: readonly InSyncChange[] }
   /**
    * Elects the preferred replica as the leader of each partition. With `isRetry`, ELECTION_NOT_NEEDED is reported as success.
@@ -127,6 +138,8 @@ export interface MetadataReplies {
   fenceBrokers: null;
   unfenceBroker: null;
   handOverPartitions: null;
+  /** The names of the first partitions as text, or null if there are none. */
+  findOnlyCopies: string | null;
   changeInSync: readonly Row<PartitionImage>[];
   electLeaders: readonly Election[];
   createTopics: readonly Row<TopicImage>[];

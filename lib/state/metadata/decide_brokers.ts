@@ -13,21 +13,24 @@ import type { MetadataState } from "./state.ts";
  *
  * The broker gives up leadership of its partitions where possible, because the restart may have lost unsynced records. It stays in the
  * ISRs, because committed records are always synced. However, a broker with a new data directory has lost all its data, and is removed from
- * the ISRs.
+ * the ISRs. So is a broker that may have forgotten records which another replica has.
  */
 export function registerBroker(
   state: MetadataState,
-  { directoryId = ZERO_UUID, ...broker }: BrokerToRegister,
+  { directoryId = ZERO_UUID, shorterLogs = [], ...broker }: BrokerToRegister,
   rules: MetadataRules,
 ): Decision<MetadataRecord, number> {
   const brokerEpoch = state.brokerEpoch + 1;
   const before = state.brokers.get(broker.id)?.directoryId ?? ZERO_UUID;
   const hasLostData = before !== ZERO_UUID && before !== directoryId;
   const isOther = (id: NodeId) => id !== broker.id && isActive(state, id);
+  const longerOn = new Map(shorterLogs.map((log) => [`${log.topicId}/${log.partition}`, log.longerOn]));
   const changed = changePartitions(state, (partition, topic) => {
     const minInSync = minInSyncOf(state, topic.configs, rules);
+    const longer = longerOn.size === 0 ? undefined : longerOn.get(`${topic.topicId}/${partition.partition}`);
+    const lacksRecords = hasLostData || longer !== undefined && mayLead(partition, longer);
     let next = partition;
-    if (hasLostData) next = electLeader(forgetReplica(next, broker.id, minInSync), isOther, minInSync);
+    if (lacksRecords) next = electLeader(forgetReplica(next, broker.id, minInSync), isOther, minInSync);
     else if (next.replicas.length > 1 && next.leader === broker.id) next = electLeader(next, isOther, minInSync);
     next = electLeader(next, (id) => id === broker.id || isOther(id), minInSync);
     // The nodes may have restarted with a lower `min.insync.replicas`. The leader commits nothing while there are eligible leader replicas.
@@ -67,6 +70,20 @@ export function unfenceBroker(state: MetadataState, broker: BrokerInstance, rule
     (partition, { configs }) => electLeader(partition, isAvailable, minInSyncOf(state, configs, rules)),
   );
   return { records: [{ type: "brokerFenced", id: broker.id, fenced: false }, ...changed], reply: null };
+}
+
+const mayLead = ({ isr, elr }: PartitionImage, id: NodeId): boolean => isr.includes(id) || elr.includes(id);
+
+const NAMES_MAX = 10;
+
+/** Names the partitions of which only the broker `id` has all committed records. Returns null if there are none. */
+export function onlyCopies(state: MetadataState, id: NodeId): string | null {
+  const isOnlyCopy = (partition: PartitionImage) => mayLead(partition, id) && partition.isr.length + partition.elr.length === 1;
+  const names = [...state.topics.values()].flatMap(({ name, partitions }) =>
+    partitions.filter(isOnlyCopy).map(({ partition }) => `${name}-${partition}`)
+  );
+  if (names.length === 0) return null;
+  return names.slice(0, NAMES_MAX).join(", ") + (names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more partitions` : "");
 }
 
 export const isCurrent = (state: MetadataState, { id, brokerEpoch }: BrokerInstance): boolean =>

@@ -113,7 +113,7 @@ function partitionsToAdd(state: MetadataState, request: PartitionsToAdd, rules: 
     const brokers = brokersFor(state, replicationFactor, cannot);
     if (!brokers.ok) return brokers;
     const placed = place(brokers.value, count, replicationFactor, planned.partitions);
-    return done(placed.map((replicas, at) => newPartition(current + at, replicas, (id) => isActive(state, id))));
+    return done(placed.map((replicas, at) => newPartition(current + at, replicas, state.brokers)));
   }
   if (assignments.length !== count) {
     return refused("INVALID_REPLICA_ASSIGNMENT", `${cannot}: ${count} assignment(s) are needed, the request has ${assignments.length}`);
@@ -200,7 +200,7 @@ function automatic(state: MetadataState, topic: TopicToCreate, rules: MetadataRu
   const limit = limitRefusal(topic.name, count, count, planned, rules);
   if (limit !== null) return limit; // Check this first: the number of partitions may be in the billions.
   const placed = place(brokers.value, count, factor, planned.partitions);
-  return done(placed.map((replicas, partition) => newPartition(partition, replicas, (id) => isActive(state, id))));
+  return done(placed.map((replicas, partition) => newPartition(partition, replicas, state.brokers)));
 }
 
 function manual(state: MetadataState, topic: TopicToCreate): Placed {
@@ -230,7 +230,7 @@ function assigned(
     const why = assignmentProblem(state, replicas, replicationFactor);
     if (why !== null) return refused("INVALID_REPLICA_ASSIGNMENT", `${cannot}: the assignment of partition ${partition} ${why}`);
   }
-  return done(rows.map(({ partition, replicas }) => newPartition(partition, replicas.map(nodeId), (id) => isActive(state, id))));
+  return done(rows.map(({ partition, replicas }) => newPartition(partition, replicas.map(nodeId), state.brokers)));
 }
 
 function assignmentProblem(state: MetadataState, replicas: readonly number[], replicationFactor: number): string | null {

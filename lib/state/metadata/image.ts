@@ -9,6 +9,9 @@ export interface EndpointImage {
   readonly securityProtocol: "PLAINTEXT" | "SSL" | "SASL_PLAINTEXT" | "SASL_SSL";
 }
 
+/** Epoch of a broker that a rescue has given up, until it registers again. Real epochs start at 1. */
+export const LOST_BROKER_EPOCH = 0;
+
 export interface BrokerImage {
   readonly id: NodeId;
   readonly rack: string | null;
@@ -37,6 +40,8 @@ export interface PartitionImage {
   readonly elr: readonly NodeId[];
   /** Leader epoch that began with the latest unclean election. 0 if there was none. */
   readonly uncleanEpoch: number;
+  /** Replicas that have never been in sync. They do not count for `min.insync.replicas` yet. Only set after a rescue. */
+  readonly adding?: readonly NodeId[];
 }
 
 export interface TopicImage {

@@ -17,7 +17,8 @@ export function shrinkInSync(partition: PartitionImage, isRemoved: IsActive, min
 }
 
 export function withInSync(partition: PartitionImage, isr: readonly NodeId[], minInSync: ConfiguredMinInSync): PartitionImage {
-  return { ...partition, isr, elr: eligibleReplicas(partition, isr, minInSync), partitionEpoch: partition.partitionEpoch + 1 };
+  const next = partition.adding === undefined ? partition : { ...partition, adding: partition.adding.filter((id) => !isr.includes(id)) };
+  return { ...next, isr, elr: eligibleReplicas(next, isr, minInSync), partitionEpoch: partition.partitionEpoch + 1 };
 }
 
 /**
@@ -28,7 +29,10 @@ export function forgetReplica(partition: PartitionImage, id: NodeId, minInSync: 
   const { replicas, isr, elr, partitionEpoch } = partition;
   if (!replicas.includes(id)) return partition;
   const rest = { ...partition, isr: isr.filter((other) => other !== id), elr: elr.filter((other) => other !== id) };
-  return { ...rest, elr: eligibleReplicas(rest, rest.isr, minInSync), partitionEpoch: partitionEpoch + 1 };
+  // If it was the last one, only an unclean election can follow. That election prefers the first replicas, so make this one the last.
+  const wasLast = isr.length + elr.length > 0 && rest.isr.length + rest.elr.length === 0;
+  const order = wasLast ? [...replicas.filter((other) => other !== id), id] : replicas;
+  return { ...rest, replicas: order, elr: eligibleReplicas(rest, rest.isr, minInSync), partitionEpoch: partitionEpoch + 1 };
 }
 
 /**

@@ -2,7 +2,7 @@
 import { type ProducerId, producerId, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Decision, Machine } from "../machine.ts";
 import { type MetadataCommand, type MetadataReplies, type MetadataReply, refused, type Row } from "./commands.ts";
-import { fenceBrokers, registerBroker, unfenceBroker } from "./decide_brokers.ts";
+import { fenceBrokers, onlyCopies, registerBroker, unfenceBroker } from "./decide_brokers.ts";
 import { changeConfigs } from "./decide_configs.ts";
 import { changeInSync, electLeaders } from "./decide_leaders.ts";
 import { createPartitions, createTopics, deleteTopics } from "./decide_topics.ts";
@@ -37,6 +37,8 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
         return unfenceBroker(state, command.broker, this.rules);
       case "handOverPartitions":
         return handOverPartitions(state, command.broker, this.rules);
+      case "findOnlyCopies":
+        return { records: [], reply: onlyCopies(state, command.id) };
       case "changeInSync":
         return changeInSync(state, command, this.rules);
       case "electLeaders":

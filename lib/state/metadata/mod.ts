@@ -9,6 +9,7 @@ export type * from "./image.ts";
 export { MetadataMachine } from "./machine.ts";
 export { decodeRecords, encodeRecords, type MetadataRecord, UnreadableMetadata } from "./records.ts";
 export { type MetadataRules, PARTITIONS_PER_REQUEST_MAX } from "./rules.ts";
+export { rescueRecords } from "./rescue.ts";
 export { stateChecksum } from "./checksum.ts";
 export { decodeSnapshot, encodeSnapshot, snapshotHash, stateHash } from "./snapshot.ts";
 export { MetadataState } from "./state.ts";

@@ -3,7 +3,7 @@
  * are evenly distributed.
  */
 import type { ConfiguredMinInSync, NodeId } from "../../protocol/mod.ts";
-import type { BrokerImage, PartitionImage } from "./image.ts";
+import { type BrokerImage, LOST_BROKER_EPOCH, type PartitionImage } from "./image.ts";
 import { eligibleReplicas } from "./leadership.ts";
 
 /**
@@ -38,9 +38,11 @@ function placeOnRing(ring: readonly NodeId[], count: number, replicationFactor: 
  * Returns a new partition. Its active replicas are in sync, and the first of them is the leader.
  * @param replicas at least one of them must be active.
  */
-export function newPartition(partition: number, replicas: readonly NodeId[], isActive: (id: NodeId) => boolean): PartitionImage {
-  const isr = replicas.filter(isActive);
-  return { partition, leader: isr[0]!, leaderEpoch: 0, partitionEpoch: 0, replicas, isr, elr: [], uncleanEpoch: 0 };
+export function newPartition(partition: number, replicas: readonly NodeId[], brokers: ReadonlyMap<NodeId, BrokerImage>): PartitionImage {
+  const isr = replicas.filter((id) => brokers.get(id)?.fenced === false);
+  const adding = replicas.filter((id) => brokers.get(id)?.brokerEpoch === LOST_BROKER_EPOCH);
+  const created = { partition, leader: isr[0]!, leaderEpoch: 0, partitionEpoch: 0, replicas, isr, elr: [], uncleanEpoch: 0 };
+  return adding.length === 0 ? created : { ...created, adding };
 }
 
 /**

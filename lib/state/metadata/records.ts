@@ -226,11 +226,12 @@ const endpointFromWire = (wire: Infer<typeof schema.brokerRegistered>["endpoints
   securityProtocol: known(protocols, wire.securityProtocol, "security protocol"),
 });
 
-const partitionFromWire = (wire: Infer<typeof schema.topicCreated>["partitions"][number]): PartitionImage => ({
+const partitionFromWire = ({ adding, ...wire }: Infer<typeof schema.topicCreated>["partitions"][number]): PartitionImage => ({
   ...wire,
   replicas: wire.replicas.map(nodeId),
   isr: wire.isr.map(nodeId),
   elr: wire.elr.map(nodeId),
+  ...(adding.length === 0 ? {} : { adding: adding.map(nodeId) }),
 });
 
 export const byKey = (a: readonly [string, unknown], b: readonly [string, unknown]): number => (a[0] < b[0] ? -1 : a[0] > b[0] ? 1 : 0);

@@ -154,4 +154,19 @@ export const PLANTED: readonly PlantedBug[] = [
     wrong: "    acks: 1,\n    timeoutMs:",
     seedsMax: 300,
   },
+  {
+    name: "a node does not notice that its data directory is an old copy",
+    tier,
+    file: "lib/node_repair.ts",
+    line: "    if (missingCommits <= 0) return null;",
+    wrong: "    if (missingCommits <= Infinity) return null;",
+    script: "tests/sim/scripts/cluster/old_copy_while_the_others_run.json",
+  },
+  {
+    name: "a restarted node may lead although another replica has a longer log",
+    tier,
+    file: "lib/replication/log_comparison.ts",
+    line: "if (isBehind(partition.logEnd, end))",
+    wrong: "if (isBehind(end, end))",
+  },
 ];

@@ -15,7 +15,7 @@ export const PLANTED: readonly PlantedBug[] = [
     seedsMax: 50,
     tier,
     file: "lib/raft/log.ts",
-    line: "return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);",
+    line: "return !isBehind({ lastIndex, lastTerm }, this);",
     wrong: "return lastTerm + lastIndex >= 0;",
   },
   {
@@ -23,7 +23,7 @@ export const PLANTED: readonly PlantedBug[] = [
     seedsMax: 3_000,
     tier,
     file: "lib/raft/log.ts",
-    line: "return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);",
+    line: "return !isBehind({ lastIndex, lastTerm }, this);",
     wrong: "return lastTerm >= 0 && lastIndex >= this.lastIndex;",
   },
   {
@@ -37,8 +37,8 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a restarted node votes for itself although it may have acknowledged a leader",
     tier,
     file: CORE,
-    line: "else if (!this.#hasLeaderContact(now)) this.#campaign(now);",
-    wrong: "else this.#campaign(now);",
+    line: "else if (!this.#hasLeaderContact(now) && this.#mayLead(this.#log, now))",
+    wrong: "else if (this.#mayLead(this.#log, now))",
   },
   {
     name: "a vote is sent before it is durable",
@@ -66,7 +66,7 @@ export const PLANTED: readonly PlantedBug[] = [
     tier,
     file: CORE,
     line: "else this.#preCampaign(now);",
-    wrong: "else this.#campaign(now);",
+    wrong: "else if (this.#mayLead(this.#log, now))",
   },
   {
     name: "votes of an older term are counted",
@@ -95,8 +95,8 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a node with a new disk votes at once",
     tier,
     file: STATE,
-    line: "isNew ? learnerId : hardState?.learnerId ?? 0;",
-    wrong: "isNew ? 0 : hardState?.learnerId ?? 0;",
+    line: "isNew ? learnerId :",
+    wrong: "isNew ? 0 :",
   },
   {
     name: "a learner votes after a restart",

@@ -1,0 +1,71 @@
+/** `barnabas cluster rescue`: makes the last surviving node a working cluster. Works on the data directory of the stopped node. */
+import { planRescue, rescue as rescueDirectory, type RescuePlan } from "../../node_rescue.ts";
+import { CorruptLog, DataDirectoryRefused } from "../../storage/mod.ts";
+import { confirm } from "../confirm.ts";
+import type { Context } from "../context.ts";
+import { command } from "../declare.ts";
+import { CommandFailed, ExitCode } from "../exit.ts";
+import type { Output } from "../output.ts";
+import { counted } from "../values.ts";
+
+export const rescue = command({
+  name: "rescue",
+  summary: "continue with one node after most nodes have lost their data",
+  details: `Use this only if most nodes cannot return with their data. Stop the surviving node first. If several have
+survived, stop all, and choose the one with the largest offsets in --dry-run.
+
+The node becomes a working cluster. Records and metadata changes that it has not copied are lost, even
+acknowledged ones. Start it with the same settings as before, and the other nodes with empty data directories.
+They copy its data, and then count as replicas and voters again.`,
+  isDestructive: true,
+  json: "nodeId, clusterId, lostNodes, and partitions with topic, partition, state and endOffset",
+  flags: {
+    "data": { type: "string", value: "DIRECTORY", default: "./data", help: "data directory of the surviving node", completes: "directory" },
+    "dry-run": { type: "boolean", help: "only show what may be lost" },
+  },
+  arguments: {},
+  examples: [
+    { command: "barnabas cluster rescue --data /var/lib/barnabas --dry-run", does: "shows what the node has" },
+    { command: "barnabas cluster rescue --data /var/lib/barnabas", does: "after two of three disks are lost" },
+  ],
+  async run(context, { flags }) {
+    try {
+      await run(context, context.host.absolutePath(flags.data), flags["dry-run"]);
+    } catch (error) {
+      if (error instanceof DataDirectoryRefused) throw new CommandFailed(error.message, ExitCode.config);
+      throw error instanceof CorruptLog ? new CommandFailed(error.message, ExitCode.damaged) : error;
+    }
+  },
+});
+
+async function run(context: Context, directory: string, isDryRun: boolean): Promise<void> {
+  const { io, out } = context;
+  const plan = await planRescue(io, directory);
+  const lost = `${plan.lostNodes.length === 1 ? "node" : "nodes"} ${plan.lostNodes.join(", ")}`;
+  await out.result(plan, () => report(out, plan));
+  if (isDryRun) return;
+  await confirm(context, `Give up the data of ${lost}, and continue the cluster with node ${plan.nodeId} alone`);
+  await rescueDirectory(io, directory);
+  out.note(`Rescued. Start node ${plan.nodeId} as before, and then ${lost} with empty data directories`);
+  if (plan.partitions.some(({ state }) => state === "no replica")) {
+    out.note('When they run, "barnabas cluster elect-leaders --lose-records" lets the partitions without a replica start again');
+  }
+}
+
+function report(out: Output, { nodeId, clusterId, partitions }: RescuePlan): string {
+  const count = (wanted: string) => counted(partitions.filter(({ state }) => state === wanted).length, "partition");
+  const columns = [{ title: "TOPIC" }, { title: "PARTITION", align: "right" }, { title: "END OFFSET", align: "right" }, {
+    title: "STATE",
+  }] as const;
+  // Internal topics have many partitions, of which most are empty.
+  const shown = partitions.filter(({ topic, state, endOffset }) => !topic.startsWith("__") || state !== "in sync" || endOffset !== 0);
+  const table = out.table(columns, shown.map(({ topic, partition, endOffset, state }) => [topic, partition, endOffset, state]));
+  return `${table}${table === "" ? "" : "\n"}${
+    out.fields([
+      ["Node", `${nodeId} of cluster ${clusterId}`],
+      ["In sync", `${count("in sync")}: complete, unless the other nodes continued after this one had stopped`],
+      ["Behind", `${count("behind")}: acknowledged records from the end offset on are lost`],
+      ["No replica", `${count("no replica")}: all records are lost`],
+    ])
+  }`;
+}

@@ -1,0 +1,139 @@
+/**
+ * Lets a node of a cluster start although its data directory is damaged or outdated. The node gives up what it cannot trust, and copies it
+ * from the other nodes (decision 35).
+ */
+import { NotController, RemoteCommands } from "./controller/mod.ts";
+import type { LocalDisk, PeerNetwork } from "./controller/peers/mod.ts";
+import { DeadlineExceeded, EXIT_SOFTWARE, type Io, Overloaded } from "./io/mod.ts";
+import type { NodeId } from "./protocol/mod.ts";
+import { CorruptLog, CorruptRaft, DAMAGED_FOLDER, type DirectoryRepair, type NodeStorage, RETIRED } from "./storage/mod.ts";
+import { logOf } from "./telemetry/mod.ts";
+
+/** Time for which a node with damaged files waits for the other nodes. After a power failure, they may start later than this node. */
+const ASK_MS = 20_000;
+const RETRY_MS = 200;
+
+const log = logOf("node");
+
+/** Ends a start, because the data directory is an old copy. The next attempt must begin with the repair `outdated`. */
+export class OutdatedDirectory extends Error {
+  override readonly name = "OutdatedDirectory";
+}
+
+/** Finds out from the other nodes whether this node's data directory has forgotten something that the node had confirmed. */
+export class OutdatedCheck implements LocalDisk {
+  readonly #io: Io;
+  readonly #storage: NodeStorage;
+  readonly #isLearner: () => boolean;
+  readonly #onOutdated: (error: OutdatedDirectory) => void;
+  #phase: "starting" | "outdated" | "running" | "reported" = "starting";
+
+  /** @param onOutdated called at most once, and only before `started`. It must end the start. */
+  constructor(io: Io, storage: NodeStorage, isLearner: () => boolean, onOutdated: (error: OutdatedDirectory) => void) {
+    this.#io = io;
+    this.#storage = storage;
+    this.#isLearner = isLearner;
+    this.#onOutdated = onOutdated;
+  }
+
+  get directoryId(): LocalDisk["directoryId"] {
+    return this.#storage.identity.directoryId;
+  }
+  get witness(): LocalDisk["witness"] {
+    return this.#storage.witness;
+  }
+
+  sequence(): number | null {
+    return this.#isLearner() || this.#phase === "outdated" ? null : this.#storage.walSequence;
+  }
+
+  /** Call this when the start is complete. The node has then caught up with a majority that did not know better. */
+  started(): void {
+    this.#phase = "running";
+  }
+
+  check(node: NodeId, reportedSequence: number): string | null {
+    const problem = "the data directory of this node is outdated";
+    const missingCommits = reportedSequence - this.#storage.recoveredSequence;
+    if (this.#phase === "outdated") return problem;
+    if (missingCommits <= 0) return null;
+    const found = reportedSequence === RETIRED
+      ? `node ${node} knows that the cluster has continued without this directory`
+      : `it lacks the last ${missingCommits} commits of the write-ahead log that this node had reported to node ${node}`;
+    if (this.#phase === "starting") {
+      this.#phase = "outdated";
+      log("warn", "The data directory is an old copy. This node does not vote or lead until it has caught up", { found });
+      this.#onOutdated(new OutdatedDirectory(found));
+      return problem;
+    }
+    if (reportedSequence === RETIRED) {
+      this.#io.fatal(EXIT_SOFTWARE, `Cannot continue: ${found}. Start the node again. It then copies the data of the others`);
+      return problem;
+    }
+    if (this.#phase === "running") {
+      log("error", "This node was started with an old copy of its data directory. Records that only this node had may be lost", { found });
+    }
+    this.#phase = "reported";
+    return null;
+  }
+}
+
+export interface RepairOptions {
+  readonly directory: string;
+  /** Opens the storage. @throws {CorruptLog} */
+  readonly open: (repair: DirectoryRepair | null) => Promise<NodeStorage>;
+  /** Creates connections to the other nodes that are not started yet. */
+  readonly network: () => Promise<PeerNetwork>;
+  readonly interrupted: AbortSignal | undefined;
+}
+
+/**
+ * Opens the storage of a node of a cluster. If the WAL or Raft's files are damaged, and the other nodes have everything that they may have
+ * contained, sets these files aside.
+ * @param first the repair to begin with, if one is known to be needed.
+ * @throws {CorruptLog} if that is not safe, or the other nodes do not answer.
+ */
+export async function openOrRepair(options: RepairOptions, first: DirectoryRepair | null): Promise<NodeStorage> {
+  const tried = new Set<DirectoryRepair>();
+  for (let repair = first;;) {
+    try {
+      return await options.open(repair);
+    } catch (error) {
+      if (!(error instanceof CorruptLog)) throw error;
+      repair = error instanceof CorruptRaft ? "raft" : "wal";
+      if (tried.has(repair)) throw error;
+      tried.add(repair);
+      log("warn", "Files are damaged. Asking the other nodes whether this node can recover from them", { cause: error.damage });
+      const obstacle = await obstacleTo(repair, await options.network(), options.interrupted);
+      if (obstacle !== null) throw new CorruptLog(`${error.damage}. Nothing was changed. ${obstacle}`, { cause: error });
+      const folder = `${options.directory}/${DAMAGED_FOLDER}`;
+      log("warn", "Setting the damaged files aside. This node does not vote until it has caught up", { files: repair, folder });
+    }
+  }
+}
+
+/** Asks the controller whether the cluster can do without the damaged files. Returns why not and what to do, or null. Closes `network`. */
+async function obstacleTo(repair: DirectoryRepair, network: PeerNetwork, interrupted: AbortSignal | undefined): Promise<string | null> {
+  const { io } = network.context;
+  const commands = new RemoteCommands(network);
+  const deadline = io.deadlines.in("ask the controller", ASK_MS);
+  network.connect();
+  try {
+    for (let attempt = 0; io.clock.mono() < deadline.at && interrupted?.aborted !== true; attempt++) {
+      const { id } = network.others[attempt % network.others.length]!;
+      try {
+        // Only a controller answers, so the other nodes are a majority and have all committed metadata.
+        const { reply } = await commands.send(id, { kind: "findOnlyCopies", id: network.nodeId }, true, deadline);
+        return repair === "raft" || reply === null ? null : `No other node has all records of ${reply}. ${ONLY_COPY_ADVICE}`;
+      } catch (error) {
+        if (!(error instanceof NotController || error instanceof Overloaded || error instanceof DeadlineExceeded)) throw error;
+        await new Promise<void>((resolve) => io.timers.after(RETRY_MS / network.others.length, resolve));
+      }
+    }
+    return "This node can recover from the other nodes, but a majority of the cluster did not answer. Start them, and then this node";
+  } finally {
+    network.close();
+  }
+}
+
+const ONLY_COPY_ADVICE = "Delete these topics and start the node again, or start it with an empty data directory. Both lose these records";

@@ -1,0 +1,80 @@
+/** A node of a cluster whose WAL, checkpoint or Raft files are damaged when it starts. */
+import { expect, test } from "bun:test";
+import { Producer } from "../../lib/connect.ts";
+import { DIRECTORY, type TestCluster } from "../support/cluster.ts";
+import { changeByte, namesIn } from "../support/files.ts";
+import { allInSync, createTopic, inEachPartition, readAll, startWithOrders, write } from "./orders.ts";
+
+/** Kills node 1 after two more writes, and damages the WAL frame of the first. */
+async function damageWal(cluster: TestCluster): Promise<void> {
+  await write(cluster, "damaged");
+  await write(cluster, "later");
+  cluster.kill(1);
+  const name = (await namesIn(cluster.disk(1), `${DIRECTORY}/wal`)).findLast((name) => name.endsWith(".wal"));
+  await changeByte(cluster.disk(1), `${DIRECTORY}/wal/${name}`, (bytes) => bytes.indexOf("damaged"));
+}
+
+const setAside = (cluster: TestCluster) => namesIn(cluster.disk(1), `${DIRECTORY}/damaged`);
+const endOn = (cluster: TestCluster, id: number, topic: string) => cluster.node(id).services.partitions.byName(topic, 0)!.logEndOffset;
+
+test("a damaged WAL is set aside, and the node copies its records from the others", async () => {
+  await using cluster = await startWithOrders();
+  await write(cluster, "in a segment");
+  await cluster.stop(1);
+  await cluster.start(1);
+  await allInSync(cluster);
+  await damageWal(cluster);
+  await cluster.start(1);
+  expect(await setAside(cluster)).toEqual(["checkpoint", "wal"]);
+  await allInSync(cluster);
+  cluster.kill(1);
+  await cluster.start(1);
+  await allInSync(cluster);
+  cluster.kill(2);
+  cluster.kill(3);
+  cluster.replaceDisk(3);
+  await Promise.all([cluster.start(2), cluster.start(3)]);
+  expect(await readAll(cluster)).toEqual(inEachPartition("in a segment", "damaged", "later"));
+});
+
+test("a damaged WAL stops the start if it has the only copy of a partition, until that topic is deleted", async () => {
+  await using cluster = await startWithOrders();
+  await createTopic(cluster, "single", [[1]]);
+  await damageWal(cluster);
+  await expect(cluster.start(1)).rejects.toThrow(/is damaged at byte .* Nothing was changed\. No other node has all records of single-0\./);
+  expect(await namesIn(cluster.disk(1), DIRECTORY)).not.toContain("damaged");
+
+  const { controller, services } = cluster.node(2);
+  await controller.deleteTopics([{ name: "single" }], services.io.deadlines.in("test", 30_000));
+  await cluster.start(1);
+  await allInSync(cluster);
+});
+
+test.each(["stop", "kill"] as const)("damaged Raft files are set aside after a %s, and the node keeps all its records", async (end) => {
+  await using cluster = await startWithOrders();
+  await createTopic(cluster, "single", [[1]]);
+  await cluster.stop(1);
+  await cluster.start(1);
+  {
+    await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
+    await producer.send({ topic: "single", value: "only here" });
+  }
+  await cluster[end](1);
+  await changeByte(cluster.disk(1), `${DIRECTORY}/raft/state`, () => 20);
+  await cluster.start(1);
+  expect(await setAside(cluster)).toEqual(["raft"]);
+  cluster.kill(1);
+  const { controller } = await cluster.start(1);
+  expect(controller.image.topics.get("single")!.partitions).toMatchObject([{ leader: 1 }]);
+  expect(endOn(cluster, 1, "single")).toBe(1);
+});
+
+test.each(["checkpoint", "peers"])("a damaged file %s is written again", async (name) => {
+  await using cluster = await startWithOrders();
+  await write(cluster, "a");
+  await cluster.stop(1);
+  await changeByte(cluster.disk(1), `${DIRECTORY}/${name}`, () => 20);
+  await cluster.start(1);
+  await allInSync(cluster);
+  expect(endOn(cluster, 1, "orders")).toBe(1);
+});

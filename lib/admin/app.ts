@@ -47,9 +47,8 @@ export function adminApp(needs: AdminContext): Hono {
 }
 
 /** Returns the application that makes a diagnosis while the node starts. */
-export function startApp(facts: FactCollector, boundTo: string): Hono {
-  return new Hono().use(browserGuard(boundTo, () => [])).get("/v1/diagnosis", async ({ json }) => {
-    const { diagnose } = await import("./diagnosis/mod.ts");
-    return json(await diagnose(facts), 200, { "cache-control": "no-store" });
-  });
+export async function startApp(facts: FactCollector, boundTo: string): Promise<Hono> {
+  const diagnose = (await import("./diagnosis/mod.ts")).diagnoser(facts);
+  return new Hono().use(browserGuard(boundTo, () => []))
+    .get("/v1/diagnosis", async ({ json }) => json(await diagnose(), 200, { "cache-control": "no-store" }));
 }

@@ -52,6 +52,10 @@ export interface AdminNode {
   close(): void;
 }
 
+interface App {
+  fetch(request: Request, env: RequestEnv): Response | Promise<Response>;
+}
+
 /**
  * Starts the HTTP server.
  * @param meter source of the process metrics. Closed with the server.
@@ -64,13 +68,19 @@ export async function openAdmin(
   deadline: Deadline,
   meter: ProcessMeter = processMeter(),
 ): Promise<AdminNode> {
-  let app: Promise<{ fetch(request: Request, env: RequestEnv): Response | Promise<Response> }> | null = null;
+  let app: Promise<App> | null = null;
+  let startApp: Promise<App> | null = null;
+  const answer = async (request: Request, env: RequestEnv): Promise<Response> => {
+    if (app !== null) return await (await app).fetch(request, env);
+    if (request.method !== "GET" || new URL(request.url).pathname !== "/v1/diagnosis") return starting(request, facts.waitsFor());
+    startApp ??= import("./app.ts").then((loaded) => loaded.startApp(facts, address.host));
+    return await (await startApp).fetch(request, env);
+  };
   const requests = new RequestsInProgress(io);
   try {
     const listener = await io.net.listenHttp(
       address,
-      (request) =>
-        requests.run(async (env) => app === null ? await starting(request, facts, address.host) : (await app).fetch(request, env)),
+      (request) => requests.run((env) => answer(request, env)),
       deadline,
     );
     return {
@@ -103,14 +113,11 @@ export async function loadAdmin(): Promise<void> {
   await Promise.all([import("./app.ts"), import("./v1/app.ts")]);
 }
 
-/** Answers HTTP requests during startup: `/livez` and `/v1/diagnosis` succeed, and all other paths return status 503. */
-async function starting(request: Request, facts: FactCollector, boundTo: string): Promise<Response> {
-  const reason = `The node is starting: ${facts.waitsFor()}`;
+/** Answers HTTP requests during startup: `/livez` succeeds, and all other paths return status 503. */
+function starting(request: Request, cause: string): Response {
+  const reason = `The node is starting: ${cause}`;
   const { pathname } = new URL(request.url);
   if (pathname === "/livez") return Response.json({ status: "ok" });
-  if (pathname === "/v1/diagnosis" && request.method === "GET") {
-    return await (await import("./app.ts")).startApp(facts, boundTo).fetch(request);
-  }
   if (pathname === "/readyz") return Response.json({ status: "unavailable", reasons: [reason] }, { status: 503 });
   return problem("starting", `${reason}; retry when "/readyz" reports that it is ready`, { headers: { "retry-after": "1" } });
 }

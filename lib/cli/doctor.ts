@@ -64,11 +64,17 @@ async function ask({ host }: Context, url: string, timeoutMs: number): Promise<D
     if (status === 200 && text.startsWith('{"nodeId":')) return JSON.parse(text) as Diagnosis;
     return noAnswer(`${url} answers with status ${status}, but not with a diagnosis: ${text.slice(0, 300).trim()}`, [otherUrl]);
   } catch (error) {
-    return noAnswer(`No node answers at ${url}: ${causeOf(error)}`, [
-      fix("If the node has exited, the last line of its log names the reason. Start it with its usual settings", "barnabas serve"),
-      otherUrl,
-      fix("If the node hangs or does not start, collect the facts for a bug report", "barnabas debug bundle --admin none --data DIRECTORY"),
-    ]);
+    const cause = causeOf(error);
+    const start = fix(
+      "If the node has exited, the last line of its log names the reason. Start it with its usual FLAGS",
+      "barnabas serve FLAGS",
+    );
+    const report = fix(
+      "If the node hangs or does not start, collect facts for a bug report",
+      "barnabas debug bundle --admin none --data DIRECTORY",
+    );
+    if (cause === "ECONNRESET") return noAnswer(`${url} has closed the connection. It may be the address for Kafka clients`, [otherUrl]);
+    return noAnswer(`No node answers at ${url}: ${cause}`, cause === "ECONNREFUSED" ? [start, otherUrl, report] : [otherUrl, report]);
   }
 }
 

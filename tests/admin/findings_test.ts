@@ -56,10 +56,8 @@ const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ["a healthy node", cluster(node(1)), []],
   ["a healthy cluster", second({}), []],
   ["one node down", cluster(node(1), node(2, {}, cutFrom(3)), silent(3)), ["warning node-unreachable 3"]],
-  ["two nodes down", cluster(node(1, unready("no_metadata_leader")), silent(2), silent(3)), [
+  ["two nodes down", cluster(node(1, { ...unready("no_metadata_leader"), ...newer({ underReplicated: MANY }) }), silent(2), silent(3)), [
     "error no-majority 2,3",
-    "warning node-unreachable 2",
-    "warning node-unreachable 3",
   ]],
   ["a majority without a leader", second(unready("no_metadata_leader")), ["error no-controller 2"]],
   ["a broken link", cluster(node(1), node(2, {}, cutFrom(3)), node(3, {}, cutFrom(2))), ["warning nodes-disconnected 2,3"]],
@@ -192,7 +190,7 @@ test("every kind of finding has a case here, and suggests only valid command lin
   // Only the command line reports that there is no answer.
   expect(new Set(["no-answer", ...findings.map(({ id }) => id)])).toEqual(new Set(FINDING_IDS));
   for (const line of findings.flatMap(({ fixes }) => fixes.map(({ command }) => command ?? ""))) {
-    const [program, first, ...rest] = line.split(" ");
+    const [program, first, ...rest] = line.replace(" FLAGS", "").split(" ");
     if (program !== "barnabas") continue;
     const called = await COMMANDS[first!]!.load();
     const command = isGroup(called) ? called.commands.find(({ name }) => name === rest[0])! : called;

@@ -90,7 +90,7 @@ export function addressReport(nodeId: number, addresses: readonly ProbedAddress[
   return { findings, notes };
 }
 
-const advertise = ({ name }: Advertised): string => `barnabas serve --advertise ${name}://HOST:PORT`;
+const advertise = ({ name }: Advertised): string => `barnabas serve FLAGS --advertise ${name}://HOST:PORT`;
 
 function shared(one: Advertised, nodes: readonly number[]): Finding {
   return {
@@ -100,10 +100,10 @@ function shared(one: Advertised, nodes: readonly number[]): Finding {
     problem: `The same address, ${one.address}, is advertised for listener ${one.name} by ${nodesText(nodes)}`,
     impact: "Clients reach only one of these nodes. Their requests for the partitions of the others time out",
     fixes: [
-      fix("Restart each node with an address of its own. Keep its other settings", advertise(one)),
+      fix("Restart each node with an address of its own. Keep its other FLAGS", advertise(one)),
       fix(
         "If the address belongs to a load balancer, let the nodes forward requests instead",
-        `barnabas serve --set forwarding.listeners=${one.name}`,
+        `barnabas serve FLAGS --set forwarding.listeners=${one.name}`,
       ),
     ],
   };
@@ -118,7 +118,7 @@ function failed(one: Advertised, nodes: readonly number[], { outcome }: Probe, p
     impact: "Clients are sent to this address after their first request. They then cannot use the partitions of the node",
     fixes: [
       fix("If the address is right, check DNS, firewalls and the published ports of containers"),
-      fix(`Otherwise restart ${nodesText(nodes)} with the address at which clients reach it. Keep its other settings`, advertise(one)),
+      fix(`Otherwise restart ${nodesText(nodes)} with the address at which clients reach it. Keep its other FLAGS`, advertise(one)),
       fix("If the address is meant to work only from another place, check it from there", "barnabas doctor --url HOST:PORT"),
     ],
   };

@@ -34,6 +34,7 @@ export interface Answered {
 export interface Silent {
   readonly kind: "silent";
   readonly id: number;
+  /** The address of the node, a colon, and the reason. */
   readonly cause: string;
 }
 

@@ -52,7 +52,7 @@ export interface Finding {
 
 export interface Fix {
   readonly action: string;
-  /** A shell command, or null if no command does this. The user must replace words in capitals, such as TOPIC. */
+  /** A shell command, or null if no command does this. The user must replace words in capitals, such as TOPIC. FLAGS are the flags of the node. */
   readonly command: string | null;
 }
 

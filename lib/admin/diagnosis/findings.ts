@@ -67,13 +67,16 @@ function* missingNodes(cluster: Cluster): Iterable<Finding> {
       id: "no-majority",
       severity: "error",
       nodes: ids,
-      problem: `Node ${nodeId} reaches no majority of the ${nodes.length} nodes: no answer from ${nodesText(ids)}`,
+      problem: `Node ${nodeId} reaches no majority of the ${nodes.length} nodes: ${
+        silent.map(({ id, cause }) => `node ${id} at ${cause}`).join("; ")
+      }`,
       impact: "Without a majority, producers and consumers wait, and topics cannot be changed. No record is lost",
       fixes: [
         fix("Start the missing nodes with their own settings and data directories"),
         fix(`If they run, node ${nodeId} is cut off. Ask one of them`, "barnabas doctor --url HOST:PORT"),
       ],
     };
+    return;
   }
   for (const { id, cause } of silent) {
     const connected = answered.filter((node) => node.id !== nodeId && node.facts.unreachable.every(({ node }) => node !== id));
@@ -82,7 +85,7 @@ function* missingNodes(cluster: Cluster): Iterable<Finding> {
       id: "node-unreachable",
       severity: "warning",
       nodes: [id],
-      problem: `Node ${id} does not answer node ${nodeId}: ${cause}`,
+      problem: `Node ${nodeId} gets no answer from node ${id} at ${cause}`,
       impact: "The cluster works only while a majority of its nodes run and reach each other",
       fixes: isRunning ? [CHECK_NETWORK] : [
         fix(`Start node ${id} with the same settings and data directory. If it exits, the last line of its log names the reason`),
@@ -332,8 +335,10 @@ function* damage({ id, offlineReplicas, unloadableGroups, unloadableTransactions
 
 // ── partitions and transactions ─────────────────────────────────────────────────────────────────────────────────────────
 
-function* partitions({ metadata, brokers }: Cluster): Iterable<Finding> {
-  if (metadata === null) return;
+function* partitions(cluster: Cluster): Iterable<Finding> {
+  const { metadata, brokers } = cluster;
+  // Without a majority, the metadata cannot record which replicas have failed.
+  if (metadata === null || lacksMajority(cluster)) return;
   const { leaderless, lost, underMinInSync, underReplicated, fenced } = metadata;
   const bringBack = (nodes: readonly number[]): readonly Fix[] => {
     const active = nodes.filter((id) => !fenced.includes(id) && brokers.some((broker) => broker.id === id && broker.unready.length === 0));

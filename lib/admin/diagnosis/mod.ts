@@ -26,7 +26,13 @@ const SETTLE_MS = 1_000;
 /** Time limit of a probe. Without a majority, a broker delays each of the two requests by half a second. */
 const PROBE_MS = 3_000;
 
-export async function diagnose(collector: FactCollector): Promise<Diagnosis> {
+/** Returns a function that makes a diagnosis. Concurrent calls share one, so that many requests cannot overload the other nodes. */
+export function diagnoser(collector: FactCollector): () => Promise<Diagnosis> {
+  let running: Promise<Diagnosis> | null = null;
+  return () => running ??= diagnose(collector).finally(() => running = null);
+}
+
+async function diagnose(collector: FactCollector): Promise<Diagnosis> {
   const { io } = collector;
   let facts = await collector.collect();
   if (findingsOf(facts).length > 0) {

@@ -72,14 +72,24 @@ export class BarnabasCluster implements Cluster {
     return at(this.#ports.kafka[node - 1]!);
   }
 
-  async start(node: number): Promise<void> {
-    const { directory, flags = [] } = this.#options;
+  /** @param ownFlags further flags for this start. */
+  async start(node: number, ownFlags: readonly string[] = []): Promise<void> {
+    const { directory } = this.#options;
+    const flags = [...this.#options.flags ?? [], ...ownFlags];
     const own = join(directory, String(node));
     const voters = NODES.map((id) => `${id}@${at(this.#links.get(`${node}-${id}`)?.port ?? this.#ports.peer[id - 1]!)}`);
     const command = [
       ...this.#disks[node - 1]?.through ?? [],
       ...[executable, "serve", "--node-id", String(node), "--voters", voters.join(), "--data", join(own, "data"), "--log-format", "text"],
-      ...["--listen", this.address(node), "--set", `peer.listener=${at(this.#ports.peer[node - 1]!)}`, "--admin", "none", ...flags],
+      ...[
+        "--listen",
+        this.address(node),
+        "--set",
+        `peer.listener=${at(this.#ports.peer[node - 1]!)}`,
+        "--default",
+        "admin.listener=none",
+        ...flags,
+      ],
     ];
     const log = openSync(join(own, "stderr.log"), "a");
     const child = Bun.spawn(command, { cwd: own, stdin: "ignore", stdout: "pipe", stderr: log });

@@ -17,14 +17,14 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { NOTHING, FAIL, FAIL_DONE, STALL, DIE_BEFORE, DIE_TORN, DIE_AFTER, FULL, STALL_ALL };
+enum { NOTHING, FAIL, FAIL_DONE, STALL, DIE_BEFORE, DIE_TORN, DIE_AFTER, FULL, STALL_ALL, SLOW };
 
 struct control {
   /** Kind of fault. shim.ts writes this field last. */
   atomic_int armed;
   /** Number of calls before the fault. */
   atomic_int after;
-  /** STALL: milliseconds. DIE_TORN: thousandths of the data to write. */
+  /** STALL and SLOW: milliseconds. DIE_TORN: thousandths of the data to write. */
   atomic_int argument;
   /** Calls since the control file was created, in all processes. */
   atomic_int calls;
@@ -49,13 +49,13 @@ __attribute__((constructor)) static void prepare(void) {
   close(file);
 }
 
-/** Returns the fault of the current call. Every fault except FULL and STALL_ALL happens once. */
+/** Returns the fault of the current call. Every fault except FULL, STALL_ALL and SLOW happens once. */
 static int fault(void) {
   if (control == NULL) return NOTHING;
   atomic_fetch_add(&control->calls, 1);
   int kind = atomic_load(&control->armed);
   if (kind == NOTHING || atomic_fetch_sub(&control->after, 1) > 0) return NOTHING;
-  if (kind != FULL && kind != STALL_ALL && !atomic_compare_exchange_strong(&control->armed, &kind, NOTHING)) return NOTHING;
+  if (kind != FULL && kind != STALL_ALL && kind != SLOW && !atomic_compare_exchange_strong(&control->armed, &kind, NOTHING)) return NOTHING;
   atomic_fetch_add(&control->hits, 1);
   return kind;
 }
@@ -88,7 +88,7 @@ static int synced(int (*real)(int), int file) {
     case FAIL: return failed(EIO);
     case FAIL_DONE: real(file); return failed(EIO);
     case FULL: return failed(ENOSPC);
-    case STALL: stall(); break;
+    case STALL: case SLOW: stall(); break;
     case STALL_ALL: stall_all(); break;
     case DIE_BEFORE: case DIE_TORN: die(); break;
     case DIE_AFTER: real(file); die(); break;
@@ -125,7 +125,7 @@ long syscall(long number, ...) {
       case FAIL: return failed(EIO);
       case FAIL_DONE: real_syscall(number, a, b, c, d, e, f); return failed(EIO);
       case FULL: return failed(ENOSPC);
-      case STALL: stall(); break;
+      case STALL: case SLOW: stall(); break;
       case STALL_ALL: stall_all(); break;
       case DIE_BEFORE: die(); break;
       case DIE_TORN: tear((int)a, (const struct iovec *)b, c, d); break;

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { run } from "../../compat/support/process.ts";
 
 /** In the same order as in fsync_shim.c. */
-const KINDS = ["none", "fail", "failDone", "stall", "dieBefore", "dieTorn", "dieAfter", "full", "stallAll"] as const;
+const KINDS = ["none", "fail", "failDone", "stall", "dieBefore", "dieTorn", "dieAfter", "full", "stallAll", "slow"] as const;
 export type ShimFault = Exclude<typeof KINDS[number], "none">;
 const HITS_AT = 16;
 

@@ -2,7 +2,7 @@
 import { z } from "@hono/zod-openapi";
 import { OUTCOMES } from "../../diagnosis/addresses.ts";
 import { FINDING_IDS, SEVERITIES } from "../../diagnosis/finding.ts";
-import { diagnose } from "../../diagnosis/mod.ts";
+import { diagnoser } from "../../diagnosis/mod.ts";
 import type { AdminContext } from "../../mod.ts";
 import type { Api } from "../operation.ts";
 import { field, flag, text } from "../params.ts";
@@ -56,6 +56,7 @@ const Diagnosis = z.object({
 }).openapi("Diagnosis");
 
 export function diagnosisRoutes(api: Api, { facts }: Pick<AdminContext, "facts">): void {
+  const diagnose = diagnoser(facts);
   api.add({
     method: "get",
     path: "/v1/diagnosis",
@@ -67,5 +68,5 @@ export function diagnosisRoutes(api: Api, { facts }: Pick<AdminContext, "facts">
     answer: Diagnosis,
     answers: { 200: "The diagnosis, also if there are problems" },
     skipsMetadataUpdate: true,
-  }, async () => ({ status: 200, body: await diagnose(facts) }));
+  }, async () => ({ status: 200, body: await diagnose() }));
 }

@@ -11,7 +11,13 @@ import { parseCommand } from "../../lib/cli/parse.ts";
 const GIB = 2 ** 30;
 const NONE = { count: 0, examples: [], electable: [], nodes: [] };
 const METADATA: MetadataFacts = {
-  ...{ index: 10, clusterId: "c", fenced: [], internalTopics: [{ name: "__consumer_offsets", replicaCount: 3, otherBrokers: [4, 5] }] },
+  ...{
+    index: 10,
+    clusterId: "c",
+    voters: [1, 2, 3],
+    fenced: [],
+    internalTopics: [{ name: "__consumer_offsets", replicaCount: 3, otherBrokers: [4, 5] }],
+  },
   ...{ leaderless: NONE, lost: NONE, underMinInSync: NONE, underReplicated: NONE },
 };
 const HEALTHY: BrokerFacts = {
@@ -58,6 +64,10 @@ const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ["one node down", cluster(node(1), node(2, {}, cutFrom(3)), silent(3)), ["warning node-unreachable 3"]],
   ["two nodes down", cluster(node(1, { ...unready("no_metadata_leader"), ...newer({ underReplicated: MANY }) }), silent(2), silent(3)), [
     "error no-majority 2,3",
+  ]],
+  ["a rescued node", cluster(node(1, newer({ voters: [1] })), silent(2), silent(3)), [
+    "warning node-unreachable 2",
+    "warning node-unreachable 3",
   ]],
   ["a majority without a leader", second(unready("no_metadata_leader")), ["error no-controller 2"]],
   ["a broken link", cluster(node(1), node(2, {}, cutFrom(3)), node(3, {}, cutFrom(2))), ["warning nodes-disconnected 2,3"]],

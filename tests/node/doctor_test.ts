@@ -2,9 +2,11 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import type { Finding } from "../../lib/admin/diagnosis/mod.ts";
 import { Admin, Consumer, Producer } from "../../lib/connect.ts";
+import { createMemoryIo } from "../../lib/io/memory/mod.ts";
+import { rescue } from "../../lib/node_rescue.ts";
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import { runWith } from "../cli/fake.ts";
-import { type ClusterOptions, TestCluster } from "../support/cluster.ts";
+import { type ClusterOptions, DIRECTORY, TestCluster } from "../support/cluster.ts";
 import { freePort } from "../support/free_ports.ts";
 import { useSteadyClock } from "../support/steady_clock.ts";
 
@@ -117,6 +119,17 @@ test("doctor says what a starting node waits for", async () => {
   });
   expect((await fetch(`http://${url}/v1/diagnosis`, { headers: { host: "evil.example" } })).status).toBe(403);
   await Promise.all([started, cluster.start(2)]);
+});
+
+test("doctor suggests a rescue after the loss of most disks, and then sees no lack of a majority", async () => {
+  using _clock = useSteadyClock();
+  await using cluster = await start();
+  for (const id of [2, 3]) cluster.kill(id);
+  expect((await doctor(cluster))["no-majority"]!.fixes.at(-1)!.command).toBe("barnabas cluster rescue --data DIRECTORY");
+  cluster.kill(1);
+  await rescue({ ...createMemoryIo({ onFatal: (_, why) => void cluster.failures.push(why) }), disk: cluster.disk(1) }, DIRECTORY);
+  await cluster.start(1);
+  expect(Object.keys(await doctor(cluster))).toEqual(["node-unreachable", "partitions-under-replicated"]);
 });
 
 test("doctor reports the disks and clocks of other nodes", async () => {

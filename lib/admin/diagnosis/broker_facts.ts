@@ -136,7 +136,8 @@ class Impaired {
   }
 }
 
-function metadataFacts({ controller: { image }, settings }: Services): MetadataFacts {
+function metadataFacts({ controller, settings }: Services): MetadataFacts {
+  const { image } = controller;
   const [leaderless, lost, underMinInSync, underReplicated] = [new Impaired(), new Impaired(), new Impaired(), new Impaired()];
   // The topics of users come first, because they are the better examples.
   const topics = [...image.topics.values()].sort((a, b) => Number(a.internal) - Number(b.internal));
@@ -158,6 +159,7 @@ function metadataFacts({ controller: { image }, settings }: Services): MetadataF
   return {
     index: image.index,
     clusterId: image.clusterId,
+    voters: controller.quorum().voters.map(({ id }) => id),
     fenced: brokers.filter(({ fenced }) => fenced).map(({ id }) => id),
     leaderless: leaderless.facts,
     lost: lost.facts,

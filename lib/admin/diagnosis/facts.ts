@@ -19,7 +19,7 @@ export const sampleOf = <T>(all: readonly T[]): Sample<T> => ({ count: all.lengt
 export interface ClusterFacts {
   /** The node that has collected the facts. */
   readonly nodeId: number;
-  /** All voters, ordered by id. Only the collecting node while it recovers its data. */
+  /** All nodes of `--voters`, ordered by id. Only the collecting node while it recovers its data. */
   readonly nodes: readonly (Answered | Silent | OtherVersion)[];
 }
 
@@ -115,6 +115,8 @@ export interface MetadataFacts {
   /** Raft index of the last applied entry. */
   readonly index: number;
   readonly clusterId: string;
+  /** The nodes that count for a majority. After a rescue, these are not all nodes. */
+  readonly voters: readonly number[];
   readonly fenced: readonly number[];
   /** Partitions without a leader that continue when an eligible replica returns. */
   readonly leaderless: ImpairedPartitions;

@@ -49,11 +49,16 @@ const severityOfOutage = (cluster: Cluster): Finding["severity"] => isInCluster(
 const reasonOf = ({ unready }: Broker, code: Broker["unready"][number]["code"]): string | undefined =>
   unready.find((reason) => reason.code === code)?.message;
 
-function lacksMajority({ nodes }: Cluster): boolean {
-  return 2 * nodes.filter(({ kind }) => kind !== "silent").length <= nodes.length;
+function lacksMajority({ nodes, metadata }: Cluster): boolean {
+  const voters = nodes.filter(({ id }) => metadata?.voters.includes(id) ?? true);
+  return 2 * voters.filter(({ kind }) => kind !== "silent").length <= voters.length;
 }
 
 const CHECK_NETWORK = fix("Check the network and the firewalls between the nodes, and the addresses in --voters");
+const RESCUE = fix(
+  "Only if most nodes have lost their data for good: stop the surviving node, and let it continue alone. The command shows what may be lost",
+  "barnabas cluster rescue --data DIRECTORY",
+);
 const REPORT = fix("If the problem stays, collect the logs and metrics of the node for a bug report", "barnabas debug bundle");
 
 // ── nodes ───────────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -70,10 +75,12 @@ function* missingNodes(cluster: Cluster): Iterable<Finding> {
       problem: `Node ${nodeId} reaches no majority of the ${nodes.length} nodes: ${
         silent.map(({ id, cause }) => `node ${id} at ${cause}`).join("; ")
       }`,
-      impact: "Without a majority, producers and consumers wait, and topics cannot be changed. No record is lost",
+      impact:
+        "Without a majority, producers and consumers wait, and topics cannot be changed. No record is lost while the missing nodes keep their data",
       fixes: [
         fix("Start the missing nodes with their own settings and data directories"),
         fix(`If they run, node ${nodeId} is cut off. Ask one of them`, "barnabas doctor --url HOST:PORT"),
+        RESCUE,
       ],
     };
     return;
@@ -107,15 +114,18 @@ function* missingNodes(cluster: Cluster): Iterable<Finding> {
 }
 
 function* startingNodes(cluster: Cluster): Iterable<Finding> {
-  for (const { id, facts: { waitsFor } } of cluster.answered) {
+  const isDown = cluster.brokers.length === 0;
+  const mayLackData = isDown && isInCluster(cluster) && !lacksMajority(cluster);
+  for (const [waitsFor, nodes] of Map.groupBy(cluster.answered, ({ facts }) => facts.waitsFor)) {
     if (waitsFor === null) continue;
+    const ids = nodes.map(({ id }) => id);
     yield {
       id: "node-starting",
-      severity: cluster.brokers.length === 0 ? "error" : "warning",
-      nodes: [id],
-      problem: `Node ${id} is still starting: ${waitsFor}`,
-      impact: "The node serves no clients yet",
-      fixes: [fix("Start the nodes that it waits for, if any. Do not restart this node: it continues by itself")],
+      severity: isDown ? "error" : "warning",
+      nodes: ids,
+      problem: `The start of ${nodesText(ids)} is not complete: ${waitsFor}`,
+      impact: "A node serves no clients until it has started",
+      fixes: [fix("Start any missing nodes. A waiting node continues by itself, so do not restart it"), ...mayLackData ? [RESCUE] : []],
     };
   }
 }
@@ -148,7 +158,12 @@ function* controller(cluster: Cluster): Iterable<Finding> {
       nodes: without,
       problem: `A majority of the nodes run, but no controller is known to ${nodesText(without)}`,
       impact: "Without a controller, consumers wait, topics cannot be changed, and failed leaders are not replaced",
-      fixes: [fix("Fix the problems of disks and of starting nodes first: such nodes may be unable to vote"), CHECK_NETWORK, REPORT],
+      fixes: [
+        fix("Fix the problems of disks and of starting nodes first: such nodes may be unable to vote"),
+        CHECK_NETWORK,
+        RESCUE,
+        REPORT,
+      ],
     };
   }
   const elections = Math.max(0, ...brokers.map(({ recentElections }) => recentElections));
@@ -346,7 +361,10 @@ function* partitions(cluster: Cluster): Iterable<Finding> {
     return [
       ...away.length > 0 ? [fix(`Bring ${nodesText(away)} back: see the other findings`)] : [],
       ...active.length > 0
-        ? [fix(`Wait for ${nodesText(active)} to copy the missing records. This shows the rest`, "barnabas cluster info")]
+        ? [
+          fix(`Wait for ${nodesText(active)} to copy the missing records. This shows the rest`, "barnabas cluster info"),
+          fix(`If that makes no progress, look for errors in the log of ${nodesText(active)}`),
+        ]
         : [],
     ];
   };

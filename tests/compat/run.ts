@@ -1,12 +1,13 @@
 /**
- * Runs the compatibility tests of every client against the built executable: `bun tests/compat/run.ts [--record] [client …]`. Prints totals
+ * Runs the compatibility tests of every client against the built executable: `bun tests/compat/run.ts [--record|--install] [client …]`. Prints totals
  * at the end. Clients that cannot be installed on this machine are skipped with a reason. `--record` saves which API versions each client
- * used and updates docs/compatibility.md.
+ * used and updates docs/compatibility.md. `--install` only installs the clients.
  */
 import { readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { franzGo, javaTools, kcat, nodePackage, python } from "./support/install.ts";
+import { testsCluster } from "./support/broker.ts";
+import { franzGoTests, javaTools, kcat, nodePackage, python } from "./support/install.ts";
 import { run } from "./support/process.ts";
 import { keepSeen } from "./support/seen.ts";
 
@@ -17,7 +18,7 @@ const clients: Readonly<Record<string, () => Promise<unknown>>> = {
   librdkafka: () => python("librdkafka"),
   kafka_python: () => python("kafka_python"),
   java: javaTools,
-  franz_go: () => franzGo("v1.22.2"),
+  franz_go: franzGoTests,
   differential: javaTools,
   openapi_client: () => nodePackage("openapi_client"),
   barnabas_client: javaTools,
@@ -27,9 +28,11 @@ const clients: Readonly<Record<string, () => Promise<unknown>>> = {
 
 /** Most scenarios spend their time waiting for the heartbeats and long polls of a client, so several of them can share two cores. */
 const CONCURRENT_TESTS = 3;
+/** Clients whose tests keep two cores busy. The others run two at a time. */
+const BUSY = ["java", "franz_go"];
 
 const records = process.argv.includes("--record");
-const asked = process.argv.slice(2).filter((argument) => argument !== "--record");
+const asked = process.argv.slice(2).filter((argument) => !["--record", "--install"].includes(argument));
 const unknown = asked.filter((name) => !(name in clients));
 if (unknown.length > 0) {
   console.error(`Cannot run "${unknown.join(", ")}": the clients are ${Object.keys(clients).join(", ")}`);
@@ -39,15 +42,30 @@ if (unknown.length > 0) {
 let passed = 0;
 let failed = 0;
 let skipped = 0;
+const installed: string[] = [];
 for (const [client, install] of Object.entries(clients)) {
   if (asked.length > 0 && !asked.includes(client)) continue;
   try {
     await install();
+    installed.push(client);
   } catch (error) {
     skipped++;
     console.log(`── ${client}: skipped: ${error instanceof Error ? error.message : String(error)}`);
-    continue;
   }
+}
+if (process.argv.includes("--install")) process.exit(0);
+
+// The nodes of a cluster fence each other if they get too little processor time, and `keepSeen` rewrites one file.
+const alone = installed.filter((client) => testsCluster || records || BUSY.includes(client));
+for (const client of alone) await runTests(client);
+const others = installed.filter((client) => !alone.includes(client)).values();
+await Promise.all([1, 2].map(async () => {
+  for (const client of others) await runTests(client);
+}));
+console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
+process.exit(failed > 0 ? 1 : 0);
+
+async function runTests(client: string): Promise<void> {
   const seen = join(tmpdir(), `barnabas-seen-${process.pid}-${client}`);
   const files = (await readdir(join(import.meta.dir, client))).filter((file) => file.endsWith("_compat.ts"));
   const paths = files.map((file) => `./tests/compat/${client}/${file}`);
@@ -63,5 +81,3 @@ for (const [client, install] of Object.entries(clients)) {
   // A process that exits with an error counts as failed, even if it names no failed test.
   failed += Math.max(count("fail"), result.exitCode === 0 ? 0 : 1);
 }
-console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
-process.exit(failed > 0 ? 1 : 0);

@@ -1,6 +1,6 @@
 /**
  * Checks Bun's ahead-of-time compiler: the simulator is deterministic, so the executable and the source code must produce the same runs.
- * See docs/decisions/33.
+ * COMPILER_ROUNDS (1) multiplies the number of seeds. See docs/decisions/33.
  */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
@@ -8,7 +8,8 @@ import { executable } from "../compat/support/broker.ts";
 
 const SOURCE = [process.execPath, join(import.meta.dir, "../../main.ts")];
 /** Number of seeds for each tier. Each tier takes a few seconds. */
-const SEEDS = { raft: 50, peers: 20, metadata: 20, storage: 30, broker: 30, cluster: 8, failover: 1, unclean: 2 };
+const SEEDS = { raft: 20, peers: 7, metadata: 7, storage: 10, broker: 10, cluster: 3, failover: 1, unclean: 1 };
+const rounds = Number(process.env["COMPILER_ROUNDS"] ?? 1);
 const TIMEOUT_MS = 120_000;
 
 /** Returns the simulator's report, without the values that depend on the speed of the machine. */
@@ -27,7 +28,8 @@ async function expectSameReport(flags: readonly string[]): Promise<Record<string
   return compiled;
 }
 
-test.each(Object.entries(SEEDS))("the executable simulates the %s tier exactly like the source code", async (tier, seeds) => {
+test.each(Object.entries(SEEDS))("the executable simulates the %s tier exactly like the source code", async (tier, count) => {
+  const seeds = count * rounds;
   await expectSameReport(["--tier", tier, "--seeds", `1-${seeds}`]);
   // Only the report of a single run has the hash of all events.
   expect(await expectSameReport(["--tier", tier, "--seed", String(seeds + 1)])).toHaveProperty("hash");

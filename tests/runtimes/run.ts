@@ -1,5 +1,5 @@
 /**
- * `bun tests/runtimes/run.ts RUNTIME… [-- FILE…]`: runs test files that are written for `bun:test` in other runtimes. RUNTIME is `deno`,
+ * `bun tests/runtimes/run.ts [--short] RUNTIME… [-- FILE…]`: runs test files that are written for `bun:test` in other runtimes. RUNTIME is `deno`,
  * `node20`, `node22` or `node24`. Without files, runs all that are listed in `FILES`. The last line has the totals.
  */
 import { mkdir, mkdtemp, rm, symlink } from "node:fs/promises";
@@ -23,6 +23,11 @@ const FILES = [
   "tests/protocol/records/*_test.ts",
   "tests/storage/storage_test.ts",
 ];
+/**
+ * Test files that `--short` runs only in the first runtime. They test logic above `lib/io`, and Node.js and Deno have the same JavaScript
+ * engine.
+ */
+const REPEATED = /^tests\/(?:broker\/handlers|client\/consumer)\//;
 /** Test files that check Bun itself or start processes with it, with the reason. */
 const ONLY_BUN: Readonly<Record<string, string>> = {
   "tests/io/garbage_test.ts": "only Bun needs early garbage collection",
@@ -37,7 +42,8 @@ const ONLY_BUN: Readonly<Record<string, string>> = {
 };
 
 const split = process.argv.indexOf("--");
-const runtimes = process.argv.slice(2, split === -1 ? undefined : split);
+const isShort = process.argv.includes("--short");
+const runtimes = process.argv.slice(2, split === -1 ? undefined : split).filter((argument) => argument !== "--short");
 const patterns = split === -1 ? FILES : process.argv.slice(split + 1);
 const files = [...new Set(patterns.flatMap((pattern) => [...new Bun.Glob(pattern).scanSync(root)].sort()))].filter((path) =>
   !(path in ONLY_BUN)
@@ -55,7 +61,8 @@ try {
     const command = runtime === "deno"
       ? [join(root, "node_modules/.bin/deno"), "test", "-A", "--no-check"]
       : [await executableOf(runtime), "--test", "--test-reporter=spec"];
-    jobs.push(...bundles.map((bundle, at) => ({ runtime, file: files[at]!, command: [...command, bundle] })));
+    const all = bundles.map((bundle, at) => ({ runtime, file: files[at]!, command: [...command, bundle] }));
+    jobs.push(...all.filter(({ file }) => !isShort || runtime === runtimes[0] || !REPEATED.test(file)));
   }
   const remaining = jobs.values();
   await Promise.all(Array.from({ length: CONCURRENT_FILES }, async () => {

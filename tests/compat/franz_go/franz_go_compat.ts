@@ -4,10 +4,8 @@
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type BrokerUnderTest, startBroker, testsCluster } from "../support/broker.ts";
-import { franzGo } from "../support/install.ts";
-import { mustRun, run } from "../support/process.ts";
-
-const version = "v1.22.2";
+import { FRANZ_GO_VERSION as version, franzGoTests } from "../support/install.ts";
+import { run } from "../support/process.ts";
 
 /** Skipped tests and the reasons. */
 const notServed: Readonly<Record<string, string>> = {};
@@ -22,9 +20,8 @@ const ATTEMPTS_MAX = 5;
 let broker: BrokerUnderTest;
 let folder: string;
 beforeAll(async () => {
-  folder = await franzGo(version);
+  folder = await franzGoTests();
   broker = await startBroker();
-  await mustRun(["go", "test", "-c", "-o", "kgo.test", "./pkg/kgo"], { cwd: folder, timeoutMs: 600_000 });
 }, 900_000);
 afterAll(() => broker?.stop());
 

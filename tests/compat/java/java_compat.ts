@@ -35,14 +35,28 @@ beforeAll(async () => {
   broker = await startBroker();
   scratch = await mkdtemp(join(tmpdir(), "barnabas-java-"));
   sharedClasses = join(scratch, "classes.jsa");
-  await mustRun([...java(`-XX:ArchiveClassesAtExit=${sharedClasses}`), classes.topics, "--bootstrap-server", broker.bootstrap, "--list"]);
+  const describe = ["--describe", "--entity-type", "brokers", "--entity-name", "1"];
+  await mustRun([
+    ...java(`-XX:ArchiveClassesAtExit=${sharedClasses}`),
+    classes.configs,
+    "--bootstrap-server",
+    broker.bootstrap,
+    ...describe,
+  ]);
 }, 600_000);
 afterAll(async () => {
   await broker?.stop();
   await rm(scratch, { recursive: true, force: true });
 });
 
-const java = (option: string) => ["java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", option, "-cp", classPath];
+/** Each tool runs for about a second. The full logger and the compiler would take half of that time. */
+const QUICK_START = [
+  "-XX:TieredStopAtLevel=1",
+  "-XX:CompileThresholdScaling=10",
+  "-XX:+UseSerialGC",
+  "-Dlog4j2.loggerContextFactory=org.apache.logging.log4j.simple.SimpleLoggerContextFactory",
+];
+const java = (option: string) => ["java", "-Xmx256m", ...QUICK_START, option, "-cp", classPath];
 const command = (name: keyof typeof classes, flags: readonly string[]) => [
   ...java(`-XX:SharedArchiveFile=${sharedClasses}`),
   classes[name],

@@ -4,7 +4,7 @@ import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type BrokerUnderTest, startBroker } from "../support/broker.ts";
-import { franzGo, javaTools, nodePackage, python } from "../support/install.ts";
+import { FRANZ_GO_VERSION, franzGo, GO_BUILD, javaTools, nodePackage, python } from "../support/install.ts";
 import { mustRun } from "../support/process.ts";
 
 const page = await Bun.file(new URL("../../../docs/clients.md", import.meta.url)).text();
@@ -52,13 +52,13 @@ test("Java", () =>
 
 test("Go", () =>
   prints("main.go", async (path) => {
-    const module = await franzGo("v1.22.2");
+    const module = await franzGo();
     await writeFile(
       join(path, "go.mod"),
-      `module orders\n\ngo 1.24\n\nrequire github.com/twmb/franz-go v1.22.2\n\nreplace github.com/twmb/franz-go => ${module}\n`,
+      `module orders\n\ngo 1.24\n\nrequire github.com/twmb/franz-go ${FRANZ_GO_VERSION}\n\nreplace github.com/twmb/franz-go => ${module}\n`,
     );
     await mustRun(["go", "mod", "tidy"], { cwd: path, timeoutMs: 110_000 });
     // Compiles the client and Go's standard library, which takes minutes if the machine has no build cache.
-    await mustRun(["go", "build", "."], { cwd: path, timeoutMs: 240_000 });
-    return ["go", "run", "."];
+    await mustRun(["go", "build", ...GO_BUILD.flags, "."], { cwd: path, env: GO_BUILD.env, timeoutMs: 240_000 });
+    return [join(path, "orders")];
   }), 480_000);

@@ -31,6 +31,15 @@ async function debian(tool: string, pkg: string): Promise<void> {
   });
 }
 
+/** Runs `install`, unless it has already filled `directory` with the versions that the file `versions` lists. */
+async function unlessInstalled(versions: string, directory: string, install: () => Promise<unknown>): Promise<void> {
+  const wanted = await Bun.file(versions).text();
+  const marker = Bun.file(join(directory, ".installed"));
+  if (await marker.exists() && await marker.text() === wanted) return;
+  await install();
+  await Bun.write(marker, wanted);
+}
+
 export async function kcat(): Promise<string> {
   await debian("kcat", "kcat");
   return "kcat";
@@ -45,8 +54,10 @@ export async function strace(): Promise<string> {
 /** Installs the npm packages of a scenario from its lock file. Returns the folder with `node_modules`. */
 export async function nodePackage(client: "kafkajs" | "openapi_client" | "platformatic"): Promise<string> {
   const path = await folder(client);
-  for (const file of ["package.json", "package-lock.json"]) await cp(join(here, client, file), join(path, file));
-  await mustRun(["npm", "ci", "--no-audit", "--no-fund", "--silent", "--ignore-scripts"], { cwd: path, timeoutMs: 180_000 });
+  await unlessInstalled(join(here, client, "package-lock.json"), join(path, "node_modules"), async () => {
+    for (const file of ["package.json", "package-lock.json"]) await cp(join(here, client, file), join(path, file));
+    await mustRun(["npm", "ci", "--no-audit", "--no-fund", "--silent", "--ignore-scripts"], { cwd: path, timeoutMs: 180_000 });
+  });
   return path;
 }
 
@@ -75,7 +86,9 @@ export async function python(client: "librdkafka" | "kafka_python"): Promise<str
     if (!(await have("python3"))) throw new Error("python3 is not installed");
     await mustRun(["python3", "-m", "venv", join(path, "venv")], { timeoutMs: 120_000 });
   }
-  await mustRun([interpreter, "-m", "pip", "install", "-q", "-r", join(here, client, "requirements.txt")], { timeoutMs: 300_000 });
+  const requirements = join(here, client, "requirements.txt");
+  const install = () => mustRun([interpreter, "-m", "pip", "install", "-q", "-r", requirements], { timeoutMs: 300_000 });
+  await unlessInstalled(requirements, join(path, "venv"), install);
   return interpreter;
 }
 
@@ -112,12 +125,24 @@ export async function compileJava(source: string, directory: string, classPath: 
   return `${directory}:${classPath}`;
 }
 
+export const FRANZ_GO_VERSION = "v1.22.2";
+/** Makes the compiler faster. All builds use the same settings, so that they share Go's build cache. */
+export const GO_BUILD = { flags: ["-gcflags=all=-dwarf=false", "-ldflags=-w"], env: { CGO_ENABLED: "0", GOGC: "400" } } as const;
+
+/** Compiles the tests of franz-go's client. Returns the folder that contains `kgo.test`. */
+export async function franzGoTests(): Promise<string> {
+  const cwd = await franzGo();
+  const { flags, env } = GO_BUILD;
+  await mustRun(["go", "test", "-c", "-vet=off", ...flags, "-o", "kgo.test", "./pkg/kgo"], { cwd, env, timeoutMs: 600_000 });
+  return cwd;
+}
+
 /** Copies franz-go out of the read-only module cache and returns its folder. */
-export async function franzGo(version: string): Promise<string> {
+export async function franzGo(): Promise<string> {
   if (!(await have("go"))) throw new Error("go is not installed");
-  const path = join(await folder("franz-go"), version);
+  const path = join(await folder("franz-go"), FRANZ_GO_VERSION);
   if (!existsSync(path)) {
-    const info = await mustRun(["go", "mod", "download", "-json", `github.com/twmb/franz-go@${version}`], {
+    const info = await mustRun(["go", "mod", "download", "-json", `github.com/twmb/franz-go@${FRANZ_GO_VERSION}`], {
       cwd: cache,
       timeoutMs: 180_000,
     });

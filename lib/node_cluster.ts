@@ -85,7 +85,7 @@ export function clusterLinks(
 ): ClusterLinks {
   const { voters } = cluster;
   let controller: NodeController | null = null;
-  const disk = new OutdatedCheck(io, storage, () => controller?.core.isLearner !== false, onOutdated);
+  const disk = new OutdatedCheck(io, storage, () => controller, onOutdated);
   const local = {
     nodeId: nodeId(settings.nodeId),
     disk,

@@ -2,7 +2,7 @@
  * Lets a node of a cluster start although its data directory is damaged or outdated. The node gives up what it cannot trust, and copies it
  * from the other nodes (decision 35).
  */
-import { NotController, RemoteCommands } from "./controller/mod.ts";
+import { type NodeController, NotController, RemoteCommands } from "./controller/mod.ts";
 import type { LocalDisk, PeerNetwork } from "./controller/peers/mod.ts";
 import { DeadlineExceeded, EXIT_SOFTWARE, type Io, Overloaded } from "./io/mod.ts";
 import type { NodeId } from "./protocol/mod.ts";
@@ -20,31 +20,42 @@ export class OutdatedDirectory extends Error {
   override readonly name = "OutdatedDirectory";
 }
 
+/** Files are damaged, and no controller has answered whether they may be set aside. A later start may succeed. */
+export class RepairPostponed extends Error {
+  override readonly name = "RepairPostponed";
+}
+
 /** Finds out from the other nodes whether this node's data directory has forgotten something that the node had confirmed. */
 export class OutdatedCheck implements LocalDisk {
   readonly #io: Io;
   readonly #storage: NodeStorage;
-  readonly #isLearner: () => boolean;
+  readonly #controller: () => NodeController | null;
   readonly #onOutdated: (error: OutdatedDirectory) => void;
   #phase: "starting" | "outdated" | "running" | "reported" = "starting";
 
   /** @param onOutdated called at most once, and only before `started`. It must end the start. */
-  constructor(io: Io, storage: NodeStorage, isLearner: () => boolean, onOutdated: (error: OutdatedDirectory) => void) {
+  constructor(io: Io, storage: NodeStorage, controller: () => NodeController | null, onOutdated: (error: OutdatedDirectory) => void) {
     this.#io = io;
     this.#storage = storage;
-    this.#isLearner = isLearner;
+    this.#controller = controller;
     this.#onOutdated = onOutdated;
   }
 
   get directoryId(): LocalDisk["directoryId"] {
     return this.#storage.identity.directoryId;
   }
+  get recoveredSequence(): number {
+    return this.#storage.recoveredSequence;
+  }
+  get isStarting(): boolean {
+    return this.#phase === "starting";
+  }
   get witness(): LocalDisk["witness"] {
     return this.#storage.witness;
   }
 
   sequence(): number | null {
-    return this.#isLearner() || this.#phase === "outdated" ? null : this.#storage.walSequence;
+    return this.#controller()?.core.isLearner !== false || this.#phase === "outdated" ? null : this.#storage.walSequence;
   }
 
   /** Call this when the start is complete. The node has then caught up with a majority that did not know better. */
@@ -54,7 +65,7 @@ export class OutdatedCheck implements LocalDisk {
 
   check(node: NodeId, reportedSequence: number): string | null {
     const problem = "the data directory of this node is outdated";
-    const missingCommits = reportedSequence - this.#storage.recoveredSequence;
+    const missingCommits = reportedSequence - this.recoveredSequence;
     if (this.#phase === "outdated") return problem;
     if (missingCommits <= 0) return null;
     const found = reportedSequence === RETIRED
@@ -72,6 +83,7 @@ export class OutdatedCheck implements LocalDisk {
     }
     if (this.#phase === "running") {
       log("error", "This node was started with an old copy of its data directory. Records that only this node had may be lost", { found });
+      this.#controller()?.resign(); // The other node follows only a leader that has forgotten nothing.
     }
     this.#phase = "reported";
     return null;
@@ -91,7 +103,7 @@ export interface RepairOptions {
  * Opens the storage of a node of a cluster. If the WAL or Raft's files are damaged, and the other nodes have everything that they may have
  * contained, sets these files aside.
  * @param first the repair to begin with, if one is known to be needed.
- * @throws {CorruptLog} if that is not safe, or the other nodes do not answer.
+ * @throws {CorruptLog} if that is not safe. @throws {RepairPostponed}
  */
 export async function openOrRepair(options: RepairOptions, first: DirectoryRepair | null): Promise<NodeStorage> {
   const tried = new Set<DirectoryRepair>();
@@ -104,16 +116,20 @@ export async function openOrRepair(options: RepairOptions, first: DirectoryRepai
       if (tried.has(repair)) throw error;
       tried.add(repair);
       log("warn", "Files are damaged. Asking the other nodes whether this node can recover from them", { cause: error.damage });
-      const obstacle = await obstacleTo(repair, await options.network(), options.interrupted);
-      if (obstacle !== null) throw new CorruptLog(`${error.damage}. Nothing was changed. ${obstacle}`, { cause: error });
+      const answer = await askController(await options.network(), options.interrupted);
+      const refusal = `${error.damage}. Nothing was changed`;
+      if (answer === null) throw new RepairPostponed(`${refusal}. ${NO_ANSWER}`, { cause: error });
+      if (repair === "wal" && answer.onlyCopies !== null) {
+        throw new CorruptLog(`${refusal}. No other node has all records of ${answer.onlyCopies}. ${ONLY_COPY_ADVICE}`, { cause: error });
+      }
       const folder = `${options.directory}/${DAMAGED_FOLDER}`;
       log("warn", "Setting the damaged files aside. This node does not vote until it has caught up", { files: repair, folder });
     }
   }
 }
 
-/** Asks the controller whether the cluster can do without the damaged files. Returns why not and what to do, or null. Closes `network`. */
-async function obstacleTo(repair: DirectoryRepair, network: PeerNetwork, interrupted: AbortSignal | undefined): Promise<string | null> {
+/** Asks the controller of which partitions only this node has all records. Returns null if there is no answer. Closes `network`. */
+async function askController(network: PeerNetwork, interrupted?: AbortSignal): Promise<{ readonly onlyCopies: string | null } | null> {
   const { io } = network.context;
   const commands = new RemoteCommands(network);
   const deadline = io.deadlines.in("ask the controller", ASK_MS);
@@ -124,16 +140,19 @@ async function obstacleTo(repair: DirectoryRepair, network: PeerNetwork, interru
       try {
         // Only a controller answers, so the other nodes are a majority and have all committed metadata.
         const { reply } = await commands.send(id, { kind: "findOnlyCopies", id: network.nodeId }, true, deadline);
-        return repair === "raft" || reply === null ? null : `No other node has all records of ${reply}. ${ONLY_COPY_ADVICE}`;
+        return { onlyCopies: reply };
       } catch (error) {
         if (!(error instanceof NotController || error instanceof Overloaded || error instanceof DeadlineExceeded)) throw error;
         await new Promise<void>((resolve) => io.timers.after(RETRY_MS / network.others.length, resolve));
       }
     }
-    return "This node can recover from the other nodes, but a majority of the cluster did not answer. Start them, and then this node";
+    return null;
   } finally {
     network.close();
   }
 }
 
+const NO_ANSWER =
+  "This node can recover from the other nodes, but a majority of the cluster did not answer. Start them, and then this node. " +
+  "If they are damaged too, restore a backup";
 const ONLY_COPY_ADVICE = "Delete these topics and start the node again, or start it with an empty data directory. Both lose these records";

@@ -2,6 +2,7 @@
  * Makes the data directory of one node the start of a working cluster, after most nodes have lost their data (decision 36). Works on the
  * files of a stopped node.
  */
+import { formatAddress } from "./config/mod.ts";
 import type { Io } from "./io/mod.ts";
 import { type NodeId, nodeId, ZERO_UUID } from "./protocol/mod.ts";
 import { decodeRecords, decodeSnapshot, encodeSnapshot, MetadataState, rescueRecords } from "./state/mod.ts";
@@ -26,6 +27,8 @@ export interface RescuePlan {
   readonly clusterId: string;
   /** The nodes whose data is given up. */
   readonly lostNodes: readonly number[];
+  /** The addresses at which the lost nodes have served clients. */
+  readonly lostAddresses: readonly string[];
   readonly partitions: readonly RescuedPartition[];
 }
 
@@ -47,7 +50,10 @@ export function planRescue(io: Io, directory: string): Promise<RescuePlan> {
         return { topic, partition, state: isInSync ? "in sync" : "behind", endOffset: storage.log(topicId, partition)?.logEndOffset ?? 0 };
       })
     );
-    return { nodeId: id, clusterId: state.clusterId, lostNodes: storage.identity.voters!.filter((other) => other !== id), partitions };
+    const lostNodes = storage.identity.voters!.filter((other) => other !== id);
+    const endpoints = lostNodes.flatMap((other) => state.brokers.get(nodeId(other))?.endpoints ?? []);
+    const lostAddresses = [...new Set(endpoints.map(({ host, port }) => formatAddress(host, port)))];
+    return { nodeId: id, clusterId: state.clusterId, lostNodes, lostAddresses, partitions };
   });
 }
 

@@ -1,5 +1,5 @@
 /** Exit codes as in sysexits.h, and errors that end a command with such a code. */
-import { EXIT_SOFTWARE } from "../io/mod.ts";
+import { EXIT_DATA, EXIT_SOFTWARE } from "../io/mod.ts";
 
 export const ExitCode = {
   ok: 0,
@@ -8,7 +8,7 @@ export const ExitCode = {
   /** Wrong flags or arguments. */
   usage: 64,
   /** The data on the disk is damaged or incomplete. */
-  damaged: 65,
+  damaged: EXIT_DATA,
   /** No broker responds at the bootstrap addresses. */
   unreachable: 69,
   /** A bug, or a disk that failed. */

@@ -5,6 +5,7 @@ import { createRealIo, realClock } from "../io/real/mod.ts";
 import { DeadlineExceeded, IoFailed } from "../io/mod.ts";
 import { type RunningNode, SettingsRefused, StartInterrupted, startNode } from "../node.ts";
 import { NotController } from "../node_cluster.ts";
+import { RepairPostponed } from "../node_repair.ts";
 import { slowChecksums, toNumberOrInfinity } from "../protocol/mod.ts";
 import { CorruptLog, DataDirectoryRefused } from "../storage/mod.ts";
 import { configureLog, type LogFormat, type LogLevel, logOf, LogRing } from "../telemetry/mod.ts";
@@ -129,9 +130,9 @@ export function refuse(host: Pick<HostProcess, "writeError" | "exit">, error: un
     host.writeError(`Cannot start: ${error.message}\n`);
     host.exit(ExitCode.internal);
   }
-  if (error instanceof CorruptLog) {
+  if (error instanceof CorruptLog || error instanceof RepairPostponed) {
     host.writeError(`${error.message}\n`);
-    host.exit(ExitCode.damaged);
+    host.exit(error instanceof CorruptLog ? ExitCode.damaged : ExitCode.internal);
   }
   if (error instanceof IoFailed) {
     host.writeError(`${error.message}${adviceFor(error, config)}\n`);

@@ -4,10 +4,19 @@
  *
  * Only one disk write runs at a time. If the outcome of a write is unknown, the node stops.
  */
-import { EXIT_SOFTWARE, invariant } from "../io/mod.ts";
+import { EXIT_DATA, EXIT_SOFTWARE, invariant } from "../io/mod.ts";
 import type { Deadline } from "../io/deadline.ts";
 import type { Io, Timer } from "../io/io.ts";
-import type { Entry, HardState, Input, Message, Raft, Ready, SnapshotMeta } from "../raft/mod.ts";
+import {
+  CommittedEntryLost,
+  type Entry,
+  type HardState,
+  type Input,
+  type Message,
+  type Raft,
+  type Ready,
+  type SnapshotMeta,
+} from "../raft/mod.ts";
 import type { RaftStore } from "../storage/types.ts";
 import { Histogram, logOf } from "../telemetry/mod.ts";
 import type { Peers } from "./peers.ts";
@@ -41,6 +50,10 @@ export const defaultRaftDriverSettings: RaftDriverSettings = {
   snapshotEntries: 10_000,
   snapshotBytes: 8 << 20,
 };
+
+const OTHERS_FORGOT = "The other nodes were probably started with old copies of their data directories, and only this node has the " +
+  'later records. To go back to its data, stop all nodes and run "barnabas cluster rescue" here. To give that data up, start this node ' +
+  "with an empty directory";
 
 /** Data for the next write. The driver uses two instances in turn: it fills one while it writes the other. */
 class PendingWrite {
@@ -274,6 +287,8 @@ export class RaftDriver {
     this.#timer?.cancel();
     const error = cause instanceof Error ? cause : new Error(String(cause));
     this.#host.failed(error);
-    this.#io.fatal(EXIT_SOFTWARE, `Cannot continue the metadata log: ${error.message}`);
+    const why = `Cannot continue the metadata log: ${error.message}`;
+    if (error instanceof CommittedEntryLost) this.#io.fatal(EXIT_DATA, `${why}. ${OTHERS_FORGOT}`);
+    else this.#io.fatal(EXIT_SOFTWARE, why);
   }
 }

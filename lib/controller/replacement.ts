@@ -5,6 +5,7 @@ import type { MetadataImage, TopicImage } from "../state/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 import type { Controller } from "./types.ts";
 
+const NAMES_MAX = 10;
 const log = logOf("controller");
 
 /** Returns whether the broker was last registered with another data directory. Call this before the broker registers again. */
@@ -24,7 +25,11 @@ export function logCopying(clock: Io["clock"], controller: Pick<Controller, "ima
   const partitions = own.filter(({ replicas }) => replicas.length > 1).length;
   log("info", "This node has a new or outdated data directory, and copies its partitions from the other nodes", { partitions });
   if (own.length > partitions) {
-    log("warn", "Cannot copy partitions whose only replica was on this node", { partitions: own.length - partitions });
+    const names = topics.filter((topic) => topic.partitions.some(({ replicas }) => replicas.length === 1 && replicas[0] === id));
+    log("warn", "Cannot copy partitions whose only replica was on this node. They have no leader: see barnabas doctor", {
+      partitions: own.length - partitions,
+      topics: names.slice(0, NAMES_MAX).map(({ name }) => name),
+    });
   }
 
   const isBehind = (topic: TopicImage) =>

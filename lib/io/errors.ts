@@ -47,6 +47,8 @@ export class Closed extends Error {
   }
 }
 
+/** Exit code if continuing would lose acknowledged data (`EX_DATAERR` of `sysexits.h`). A restart does not help. */
+export const EXIT_DATA = 65;
 /** Exit code after a bug or a failed disk (`EX_SOFTWARE` of `sysexits.h`). A supervisor should restart the node. */
 export const EXIT_SOFTWARE = 70;
 

@@ -2,4 +2,4 @@
 export * from "./types.ts";
 export { Raft } from "./raft.ts";
 export { defaultRaftSettings, type RaftSettings } from "./settings.ts";
-export type { RaftOptions } from "./state.ts";
+export { CommittedEntryLost, type RaftOptions } from "./state.ts";

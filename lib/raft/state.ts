@@ -37,6 +37,11 @@ export interface RaftOptions {
   readonly random: () => number;
 }
 
+/** The leader lacks an entry that this node has committed. A majority must have forgotten it, for example because of old disks. */
+export class CommittedEntryLost extends Error {
+  override readonly name = "CommittedEntryLost";
+}
+
 export class RaftState {
   readonly id: NodeId;
   readonly settings: RaftSettings;
@@ -117,7 +122,7 @@ export class RaftState {
 
   /** Removes the entry at `index` and all later ones. @param leader Leader whose log conflicts with this log, for the error message. */
   truncateFrom(index: number, leader: NodeId): void {
-    invariant(index > this.commit, `the log of leader ${leader} conflicts with committed entry ${index}`);
+    if (index <= this.commit) throw new CommittedEntryLost(`the log of leader ${leader} conflicts with committed entry ${index}`);
     this.log.truncateFrom(index);
     this.voters.truncateFrom(index);
     this.#durable = Math.min(this.#durable, index - 1);

@@ -16,6 +16,7 @@ export type LogView = Readonly<
     | "purgeOffset"
     | "uncleanEpoch"
     | "isCompacted"
+    | "unverified"
     | "latestEpoch"
     | "epochAt"
     | "epochEnd"
@@ -77,7 +78,8 @@ function isOutdatedByElection(log: LogView, { startOffset, logStartOffset }: Lea
 
 /** Returns whether it is unsafe to continue the local log with this leader's records, even if the leader epochs match. */
 function mustStartAgain(log: LogView, { logStartOffset, purgeOffset = 0 }: LeaderRecords): boolean {
-  const { purgeOffset: ownPurgeOffset, logEndOffset } = log;
+  const { purgeOffset: ownPurgeOffset, logEndOffset, unverified } = log;
+  if (unverified === "records" && !isEmpty(log) || unverified === "start" && logStartOffset < log.logStartOffset) return true;
   // One log may still have a value or an aborted record, while the other has already removed its tombstone or marker (decision 32).
   if (!isEmpty(log)) return purgeOffset !== ownPurgeOffset && logEndOffset < Math.max(purgeOffset, ownPurgeOffset);
   // A log that was emptied has no epochs. It cannot tell if a leader has written new records below its start after an unclean election.

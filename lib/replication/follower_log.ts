@@ -19,6 +19,8 @@ const log = logOf("replication");
 export class FollowerLog {
   readonly #io: Io;
   readonly #log: PartitionLog;
+  /** Name of the topic, for log lines. */
+  readonly #topic: string;
   /** Whether the log is being truncated, or emptied to restart at a later offset. Appends are refused meanwhile. */
   #isChanging = false;
   /** Whether the last attempt to truncate or empty the log failed. Cleared once the failure has been reported to the leader. */
@@ -30,7 +32,8 @@ export class FollowerLog {
   #deletion: Promise<void> | null = null;
 
   /** @param onChanged called after each attempt to truncate or empty the log, even a failed one. `isChanging` is false by then. */
-  constructor(io: Io, log: PartitionLog, onChanged: () => void) {
+  constructor(io: Io, log: PartitionLog, onChanged: () => void, topic = "") {
+    this.#topic = topic;
     this.#io = io;
     this.#log = log;
     this.#onChanged = onChanged;
@@ -82,7 +85,10 @@ export class FollowerLog {
     }
     const plan = planCopy(this.#log, leader, mayEmpty, uncleanEpoch);
     if (plan.purgeOffset !== undefined) this.#log.purgeOffset = plan.purgeOffset;
-    if (plan.kind === "append" || plan.kind === "present") this.#log.uncleanEpoch = uncleanEpoch;
+    if (plan.kind === "append" || plan.kind === "present") {
+      this.#log.uncleanEpoch = uncleanEpoch;
+      this.#log.unverified = null;
+    }
     switch (plan.kind) {
       case "append":
         return this.#append(plan.at === 0 ? leader.records : leader.records.subarray(plan.at), lease);
@@ -151,7 +157,7 @@ export class FollowerLog {
 
   #keepCommitted(offset: number): CopyResult {
     const { topicId, partition, highWatermark } = this.#log;
-    if (!this.#hasKeptCommitted) log("error", LEADER_LACKS_RECORDS, { topicId, partition, offset, highWatermark });
+    if (!this.#hasKeptCommitted) log("error", LEADER_LACKS_RECORDS, { topic: this.#topic, topicId, partition, offset, highWatermark });
     this.#hasKeptCommitted = true;
     return FAILED;
   }
@@ -167,9 +173,9 @@ export class FollowerLog {
   }
 
   #change(event: string, offset: number, change: () => Promise<void>): CopyResult {
-    const { topicId, partition, logEndOffset } = this.#log;
-    const properties = { topicId, partition, offset, logEndOffset };
-    log("info", event, properties);
+    const { topicId, partition, logEndOffset, highWatermark } = this.#log;
+    const properties = { topic: this.#topic, topicId, partition, offset, logEndOffset, highWatermark };
+    log(offset < highWatermark ? "warn" : "info", event, properties);
     this.#isChanging = true;
     change().catch((error: unknown) => {
       this.#hasFailed = true;

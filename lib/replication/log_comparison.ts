@@ -30,8 +30,8 @@ const isBehind = (own: LogEnd, other: LogEnd): boolean =>
   other.endOffset > 0 && (own.epoch < other.epoch || own.epoch === other.epoch && own.endOffset < other.endOffset);
 
 /**
- * Returns the partitions in which another replica that may lead has a longer log. One answer for each partition is enough, because each
- * such replica has all committed records.
+ * Returns the partitions in which another replica that may lead has a longer log, or an intact one while the local log is unverified.
+ * One answer for each partition is enough, because each such replica has all committed records.
  */
 export async function findShorterLogs(
   io: Io,
@@ -52,7 +52,7 @@ export async function findShorterLogs(
         for (const [at, partition] of asked.entries()) {
           const end = ends[at];
           if (end === undefined || end.endOffset < 0 || !open.delete(partition)) continue;
-          if (isBehind(partition.logEnd, end)) shorter.push({ ...keys[at]!, longerOn: node.id });
+          if (partition.isUnverified || isBehind(partition.logEnd, end)) shorter.push({ ...keys[at]!, longerOn: node.id });
         }
         silent.delete(node);
         if (open.size === 0 || silent.size === 0) resolve();

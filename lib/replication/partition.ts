@@ -76,7 +76,7 @@ export class LocalPartition implements Partition {
     this.#deletions = new Deletions(io.deadlines, () => this.isLeader ? [...this.#state.awaitedFollowers, ...this.#image.elr] : null);
     this.#state = new PartitionState(nodeId, log.highWatermark, settings.minInsyncReplicas, firstLedEpoch);
     this.#readableBytes = new ReadableBytes(this.highWatermark, this.lastStableOffset);
-    this.#followerLog = new FollowerLog(io, log, () => this.#truncated());
+    this.#followerLog = new FollowerLog(io, log, () => this.#truncated(), topic);
     this.#tombstones = new TombstoneRetention(log, settings.log);
     this.#listener = listener;
     this.#image = state;
@@ -109,6 +109,10 @@ export class LocalPartition implements Partition {
   /** Whether another replica should lead: the log is offline, or has damaged records that can be neither repaired nor committed. */
   get mustResign(): boolean {
     return this.isDamaged || this.#log.hasUnrepairedFrom(this.highWatermark);
+  }
+  /** Whether the log was rebuilt without a checkpoint, and may lack committed records before its end. */
+  get isUnverified(): boolean {
+    return this.#log.unverified !== null;
   }
   /** The reads that any replica offers to the others. */
   get log(): Pick<PartitionLog, "readCopy" | "digest"> {

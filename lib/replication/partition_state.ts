@@ -74,8 +74,8 @@ export class PartitionState {
   #hasEligibleReplicas = false;
   /** The latest metadata. Null until the first `metadata` input. */
   #image: PartitionImage | null = null;
-  /** Whether this node has been in the ISR or ELR, or has copied from the leader, at any time in this leader epoch. */
-  #mayBeElected = false;
+  /** Whether this node has reported records to the leader in this leader epoch. */
+  #hasCopied = false;
   #hasLeadersRecords = false;
   #minInsyncReplicas: ConfiguredMinInSync;
   #durableEnd = 0;
@@ -140,7 +140,7 @@ export class PartitionState {
         this.#setAwaited(this.#inSyncFollowers);
         return this.#commit();
       case "leaderCommitted":
-        this.#mayBeElected = true;
+        this.#hasCopied = true;
         return this.#followLeader(Math.min(input.highWatermark, input.end));
       case "laterEpoch":
         if (input.leaderEpoch <= this.#leaderEpoch) return NOTHING;
@@ -178,7 +178,8 @@ export class PartitionState {
    * tell: as soon as the follower has reported records, the leader may add it to the ISR.
    */
   mayEmptyLog(logEndOffset: number, leaderHighWatermark: number): boolean {
-    return logEndOffset < leaderHighWatermark || !this.#mayBeElected;
+    const isEligible = this.#image !== null && (this.#image.isr.includes(this.#nodeId) || this.#image.elr.includes(this.#nodeId));
+    return logEndOffset < leaderHighWatermark || !isEligible && !this.#hasCopied;
   }
 
   /** Returns why this node refuses an append, or null if it accepts it. */
@@ -207,10 +208,9 @@ export class PartitionState {
     if (leaderEpoch < this.#leaderEpoch) return NOTHING;
     if (leaderEpoch > this.#leaderEpoch) {
       this.#followerEnds.clear();
-      this.#mayBeElected = false;
+      this.#hasCopied = false;
       this.#hasLeadersRecords = false;
     }
-    this.#mayBeElected ||= isr.includes(this.#nodeId) || elr.includes(this.#nodeId);
     this.#inSyncCount = isr.length;
     this.#hasEligibleReplicas = elr.length > 0;
     this.#inSyncFollowers = isr.filter((id) => id !== this.#nodeId);

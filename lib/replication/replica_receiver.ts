@@ -15,6 +15,8 @@ export interface ServedReplicas {
   byId(topicId: Uuid, partition: number): LocalPartition | null;
   /** Whether this node has lost or forgotten data, and the metadata does not show that yet. */
   readonly hasLostData: boolean;
+  /** Whether the metadata has the registration of this process. */
+  readonly isRegistered: boolean;
 }
 
 /** Maximum total size of the idle buffers kept for reuse. Large enough for one leader that sends at full speed. */
@@ -71,7 +73,9 @@ export class ReplicaReceiver implements PurposeHandler {
     };
     for (const [at, item] of partitions.entries()) {
       const partition = this.#replicas?.byId(item.topicId, item.partition) ?? null;
-      const copied = results[at] = partition === null ? BUSY : partition.copy(item.leaderEpoch, item.highWatermark, item, lease);
+      // The registration removes an unverified log from the in-sync replicas. Only then may it be emptied, if that is necessary.
+      const isBusy = partition === null || partition.isUnverified && !this.#replicas!.isRegistered;
+      const copied = results[at] = isBusy ? BUSY : partition.copy(item.leaderEpoch, item.highWatermark, item, lease);
       if (copied.result !== "copied") done();
       else {
         partition!.whenCopied(copied.endOffset, item.logStartOffset, (error) => {
@@ -89,7 +93,7 @@ export class ReplicaReceiver implements PurposeHandler {
     if (replicas === null) return void this.#postponed.set(connection, () => this.#sendLogEnds(connection, correlationId, keys));
     const partitions = keys.map((key) => {
       const partition = replicas.hasLostData ? null : replicas.byId(key.topicId, key.partition);
-      return partition === null || partition.mustResign ? NO_LOG : partition.logEnd;
+      return partition === null || partition.mustResign || partition.isUnverified ? NO_LOG : partition.logEnd;
     });
     connection.respond(LogEnds, correlationId, { partitions });
   }

@@ -67,6 +67,9 @@ export class ReplicaSet implements Partitions {
     return this.#count;
   }
 
+  get isRegistered(): boolean {
+    return this.#previousEpoch === undefined;
+  }
   get hasLostData(): boolean {
     return this.#hasLostData;
   }
@@ -211,7 +214,7 @@ export class ReplicaSet implements Partitions {
     for (const decided of topic.partitions) {
       // Until this node registers, the controller may elect it because of records that it has lost. If it led, its followers would remove
       // these records, too. The registration elects a leader again.
-      const mayLackRecords = this.#hasLostData || this.#previousEpoch !== undefined && decided.replicas.length > 1;
+      const mayLackRecords = this.#hasLostData || !this.isRegistered && decided.replicas.length > 1;
       const state = mayLackRecords && decided.leader === nodeId ? { ...decided, leader: -1 } : decided;
       const present = hosted?.partitions[state.partition];
       if (!state.replicas.includes(nodeId)) {

@@ -21,7 +21,8 @@ export { NodeStorage } from "./node_storage.ts";
 export { RETIRED, type Witness } from "./witness.ts";
 export { TopicNameLog } from "./topic_name_log.ts";
 
-const REBUILD = "it is rebuilt from all segments. Segments that were lost too cannot be detected: compare the topics with a backup";
+const REBUILD = "it is rebuilt from all segments. Segments that were lost too are detected only if another node has a replica. " +
+  "Compare other topics with a backup";
 /** Timeout for reading and writing the small files during a start. */
 const OPEN_MS = 30_000;
 

@@ -165,6 +165,13 @@ export interface PartitionLog extends TopicIdPartition {
    * and each checkpoint saves it.
    */
   uncleanEpoch: number;
+  /**
+   * What may be wrong, because the log was rebuilt without a checkpoint. Replication clears it when the log has matched the leader's. Saved
+   * in each checkpoint.
+   * - `start`: the first segments may be missing.
+   * - `records`: offsets are missing. Compaction may have removed them. Otherwise their leader epochs and transactions are lost, too.
+   */
+  unverified: "start" | "records" | null;
   /** Whether the topic is compacted, or the log still has gaps that compaction has left here or on the node that it was copied from. */
   readonly isCompacted: boolean;
   /** Latest leader epoch of the records, -1 if there is none. */

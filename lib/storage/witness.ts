@@ -10,7 +10,7 @@ import type { StorageLog } from "./settings.ts";
 
 const WITNESS_FILE = "peers";
 /** Delay between a change and the write of the file. After a crash, this node has forgotten the reports of that time. */
-const SAVE_AFTER_MS = 2_000;
+const SAVE_AFTER_MS = 1_000;
 const SAVE_MS = 60_000;
 /** Maximum number of remembered data directories per node. The oldest one is dropped first. */
 const DIRECTORIES_MAX = 16;

@@ -116,9 +116,11 @@ test("a damaged write-ahead log", async () => {
 
 test("the last node is rescued, and has all acknowledged records", async () => {
   await producer.stop();
-  await end(NODES, "SIGKILL");
-  for (const node of [2, 3]) rmSync(dataOf(node), { recursive: true });
   const rescue = (...flags: string[]) => Bun.spawnSync([executable, "cluster", "rescue", "--data", dataOf(1), ...flags]);
+  await end([1], "SIGKILL");
+  expect(rescue("--yes").stderr.toString()).toContain("other nodes of this cluster still run");
+  await end([2, 3], "SIGKILL");
+  for (const node of [2, 3]) rmSync(dataOf(node), { recursive: true });
   const asked = rescue();
   expect(asked.exitCode).toBe(64);
   expect(asked.stdout.toString()).toMatch(/^orders +2 +\d+ +in sync$/m);

@@ -1,7 +1,7 @@
 /** A node of a cluster whose WAL, checkpoint or Raft files are damaged when it starts. */
 import { expect, test } from "bun:test";
-import { Producer } from "../../lib/connect.ts";
-import { DIRECTORY, type TestCluster } from "../support/cluster.ts";
+import { Admin, Producer } from "../../lib/connect.ts";
+import { DIRECTORY, TestCluster } from "../support/cluster.ts";
 import { changeByte, namesIn } from "../support/files.ts";
 import { allInSync, createTopic, inEachPartition, readAll, startWithOrders, write } from "./orders.ts";
 
@@ -77,4 +77,30 @@ test.each(["checkpoint", "peers"])("a damaged file %s is written again", async (
   await cluster.start(1);
   await allInSync(cluster);
   expect(endOn(cluster, 1, "orders")).toBe(1);
+});
+
+test.each(["first", "middle"])("a log that was rebuilt without its %s segment is copied again before it leads", async (lost) => {
+  await using cluster = await TestCluster.start();
+  await using admin = await Admin.connect({ bootstrapServers: cluster.bootstrapServers });
+  const configs = { "cleanup.policy": lost === "first" ? "delete" : "compact", "retention.ms": "-1", "segment.ms": "1" };
+  await admin.createTopics([{ name: "events", assignments: new Map([[0, [1, 2, 3]]]), configs }]);
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
+  const now = Date.now();
+  for (const at of [0, 1, 2]) await producer.send({ topic: "events", key: `key ${at}`, value: "v", timestamp: now + 10 * at });
+  await cluster.stop(1);
+  await cluster.start(1); // The WAL no longer has the records.
+  await cluster.until(({ topics }) => topics.get("events")!.partitions[0]!.isr.length === 3);
+  await cluster.stop(1);
+  const disk = cluster.disk(1);
+  const folder = `${DIRECTORY}/topics/${(await namesIn(disk, `${DIRECTORY}/topics`))[0]}/0`;
+  const segments = (await namesIn(disk, folder)).filter((name) => name.endsWith(".log"));
+  expect(segments).toHaveLength(3);
+  await disk.removeFile(`${folder}/${segments[lost === "first" ? 0 : 1]}`, { op: "test", at: Infinity });
+  await changeByte(disk, `${DIRECTORY}/checkpoint`, () => 20);
+
+  const { services } = await cluster.start(1);
+  await cluster.until(({ topics }) => topics.get("events")!.partitions[0]!.isr.length === 3);
+  const { logStartOffset, sizeBytes } = cluster.node(2).services.partitions.byName("events", 0)!;
+  expect(services.partitions.byName("events", 0)).toMatchObject({ logStartOffset, sizeBytes });
+  expect(logStartOffset).toBe(0);
 });

@@ -11,7 +11,7 @@ function logOf({ epochs = [[1, 0], [3, 2]], logStartOffset = 0, logEndOffset = 4
   const history = new EpochHistory();
   history.restore(epochs);
   return {
-    ...{ logStartOffset, logEndOffset, highWatermark: 0, purgeOffset: 0, uncleanEpoch: 0, isCompacted: false },
+    ...{ logStartOffset, logEndOffset, highWatermark: 0, purgeOffset: 0, uncleanEpoch: 0, isCompacted: false, unverified: null },
     ...{ latestEpoch: history.latest, ...more },
     epochAt: (offset) => history.at(offset),
     epochEnd: (epoch) => history.end(epoch, logStartOffset, logEndOffset),
@@ -69,6 +69,18 @@ const RULES: readonly (readonly [name: string, log: Log, leader: LeaderRecords, 
   ["reports another epoch before the records", {}, from(4, 2), differs(1, 2)],
   ["reports a log that ends before the records", {}, from(6, 3), differs(3, 4)],
 
+  ["starts again if a rebuilt log has gaps", { unverified: "records" }, from(4, 3), present(4), AGAIN],
+  ["starts again if a rebuilt log begins after the leader's", { ...TRIMMED, unverified: "start" }, from(4, 3), present(4), AGAIN],
+  [
+    "continues a rebuilt log with the leader's start",
+    { ...TRIMMED, unverified: "start" },
+    from(4, 3, undefined, { logStartOffset: 3 }),
+    present(4),
+  ],
+  ["continues a rebuilt log after it was emptied", { ...EMPTIED, unverified: "records" }, fromLogStart(4, 3), {
+    ...present(4),
+    purgeOffset: 0,
+  }],
   ["refuses a wrong CRC", {}, from(4, 3, wrongCrc), DAMAGED],
   ["refuses an incomplete batch", {}, from(4, 3, records(3, 4).subarray(0, -1)), DAMAGED],
   ["truncates an end from before the leader's epoch there", { highWatermark: 3 }, from(3, 3, undefined, { startEpoch: 4 }), truncate(3)],

@@ -84,7 +84,11 @@ export class Replica {
       warn: () => {},
     });
     this.replicas.start(this.metadata);
-    receiver.serve({ byId: (topicId, partition) => this.replicas?.byId(topicId, partition) ?? null, hasLostData: false });
+    receiver.serve({
+      byId: (topicId, partition) => this.replicas?.byId(topicId, partition) ?? null,
+      hasLostData: false,
+      isRegistered: true,
+    });
     world.run({ kind: "registerBroker", broker: { id: this.id, rack: null, endpoints: [], directoryId: ZERO_UUID } });
   }
 

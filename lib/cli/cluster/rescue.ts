@@ -4,9 +4,13 @@ import { CorruptLog, DataDirectoryRefused } from "../../storage/mod.ts";
 import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import { command } from "../declare.ts";
+import { isKafkaError } from "../errors.ts";
 import { CommandFailed, ExitCode } from "../exit.ts";
 import type { Output } from "../output.ts";
 import { counted } from "../values.ts";
+
+/** Time limit for finding out whether another node runs. */
+const PROBE_MS = 2_000;
 
 export const rescue = command({
   name: "rescue",
@@ -16,9 +20,10 @@ survived, stop all, and choose the one with the largest offsets in --dry-run.
 
 The node becomes a working cluster. Records and metadata changes that it has not copied are lost, even
 acknowledged ones. Start it with the same settings as before, and the other nodes with empty data directories.
-They copy its data, and then count as replicas and voters again.`,
+They copy its data, and then count as replicas and voters again. A node that returns with its old directory
+removes the records that the rescued node lacks.`,
   isDestructive: true,
-  json: "nodeId, clusterId, lostNodes, and partitions with topic, partition, state and endOffset",
+  json: "nodeId, clusterId, lostNodes, lostAddresses, and partitions with topic, partition, state and endOffset",
   flags: {
     "data": { type: "string", value: "DIRECTORY", default: "./data", help: "data directory of the surviving node", completes: "directory" },
     "dry-run": { type: "boolean", help: "only show what may be lost" },
@@ -44,6 +49,7 @@ async function run(context: Context, directory: string, isDryRun: boolean): Prom
   const lost = `${plan.lostNodes.length === 1 ? "node" : "nodes"} ${plan.lostNodes.join(", ")}`;
   await out.result(plan, () => report(out, plan));
   if (isDryRun) return;
+  await refuseIfOthersRun(context, plan);
   await confirm(context, `Give up the data of ${lost}, and continue the cluster with node ${plan.nodeId} alone`);
   await rescueDirectory(io, directory);
   out.note(`Rescued. Start node ${plan.nodeId} as before, and then ${lost} with empty data directories`);
@@ -52,13 +58,35 @@ async function run(context: Context, directory: string, isDryRun: boolean): Prom
   }
 }
 
+/** Fails if another node of the cluster answers. It has data, and may belong to a working majority whose records a rescue would remove. */
+async function refuseIfOthersRun({ clientsOf }: Context, { lostAddresses, clusterId }: RescuePlan): Promise<void> {
+  const isRunning = async (address: string): Promise<boolean> => {
+    const clients = clientsOf(address, PROBE_MS);
+    try {
+      return (await (await clients.admin()).describeCluster()).clusterId === clusterId;
+    } catch (error) {
+      if (error instanceof CommandFailed || isKafkaError(error)) return clients.wasReached;
+      throw error;
+    } finally {
+      await clients.close();
+    }
+  };
+  const answers = await Promise.all(lostAddresses.map(isRunning));
+  const running = lostAddresses.filter((_, at) => answers[at]);
+  if (running.length === 0) return;
+  throw new CommandFailed(
+    `Cannot rescue: other nodes of this cluster still run, at ${running.join(", ")}. If they are a majority, just start this node. ` +
+      "Otherwise stop them, and rescue the node with the most records",
+  );
+}
+
 function report(out: Output, { nodeId, clusterId, partitions }: RescuePlan): string {
   const count = (wanted: string) => counted(partitions.filter(({ state }) => state === wanted).length, "partition");
   const columns = [{ title: "TOPIC" }, { title: "PARTITION", align: "right" }, { title: "END OFFSET", align: "right" }, {
     title: "STATE",
   }] as const;
   // Internal topics have many partitions, of which most are empty.
-  const shown = partitions.filter(({ topic, state, endOffset }) => !topic.startsWith("__") || state !== "in sync" || endOffset !== 0);
+  const shown = partitions.filter(({ topic, endOffset }) => !topic.startsWith("__") || endOffset !== 0);
   const table = out.table(columns, shown.map(({ topic, partition, endOffset, state }) => [topic, partition, endOffset, state]));
   return `${table}${table === "" ? "" : "\n"}${
     out.fields([

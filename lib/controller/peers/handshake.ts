@@ -31,6 +31,10 @@ export interface LocalNode {
 /** The means with which nodes find out that one of them has forgotten what it had confirmed (decision 35). */
 export interface LocalDisk {
   readonly directoryId: Uuid;
+  /** WAL progress at the start of this process. */
+  readonly recoveredSequence: number;
+  /** Whether this node has not caught up with a leader yet. It must then not follow a node that is an old copy. */
+  readonly isStarting: boolean;
   /** Knows the WAL progress of the other nodes. */
   readonly witness: Pick<Witness, "record" | "sequenceBefore">;
   /** Returns the WAL progress to report to other nodes, or null while this node is a learner. */
@@ -105,5 +109,10 @@ const listOf = ({ voters }: Introduction): string => voters.toSorted((a, b) => a
 /** Returns the error message for an address that leads to another node than expected. */
 export const wrongNode = (expected: number, found: number): string =>
   `the address of node ${expected} leads to node ${found}. Correct the address in the list of voters`;
+
+/** Returns the error message for a node that has forgotten what it had reported to the local one. */
+export const oldCopy = (other: number, own: number): string =>
+  `node ${other} has an old copy of its data directory, so node ${own} does not follow it. If node ${own} keeps waiting, only it may have ` +
+  `the later records: stop all nodes and run "barnabas cluster rescue" there, or give them up and start it with an empty directory`;
 
 export const duplicate = (id: number): string => `two running nodes have the id ${id}. Give each node its own id`;

@@ -46,7 +46,12 @@ type PeerApi<Response> = HeaderOf & { readonly response: Message<unknown, Respon
 const HELLO_BYTES_MAX = 4 * 1024;
 
 /** The handshake request of another node: its identity, what the connection is for (such as `raft`), and the node it wants to reach. */
-export type HelloRequest = Introduction & { readonly purpose: string; readonly receiverId: number; readonly directoryId: Uuid };
+export type HelloRequest = Introduction & {
+  readonly purpose: string;
+  readonly receiverId: number;
+  readonly directoryId: Uuid;
+  readonly recoveredSequence: number;
+};
 
 /** State after a successful handshake. */
 interface Opened {
@@ -94,12 +99,11 @@ export class IncomingConnection implements FrameHandler {
     return this.#opened;
   }
 
-  open(own: Introduction, peer: HelloRequest, handler: PurposeHandler): void {
-    const { settings, identity } = this.#context;
+  open(own: Introduction, peer: HelloRequest, handler: PurposeHandler, reportedSequence: number): void {
+    const { settings } = this.#context;
     this.#opened = { peer, handler, version: commonVersion(own, peer) };
     this.socket.frameBytesMax = settings.messageBytesMax;
     this.socket.buffers = handler.buffers ?? null;
-    const reportedSequence = identity.disk?.witness.sequenceBefore(peer) ?? 0;
     this.socket.write(this.#encode(Hello, 0, this.#greetingId!, { ...own, problem: null, reportedSequence }));
     // The other node sends the pings, and closes the connection if this node does not answer them. This check only detects that the other
     // node has disappeared.
@@ -110,8 +114,8 @@ export class IncomingConnection implements FrameHandler {
    * Rejects the handshake and sends `problem` as the reason. The connection stays open until the other node closes it, because closing it
    * now could discard the response.
    */
-  reject(own: Introduction, problem: string): void {
-    this.socket.write(this.#encode(Hello, 0, this.#greetingId!, { ...own, problem }));
+  reject(own: Introduction, problem: string, reportedSequence = 0): void {
+    this.socket.write(this.#encode(Hello, 0, this.#greetingId!, { ...own, problem, reportedSequence }));
   }
 
   respond<Response>(api: PeerApi<Response>, correlationId: number, response: Response): void {

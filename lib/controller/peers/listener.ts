@@ -2,7 +2,7 @@
 import type { Address, Deadline, Listener, Socket } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";
 import type { FramedSocket } from "./framed_socket.ts";
-import { duplicate, type Introduction, problemBetween, RAFT_PURPOSE, wrongNode } from "./handshake.ts";
+import { duplicate, type Introduction, oldCopy, problemBetween, RAFT_PURPOSE, wrongNode } from "./handshake.ts";
 import { type HelloRequest, IncomingConnection, type PurposeHandler } from "./incoming.ts";
 import type { PeerContext } from "./outgoing.ts";
 
@@ -59,6 +59,10 @@ export class PeerListener {
     const isForOther = hello.receiverId !== own.nodeId && hello.nodeId !== own.nodeId;
     const problem = isForOther ? wrongNode(hello.receiverId, own.nodeId) : problemBetween(own, hello) ?? this.#problemOf(hello.purpose);
     if (problem !== null) return this.#reject(connection, own, problem);
+    const reportedSequence = this.#reportedSequence(hello);
+    if (hello.purpose === RAFT_PURPOSE && identity.disk?.isStarting && reportedSequence > hello.recoveredSequence) {
+      return this.#reject(connection, own, oldCopy(hello.nodeId, own.nodeId), reportedSequence);
+    }
     const known = this.#identified.get(keyOf(hello));
     if (known === undefined || known.peer.incarnationId === hello.incarnationId) return this.#open(connection, own, hello);
     // There is still a connection from another process with this node id. If that process has died without closing its connection, it sends
@@ -70,6 +74,10 @@ export class PeerListener {
       if (before.every(({ socket, received }) => socket.isClosed || socket.received === received)) this.#open(connection, own, hello);
       else this.#reject(connection, own, duplicate(hello.nodeId));
     });
+  }
+
+  #reportedSequence(hello: HelloRequest): number {
+    return this.#context.identity.disk?.witness.sequenceBefore(hello) ?? 0;
   }
 
   /** Returns the open connections from one process. */
@@ -92,7 +100,7 @@ export class PeerListener {
     known?.socket.close("replaced by a newer connection");
     if (known !== undefined && known.peer.incarnationId !== hello.incarnationId) this.#closeAllOf(known.peer, "the node has restarted");
     this.#identified.set(key, connection);
-    connection.open(own, hello, handler);
+    connection.open(own, hello, handler, this.#reportedSequence(hello));
     handler.onOpen(connection);
     this.#onOpen(connection.nodeId);
   }
@@ -101,8 +109,8 @@ export class PeerListener {
     for (const { socket } of this.#connectionsOf(peer)) socket.close(why);
   }
 
-  #reject(connection: IncomingConnection, own: Introduction, problem: string): void {
-    connection.reject(own, problem);
+  #reject(connection: IncomingConnection, own: Introduction, problem: string, reportedSequence = 0): void {
+    connection.reject(own, problem, reportedSequence);
     this.#logRejected(connection, problem);
   }
 

@@ -62,6 +62,8 @@ export const Hello = api(
       receiverId: int32,
       /** Id of the sender's data directory. */
       directoryId: tagged(0, 0, uuid, ZERO_UUID),
+      /** WAL sequence number that the sender had when it started. */
+      recoveredSequence: tagged(1, 0, int64, 0),
     },
   }),
   message({

@@ -202,16 +202,16 @@ export class OutgoingConnection implements FrameHandler {
     this.created++;
     this.isPeerRunning = true;
     framed.closeAfter(settings.helloMs, `no response to the handshake within ${settings.helloMs} ms`);
-    const directoryId = identity.disk?.directoryId ?? ZERO_UUID;
-    const introduction = { ...identity.introduce(), purpose: this.#purpose, receiverId: this.peerId, directoryId };
+    const { directoryId, recoveredSequence } = identity.disk ?? { directoryId: ZERO_UUID, recoveredSequence: 0 };
+    const introduction = { ...identity.introduce(), purpose: this.#purpose, receiverId: this.peerId, directoryId, recoveredSequence };
     this.#request(Hello, 0, introduction, (other) => {
       const own = identity.introduce();
       const isOther = other.nodeId !== this.peerId && other.nodeId !== own.nodeId;
       const problem = other.problem ??
         (isOther ? wrongNode(this.peerId, other.nodeId) : problemBetween(own, other));
+      const forgotten = identity.disk?.check(this.peerId, other.reportedSequence) ?? null;
+      if (forgotten !== null) return framed.close(forgotten);
       if (problem === null) {
-        const forgotten = identity.disk?.check(this.peerId, other.reportedSequence) ?? null;
-        if (forgotten !== null) return framed.close(forgotten);
         identity.accepted(other);
         return this.#opened(framed, commonVersion(own, other));
       }

@@ -5,6 +5,7 @@
 import { DeadlineExceeded, IoFailed } from "../../io/mod.ts";
 import { NodeSettings } from "../../config/mod.ts";
 import { type NodeTuning, type RunningNode, startNode } from "../../node.ts";
+import { RepairPostponed } from "../../node_repair.ts";
 import { CorruptLog, DataDirectoryRefused, StorageFenced } from "../../storage/mod.ts";
 import type { ProcessMeter } from "../../admin/mod.ts";
 import type { Exit, Incarnation, Machine } from "../machine.ts";
@@ -211,7 +212,7 @@ export class SupervisedNode {
       this.#isGivenUp = true;
       return this.machine.end("process");
     }
-    const isUnanswered = this.needsOthersToStart && error instanceof CorruptLog && error.message.includes("did not answer");
+    const isUnanswered = this.needsOthersToStart && error instanceof RepairPostponed;
     const isExplained = isUnanswered || isDiskError(error) && this.#expectedExits.explain(messageOf(error), this.#world.now);
     if (!isExplained) this.#world.fail(`The node refused to start: ${textOf(error)}`);
     this.machine.end("process");

@@ -85,7 +85,10 @@ export class LogRepair {
     this.#log.store.foundWithoutCheckpoint();
     this.#log.segments = bases.map((base) => new Segment(base));
     this.#log.start = this.#log.end = bases[0] ?? 0;
+    if (this.#log.start > 0) this.#log.unverified = "start";
+    const gap = () => void (this.#log.unverified = "records");
     for (const [index, segment] of this.#log.segments.entries()) {
+      if (segment.base > this.#log.end) gap();
       segment.made = true;
       segment.written = await this.#log.store.sizeOf(segment);
       if (segment.base < this.#log.end) {
@@ -94,7 +97,7 @@ export class LogRepair {
       }
       const size = segment.written;
       const next = this.#log.segments[index + 1];
-      const end = await this.#refill(segment, next?.base);
+      const end = await this.#refill(segment, next?.base, gap);
       if (end === size) continue;
       const resumeAt = next === undefined ? await this.#log.store.endAfterDamage(segment, end, size) : next.base;
       if (resumeAt < 0) {
@@ -106,6 +109,7 @@ export class LogRepair {
         path: this.#log.store.path(segment, ".log"),
         position: end,
       });
+      gap();
       segment.size = size;
       this.#log.end = Math.max(this.#log.end, resumeAt);
       if (next !== undefined) continue;
@@ -304,13 +308,15 @@ export class LogRepair {
   /**
    * Rebuilds the state of a segment from its file and sets the log end to the end of the segment. Returns the number of bytes before the
    * first invalid batch.
+   * @param onGap called if offsets are missing before a batch.
    */
-  async #refill(segment: Segment, limit = Infinity): Promise<number> {
+  async #refill(segment: Segment, limit = Infinity, onGap = () => {}): Promise<number> {
     segment.reset();
     const nowMs = this.#log.io.clock.wall();
     let end = segment.base;
     const stop = await this.#log.store.scanValid(segment, segment.written, (header, size, bytes, at) => {
       if (header.baseOffset < end || header.baseOffset + header.lastOffsetDelta >= limit) return false;
+      if (header.baseOffset > end) onGap();
       segment.add(
         header.baseOffset + header.lastOffsetDelta,
         header.maxTimestamp,

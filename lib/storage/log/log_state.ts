@@ -17,7 +17,7 @@ import {
   wholeBatchAt,
 } from "../../protocol/records/mod.ts";
 import { isInCluster, type StorageLog } from "../settings.ts";
-import type { LogSettings } from "../types.ts";
+import type { LogSettings, PartitionLog } from "../types.ts";
 import type { SegmentBounds } from "./batch_place.ts";
 import { EpochHistory } from "./epochs.ts";
 import { LogDamage } from "./log_damage.ts";
@@ -79,6 +79,8 @@ export class LogState {
    * If the topic is compacted, offset gaps below this offset do not count as corruption.
    */
   rebuiltTo = 0;
+  /** See `PartitionLog.unverified`. */
+  unverified: PartitionLog["unverified"] = null;
   /** Change that is in the WAL but not complete. There is at most one, because changes run one at a time. */
   #pending: LogChange | null = null;
   /**
@@ -184,8 +186,12 @@ export class LogState {
   continueAt(first: number, baseOffset: number): boolean {
     // An empty log without a checkpoint may have lost its earlier records with its directory. It then starts with the first record in the
     // WAL.
-    if (this.segments.length === 0 && this.end === 0) this.start = this.end = this.durableEnd = first;
+    if (this.segments.length === 0 && this.end === 0 && first > 0) {
+      this.start = this.end = this.durableEnd = first;
+      this.unverified = "start";
+    }
     if (first === this.end) return true;
+    if (this.rebuiltTo > 0) this.unverified = "records";
     const problem = `the segments end at offset ${this.end}, but the WAL continues at ${baseOffset}`;
     this.phase.reportMissing(problem, first < this.end ? Infinity : first);
     if (first < this.end) return false;

@@ -116,6 +116,14 @@ export class StoredLog implements PartitionLog, Participant {
     this.#state.uncleanEpoch = leaderEpoch;
     this.#dependencies.changed(this);
   }
+  get unverified(): PartitionLog["unverified"] {
+    return this.#state.unverified;
+  }
+  set unverified(doubt: PartitionLog["unverified"]) {
+    if (doubt === this.#state.unverified) return;
+    this.#state.unverified = doubt;
+    this.#dependencies.changed(this);
+  }
   get purgeOffset(): number {
     return this.#state.purgeOffset;
   }

@@ -21,6 +21,7 @@ export interface SerializedLog {
   readonly uncleanEpoch?: number;
   readonly sparseTo?: number;
   readonly rebuiltTo?: number;
+  readonly unverified?: "start" | "records";
   /** Offsets among which some are damaged. Absent if no damage is known. */
   readonly damage?: OffsetRange;
   readonly epochs: readonly (readonly [number, number])[];
@@ -66,6 +67,7 @@ export function serializeLog(log: LogState, end: number, producers: readonly Pro
     uncleanEpoch: log.uncleanEpoch,
     sparseTo: log.sparseTo,
     rebuiltTo: log.rebuiltTo,
+    ...log.unverified === null ? {} : { unverified: log.unverified },
     epochs: log.epochs.serialize(log.start, end),
     producers,
     committedProducers: log.producers.serializeCommitted(),
@@ -85,6 +87,7 @@ export function restoreLog(log: LogState, saved: SerializedLog): void {
   log.uncleanEpoch = uncleanEpoch ?? 0;
   log.sparseTo = sparseTo ?? 0;
   log.rebuiltTo = rebuiltTo ?? 0;
+  log.unverified = saved.unverified ?? null;
   log.start = start;
   log.end = log.durableEnd = end;
   log.epochs.restore(epochs);

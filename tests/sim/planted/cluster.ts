@@ -166,7 +166,7 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a restarted node may lead although another replica has a longer log",
     tier,
     file: "lib/replication/log_comparison.ts",
-    line: "if (isBehind(partition.logEnd, end))",
-    wrong: "if (isBehind(end, end))",
+    line: "isBehind(partition.logEnd, end)",
+    wrong: "isBehind(end, end)",
   },
 ];

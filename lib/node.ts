@@ -185,13 +185,13 @@ async function start(
     opened.push(() => admin?.close());
 
     const voters = cluster.value?.voters.map(({ id }) => id) ?? [settings.nodeId];
-    const storageOptions = { ...storageSettings(settings, inMemory), voters, ...tuning.storage };
+    const storageOptions = { ...storageSettings(settings, inMemory), voters, isInCluster: cluster.value !== null, ...tuning.storage };
     const named = new TopicNameLog(storageOptions.log);
     opened.push(() => named.release());
     const open = (repair: DirectoryRepair | null) => openStorage(io, { ...storageOptions, log: named.log, repair }, directory, false);
     const network = async () => {
       const identity = await readIdentity(io, directory, io.deadlines.in("start", START_MS));
-      return peerNetwork(io, { nodeId, clusterId: () => identity?.clusterId ?? null }, cluster.value!);
+      return peerNetwork(io, { nodeId, clusterId: () => identity?.clusterId ?? null }, cluster.value!, settings);
     };
     const storage = await (cluster.value === null ? open(null) : openOrRepair({ directory, open, network, interrupted }, repair));
     opened.push(() => storage.close(deadline));
@@ -207,7 +207,7 @@ async function start(
       // Keep the files after a failed start if the node has voted or stored Raft entries. Raft requires that it remembers them.
       isUnused = () => links.term() === 0;
     }
-    const controllerOptions = controllerSettings(nodeId, config, clusterId, cluster.value, tuning.raft);
+    const controllerOptions = controllerSettings(nodeId, config, clusterId, cluster.value, links?.roundTrips ?? null, tuning.raft);
     const controller = await unlessInterrupted(openController(io, controllerOptions, storage.raft, links));
     links?.started();
     named.release((topicId) => controller.image.topicById(topicId)?.name);

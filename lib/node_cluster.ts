@@ -2,15 +2,16 @@
 import { IncomingRequests, type KafkaServer, OutgoingRequests } from "./broker/mod.ts";
 import type { BrokerSettings, ClusterAddresses } from "./config/mod.ts";
 import {
+  DiskStalls,
   Isolation,
   type Membership,
   type NodeController,
   randomUuid,
-  READ_LEASE_MS_MAX,
   RemoteCommands,
+  type RoundTrips,
   untilRegistered,
 } from "./controller/mod.ts";
-import { type LocalNode, PeerNetwork, RaftPeers } from "./controller/peers/mod.ts";
+import { type LocalNode, PeerNetwork, peerSettingsFor, RaftPeers } from "./controller/peers/mod.ts";
 import type { Io, Timer } from "./io/mod.ts";
 import { OutdatedCheck, type OutdatedDirectory } from "./node_repair.ts";
 import { type NodeId, nodeId, toNumberOrInfinity, type Uuid, ZERO_UUID } from "./protocol/mod.ts";
@@ -33,6 +34,8 @@ export interface ClusterLinks {
   readonly network: PeerNetwork;
   readonly disk: OutdatedCheck;
   readonly raft: RaftPeers;
+  readonly roundTrips: RoundTrips;
+  readonly stalls: DiskStalls;
   readonly commands: RemoteCommands;
   readonly replicator: Replicator;
   readonly receiver: ReplicaReceiver;
@@ -42,7 +45,7 @@ export interface ClusterLinks {
   readonly outgoing: OutgoingRequests;
   /**
    * Sets the controller. It cannot be passed in earlier, because it is created after this object. From then on, the controller does not
-   * lead while the disk is stalled: the other nodes could not even start.
+   * lead while only its disk is stalled: the other nodes could not even start.
    */
   setController(controller: NodeController): void;
   /** Returns whether this node can reach a majority of the cluster, counting itself. */
@@ -61,12 +64,24 @@ export interface ClusterLinks {
 
 const log = logOf("controller");
 
-const isDiskResponding = ({ health }: Pick<Storage, "health">): boolean => health.state !== "stalled" && health.state !== "failed";
+/** Compares each stall of this node's disk with the disks of the other nodes. Storage waits for its disk while they cannot take over. */
+function watchStalls(storage: Storage, raft: RaftPeers, graceMs: number): DiskStalls {
+  const { context: { io }, others } = raft.network;
+  const stalls = new DiskStalls({ io, voterCount: others.length + 1, probeDisks: (done) => raft.probeDisks(done), graceMs });
+  stalls.follow(() => storage.setPatient(stalls.state === "waiting"));
+  storage.onHealth(({ state }) => stalls.setStalled(state === "stalled" || state === "failed"));
+  return stalls;
+}
 
 /** Creates the connections of a new process to the other nodes, without connecting yet. */
-export function peerNetwork(io: Io, local: Omit<LocalNode, "incarnationId">, { voters }: ClusterAddresses): PeerNetwork {
+export function peerNetwork(
+  io: Io,
+  local: Omit<LocalNode, "incarnationId">,
+  { voters }: ClusterAddresses,
+  settings: BrokerSettings,
+): PeerNetwork {
   const nodes = voters.map(({ id, host, port }) => ({ id: nodeId(id), address: { host, port } }));
-  return new PeerNetwork(io, { ...local, incarnationId: randomUuid(io) }, nodes);
+  return new PeerNetwork(io, { ...local, incarnationId: randomUuid(io) }, nodes, peerSettingsFor(settings.peerRoundTripMaxMs));
 }
 
 /**
@@ -93,15 +108,20 @@ export function clusterLinks(
       const current = controller?.image.clusterId ?? ZERO_UUID;
       return current === ZERO_UUID ? clusterId : current;
     },
+    probeDisk: (done: () => void) => storage.probe(done),
   };
-  const network = peerNetwork(io, local, cluster);
+  const network = peerNetwork(io, local, cluster, settings);
+  const { roundTrips } = network.context;
   const inSync = {
-    readLeaseMs: READ_LEASE_MS_MAX,
+    get readLeaseMs() {
+      return controller!.readLease.maxMs;
+    },
     change: (changes: Parameters<NodeController["changeInSync"]>[0]) =>
       controller!.changeInSync(changes, io.deadlines.in("change in-sync replicas", IN_SYNC_MS)),
     isActive: (id: Parameters<NodeController["image"]["brokers"]["get"]>[0]) => controller!.image.brokers.get(id)?.fenced === false,
   };
   const raft = new RaftPeers(network);
+  const stalls = watchStalls(storage, raft, toNumberOrInfinity(settings.walSyncStallMs));
   const hasMajority = () => 2 * raft.problems().length < voters.length;
   /** Returns the nodes that started without data and cannot vote yet, if the others are too few to elect a leader (`raft/founding.ts`). */
   const emptyNodesThatBlock = (): readonly NodeId[] => {
@@ -113,6 +133,7 @@ export function clusterLinks(
     const empty = [...raft.nodesWithLog("empty"), ...copying, ...own].sort((a, b) => a - b);
     return 2 * (empty.length + raft.problems().length) < voters.length ? [] : empty;
   };
+  const problems = () => [...raft.problems(), roundTrips.problem].filter((problem) => problem !== null);
   let brokersNeeded = 0;
   const waitsFor = () => {
     if (brokersNeeded > 0) {
@@ -135,7 +156,7 @@ export function clusterLinks(
   network.context.log.isStarting = true;
   let timer: Timer | null = null;
   const report = (): void => {
-    log("warn", waitsFor(), { missing: raft.problems() });
+    log("warn", waitsFor(), { missing: problems() });
     timer = io.timers.after(REPEAT_MS, report);
   };
   timer = io.timers.after(WAITING_MS, report);
@@ -155,6 +176,8 @@ export function clusterLinks(
     network,
     disk,
     raft,
+    roundTrips,
+    stalls,
     commands: new RemoteCommands(network),
     replicator: new Replicator(network, inSync, { lagMs: toNumberOrInfinity(settings.replicaLagTimeMaxMs), ...tuning }),
     receiver: new ReplicaReceiver(network),
@@ -162,12 +185,10 @@ export function clusterLinks(
     outgoing: new OutgoingRequests(network),
     setController(created) {
       controller = created;
-      const follow = () => created.setMayLead(isDiskResponding(storage));
-      storage.onHealth(follow);
-      follow();
+      stalls.follow(() => created.setMayLead(stalls.state !== "yielding"));
     },
     hasMajority,
-    waitsFor: () => [waitsFor(), ...raft.problems()].join("; "),
+    waitsFor: () => [waitsFor(), ...problems()].join("; "),
     started,
     async waitForBrokers(count) {
       brokersNeeded = count;
@@ -179,6 +200,7 @@ export function clusterLinks(
     term: () => controller?.core.status.term ?? 0,
     async close() {
       started();
+      stalls.close();
       await controller?.close();
       network.close();
     },
@@ -202,7 +224,7 @@ export interface HealthDependencies {
 
 /**
  * Watches this node's health and moves work to other nodes when needed:
- * - If the disk stalls or fails, the node gives up partition leadership. `ClusterLinks.setController` handles Raft leadership.
+ * - If the disk stalls and others can take over, the node gives up its partitions. `ClusterLinks.setController` handles Raft leadership.
  * - If the disk is full, the node leaves the in-sync replicas of each partition that has enough others, until there is space.
  * - If the node is isolated or its metadata is outdated, it refuses clients, so that they use other nodes.
  */
@@ -221,10 +243,10 @@ export function followHealth({ storage, controller, membership, server, links, n
   links.receiver.staysOutOfSync = ({ image, settings }) =>
     !image.isr.includes(nodeId) && storage.health.state === "full" && worksWithout(image, nodeId, settings.minInsyncReplicas);
   const follow = (): void => {
-    const isResponding = isDiskResponding(storage);
+    const isResponding = links.stalls.state !== "yielding";
     if (isResponding) server.acceptClients(DISK_STALLED);
     membership.setDisk(!isResponding ? "stalled" : storage.health.state === "full" ? "full" : "ok");
   };
   storage.onHealth(follow);
-  follow(); // The disk may have stalled earlier during the start.
+  links.stalls.follow(follow); // The disk may have stalled earlier during the start.
 }

@@ -2,7 +2,14 @@
 import { type NodeId, nodeId, toNumberOrInfinity, type Uuid } from "./protocol/mod.ts";
 import type { BrokerLimits } from "./broker/mod.ts";
 import type { BrokerSettings, ClusterAddresses, NodeSettings } from "./config/mod.ts";
-import { type ControllerSettings, loneController, metadataRules, type RaftDriverSettings } from "./controller/mod.ts";
+import {
+  type ControllerSettings,
+  loneController,
+  metadataRules,
+  type RaftDriverSettings,
+  raftSettingsFor,
+  type RoundTrips,
+} from "./controller/mod.ts";
 import { DEFAULT_STORAGE_SETTINGS, MEMORY_STORAGE_SETTINGS, type StorageSettings } from "./storage/mod.ts";
 import { logOf } from "./telemetry/mod.ts";
 
@@ -32,20 +39,23 @@ export function storageSettings(settings: BrokerSettings, inMemory: boolean): St
 /** Overrides for the Raft settings that users cannot change. */
 export type RaftTuning = Partial<RaftDriverSettings>;
 
-/** Builds the controller's settings from the broker's settings. @param cluster null for a single node. */
+/** Builds the controller's settings from the broker's settings. `cluster` and `roundTrips` are null for a single node. */
 export function controllerSettings(
   id: NodeId,
   config: NodeSettings,
   clusterId: Uuid | null,
   cluster: ClusterAddresses | null,
+  roundTrips: RoundTrips | null,
   tuning: RaftTuning = {},
 ): ControllerSettings {
   const defaults = loneController(id, metadataRules(config), clusterId);
   // Raft writes to the WAL, so it must wait for the disk at least as long as the WAL does.
   const persistMs = Math.max(defaults.driver.persistMs, toNumberOrInfinity(config.values.walSyncExitMs));
   const lone = { ...defaults, driver: { ...defaults.driver, persistMs, ...tuning } };
+  if (cluster === null || roundTrips === null) return lone;
+  const voters = cluster.voters.map((voter) => nodeId(voter.id));
   // A single node has a time limit for its start. A node of a cluster waits for the other nodes as long as necessary.
-  return cluster === null ? lone : { ...lone, voters: cluster.voters.map((voter) => nodeId(voter.id)), startMs: Infinity };
+  return { ...lone, voters, startMs: Infinity, roundTrips, raft: raftSettingsFor(roundTrips) };
 }
 
 /** Memory limit for requests that applies if `queued.max.request.bytes` is -1. In Kafka, -1 means unlimited. */

@@ -59,6 +59,7 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
   // Waits until load balancers have detected at `/readyz` that this node is stopping, before it refuses connections.
   if (shutdownDelayMs > 0) await new Promise<void>((resolve) => timers.after(shutdownDelayMs, resolve));
   const deadline = deadlines.in("stop", budgetMs);
+  links?.stalls.close();
   const steps = [
     () => drain(parts, deadline),
     () => admin?.close(),
@@ -108,17 +109,18 @@ async function drain(parts: NodeParts, deadline: Deadline): Promise<void> {
 async function handOver({ services, controller, membership, replicas, server, forwarding }: NodeParts, deadline: Deadline): Promise<void> {
   const { clock } = services.io;
   const { waitingProducers } = server.router;
+  const roundTripMs = controller.roundTrips.longestMs;
   waitingProducers.hold();
-  await acknowledged(replicas, narrow(deadline, "stop.acknowledge", clock.mono(), ACKNOWLEDGE_MS));
+  await acknowledged(replicas, narrow(deadline, "stop.acknowledge", clock.mono(), ACKNOWLEDGE_MS + roundTripMs));
   try {
-    await membership.leave(narrow(deadline, "stop.leave", clock.mono(), LEAVE_MS));
+    await membership.leave(narrow(deadline, "stop.leave", clock.mono(), LEAVE_MS + 3 * roundTripMs));
   } catch (error) {
     log("warn", "Other nodes did not take over in time", { cause: String(error) });
   }
   forwarding!.isForAll = true;
   waitingProducers.resume();
   controller.resign();
-  const released = server.release(narrow(deadline, "stop.release", clock.mono(), RELEASE_MS), CATCH_UP_MS);
+  const released = server.release(narrow(deadline, "stop.release", clock.mono(), RELEASE_MS + 2 * roundTripMs), CATCH_UP_MS);
   services.delayedFetches.release();
   await released;
 }

@@ -13,6 +13,7 @@ export const UNREADY_CODES = [
   "storage_full",
   "storage_failed",
   "no_metadata_leader",
+  "no_read_lease",
   "refusing_clients",
   "cannot_forward",
 ] as const;
@@ -25,19 +26,26 @@ export interface Unready {
 
 /** How long a node stays ready without a known Raft leader. Long enough that a normal election does not make the node unready. */
 const ELECTION_MS = 5_000;
+/** How long a node stays ready without a read lease if the network is too slow. Shorter gaps only delay consumers. */
+const SLOW_NETWORK_MS = 1_000;
+
+interface ControllerState extends Pick<Controller, "leaderlessMs"> {
+  readonly readLease: Pick<Controller["readLease"], "expiredMs">;
+  readonly roundTrips: Pick<Controller["roundTrips"], "problem">;
+}
 
 export class Readiness {
   /** Current phase of the node. `node.ts` updates it at startup and shutdown. */
   phase: Phase = "starting";
   readonly #storage: Pick<Storage, "health">;
-  readonly #controller: Pick<Controller, "leaderlessMs">;
+  readonly #controller: ControllerState;
   readonly #server: Pick<KafkaServer, "refusal">;
   readonly #cutOffNodes: () => readonly number[];
 
   /** @param cutOffNodes returns the nodes that clients of a load balancer cannot use through this node. */
   constructor(
     storage: Pick<Storage, "health">,
-    controller: Pick<Controller, "leaderlessMs">,
+    controller: ControllerState,
     server: Pick<KafkaServer, "refusal">,
     cutOffNodes: () => readonly number[],
   ) {
@@ -63,6 +71,12 @@ export class Readiness {
         code: "no_metadata_leader",
         message: "The metadata has no leader: a majority of the nodes must run and reach each other",
       });
+    }
+    const { readLease: { expiredMs }, roundTrips: { problem } } = this.#controller;
+    // The reasons above also keep the lease from being renewed. A slow network is reported in any case, because it may be their cause.
+    if (problem !== null ? expiredMs >= SLOW_NETWORK_MS : expiredMs >= ELECTION_MS && reasons.length === 0) {
+      const cause = problem ?? "the controller does not renew its lease. Check the network to the controller, and the load of both nodes";
+      reasons.push({ code: "no_read_lease", message: `The node cannot serve consumers: ${cause}` });
     }
     const { refusal } = this.#server;
     if (refusal !== null) reasons.push({ code: "refusing_clients", message: `The node refuses Kafka clients: ${refusal}` });

@@ -52,6 +52,12 @@ const identity = [
     "Address on which this node listens for the other nodes. Default: its address in controller.quorum.voters",
     { ...own, form: { accepted: "host:port, with IPv6 in brackets; no host means all interfaces" } },
   ),
+  int(
+    "peer.round.trip.max.ms",
+    500,
+    "Longest round trip between two nodes with which the cluster must work. Higher values delay the failover from a node that is cut off",
+    { min: 100, max: 2_000, ...own },
+  ),
   text("broker.rack", "", "Rack of this broker. Clients use it to read from the nearest replica"),
   text("log.dirs", "./data", "The data directory; exactly one", {
     flag: "data",
@@ -259,7 +265,12 @@ const writeAheadLog = [
   ),
   int("wal.file.bytes", 64 << 20, "Size of a write-ahead log file. Files are reused", { min: 1 << 20, ...own }),
   durationMs("wal.sync.stall.ms", 1_000, "Duration of a disk sync after which the broker reports that it is not ready", { min: 1, ...own }),
-  durationMs("wal.sync.exit.ms", 10_000, "Duration of a disk sync after which the broker exits", { min: 1, ...own }),
+  durationMs(
+    "wal.sync.exit.ms",
+    10_000,
+    "Duration of a disk sync after which the broker exits, unless most disks of its cluster are stalled",
+    { min: 1, ...own },
+  ),
 ] as const;
 
 const memory = [

@@ -7,6 +7,7 @@ import type { NodeId } from "../protocol/ids.ts";
 import type { Raft } from "../raft/mod.ts";
 import type { BrokerImage, BrokerInstance, MetadataImage } from "../state/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
+import type { ControllerSettings } from "./settings.ts";
 
 export interface BrokerSessionsOptions {
   readonly io: Io;
@@ -25,10 +26,7 @@ export interface BrokerSessionsOptions {
    * delayed, and meanwhile the broker could renew its read lease (its permission to serve consumers).
    */
   readonly isStepping: () => boolean;
-  /** Time without a response after which a broker is fenced. */
-  readonly sessionMs: number;
-  /** Time after a broker's last response by which its read lease (its permission to serve consumers) has definitely expired. */
-  readonly leaseMs: number;
+  readonly settings: Pick<ControllerSettings, "sessionMs" | "raft" | "roundTrips">;
 }
 
 /** Delay before the sessions are checked again, after a fencing attempt or when this node is unsure that it is still the Raft leader. */
@@ -58,7 +56,11 @@ export class BrokerSessions {
 
   /** Fences the brokers whose sessions have ended. Call this after each change of the leader, the brokers or the connections. */
   check(): void {
-    const { io, raft, image, sessionMs, leaseMs } = this.#options;
+    const { io, raft, image, settings } = this.#options;
+    const roundTripMs = settings.roundTrips.longestMs;
+    const sessionMs = settings.sessionMs + roundTripMs;
+    // This long after a broker's last response, its read lease (its permission to serve consumers) has certainly expired.
+    const leaseMs = settings.raft.voteRefusalMs;
     const now = io.clock.mono();
     const { brokers } = image();
     // Followers also remember the start times, because one of them may be the next leader.
@@ -77,7 +79,7 @@ export class BrokerSessions {
       const isDown = this.#isDown(id);
       // `replyReceivedAt` is -Infinity only for the previous Raft leader, until its first reply.
       // Its `answeredSentAt` is then the time of the election.
-      const silenceMs = replyReceivedAt === -Infinity ? Math.min(sessionMs, PREVIOUS_LEADER_MS) : sessionMs;
+      const silenceMs = replyReceivedAt === -Infinity ? Math.min(sessionMs, PREVIOUS_LEADER_MS + roundTripMs) : sessionMs;
       const sessionEndsAt = isDown ? now : Math.max(answeredSentAt + silenceMs, this.#sessions.get(id)!.startedAt + sessionMs);
       // A process may still run although its connections were closed. It must not answer consumers after others have taken over.
       const endsAt = isDown && this.#options.hasEnded(id) ? now : Math.max(sessionEndsAt, replyReceivedAt + leaseMs);

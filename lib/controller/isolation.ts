@@ -11,6 +11,7 @@ import type { NodeController } from "./node_controller.ts";
 export interface IsolationOptions {
   readonly io: Pick<Io, "clock" | "timers">;
   readonly controller: Pick<NodeController, "isClosed" | "onLeaderChanged"> & {
+    readonly roundTrips: { readonly longestMs: number };
     readonly core: { readonly id: NodeId; readonly leader: NodeId | null; readonly status: { readonly voters: readonly NodeId[] } };
   };
   readonly peers: {
@@ -52,7 +53,8 @@ export class Isolation {
     const now = io.clock.mono();
     const missesLeader = leader === null && others.some((id) => peers.reportsLeader(id) && peers.isConnected(id));
     this.#missesLeaderSince = missesLeader ? Math.min(this.#missesLeaderSince, now) : Infinity;
-    const isIsolated = leader === null && !hasMajority && othersMayHaveLeader || now - this.#missesLeaderSince >= MISSED_LEADER_MS;
+    const missedMs = MISSED_LEADER_MS + 2 * controller.roundTrips.longestMs;
+    const isIsolated = leader === null && !hasMajority && othersMayHaveLeader || now - this.#missesLeaderSince >= missedMs;
     if (leader === null) this.#timer = io.timers.after(CHECK_MS, () => this.#check());
     if (isIsolated === this.#isIsolated) return;
     this.#isIsolated = isIsolated;

@@ -28,7 +28,7 @@ export class LeaderTasks {
   readonly #image: () => MetadataImage;
 
   constructor({ io, settings, raft, image, proposals, peers, isStepping }: LeaderTasksOptions) {
-    const { sessionMs, preferredLeaderDelayMs: delayMs, driver: { persistMs }, raft: { voteRefusalMs } } = settings;
+    const { preferredLeaderDelayMs: delayMs, driver: { persistMs } } = settings;
     this.#image = image;
     this.#sessions = new BrokerSessions({
       io,
@@ -38,8 +38,7 @@ export class LeaderTasks {
       hasEnded: (node) => peers?.hasEnded(node) ?? false,
       // Does not wait until all other brokers have applied the change, because one of them may fail meanwhile.
       fence: (brokers) => proposals.propose({ kind: "fenceBrokers", brokers }, io.deadlines.in("fence brokers", persistMs), false, false),
-      sessionMs,
-      leaseMs: voteRefusalMs,
+      settings,
       isStepping,
     });
     const elect = (partitions: readonly PartitionKey[]) =>

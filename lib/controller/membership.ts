@@ -9,7 +9,6 @@ import type { Deadline, Io, Timer } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
 import { hasPartitionsToHandOver, type MetadataRules } from "../state/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
-import { READ_LEASE_MS_MAX } from "./read_lease.ts";
 import type { BrokerRegistration, Controller } from "./types.ts";
 
 /** Delay before a fenced broker asks to be unfenced. Keeps partition leadership from flapping when the connection is unstable. */
@@ -136,7 +135,7 @@ export class Membership {
       log("warn", LOG_LINES[change].failed, { cause: String(error) });
     }
     this.#isChanging = false;
-    if (resumeReads !== null) this.#io.timers.after(READ_LEASE_MS_MAX, resumeReads);
+    if (resumeReads !== null) this.#io.timers.after(this.#controller.readLease.maxMs, resumeReads);
     // Check again only after some time, because this node may not have applied the change yet.
     if (!this.#isClosed) this.#checkLater();
   }

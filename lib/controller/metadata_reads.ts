@@ -5,10 +5,11 @@
 import { type Deadline, DeadlineExceeded, type Io, narrow, nextTurn, Overloaded } from "../io/mod.ts";
 import type { Raft } from "../raft/mod.ts";
 import { NotController } from "./errors.ts";
+import type { MeasuredRoundTrips } from "./round_trips.ts";
 
 /**
- * Maximum time to wait for the Raft leader to confirm that the local metadata is current. After that, the node answers anyway, because
- * stale metadata is often good enough for clients.
+ * Maximum time to wait for the Raft leader to confirm that the local metadata is current, plus two round trips. After that, the node answers
+ * anyway, because stale metadata is often good enough for clients.
  */
 const CONFIRM_MS = 500;
 /**
@@ -20,6 +21,7 @@ const CALLERS_PER_TURN = 4;
 export class MetadataReads {
   readonly #io: Io;
   readonly #raft: Raft;
+  readonly #roundTrips: MeasuredRoundTrips;
   readonly #confirm: (deadline: Deadline) => Promise<unknown>;
   /** The confirmation in progress, if any: the number of its callers, and the promise that the latest caller waits for. */
   #confirming: { callers: number; result: Promise<boolean> } | null = null;
@@ -29,13 +31,14 @@ export class MetadataReads {
   underLease = 0;
 
   /** @param confirm waits until this node has caught up with the leader's current commit index. */
-  constructor(io: Io, raft: Raft, confirm: (deadline: Deadline) => Promise<unknown>) {
+  constructor(io: Io, raft: Raft, roundTrips: MeasuredRoundTrips, confirm: (deadline: Deadline) => Promise<unknown>) {
     this.#io = io;
     this.#raft = raft;
+    this.#roundTrips = roundTrips;
     this.#confirm = confirm;
   }
 
-  /** Resolves with true once this node's metadata is known to be up to date, or with false if that cannot be confirmed within 500 ms. */
+  /** Resolves with true once this node's metadata is known to be up to date, or with false if that cannot be confirmed in time. */
   async current(deadline: Deadline): Promise<boolean> {
     this.total++;
     if (this.#raft.readableUntil > this.#io.clock.mono()) {
@@ -52,7 +55,7 @@ export class MetadataReads {
 
   async #ask(deadline: Deadline): Promise<boolean> {
     try {
-      await this.#confirm(narrow(deadline, "confirm metadata", this.#io.clock.mono(), CONFIRM_MS));
+      await this.#confirm(narrow(deadline, "confirm metadata", this.#io.clock.mono(), CONFIRM_MS + 2 * this.#roundTrips.longestMs));
       return true;
     } catch (error) {
       if (!(error instanceof DeadlineExceeded || error instanceof NotController || error instanceof Overloaded)) throw error;

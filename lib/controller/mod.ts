@@ -14,7 +14,8 @@ export { defaultRaftDriverSettings, RaftDriver, type RaftDriverSettings, type Ra
 export type { FactExchange } from "./fact_exchange.ts";
 export { Isolation } from "./isolation.ts";
 export { Membership, untilRegistered } from "./membership.ts";
-export { READ_LEASE_MS_MAX } from "./read_lease.ts";
+export { DiskStalls, type StallState } from "./disk_stalls.ts";
+export { type MeasuredRoundTrips, raftSettingsFor, type RoundTrip, RoundTrips } from "./round_trips.ts";
 export { RemoteCommands } from "./remote_commands.ts";
 export { hasLostData, logCopying } from "./replacement.ts";
 export { followBrokerConfigs, metadataRules } from "./configs.ts";

@@ -37,6 +37,7 @@ import { ReadLease } from "./read_lease.ts";
 import { quorumStatus } from "./quorum_status.ts";
 import { RaftDriver, type RaftHost } from "./raft_driver.ts";
 import type { Executed, RemoteCommands } from "./remote_commands.ts";
+import type { MeasuredRoundTrips } from "./round_trips.ts";
 import type { ControllerSettings } from "./settings.ts";
 import { StartPhases } from "./start_phases.ts";
 import { StateCheck } from "./state_check.ts";
@@ -111,7 +112,7 @@ export class NodeController implements Controller, RaftHost {
       random: () => election.float(),
     });
     this.#driver = new RaftDriver(io, settings.driver, raft, store, peers, this);
-    this.readLease = new ReadLease(io, raft);
+    this.readLease = new ReadLease(io, raft, settings);
     this.#proposals = new Proposals(
       io,
       new MetadataMachine(settings.rules),
@@ -128,7 +129,8 @@ export class NodeController implements Controller, RaftHost {
     });
     // This command changes nothing, but confirms this node's metadata: the leader checks that it still leads, and the command resolves when
     // this node has applied the leader's state.
-    this.#reads = new MetadataReads(io, raft, (deadline) => this.#commands.run({ kind: "createTopics", topics: [] }, deadline, true));
+    const confirm = (deadline: Deadline) => this.#commands.run({ kind: "createTopics", topics: [] }, deadline, true);
+    this.#reads = new MetadataReads(io, raft, settings.roundTrips, confirm);
     this.#remote = remote;
     remote?.serve({
       execute: (command, isDryRun, deadline) => this.#execute(command, isDryRun, deadline),
@@ -192,6 +194,9 @@ export class NodeController implements Controller, RaftHost {
   /** The Raft core, read-only, for checks in tests and the simulator. */
   get core(): Raft {
     return this.#driver.raft;
+  }
+  get roundTrips(): MeasuredRoundTrips {
+    return this.#settings.roundTrips;
   }
   get image(): MetadataImage {
     return this.#state;

@@ -3,6 +3,7 @@ import type { NodeId, Uuid } from "../protocol/ids.ts";
 import { defaultRaftSettings, type RaftSettings } from "../raft/mod.ts";
 import type { MetadataRules } from "../state/mod.ts";
 import { defaultRaftDriverSettings, type RaftDriverSettings } from "./raft_driver.ts";
+import { type MeasuredRoundTrips, RoundTrips } from "./round_trips.ts";
 
 export interface ControllerSettings {
   readonly nodeId: NodeId;
@@ -13,6 +14,7 @@ export interface ControllerSettings {
   readonly rules: MetadataRules;
   readonly raft: RaftSettings;
   readonly driver: RaftDriverSettings;
+  readonly roundTrips: MeasuredRoundTrips;
   /** Feature levels of a new cluster. */
   readonly features: ReadonlyMap<string, number>;
   /** Number of producer ids that a node reserves at a time (KIP-730). The unused ones are lost when the node stops. */
@@ -21,7 +23,7 @@ export interface ControllerSettings {
    * Timeout for startup, which includes electing a leader and the first commit. Set it to Infinity to wait indefinitely for other nodes.
    */
   readonly startMs: number;
-  /** Time without a response after which a broker is fenced. */
+  /** Time without a response after which a broker is fenced, in addition to the measured round trip. */
   readonly sessionMs: number;
   /** Delay before leadership moves back to a partition's preferred replica, once that replica is in sync again. */
   readonly preferredLeaderDelayMs: number;
@@ -36,6 +38,7 @@ export function loneController(nodeId: NodeId, rules: MetadataRules, clusterId: 
     rules,
     raft: defaultRaftSettings,
     driver: defaultRaftDriverSettings,
+    roundTrips: new RoundTrips(),
     features: new Map(),
     producerIdBlock: 1_000,
     startMs: 30_000,

@@ -16,6 +16,7 @@ import type {
 } from "../state/metadata/mod.ts";
 import type { HistogramCounts } from "../telemetry/mod.ts";
 import type { ReadLease } from "./read_lease.ts";
+import type { MeasuredRoundTrips } from "./round_trips.ts";
 import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "../state/metadata/image.ts";
 
 export type { BrokerInstance, BrokerRegistration, ConfigChange, Election, InSyncChange, NewPartitions, PartitionKey, Row };
@@ -59,10 +60,12 @@ export interface Controller {
   /**
    * Ensures that the metadata in `image` is up to date, by catching up with the Raft leader if necessary. Call this before using `image` to
    * answer a request.
-   * @returns true if `image` is up to date, or false if catching up takes more than 500 ms.
+   * @returns true if `image` is up to date, or false if catching up takes too long.
    */
   current(deadline: Deadline): Promise<boolean>;
-  readonly readLease: Pick<ReadLease, "isValid" | "confirmed" | "suspend">;
+  readonly readLease: Pick<ReadLease, "isValid" | "confirmed" | "suspend" | "maxMs" | "expiredMs">;
+  /** The round trips to the other nodes. Empty on a single node. */
+  readonly roundTrips: MeasuredRoundTrips;
   /** Calls `listener` after each applied entry, before the promise of its proposal resolves. */
   onApplied(listener: (delta: MetadataDelta, image: MetadataImage) => void): { cancel(): void };
   /** Time without a known Raft leader, in milliseconds; 0 if this node knows one. */

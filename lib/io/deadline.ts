@@ -13,6 +13,8 @@ export interface Deadline {
   /** Name of the operation for errors, logs and metrics, for example `"produce"` or `"wal.sync"`. */
   readonly op: string;
   readonly at: number;
+  /** Called when an operation reaches the deadline. Returns a later time at which it is called again, or null to end the operation. */
+  readonly renew?: () => number | null;
 }
 
 /** Returns a deadline for an inner operation: the earlier of `parent` and `now + budgetMs`. */
@@ -139,7 +141,7 @@ class Guarded<T> implements Resolver<T> {
   readonly #usage: Usage;
   readonly #startedAt: number;
   readonly #budgetMs: number;
-  readonly #waiter: Waiter;
+  #waiter: Waiter;
   readonly #resolve: (value: T) => void;
   readonly #reject: (error: unknown) => void;
   readonly #onLate: ((late: Late<T>) => void) | undefined;
@@ -149,7 +151,7 @@ class Guarded<T> implements Resolver<T> {
     clock: Clock,
     wheel: Wheel,
     usage: Usage,
-    { op, at }: Deadline,
+    { op, at, renew }: Deadline,
     target: Target,
     resolve: (value: T) => void,
     reject: (error: unknown) => void,
@@ -163,12 +165,15 @@ class Guarded<T> implements Resolver<T> {
     this.#resolve = resolve;
     this.#reject = reject;
     this.#onLate = onLate;
-    this.#waiter = wheel.add(at, () => {
+    const expire = (): void => {
+      const later = renew?.() ?? null;
+      if (later !== null) return void (this.#waiter = wheel.add(later, expire));
       this.#isLate = true;
       usage.exceeded++;
       usage.count(Infinity);
       reject(new DeadlineExceeded(op, target, Math.max(0, this.#budgetMs)));
-    });
+    };
+    this.#waiter = wheel.add(at, expire);
   }
 
   resolve(value: T): void {

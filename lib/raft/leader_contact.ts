@@ -2,10 +2,11 @@
  * Tracks how long this node must refuse to vote, to protect the leader's lease. After a message from the leader, the node refuses votes for
  * `voteRefusalMs`, or until it learns that this leader has stepped down.
  */
+import type { RaftSettings } from "./settings.ts";
 import type { NodeId } from "./types.ts";
 
 export class LeaderContact {
-  readonly #voteRefusalMs: number;
+  readonly #settings: Pick<RaftSettings, "voteRefusalMs">;
   /**
    * Nodes that may hold a leader lease. Usually this is only the most recent leader. After a restart it is all other voters, because this
    * node no longer knows which of them was the leader.
@@ -15,8 +16,8 @@ export class LeaderContact {
   #leader: NodeId | null = null;
   #term = 0;
 
-  constructor(voteRefusalMs: number, others: readonly NodeId[]) {
-    this.#voteRefusalMs = voteRefusalMs;
+  constructor(settings: Pick<RaftSettings, "voteRefusalMs">, others: readonly NodeId[]) {
+    this.#settings = settings;
     this.#leaseHolders = new Set(others);
   }
 
@@ -50,6 +51,6 @@ export class LeaderContact {
 
   /** Time by which any leader's lease has expired, so that this node may vote again. */
   get endsAt(): number {
-    return this.#leaseHolders.size === 0 ? -Infinity : this.#at + this.#voteRefusalMs;
+    return this.#leaseHolders.size === 0 ? -Infinity : this.#at + this.#settings.voteRefusalMs;
   }
 }

@@ -54,7 +54,7 @@ export class Raft {
     this.#state = new RaftState(options);
     this.#log = this.#state.log;
     this.#voters = this.#state.voters;
-    this.#leaderContact = new LeaderContact(options.settings.voteRefusalMs, this.#voters.recent.filter((id) => id !== this.#id));
+    this.#leaderContact = new LeaderContact(options.settings, this.#voters.recent.filter((id) => id !== this.#id));
     this.#election = new ElectionTimer(options.settings, options.random);
   }
 

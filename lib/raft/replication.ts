@@ -58,7 +58,7 @@ export class Replication {
     const respondedAfter = now - SILENT_HEARTBEATS * this.#state.settings.heartbeatMs;
     let best: Progress | undefined;
     for (const follower of this.#followers) {
-      const isResponsive = follower.hasResponded && follower.answeredSentAt > respondedAfter;
+      const isResponsive = follower.hasResponded && follower.replyReceivedAt > respondedAfter;
       const isVoter = follower.learnerId === 0 && this.#state.voters.includes(follower.id);
       if (isVoter && isResponsive && (best === undefined || follower.match > best.match)) best = follower;
     }

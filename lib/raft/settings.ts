@@ -1,6 +1,7 @@
 /** Timeouts and limits of the Raft core, with checks of the relations between them. */
 import { invariant } from "../invariant.ts";
 
+/** The timeouts may change while the core runs, so the core does not copy them. */
 export interface RaftSettings {
   readonly heartbeatMs: number;
   /** Duration of the leader's lease. The lease starts when the leader sends a heartbeat that a majority acknowledges. */

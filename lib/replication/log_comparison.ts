@@ -12,7 +12,7 @@ import { logOf } from "../telemetry/mod.ts";
 import { type LogEnd, LogEnds } from "./messages.ts";
 import type { LocalPartition } from "./partition.ts";
 
-/** Maximum time to wait for replicas that are down or still starting. */
+/** Maximum time to wait for replicas that are down or still starting, in addition to one round trip. */
 const WAIT_MS = 2_000;
 
 const log = logOf("replication");
@@ -38,6 +38,7 @@ export async function findShorterLogs(
   own: NodeId,
   nodes: readonly ComparedNode[],
   partitions: Iterable<LocalPartition>,
+  roundTripMs: number,
 ): Promise<readonly ShorterLog[]> {
   const open = new Set([...partitions].filter((partition) => mayLead(partition, own) && nodes.some(({ id }) => mayLead(partition, id))));
   if (open.size === 0) return [];
@@ -59,7 +60,7 @@ export async function findShorterLogs(
       });
     })
   );
-  const timer = io.timers.after(WAIT_MS, resolve);
+  const timer = io.timers.after(WAIT_MS + roundTripMs, resolve);
   await promise;
   for (const each of [timer, ...asking]) each.cancel();
   open.clear(); // Ignores late answers.

@@ -5,19 +5,21 @@
 import type { Io, Timer } from "../io/mod.ts";
 import type { LocalPartition } from "./partition.ts";
 
-/** How long to wait for a metadata update after learning of a newer leader epoch. After this time, the local metadata is outdated. */
+/** How long to wait for a metadata update after learning of a newer leader epoch, in addition to one round trip. */
 const OUTDATED_MS = 700;
 
 export class OutdatedMetadata {
   readonly #io: Io;
+  readonly #roundTrips: { readonly longestMs: number };
   readonly #onChange: (isOutdated: boolean) => void;
   /** For each partition with stale metadata: the newer leader epoch that another node reported, and the time of the first report. */
   readonly #later = new Map<LocalPartition, { readonly leaderEpoch: number; readonly since: number }>();
   #timer: Timer | null = null;
   #isOutdated = false;
 
-  constructor(io: Io, onChange: (isOutdated: boolean) => void) {
+  constructor(io: Io, roundTrips: { readonly longestMs: number }, onChange: (isOutdated: boolean) => void) {
     this.#io = io;
+    this.#roundTrips = roundTrips;
     this.#onChange = onChange;
   }
 
@@ -48,8 +50,9 @@ export class OutdatedMetadata {
   #check(): void {
     this.#timer = null;
     const waitedMs = this.#io.clock.mono() - Math.min(...Array.from(this.#later.values(), ({ since }) => since));
-    if (waitedMs >= OUTDATED_MS) this.#set(true);
-    else this.#timer = this.#io.timers.after(OUTDATED_MS - waitedMs, () => this.#check());
+    const limitMs = OUTDATED_MS + this.#roundTrips.longestMs;
+    if (waitedMs >= limitMs) this.#set(true);
+    else this.#timer = this.#io.timers.after(limitMs - waitedMs, () => this.#check());
   }
 
   #set(isOutdated: boolean): void {

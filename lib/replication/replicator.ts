@@ -25,8 +25,19 @@ export class Replicator implements ReplicationListener {
   /** The replicator must be created before `network.start` is called. */
   constructor(network: PeerNetwork, inSync: InSyncController, settings: Partial<SenderSettings> = {}) {
     this.#network = network;
-    const all = { ...defaultSenderSettings, readLeaseMs: inSync.readLeaseMs, ...settings };
-    this.#inSync = new InSyncChanges(network.context.io, inSync, (partition, follower) => this.#isTooSlow(partition, follower));
+    const { io, roundTrips } = network.context;
+    const fixed = { ...defaultSenderSettings, ...settings };
+    const all: SenderSettings = {
+      ...fixed,
+      get readLeaseMs() {
+        return inSync.readLeaseMs;
+      },
+      // Opening a connection takes two round trips.
+      get unreachableMs() {
+        return fixed.unreachableMs + 2 * roundTrips.longestMs;
+      },
+    };
+    this.#inSync = new InSyncChanges(io, inSync, (partition, follower) => this.#isTooSlow(partition, follower));
     const events: SenderEvents = {
       progressed: (partition, follower, { durableEnd, logStart }) => {
         partition.followerDurable(follower, durableEnd, logStart);
@@ -40,14 +51,15 @@ export class Replicator implements ReplicationListener {
       },
       tooSlow: (partition) => this.#inSync.check(partition),
     };
-    this.#outdated = new OutdatedMetadata(network.context.io, (isOutdated) => this.onOutdated(isOutdated));
+    this.#outdated = new OutdatedMetadata(io, roundTrips, (isOutdated) => this.onOutdated(isOutdated));
     this.#senders = network.others.map((voter) => new FollowerSender(network, voter, all, events));
     this.remote = new RemoteReplicas(network.context.io, this.#senders.map(({ connection }) => connection));
   }
 
   /** Returns the partitions in which other replicas have more records. Call this once, before the broker registers. */
   shorterLogs(partitions: Iterable<LocalPartition>): Promise<readonly ShorterLog[]> {
-    return findShorterLogs(this.#network.context.io, this.#network.nodeId, this.#senders, partitions);
+    const { context: { io, roundTrips }, nodeId } = this.#network;
+    return findShorterLogs(io, nodeId, this.#senders, partitions, roundTrips.longestMs);
   }
 
   /** Starts or stops replicating a partition after its leader or replicas have changed. */

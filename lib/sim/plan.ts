@@ -98,7 +98,9 @@ export type NetFault =
   | Timed & Lasting & { readonly kind: "cut"; readonly from: string; readonly to: string }
   /** All connections between the two machines break, but one or both ends still consider them open. */
   | Timed & { readonly kind: "halfOpen"; readonly from: string; readonly to: string }
-  | Timed & Lasting & { readonly kind: "throttle"; readonly from: string; readonly to: string; readonly bytesPerMs: number };
+  | Timed & Lasting & { readonly kind: "throttle"; readonly from: string; readonly to: string; readonly bytesPerMs: number }
+  /** Each packet from machine `from` to machine `to` takes `delayMs` longer. */
+  | Timed & Lasting & { readonly kind: "slowLink"; readonly from: string; readonly to: string; readonly delayMs: number };
 
 /**
  * Isolates the next elected Raft leader after it has sent `messages` messages.

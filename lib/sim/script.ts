@@ -105,6 +105,7 @@ const FAULTS: { readonly [Kind in Fault["kind"]]: readonly FieldsOf<Fault, Kind>
   leaderCut: ["messages", "forMs"],
   halfOpen: ["from", "to"],
   throttle: ["from", "to", "forMs", "bytesPerMs"],
+  slowLink: ["from", "to", "forMs", "delayMs"],
 };
 
 /** Functions that check the value of a fault field, by field name. The value of any other field must be a number of at least 0. */

@@ -20,6 +20,7 @@ import { LogTable } from "./log_table.ts";
 import { Maintenance } from "./maintenance.ts";
 import type { Manifest } from "./manifest.ts";
 import { StoredRaft } from "./raft_store.ts";
+import { Patience } from "./patience.ts";
 import { PendingDeletions } from "./pending_deletions.ts";
 import { recover } from "./recovery.ts";
 import { DEFAULT_LOG_SETTINGS, type StorageSettings } from "./settings.ts";
@@ -54,6 +55,8 @@ export class NodeStorage implements Storage {
   readonly #writeback: Writeback;
   readonly #checkpoint: Checkpoint;
   readonly #space: DiskSpaceMonitor;
+  /** Null on a single node, which always stops after a deadline. */
+  readonly #patience: Patience | null;
   readonly #maintenance: Maintenance;
   readonly #repairs: Repairs;
   readonly #scrubber: Scrubber;
@@ -66,8 +69,14 @@ export class NodeStorage implements Storage {
   #worksInBackground = false;
   #closing = false;
 
-  constructor(io: Io, settings: StorageSettings, directory: string, claim: DataDirectory) {
-    this.#io = io;
+  constructor(plainIo: Io, settings: StorageSettings, directory: string, claim: DataDirectory) {
+    const probe = (): boolean => {
+      if (this.#wal === null || this.#closing || this.health.state !== "ok") return false;
+      this.probe(() => {});
+      return true;
+    };
+    this.#patience = settings.isInCluster ? new Patience(plainIo, { probe, probeMs: 3 * settings.syncStalledMs }) : null;
+    const io = this.#io = this.#patience?.io ?? plainIo;
     this.#settings = settings;
     this.#directory = directory;
     this.#claim = claim;
@@ -193,6 +202,14 @@ export class NodeStorage implements Storage {
 
   onHealth(listener: (health: StorageHealth) => void): void {
     this.#healthListeners.push(listener);
+  }
+
+  probe(done: () => void): void {
+    this.#wal!.record(() => {}, (error) => error === null && done());
+  }
+
+  setPatient(isPatient: boolean): void {
+    this.#patience?.set(isPatient);
   }
 
   logs(): Iterable<StoredLog> {

@@ -78,7 +78,7 @@ export class StoredRaft implements RaftStore {
     );
     const wasDiskFull = this.#isDiskFull(); // Space may become free just before the deadline, too late for this write.
     try {
-      await this.#io.deadlines.guard(deadline, { path: "wal" }, written);
+      await this.#io.deadlines.guard(this.#own(deadline), { path: "wal" }, written);
     } catch (error) {
       // The WAL retries its commits until there is space, so a full disk shows up here as a timeout.
       if (!(error instanceof DeadlineExceeded && (wasDiskFull || this.#isDiskFull()))) throw error;
@@ -89,12 +89,17 @@ export class StoredRaft implements RaftStore {
   }
 
   async saveSnapshot(meta: SnapshotMeta, data: Uint8Array, deadline: Deadline): Promise<void> {
-    await this.#writeSnapshot({ meta, data }, deadline);
+    await this.#writeSnapshot({ meta, data }, this.#own(deadline));
     const { snapshotIndex } = this.#given;
     if (meta.index < snapshotIndex) throw new Error(`Snapshot ${meta.index} comes after snapshot ${snapshotIndex}`);
     if (!this.#given.takeSnapshot(meta)) this.#mustDiscardStaleEntries = true;
     this.#durable.takeSnapshot(meta);
     this.#dirty = true;
+  }
+
+  /** Returns the same deadline as one of storage, which is extended while all disks of the cluster are stalled. */
+  #own({ op, at }: Deadline): Deadline {
+    return this.#io.deadlines.in(op, Math.round(at - this.#io.clock.mono()));
   }
 
   async saveReport(name: string, text: string, deadline: Deadline): Promise<string> {

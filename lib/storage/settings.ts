@@ -42,6 +42,8 @@ export interface StorageSettings {
   readonly durableWriteBytesMax: number;
   readonly syncStalledMs: number;
   readonly syncFatalMs: number;
+  /** Whether other nodes exist. Only then may a node wait for its disk beyond the deadlines (`patience.ts`). */
+  readonly isInCluster: boolean;
 
   /** Appends up to this size are copied. Larger ones stay in their network buffer until their segment is written. */
   readonly copyBytesMax: number;
@@ -124,6 +126,7 @@ export const DEFAULT_STORAGE_SETTINGS: Omit<StorageSettings, "nodeId"> = {
   durableWriteBytesMax: 128 * 1024,
   syncStalledMs: 1000,
   syncFatalMs: 10_000,
+  isInCluster: false,
   copyBytesMax: 32 * 1024,
   tailBytesMax: 12 * MIB,
   tailHeldBytesMax: 4 * MIB,

@@ -349,6 +349,10 @@ export interface Storage {
   readonly raft: RaftStore;
   readonly health: StorageHealth;
   onHealth(listener: (health: StorageHealth) => void): void;
+  /** Tests the disk with an empty commit, and calls `done` after it. Never calls `done` if the storage has failed or is closed. */
+  probe(done: () => void): void;
+  /** Sets whether disk operations may exceed their deadlines, instead of stopping the node. Has no effect on a single node. */
+  setPatient(isPatient: boolean): void;
   /** Returns the path of the data directory with the total and free bytes of its disk, for DescribeLogDirs. */
   usage(deadline: Deadline): Promise<{ readonly path: string; readonly totalBytes: number; readonly usableBytes: number }>;
   /** Commits pending appends, writes a final checkpoint, closes all files and releases the directory's lock. */

@@ -35,7 +35,7 @@ export const METRICS = {
   unready: gauge(
     "unready",
     "0 or 1",
-    "Whether a reason of /readyz currently applies: starting, draining, storage_stalled, storage_full, storage_failed, no_metadata_leader, refusing_clients, cannot_forward",
+    "Whether a reason of /readyz currently applies: starting, draining, storage_stalled, storage_full, storage_failed, no_metadata_leader, no_read_lease, refusing_clients, cannot_forward",
     ["reason"],
     '`barnabas_unready{reason="storage_full"} == 1`: producers are refused until there is space',
   ),

@@ -88,6 +88,7 @@ const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ["the elections of a rolling restart", second({ recentElections: 3 }), []],
   ["more elections", second({ recentElections: 4 }), ["warning repeated-elections "]],
   ["a node that refuses clients", second(unready("refusing_clients")), ["warning node-refuses-clients 2"]],
+  ["a node without a read lease", second(unready("no_read_lease")), ["error node-without-lease 2"]],
   ["a node that cannot forward", second(unready("cannot_forward")), ["warning node-refuses-clients 2"]],
   ["a node that does not know that it is fenced", second(newer({ fenced: [3] })), ["warning node-fenced 3"]],
   ["outdated metadata", second(newer({ index: 9, fenced: [3], leaderless: MANY })), []],

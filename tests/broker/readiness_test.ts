@@ -2,9 +2,11 @@ import { expect, test } from "bun:test";
 import { type Phase, Readiness } from "../../lib/broker/mod.ts";
 import type { StorageHealth } from "../../lib/storage/types.ts";
 
+const WITH_LEASE = { readLease: { expiredMs: 0 }, roundTrips: { problem: null } };
+
 const reasons = (phase: Phase, state: StorageHealth["state"], leaderlessMs: number) => {
   const health = { state, syncRunningMs: 0, reason: "of the test" };
-  const readiness = new Readiness({ health }, { leaderlessMs }, { refusal: null }, () => []);
+  const readiness = new Readiness({ health }, { ...WITH_LEASE, leaderlessMs }, { refusal: null }, () => []);
   readiness.phase = phase;
   return readiness.reasons().map(({ code }) => code);
 };
@@ -23,7 +25,7 @@ test("Readiness.reasons() contains every reason, and is empty if the node can se
 test("Readiness.reasons() contains messages for humans", () => {
   const readiness = new Readiness(
     { health: { state: "full", syncRunningMs: 0, reason: '"data" is nearly full' } },
-    { leaderlessMs: 0 },
+    { ...WITH_LEASE, leaderlessMs: 0 },
     { refusal: "it is cut off" },
     () => [3],
   );
@@ -32,4 +34,16 @@ test("Readiness.reasons() contains messages for humans", () => {
     code: "refusing_clients",
     message: "The node refuses Kafka clients: it is cut off",
   }, { code: "cannot_forward", message: "The node cannot forward requests to node 3: check the network between them" }]);
+});
+
+test.each([
+  [4_999, null, []],
+  [5_000, null, ["the controller does not renew its lease"]],
+  [999, "it is slow", []],
+  [1_000, "it is slow", ["The node cannot serve consumers: it is slow"]],
+])("Readiness.reasons() after %i ms without a read lease and with the network problem %j", (expiredMs, problem, parts) => {
+  const controller = { leaderlessMs: 0, readLease: { expiredMs }, roundTrips: { problem } };
+  const readiness = new Readiness({ health: { state: "ok", syncRunningMs: 0, reason: null } }, controller, { refusal: null }, () => []);
+  readiness.phase = "serving";
+  expect(readiness.reasons()).toEqual(parts.map((part) => ({ code: "no_read_lease", message: expect.stringContaining(part) })));
 });

@@ -9,7 +9,7 @@ function nodeWithoutLeader(others: { connected?: number[]; running?: number[]; w
   const time = new ManualTime();
   const peers = { connected: [2, 3], running: [2, 3], withLeader: [] as number[], ...others };
   const core = { id: 1 as NodeId, leader: null as NodeId | null, status: { voters: [1, 2, 3] as NodeId[] } };
-  const controller = { core, isClosed: false, onLeaderChanged: () => {} };
+  const controller = { core, roundTrips: { longestMs: 0 }, isClosed: false, onLeaderChanged: () => {} };
   const changes: boolean[] = [];
   new Isolation({
     io: time,

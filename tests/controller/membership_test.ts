@@ -20,7 +20,7 @@ async function registered() {
       topics: new Map([["t", { partitions: [{ replicas: [1, 2], isr: [1, 2] }] }]]),
       configs: () => new Map(),
     },
-    readLease: { suspend: () => calls.push("suspend") && call("resume") },
+    readLease: { maxMs: 500, suspend: () => calls.push("suspend") && call("resume") },
     onApplied: () => ({ cancel() {} }),
     registerBroker: () => Promise.resolve(5),
     fenceBrokers: call("fence"),

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { RoundTrips } from "../../lib/controller/mod.ts";
 import { MetadataReads } from "../../lib/controller/metadata_reads.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import type { Raft } from "../../lib/raft/mod.ts";
@@ -41,7 +42,7 @@ test("callers that waited for the leader's confirmation continue in order, a few
   const turns: (() => void)[] = [];
   const timers = { ...io.timers, soon: (fire: () => void) => void turns.push(fire) };
   const confirmation = Promise.withResolvers<void>();
-  const reads = new MetadataReads({ ...io, timers }, { readableUntil: -Infinity } as Raft, () => confirmation.promise);
+  const reads = new MetadataReads({ ...io, timers }, { readableUntil: -Infinity } as Raft, new RoundTrips(), () => confirmation.promise);
   const continued: number[] = [];
   for (let caller = 0; caller < 10; caller++) void reads.current(io.deadlines.in("test", 10_000)).then(() => continued.push(caller));
   confirmation.resolve();

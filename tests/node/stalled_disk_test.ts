@@ -2,6 +2,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { Admin, Producer } from "../../lib/connect.ts";
 import { type Controller, NodeController } from "../../lib/controller/mod.ts";
+import { DeadlineExceeded } from "../../lib/io/mod.ts";
 import type { Input } from "../../lib/raft/mod.ts";
 import { TestCluster } from "../support/cluster.ts";
 
@@ -114,6 +115,49 @@ test("a node whose disk stalls when it wins an election during its start resigns
 
   resume!();
   await starts.get(stalledId);
+});
+
+test("when all disks stall together, the nodes keep their roles and serve consumers, and continue when the disks return", async () => {
+  await using cluster = await TestCluster.start({ settings: { "wal.sync.stall.ms": "200", "wal.sync.exit.ms": "400" } });
+  const { bootstrapServers } = cluster;
+  await using admin = await Admin.connect({ bootstrapServers });
+  await admin.createTopics([{ name: "orders", partitions: 3, replicationFactor: 3 }]);
+  await using producer = await Producer.connect({ bootstrapServers });
+  const send = (value: string) => Promise.all([0, 1, 2].map((partition) => producer.send({ topic: "orders", partition, value })));
+  await send("before");
+  const { controller, services: { io, storage } } = cluster.node(1);
+  const roles = () => [controller.quorum().leader, controller.quorum().term, controller.image.topics.get("orders")!.partitions];
+  const before = roles();
+
+  const resumes = cluster.ids.map((id) => cluster.stallDisk(id));
+  const sent = send("meanwhile");
+  // An operation with a much later deadline than that of the WAL shows that the latter has passed.
+  await expect(io.deadlines.guard(io.deadlines.in("test", 1_500), "the producer", sent)).rejects.toThrow(DeadlineExceeded);
+  expect([storage.health.state, cluster.failures]).toEqual(["stalled", []]);
+  const ends = await admin.listOffsets([0, 1, 2].map((partition) => ({ topic: "orders", partition, position: "latest" })));
+  expect(ends).toMatchObject([{ value: 1 }, { value: 1 }, { value: 1 }]);
+
+  for (const resume of resumes) resume();
+  await sent;
+  expect(roles()).toEqual(before);
+});
+
+test("a node whose disk stays stalled after the others have returned is replaced, and exits", async () => {
+  const cluster = await TestCluster.start({ settings: { "wal.sync.stall.ms": "200", "wal.sync.exit.ms": "1000" } });
+  const { bootstrapServers } = cluster;
+  await using admin = await Admin.connect({ bootstrapServers });
+  await admin.createTopics([{ name: "orders", assignments: new Map([[0, [1, 2, 3]]]) }]);
+  await using producer = await Producer.connect({ bootstrapServers });
+  await producer.send({ topic: "orders", value: "before" });
+  const failure = cluster.nextFailure();
+  const [, ...resumes] = cluster.ids.map((id) => cluster.stallDisk(id));
+  const sent = producer.send({ topic: "orders", value: "meanwhile" });
+  await new Promise<void>((resolve) => cluster.node(1).services.storage.onHealth(({ state }) => state === "stalled" && resolve()));
+  for (const resume of resumes) resume();
+  await sent;
+  expect(await failure).toStartWith("Node 1: Cannot commit");
+  await producer.close();
+  await expect(cluster[Symbol.asyncDispose]()).rejects.toThrow("Node 1: ");
 });
 
 /** Calls `watch` with each input of a node's Raft core, before the core handles it. */

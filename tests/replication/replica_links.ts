@@ -1,4 +1,5 @@
 /** Connections between replicas in one process. The test decides when each request and each response arrives, and which connections fail. */
+import { RoundTrips } from "../../lib/controller/mod.ts";
 import type { IncomingConnection, PeerNetwork, PurposeHandler, Voter } from "../../lib/controller/peers/mod.ts";
 import { type Io, type Lease, releaseAll, unpooled } from "../../lib/io/mod.ts";
 import {
@@ -88,13 +89,13 @@ export class Link {
 
 /** The connections of one replica, for the modules that expect a `PeerNetwork`. */
 export class Links {
-  readonly context: { readonly io: Io };
+  readonly context: { readonly io: Io; readonly roundTrips: RoundTrips };
   readonly others: readonly Voter[];
   readonly links: Link[] = [];
   handler: PurposeHandler | null = null;
 
   constructor(io: Io, others: readonly NodeId[]) {
-    this.context = { io };
+    this.context = { io, roundTrips: new RoundTrips() };
     this.others = others.map((id) => ({ id, address: { host: "unused", port: 1 } }));
   }
 

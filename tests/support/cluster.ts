@@ -149,6 +149,11 @@ export class TestCluster implements AsyncDisposable {
     return this.#members.get(id)!.process!.stallDisk();
   }
 
+  /** Delays all data between the running nodes, so that each round trip takes `ms`. */
+  setRoundTrip(ms: number): void {
+    for (const { process } of this.#members.values()) process!.peerDelayMs = ms / 2;
+  }
+
   /** Replaces the disk of a stopped node by an empty one. */
   replaceDisk(id: number): void {
     this.#members.get(id)!.disk = createMemoryDisk(DISK_BYTES);
@@ -217,6 +222,8 @@ class Process {
   readonly #timers = new Set<Timer>();
   #isKilled = false;
   #isIsolated = false;
+  /** Time after which this node gets the data that other nodes have sent. */
+  peerDelayMs = 0;
   /** Resolves when the disk can write. */
   #diskResponds = Promise.resolve();
 
@@ -240,8 +247,12 @@ class Process {
       soon: (fire: () => void) => real.timers.soon(() => void (this.#isKilled || fire())),
       precisely: (ms: number, fire: () => void) => real.timers.precisely(ms, () => void (this.#isKilled || fire())),
     };
-    const disk = guardedDisk(this.#whileAlive(member.disk), { change: (work) => this.#diskResponds.then(work), read: (work) => work() });
     const deadlines = createDeadlines(clock, timers);
+    const disk = guardedDisk(this.#whileAlive(member.disk), {
+      change: (work, _half, deadline) =>
+        (deadline === undefined ? this.#diskResponds : deadlines.guard(deadline, "the disk", this.#diskResponds)).then(work),
+      read: (work) => work(),
+    });
     this.io = {
       ...real,
       clock: { mono: () => clock.mono(), wall: () => clock.wall() + member.clockAheadMs },
@@ -296,8 +307,14 @@ class Process {
     const track = (accept: Parameters<Net["dial"]>[1], isPeer: boolean): Parameters<Net["dial"]>[1] => (socket) => {
       this.#sockets.add(socket);
       const handler = accept(isPeer ? this.#losing(socket) : socket);
+      const delayed: Uint8Array[] = [];
+      const receive = (chunk: Uint8Array): void => {
+        if (!isPeer || this.peerDelayMs === 0 && delayed.length === 0) return handler.onData(chunk);
+        delayed.push(Uint8Array.from(chunk));
+        this.io.timers.after(this.peerDelayMs, () => void (this.#sockets.has(socket) && handler.onData(delayed.shift()!)));
+      };
       return {
-        onData: (chunk) => void (this.#isKilled || isPeer && this.#isIsolated || handler.onData(chunk)),
+        onData: (chunk) => void (this.#isKilled || isPeer && this.#isIsolated || receive(chunk)),
         onDrain: () => void (this.#isKilled || handler.onDrain()),
         onClose: (error) => {
           this.#sockets.delete(socket);

@@ -2,8 +2,12 @@
 import type { Deadline, Disk, DiskFile, OpenOptions } from "../../lib/io/mod.ts";
 
 export interface DiskGuard {
-  /** Runs a call that changes data. @param half does only half of it, to simulate an interrupted write. */
-  change<T>(work: () => Promise<T>, half?: () => Promise<void>): Promise<T>;
+  /**
+   * Runs a call that changes data.
+   * @param half does only half of it, to simulate an interrupted write.
+   * @param deadline given for the writes and syncs of files.
+   */
+  change<T>(work: () => Promise<T>, half?: () => Promise<void>, deadline?: Deadline): Promise<T>;
   /** Runs a call that only reads. */
   read<T>(work: () => Promise<T>): Promise<T>;
 }
@@ -33,8 +37,8 @@ const guardedFile = (file: DiskFile, guard: DiskGuard): DiskFile => ({
       const bytes = Buffer.concat(chunks as Uint8Array[]);
       await file.write([bytes.subarray(0, bytes.length >> 1)], offset, d);
       await file.sync(d);
-    }),
-  sync: (d) => guard.change(() => file.sync(d)),
+    }, d),
+  sync: (d) => guard.change(() => file.sync(d), undefined, d),
   read: (into, offset, d) => guard.read(() => file.read(into, offset, d)),
   size: (d) => guard.read(() => file.size(d)),
   truncate: (size, d) => guard.change(() => file.truncate(size, d)),

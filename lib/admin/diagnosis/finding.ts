@@ -19,6 +19,7 @@ export const FINDING_IDS = [
   "no-controller",
   "repeated-elections",
   "node-refuses-clients",
+  "node-without-lease",
   "node-fenced",
   "clocks-differ",
   "address-shared",

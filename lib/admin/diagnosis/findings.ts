@@ -199,6 +199,17 @@ function* availability(broker: Broker, cluster: Cluster): Iterable<Finding> {
       fixes: [reasonOf(broker, "storage_stalled") === undefined ? CHECK_NETWORK : checkDisk(id)],
     };
   }
+  const withoutLease = reasonOf(broker, "no_read_lease");
+  if (withoutLease !== undefined) {
+    yield {
+      id: "node-without-lease",
+      severity: "error",
+      nodes: [id],
+      problem: withoutLease.replace("The node", `Node ${id}`),
+      impact: "Consumers get no records from the replicated partitions that this node leads",
+      fixes: [fix("If the network is slow, restart the nodes one by one with --set peer.round.trip.max.ms=MILLISECONDS"), CHECK_NETWORK],
+    };
+  }
   if (cluster.metadata!.fenced.includes(id)) {
     yield {
       id: "node-fenced",

@@ -1,6 +1,7 @@
 /** Decides whether two nodes may connect to each other. Both sides of a new connection check the same rules. */
 import { type NodeId, PEER_VERSIONS, type Uuid } from "../../protocol/mod.ts";
 import type { Witness } from "../../storage/mod.ts";
+import type { RoundTrips } from "../round_trips.ts";
 
 /** Name that identifies Raft connections in the handshake between nodes. */
 export const RAFT_PURPOSE = "raft";
@@ -16,6 +17,7 @@ export interface Introduction {
   readonly voters: readonly number[];
   readonly minVersion: number;
   readonly maxVersion: number;
+  readonly roundTripMaxMs: number;
 }
 
 /** The properties of this node that it sends in the handshake. */
@@ -24,6 +26,8 @@ export interface LocalNode {
   readonly incarnationId: Uuid;
   /** Returns null until the node belongs to a cluster. */
   clusterId(): Uuid | null;
+  /** Calls `done` when the disk has completed a sync. Absent if the node has no disk. */
+  readonly probeDisk?: (done: () => void) => void;
   /** Absent if the node has no usable data directory. */
   readonly disk?: LocalDisk;
 }
@@ -52,27 +56,31 @@ export class Identity {
   readonly disk: LocalDisk | null;
   readonly #local: LocalNode;
   readonly #voters: readonly NodeId[];
+  readonly #roundTrips: RoundTrips;
   /**
    * The first cluster id received from a peer. A node that has no cluster id yet presents this id in later handshakes. That keeps the node
    * from connecting to two different clusters.
    */
   #firstClusterId: string | null = null;
 
-  constructor(local: LocalNode, voters: readonly NodeId[]) {
+  constructor(local: LocalNode, voters: readonly NodeId[], roundTrips: RoundTrips) {
     this.nodeId = local.nodeId;
     this.disk = local.disk ?? null;
     this.#local = local;
     this.#voters = voters;
+    this.#roundTrips = roundTrips;
   }
 
   introduce(): Introduction {
     const { nodeId, incarnationId } = this.#local;
-    return { nodeId, incarnationId, clusterId: this.#local.clusterId() ?? this.#firstClusterId, voters: this.#voters, ...PEER_VERSIONS };
+    const clusterId = this.#local.clusterId() ?? this.#firstClusterId;
+    return { nodeId, incarnationId, clusterId, voters: this.#voters, ...PEER_VERSIONS, roundTripMaxMs: this.#roundTrips.ownLimitMs };
   }
 
-  /** Remembers the cluster of the other node. Call this after each successful handshake. */
-  accepted({ clusterId }: Introduction): void {
+  /** Remembers the cluster and the round-trip limit of the other node. Call this after each successful handshake. */
+  accepted({ nodeId, clusterId, roundTripMaxMs }: Introduction): void {
     this.#firstClusterId ??= clusterId;
+    this.#roundTrips.announced(nodeId, roundTripMaxMs);
   }
 }
 

@@ -136,8 +136,9 @@ export class IncomingConnection implements FrameHandler {
     }
     readClientId(reader, true);
     if (apiKey !== Ping.key) return this.#opened.handler.onRequest(this, request, reader, lease);
-    decode(Ping.request, apiVersion, reader);
-    this.respond(Ping, correlationId, {});
+    const respond = (): void => this.respond(Ping, correlationId, {});
+    if (decode(Ping.request, apiVersion, reader).probesDisk) this.#context.probeDisk(respond);
+    else respond();
   }
 
   #greet({ apiKey, apiVersion, correlationId }: RequestPrefix, reader: Reader): void {

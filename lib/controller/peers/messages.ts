@@ -22,6 +22,7 @@ import {
   uuid,
   ZERO_UUID,
 } from "../../protocol/mod.ts";
+import { BASE_ROUND_TRIP_MAX_MS } from "../round_trips.ts";
 
 const HELLO_KEY = 10_000;
 const PING_KEY = 10_001;
@@ -42,6 +43,9 @@ const introduction = {
   minVersion: uint16,
   maxVersion: uint16,
 };
+
+/** The sender's `peer.round.trip.max.ms`. */
+const roundTripMaxMs = tagged(2, 0, int32, BASE_ROUND_TRIP_MAX_MS);
 
 /**
  * The first request on a connection. It always has version 0, because the nodes do not know each other's versions yet. To extend it, add
@@ -64,6 +68,7 @@ export const Hello = api(
       directoryId: tagged(0, 0, uuid, ZERO_UUID),
       /** WAL sequence number that the sender had when it started. */
       recoveredSequence: tagged(1, 0, int64, 0),
+      roundTripMaxMs,
     },
   }),
   message({
@@ -77,6 +82,7 @@ export const Hello = api(
       problem: nullable(explanation),
       /** WAL sequence number that earlier processes have reported for the data directory in the request. 0 if there is none. */
       reportedSequence: tagged(0, 0, int64, 0),
+      roundTripMaxMs,
     },
   }),
 );
@@ -84,7 +90,16 @@ export const Hello = api(
 /** Checks that the other node still answers. */
 export const Ping = api(
   "PeerPing",
-  message({ name: "PeerPingRequest", apiKey: PING_KEY, versions, flexible: 0, fields: {} }),
+  message({
+    name: "PeerPingRequest",
+    apiKey: PING_KEY,
+    versions,
+    flexible: 0,
+    fields: {
+      /** Whether the receiver responds only after its disk has completed a sync. Older versions respond at once. */
+      probesDisk: tagged(0, 1, bool, false),
+    },
+  }),
   message({ name: "PeerPingResponse", apiKey: PING_KEY, versions, flexible: 0, fields: {} }),
 );
 

@@ -8,4 +8,4 @@ export type { OutgoingConnection } from "./outgoing.ts";
 export type { PeerStats } from "./peer.ts";
 export { PeerNetwork, type Voter } from "./peer_network.ts";
 export { RaftPeers } from "./raft_peers.ts";
-export { defaultPeerSettings, type PeerSettings } from "./settings.ts";
+export { defaultPeerSettings, type PeerSettings, peerSettingsFor } from "./settings.ts";

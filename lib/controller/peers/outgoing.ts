@@ -15,6 +15,7 @@ import {
   Writer,
   ZERO_UUID,
 } from "../../protocol/mod.ts";
+import type { RoundTrips } from "../round_trips.ts";
 import type { ConnectionLog } from "./connection_log.ts";
 import { FramedSocket, type FrameHandler } from "./framed_socket.ts";
 import { commonVersion, type Identity, problemBetween, wrongNode } from "./handshake.ts";
@@ -29,6 +30,8 @@ export interface PeerContext {
   readonly settings: PeerSettings;
   readonly identity: Identity;
   readonly log: ConnectionLog;
+  readonly roundTrips: RoundTrips;
+  readonly probeDisk: (done: () => void) => void;
 }
 
 export interface OutgoingOwner {
@@ -45,6 +48,8 @@ export interface OutgoingOwner {
   onRefused?(): void;
   /** Called before each ping. */
   onPing?(): void;
+  /** Called with the time that the response to a ping has taken. */
+  onRoundTrip?(ms: number): void;
 }
 
 /** The header and the request and response schemas of an API between nodes. */
@@ -233,10 +238,16 @@ export class OutgoingConnection implements FrameHandler {
       const isDue = pings.tick(this.#pending.size > 0);
       if (!isDue) return false;
       this.#owner.onPing?.();
-      if (this.isOpen) this.request(Ping, {}, NOTHING);
+      if (this.isOpen) this.#ping();
       return true;
     });
     this.#owner.onOpen();
+  }
+
+  #ping(): void {
+    const { clock } = this.#context.io;
+    const sentAt = clock.mono();
+    this.request(Ping, {}, () => this.#owner.onRoundTrip?.(clock.mono() - sentAt));
   }
 
   onFrame(frame: Uint8Array): void {

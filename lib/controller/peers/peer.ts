@@ -60,9 +60,11 @@ export class Peer {
     this.connection = network.connectTo(voter, RAFT_PURPOSE, {
       onOpen: () => this.#sendQueued(),
       onWritable: () => this.#sendQueued(),
+      onRoundTrip: (ms) => context.roundTrips.measured(voter.id, ms),
       onPing: () => this.connection.send(...this.#progressFrames()),
       onClose: (byPeer) => {
         this.#reportedSequence = 0;
+        context.roundTrips.disconnected(voter.id);
         this.#sender.interrupted();
         network.checkConnectionsTo(voter.id);
         if (byPeer && this.#incoming === null) this.#down();

@@ -4,6 +4,7 @@
  */
 import type { Address, Io } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";
+import { RoundTrips } from "../round_trips.ts";
 import { ConnectionLog } from "./connection_log.ts";
 import { Identity, type LocalNode } from "./handshake.ts";
 import type { PurposeHandler } from "./incoming.ts";
@@ -28,10 +29,14 @@ export class PeerNetwork {
 
   /** @param voters all voters, including this node. */
   constructor(io: Io, local: LocalNode, voters: readonly Voter[], settings: Partial<PeerSettings> = {}) {
+    const all = { ...defaultPeerSettings, ...settings };
+    const roundTrips = new RoundTrips(all.roundTripMaxMs);
     this.context = {
       io,
-      identity: new Identity(local, voters.map(({ id }) => id)),
-      settings: { ...defaultPeerSettings, ...settings },
+      identity: new Identity(local, voters.map(({ id }) => id), roundTrips),
+      settings: all,
+      roundTrips,
+      probeDisk: local.probeDisk ?? ((done) => done()),
       log: new ConnectionLog(io.clock),
     };
     this.others = voters.filter(({ id }) => id !== local.nodeId);

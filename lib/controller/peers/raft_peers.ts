@@ -4,7 +4,7 @@ import { decode, DecodeError, type NodeId, type Reader, type RequestPrefix } fro
 import type { Message } from "../../raft/types.ts";
 import { RAFT_PURPOSE } from "./handshake.ts";
 import type { IncomingConnection, PurposeHandler } from "./incoming.ts";
-import { SnapshotChunk, WalProgress } from "./messages.ts";
+import { Ping, SnapshotChunk, WalProgress } from "./messages.ts";
 import { Peer, type PeerStats } from "./peer.ts";
 import type { PeerNetwork } from "./peer_network.ts";
 import { decodeRaft } from "./raft_codec.ts";
@@ -69,6 +69,14 @@ export class RaftPeers implements Peers, PurposeHandler {
   /** Returns true if the node has reported a leader since this node last heard from one. */
   reportsLeader(node: NodeId): boolean {
     return this.#withLeader.has(node);
+  }
+
+  /** Tests the disk of each other node. Calls `done` once for each node: when its disk has completed a sync, or if it is unreachable. */
+  probeDisks(done: () => void): void {
+    for (const { connection } of this.#peers.values()) {
+      if (connection.isOpen) connection.request(Ping, { probesDisk: true }, done, done);
+      else done();
+    }
   }
 
   /** Returns why other nodes cannot be reached, and what to do about it. */

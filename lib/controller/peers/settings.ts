@@ -1,6 +1,10 @@
 /** Timeouts and limits of the connections between nodes. */
 
+import { BASE_ROUND_TRIP_MAX_MS } from "../round_trips.ts";
+
 export interface PeerSettings {
+  /** Longest expected round trip to another node (`peer.round.trip.max.ms`). */
+  readonly roundTripMaxMs: number;
   /** Timeout for opening a connection. */
   readonly connectMs: number;
   /**
@@ -38,6 +42,7 @@ export interface PeerSettings {
 }
 
 export const defaultPeerSettings: PeerSettings = {
+  roundTripMaxMs: BASE_ROUND_TRIP_MAX_MS,
   connectMs: 1_000,
   helloMs: 3_000,
   pingMs: 750,
@@ -53,3 +58,16 @@ export const defaultPeerSettings: PeerSettings = {
   snapshotBytesMax: 1 << 30,
   unidentifiedMax: 64,
 };
+
+/** Returns the timeouts for a network with round trips of up to `roundTripMaxMs`. Up to 500 ms, these are the default timeouts. */
+export function peerSettingsFor(roundTripMaxMs: number): Partial<PeerSettings> {
+  const { connectMs, helloMs, pingMs, missedPingsMax } = defaultPeerSettings;
+  const extraMs = Math.max(0, 2 * roundTripMaxMs - connectMs);
+  // `pingMs` stays the same, because each node expects the others to send pings at its own rate.
+  return {
+    roundTripMaxMs,
+    connectMs: connectMs + extraMs,
+    helloMs: helloMs + extraMs,
+    missedPingsMax: missedPingsMax + Math.ceil(extraMs / 2 / pingMs),
+  };
+}

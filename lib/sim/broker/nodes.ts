@@ -8,6 +8,7 @@ import { Machine } from "../machine.ts";
 import type { Network } from "../net/network.ts";
 import type { DamageFault, DiskFault, Plan, ProcessFault, ReplacementFault } from "../plan.ts";
 import { allowsSingleCopy } from "../workloads/min_in_sync.ts";
+import { steadyThroughStalls } from "../workloads/steady.ts";
 import type { World } from "../world.ts";
 import { diskOptionsOf, settingsOf, targetedShareOf, tuningOf } from "./knobs.ts";
 import { nodeName } from "./names.ts";
@@ -36,6 +37,8 @@ export class Nodes {
   readonly #nodes: readonly SimulatedNode[];
   /** Number of disks that must have each acknowledged record. */
   readonly #copiesMin: number;
+  /** False if the only fault is a stall of all disks, which is no reason to exit. */
+  readonly #mayExit: boolean;
   /** Numbers of the nodes that are known to have become Raft voters. */
   readonly #voters = new Set<number>();
   /** The disk that was erased, and the ids of the records that were durable on it at that moment. Null if no disk was lost. */
@@ -45,6 +48,7 @@ export class Nodes {
     this.#world = world;
     this.#damage = new FileDamage(world);
     this.#copiesMin = nodes === 1 || allowsSingleCopy(workloads) ? 1 : COPIES_MIN;
+    this.#mayExit = !workloads.some(({ kind }) => kind === steadyThroughStalls.kind);
     this.#nodes = Array.from({ length: nodes }, (_, at) => {
       const name = nodeName(at + 1);
       const disk = new PageCacheDisk(world, name, { ...diskOptionsOf(knobs), canRot });
@@ -103,7 +107,7 @@ export class Nodes {
       });
     } else if (isOfProcess(fault)) supervised.apply(fault);
     else {
-      supervised.expectFault(fault);
+      if (this.#mayExit) supervised.expectFault(fault);
       supervised.machine.disk.apply(fault);
     }
   }

@@ -350,7 +350,7 @@ function setClock({ clock }: Machine, draws: Draws, knobs: Plan["knobs"]): void 
   clock.jump(Math.round(draws.between(-1, 1) * (knobs["clients.clockOffMs"] ?? 0)));
 }
 
-const NET_FAULTS: ReadonlySet<string> = new Set<NetFault["kind"]>(["reset", "cut", "halfOpen", "throttle"]);
+const NET_FAULTS: ReadonlySet<string> = new Set<NetFault["kind"]>(["reset", "cut", "halfOpen", "throttle", "slowLink"]);
 const isOfClient = (fault: Fault): fault is ClientFault => fault.kind === "clientPause" || fault.kind === "clientDrift";
 const REPLACEMENTS: ReadonlySet<string> = new Set<ReplacementFault["kind"]>(["newDisk", "oldCopy", "startFileRot"]);
 const isReplacement = (fault: Fault): fault is ReplacementFault => REPLACEMENTS.has(fault.kind);

@@ -2,6 +2,7 @@
  * Chooses the faults of a cluster run at random. Each run uses only some kinds of faults, as in the simulation of a single broker.
  * A fault affects one node, all nodes, or the connection between two machines.
  */
+import { nodeName } from "../broker/names.ts";
 import type { DiskFault, Fault, ProcessFault } from "../plan.ts";
 import type { Draws } from "../random.ts";
 
@@ -59,6 +60,17 @@ function isolate(draws: Draws, at: number, { nodes }: Situation): readonly Fault
   ]);
 }
 
+/** Returns faults that add `roundTripMs` to the round trips between all nodes. */
+export function slowLinks(nodes: number, at: number, forMs: number, roundTripMs: number): readonly Fault[] {
+  const names = Array.from({ length: nodes }, (_, node) => nodeName(node + 1));
+  const delayMs = roundTripMs / 2;
+  return names.flatMap((from) => names.filter((to) => to !== from).map((to) => ({ kind: "slowLink", at, from, to, forMs, delayMs })));
+}
+
+/** Returns faults that stall the disks of all nodes at once. */
+export const allDisksStall = (nodes: number, at: number, forMs: number): readonly Fault[] =>
+  Array.from({ length: nodes }, (_, node) => ({ kind: "syncStalls", at, node: node + 1, forMs }));
+
 const allAtOnce: Make = (draws, at, { nodes }) => {
   const kind = draws.pick(["kill", "powerLoss", "powerLoss", "stop"] as const);
   const withinMs = draws.chance(0.5) ? 0 : TOGETHER_MS_MAX;
@@ -108,6 +120,8 @@ const CLASSES: Readonly<Record<string, readonly [countMax: number, make: Make]>>
   diskFull: [2, lasting("diskFull", 4_000)],
   syncFails: [3, once("syncFails")],
   writeFails: [2, once("writeFails")],
+  slowLinks: [2, (draws, at, { nodes }) => slowLinks(nodes, at, duration(draws, 10_000), Math.round(draws.between(100, 1_500)))],
+  allDisksStall: [2, (draws, at, { nodes }) => allDisksStall(nodes, at, duration(draws, 12_000))],
 };
 
 /**

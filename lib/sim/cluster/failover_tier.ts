@@ -7,7 +7,8 @@ import { nodeName } from "../broker/names.ts";
 import { BrokerRun } from "../broker/run.ts";
 import type { Fault, Plan, Tier } from "../plan.ts";
 import { Draws } from "../random.ts";
-import { steady, STEADY_MS, WAIT_MS_MAX } from "../workloads/steady.ts";
+import { SHARED_STALL_MS_MAX, steady, STEADY_MS, steadyThroughStalls, WAIT_MS_MAX } from "../workloads/steady.ts";
+import { allDisksStall, slowLinks } from "./draw_faults.ts";
 import { drawBalancerKnobs, isBalanced } from "./load_balancer.ts";
 
 const NODES = 3;
@@ -48,9 +49,18 @@ const cut = (count: number): Make => (draws, at, forMs) => {
 
 const once = (kind: "reset" | "syncFails"): Make => (draws, at) => [{ kind, at, node: 1 + draws.below(NODES) }];
 
+/** Slows all links between the nodes, up to the default of `peer.round.trip.max.ms`. */
+const slowNetwork: Make = (draws, at, forMs) => slowLinks(NODES, at, forMs, Math.round(draws.between(300, 500)));
+
+/** Fraction of runs whose only fault is a stall of all disks. It lasts longer than `wal.sync.exit.ms`, but no node may exit. */
+const SHARED_STALL_CHANCE = 0.1;
+
+const drawSharedStall = (draws: Draws): readonly Fault[] =>
+  allDisksStall(NODES, FIRST_FAULT_AT_MS + draws.below(10_000), Math.round(draws.between(FAULT_MS[1], SHARED_STALL_MS_MAX)));
+
 const FAULTS: readonly Make[] = [
   ...(["kill", "powerLoss", "stop", "pause", "syncStalls", "diskFull"] as const).map(ofNode),
-  ...[once("reset"), once("syncFails"), cut(1), cut(2)],
+  ...[once("reset"), once("syncFails"), cut(1), cut(2), slowNetwork],
 ];
 
 function drawFaults(draws: Draws): readonly Fault[] {
@@ -71,7 +81,8 @@ export const failoverTier: Tier = {
 
   plan(seed: number): Plan {
     const balancer = drawBalancerKnobs(seed);
-    const faults = drawFaults(new Draws(seed, "plan/faults"));
+    const stallsAll = new Draws(seed, "plan/shared stall?").chance(SHARED_STALL_CHANCE);
+    const faults = (stallsAll ? drawSharedStall : drawFaults)(new Draws(seed, "plan/faults"));
     const workload = steady.plan(new Draws(seed, "plan/steady"));
     const patient = isBalanced(balancer) && !faults.some(({ kind }) => SILENT_FAULTS.has(kind)) ? PATIENT : null;
     return {
@@ -81,7 +92,11 @@ export const failoverTier: Tier = {
       nodes: NODES,
       // A lost packet can delay a client for seconds, however fast the cluster is.
       knobs: { ...ALWAYS, "net.lossShare": 0, ...balancer, ...patient?.brokers },
-      workloads: [{ ...workload, knobs: { ...workload.knobs, ...patient?.workload } }],
+      workloads: [{
+        ...workload,
+        kind: (stallsAll ? steadyThroughStalls : steady).kind,
+        knobs: { ...workload.knobs, ...patient?.workload },
+      }],
       faults,
     };
   },

@@ -30,6 +30,8 @@ export class Link {
   readonly #transfers = new Set<Transfer>();
   #bytesPerMs: number;
   #throttles = 0;
+  /** The latest additional delay, until it ends. */
+  #slowdown: { readonly delayMs: number } | null = null;
   /** Virtual time at which the link will finish sending the packets queued so far. */
   #busyUntil = 0;
   #connections = 0;
@@ -67,7 +69,7 @@ export class Link {
 
   /** Returns a random delay for one packet. Does not include the time that the packet waits behind earlier packets. */
   delayMs(draws: Draws): number {
-    const ms = this.#baseMs * (1 + draws.float() * this.#options.jitter);
+    const ms = this.#baseMs * (1 + draws.float() * this.#options.jitter) + (this.#slowdown?.delayMs ?? 0);
     return draws.chance(this.#options.lossShare) ? ms + draws.skewed(RETRANSMIT_MS, RETRANSMIT_MS_MAX) : ms;
   }
 
@@ -91,7 +93,15 @@ export class Link {
     });
   }
 
+  slowDown(delayMs: number, forMs: number): void {
+    const slowdown = this.#slowdown = { delayMs };
+    this.#world.after(forMs, "net.fast", null, () => {
+      if (this.#slowdown === slowdown) this.#slowdown = null;
+    });
+  }
+
   heal(): void {
+    this.#slowdown = null;
     for (const cut of [...this.#cuts]) this.#endCut(cut);
     if (this.#throttles > 0) this.#speedUp();
     this.#throttles = 0;

@@ -115,11 +115,12 @@ export class Network implements SimNet {
       this.#reset(({ hosts }) => hosts.includes(name));
     } else if (fault.kind === "halfOpen") this.#dropConnections(fault.from, fault.to);
     else if (fault.kind === "throttle") this.#link(fault.from, fault.to).throttle(fault.bytesPerMs, fault.forMs);
+    else if (fault.kind === "slowLink") this.#link(fault.from, fault.to).slowDown(fault.delayMs, fault.forMs);
     else this.#cutLink(fault.from, fault.to, fault.forMs);
   }
 
   /**
-   * Ends all network cuts and bandwidth limits, and lowers packet loss to its default.
+   * Ends all network cuts, delays and bandwidth limits, and lowers packet loss to its default.
    * @param host if given, heals only the links of this machine and leaves packet loss unchanged.
    */
   heal(host?: string): void {

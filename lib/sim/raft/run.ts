@@ -274,7 +274,7 @@ class Run {
 const leads = ({ core, machine }: Member): boolean => core !== null && core.role === "leader" && !machine.process!.paused;
 
 function isNetFault(fault: Fault): fault is NetFault {
-  return fault.kind === "cut" || fault.kind === "reset" || fault.kind === "halfOpen" || fault.kind === "throttle";
+  return ["cut", "reset", "halfOpen", "throttle", "slowLink"].includes(fault.kind);
 }
 
 function stateOf({ id, core, applied }: Member): string {

@@ -151,6 +151,7 @@ function happen(run: StorageRun, fault: Fault): void {
     case "cut":
     case "halfOpen":
     case "throttle":
+    case "slowLink":
     case "leaderCut":
     case "newDisk":
     case "damage":

@@ -10,7 +10,7 @@ import { pipeline } from "./pipeline.ts";
 import { replicaReads } from "./replica_reads.ts";
 import { retention } from "./retention.ts";
 import { sequences } from "./sequences.ts";
-import { steady } from "./steady.ts";
+import { steady, steadyThroughStalls } from "./steady.ts";
 import { topics } from "./topics.ts";
 import { transactions } from "./transactions.ts";
 import type { Workload } from "./types.ts";
@@ -27,6 +27,7 @@ const OTHERS: readonly Workload[] = [
   transactions,
   consumerGroups,
   steady,
+  steadyThroughStalls,
   minInSync,
   unclean,
   firstBatches,

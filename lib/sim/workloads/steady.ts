@@ -15,7 +15,6 @@ import { createTopic } from "./set_up.ts";
 import type { Workload } from "./types.ts";
 
 const KIND = "steady";
-const TOPIC = KIND;
 const UNUSED_TOPIC = "unused";
 const GROUP = "steady-readers";
 const PARTITIONS = 3;
@@ -48,7 +47,7 @@ export const steady: Workload = {
   },
 
   async run(context) {
-    await runClient(context, "steady-maker", (client) => createTopic(client, TOPIC, knob(context, "partitions")));
+    await runClient(context, "steady-maker", (client) => createTopic(client, context.plan.kind, knob(context, "partitions")));
     // Each node has the only replica of an unused partition. This must not keep the node from handing over the other partitions.
     const single = context.bootstrap.map((_, at) => [at + 1]);
     await runClient(context, "unused-maker", (client) => createTopic(client, UNUSED_TOPIC, single.length, {}, single));
@@ -63,13 +62,23 @@ export const steady: Workload = {
   oracles: [...namedOracles(RECORD_ORACLES), producerWaits(WAIT_MS_MAX), consumerWaits(WAIT_MS_MAX)],
 };
 
+/** Longest stall of all disks in a run of `steadyThroughStalls`. */
+export const SHARED_STALL_MS_MAX = 20_000;
+
+/** The same workload for runs in which all disks stall together. Producers may wait for as long as such a stall lasts. */
+export const steadyThroughStalls: Workload = {
+  ...steady,
+  kind: "steadyThroughStalls",
+  oracles: [...namedOracles(RECORD_ORACLES), producerWaits(SHARED_STALL_MS_MAX + WAIT_MS_MAX), consumerWaits(WAIT_MS_MAX)],
+};
+
 /** Sends records at a steady rate without waiting for acknowledgements, so that sending continues throughout a failure. */
 async function produce(client: Client, budget: Budget, index: number): Promise<void> {
   const { context } = client;
   const producer = new RecordingProducer(client);
   const sent: Promise<void>[] = [];
   while (budget.left-- > 0) {
-    sent.push(producer.send(TOPIC, index % knob(context, "partitions")));
+    sent.push(producer.send(context.plan.kind, index % knob(context, "partitions")));
     await client.sleep(knob(context, "pauseMs"));
   }
   await Promise.all(sent);
@@ -80,7 +89,7 @@ async function produce(client: Client, budget: Budget, index: number): Promise<v
 async function consume(client: Client, isOver: () => boolean): Promise<void> {
   const { context, io, world } = client;
   const consumer = openConsumer(io, { ...clientOptions(context), groupId: GROUP, autoOffsetReset: "earliest", autoCommitIntervalMs: 500 });
-  consumer.subscribe([TOPIC]);
+  consumer.subscribe([context.plan.kind]);
   for (let endsAt = Infinity; world.now < endsAt;) {
     const invokedAt = world.now;
     for (const record of await consumer.poll(1_000)) recordRead(client, record, GROUP, invokedAt);

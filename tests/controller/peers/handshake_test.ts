@@ -4,6 +4,7 @@ import { uuidOf } from "./cluster.ts";
 
 const node = (id: number, minVersion: number, maxVersion: number, voters = [1, 2]): Introduction => ({
   clusterId: null,
+  roundTripMaxMs: 500,
   nodeId: id,
   incarnationId: uuidOf(id),
   voters,

@@ -1,5 +1,5 @@
 /**
- * A TCP proxy between two nodes that can stop the data in one direction, like a firewall rule or a broken switch. Nothing is lost: TCP would send the
+ * A TCP proxy between two nodes that can delay all data, or stop the data in one direction, like a firewall rule or a broken switch. Nothing is lost: TCP would send the
  * stopped data again, so the proxy passes it on when the fault ends.
  */
 import { createServer, type Server, Socket } from "node:net";
@@ -19,6 +19,8 @@ export class Link {
   readonly #listener: Server;
   readonly #target: number;
   readonly #connections = new Set<Connection>();
+  /** Time for which the proxy holds the data of each direction. */
+  delayMs = 0;
   #stopped: Direction | null = null;
   /** Runs when the fault ends. */
   #atEnd: (() => void)[] = [];
@@ -71,12 +73,16 @@ export class Link {
   }
 
   #pass(connection: Connection, from: Socket, to: Socket, direction: Direction): void {
+    let passed: Promise<unknown> = Promise.resolve();
+    const inOrder = (run: () => void): void => {
+      passed = Promise.all([passed, this.delayMs > 0 && Bun.sleep(this.delayMs)]).then(() => this.#whenOpen(direction, run));
+    };
     from.on("data", (chunk: Buffer) => {
-      from.pause();
-      this.#whenOpen(direction, () => to.write(chunk, () => from.resume()));
+      if (this.delayMs === 0) from.pause(); // A slow link carries many chunks at once.
+      inOrder(() => to.write(chunk, () => from.resume()));
     });
     from.on("close", () =>
-      this.#whenOpen(direction, () => {
+      inOrder(() => {
         to.destroy();
         this.#connections.delete(connection);
       }));

@@ -9,6 +9,8 @@ interface Partition {
   readonly isrNodes: readonly number[];
 }
 
+const toAssignment = (brokerIds: readonly number[], partitionIndex: number) => ({ partitionIndex, brokerIds });
+
 const TRY_AGAIN_MS = 50;
 const WAIT_MS = 60_000;
 
@@ -28,15 +30,18 @@ export async function eventually<T>(what: string, attempt: () => Promise<T | nul
   throw new Error(`Waited ${WAIT_MS / 1000} s for ${what}: ${problem}`);
 }
 
-/** Creates a topic with three replicas. @param node the node that receives the request. */
-export async function createTopic(cluster: Cluster, name: string, partitions: number, node = 1): Promise<void> {
-  const topics = [{
-    name,
-    numPartitions: partitions,
-    replicationFactor: 3,
-    assignments: [],
-    configs: [{ name: "min.insync.replicas", value: "2" }],
-  }];
+/**
+ * Creates a topic.
+ * @param partitions the number of partitions, each with three replicas of which two must be in sync. Or the replicas of each partition, with
+ * the default settings.
+ * @param node the node that receives the request.
+ */
+export async function createTopic(cluster: Cluster, name: string, partitions: number | readonly number[][], node = 1): Promise<void> {
+  const topics = [
+    typeof partitions === "number"
+      ? { name, numPartitions: partitions, replicationFactor: 3, assignments: [], configs: [{ name: "min.insync.replicas", value: "2" }] }
+      : { name, numPartitions: -1, replicationFactor: -1, assignments: partitions.map(toAssignment), configs: [] },
+  ];
   let attempts = 0;
   await eventually(`topic ${name}`, async () => {
     const isRetry = attempts++ > 0;

@@ -27,7 +27,7 @@ export interface Cluster {
 export interface BarnabasOptions {
   readonly directory: string;
   readonly flags?: readonly string[];
-  /** Whether `cut` can be used. */
+  /** Whether `cut` and `setRoundTrip` can be used. */
   readonly withLinks?: boolean;
   /** Whether `disk` can be used. */
   readonly withDisks?: boolean;
@@ -118,6 +118,11 @@ export class BarnabasCluster implements Cluster {
   cut(from: number, to: number): void {
     this.#links.get(`${from}-${to}`)!.stop("there");
     this.#links.get(`${to}-${from}`)!.stop("back");
+  }
+
+  /** Delays all data between the nodes, so that each round trip takes `ms`. */
+  setRoundTrip(ms: number): void {
+    for (const link of this.#links.values()) link.delayMs = ms / 2;
   }
 
   heal(): void {

@@ -87,7 +87,7 @@ static int synced(int (*real)(int), int file) {
   switch (fault()) {
     case FAIL: return failed(EIO);
     case FAIL_DONE: real(file); return failed(EIO);
-    case FULL: return failed(ENOSPC);
+    case FULL: return atomic_load(&control->argument) == 1 ? real(file) : failed(ENOSPC);
     case STALL: case SLOW: stall(); break;
     case STALL_ALL: stall_all(); break;
     case DIE_BEFORE: case DIE_TORN: die(); break;

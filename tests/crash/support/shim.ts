@@ -37,7 +37,7 @@ export class Shim {
 
   /**
    * Injects a fault into the call after the next `after` calls.
-   * @param argument milliseconds of a stall, or thousandths of a partial write.
+   * @param argument milliseconds of a stall, or thousandths of a partial write. For "full", 1 lets syncs succeed.
    */
   arm(kind: ShimFault, after: number, argument = 0): void {
     this.disarm();

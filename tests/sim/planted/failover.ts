@@ -29,6 +29,22 @@ export const PLANTED: readonly PlantedBug[] = [
     seedsMax: 100,
   },
   {
+    name: "nodes exit when all disks stall together",
+    tier,
+    file: "lib/node_cluster.ts",
+    line: 'storage.setPatient(stalls.state === "waiting")',
+    wrong: "storage.setPatient(false)",
+    seedsMax: 100,
+  },
+  {
+    name: "leases are too short for a slow network",
+    tier,
+    file: "lib/controller/round_trips.ts",
+    line: "return leaseMs + roundTrips.lowestLimitMs - BASE_ROUND_TRIP_MAX_MS;",
+    wrong: "return leaseMs;",
+    seedsMax: 100,
+  },
+  {
     name: "a follower that its leader cannot reach stays in sync",
     tier,
     file: "lib/replication/slow_follower_check.ts",

@@ -1,0 +1,79 @@
+/**
+ * Decides whether a node with a stalled disk gives up its work. That only helps if a majority of the nodes can still write. If the disks
+ * stall together, for example because they are volumes of one storage system, the nodes keep their roles and wait.
+ */
+import type { Io, Timer } from "../io/mod.ts";
+
+/** `waiting`: the disk is stalled, and the other nodes may be unable to take over. `yielding`: it is stalled, and they should take over. */
+export type StallState = "none" | "waiting" | "yielding";
+
+export interface DiskStallsOptions {
+  readonly io: Pick<Io, "clock" | "timers">;
+  /** Number of voters, including this node. */
+  readonly voterCount: number;
+  /**
+   * Calls `done` once for each other voter, unless its disk is stalled. Unreachable voters count, because they may be able to take over:
+   * a stalled controller must not block the others just because it cannot reach one of them.
+   */
+  readonly probeDisks: (done: () => void) => void;
+  /** Longest time for which this node's disk may return later than the others without a failover. */
+  readonly graceMs: number;
+}
+
+export class DiskStalls {
+  readonly #options: DiskStallsOptions;
+  readonly #listeners: (() => void)[] = [];
+  #state: StallState = "none";
+  /** Number of the current stall. Responses to the probes of earlier stalls are ignored. */
+  #stall = 0;
+  #timer: Timer | null = null;
+  #isClosed = false;
+
+  constructor(options: DiskStallsOptions) {
+    this.#options = options;
+  }
+
+  get state(): StallState {
+    return this.#state;
+  }
+
+  /** Calls `listener` now, and after each change of `state`. */
+  follow(listener: () => void): void {
+    this.#listeners.push(listener);
+    listener();
+  }
+
+  setStalled(isStalled: boolean): void {
+    if (isStalled === (this.#state !== "none")) return;
+    this.#stall++;
+    this.#timer?.cancel();
+    if (!isStalled) return this.#set("none");
+    if (this.#isClosed) return this.#set("yielding");
+    this.#set("waiting");
+    this.#probe(this.#stall);
+  }
+
+  /** Stops waiting, now and in later stalls. Call this when the node stops, which must not depend on the other disks. */
+  close(): void {
+    this.#isClosed = true;
+    this.#stall++;
+    this.#timer?.cancel();
+    if (this.#state === "waiting") this.#set("yielding");
+  }
+
+  #probe(stall: number): void {
+    const { io: { clock, timers }, voterCount, probeDisks, graceMs } = this.#options;
+    const startedAt = clock.mono();
+    let missing = Math.min(voterCount - 1, Math.floor(voterCount / 2) + 1);
+    probeDisks(() => {
+      if (stall !== this.#stall || --missing !== 0) return;
+      // Late responses show that the other disks were stalled as well. This node's disk is then likely to return in a moment.
+      this.#timer = timers.after(Math.min(graceMs, clock.mono() - startedAt), () => this.#set("yielding"));
+    });
+  }
+
+  #set(state: StallState): void {
+    this.#state = state;
+    for (const listener of this.#listeners) listener();
+  }
+}

@@ -1,0 +1,99 @@
+/**
+ * The round trips between this node and the others: the measured times, and the limit that the nodes are configured for. Leases must be
+ * safe, so their length follows the limit. Timeouts that only detect failures follow the measured time. See docs/decisions/39_slow_clusters.md.
+ */
+import type { NodeId } from "../protocol/ids.ts";
+import { defaultRaftSettings, type RaftSettings } from "../raft/mod.ts";
+
+/** The limit that gives `defaultRaftSettings`. Nodes of older versions announce no limit, and always use these settings. */
+export const BASE_ROUND_TRIP_MAX_MS = 100;
+
+/** Number of samples of which the shortest counts. A single late response usually shows a busy process, not a slow network. */
+const SAMPLES = 3;
+
+export interface RoundTrip {
+  readonly node: NodeId;
+  readonly ms: number;
+}
+
+/** The read-only part of `RoundTrips`. */
+export type MeasuredRoundTrips = Pick<RoundTrips, "all" | "longestMs" | "lowestLimitMs" | "problem">;
+
+export class RoundTrips {
+  /** This node's `peer.round.trip.max.ms`. */
+  readonly ownLimitMs: number;
+  /** The limit in the latest handshake of each other node. It is kept while the node is unreachable, because the node may still run. */
+  readonly #limits = new Map<number, number>();
+  readonly #samples = new Map<NodeId, readonly number[]>();
+  #lowestLimitMs: number;
+  #highestLimitMs: number;
+
+  constructor(ownLimitMs = BASE_ROUND_TRIP_MAX_MS) {
+    this.ownLimitMs = this.#lowestLimitMs = this.#highestLimitMs = ownLimitMs;
+  }
+
+  /** Records the limit of another node. Call this after a handshake, before any other message of the connection is handled. */
+  announced(node: number, limitMs: number): void {
+    this.#limits.set(node, limitMs);
+    this.#lowestLimitMs = Math.min(this.ownLimitMs, ...this.#limits.values());
+    this.#highestLimitMs = Math.max(this.ownLimitMs, ...this.#limits.values());
+  }
+
+  measured(node: NodeId, ms: number): void {
+    this.#samples.set(node, [...this.#samples.get(node) ?? [], ms].slice(-SAMPLES));
+  }
+
+  disconnected(node: NodeId): void {
+    this.#samples.delete(node);
+  }
+
+  /** The lowest limit of all nodes. Longer round trips may stop reads. */
+  get lowestLimitMs(): number {
+    return this.#lowestLimitMs;
+  }
+  get highestLimitMs(): number {
+    return this.#highestLimitMs;
+  }
+
+  /** Returns the measured round trip to each connected node. */
+  all(): readonly RoundTrip[] {
+    return Array.from(this.#samples, ([node, samples]) => ({ node, ms: Math.floor(Math.min(...samples)) }));
+  }
+
+  /** The longest measured round trip, for timeouts. At most the highest limit, so that one overloaded node cannot extend them without end. */
+  get longestMs(): number {
+    return Math.min(this.#highestLimitMs, Math.max(0, ...this.all().map(({ ms }) => ms)));
+  }
+
+  /** Names the longest round trip and the setting to change, if that round trip exceeds the limit. Null otherwise. */
+  get problem(): string | null {
+    const [slowest] = this.all().toSorted((a, b) => b.ms - a.ms);
+    if (slowest === undefined || slowest.ms <= this.#lowestLimitMs) return null;
+    return `the round trip to node ${slowest.node} takes ${slowest.ms} ms, but "peer.round.trip.max.ms" is ${this.#lowestLimitMs}. ` +
+      "Raise this setting on all nodes, or use a faster network";
+  }
+}
+
+/**
+ * Returns Raft settings that follow the limits of all nodes. A lease is as short as the lowest limit demands, and each wait for the end of
+ * another node's lease is as long as the highest limit demands. Nodes with different limits are therefore safe.
+ */
+export function raftSettingsFor(roundTrips: RoundTrips): RaftSettings {
+  // A lease is already one round trip old when it arrives.
+  const { leaseMs, voteRefusalMs, electionMinMs } = defaultRaftSettings;
+  return {
+    ...defaultRaftSettings,
+    get leaseMs() {
+      return leaseMs + roundTrips.lowestLimitMs - BASE_ROUND_TRIP_MAX_MS;
+    },
+    get voteRefusalMs() {
+      return voteRefusalMs + roundTrips.highestLimitMs - BASE_ROUND_TRIP_MAX_MS;
+    },
+    get electionMinMs() {
+      return Math.max(electionMinMs, this.voteRefusalMs);
+    },
+    get electionMaxMs() {
+      return 2 * this.electionMinMs;
+    },
+  };
+}

@@ -103,7 +103,9 @@ test("a node with data and two empty nodes all log that the empty nodes cannot v
 
   for (const id of [2, 3]) start(id, "empty");
   world.run(100_000);
-  expect(warnings()).toEqual(Array(3).fill(expect.stringContaining("an empty data directory (2, 3) cannot vote. Start a majority")));
+  expect(warnings()).toEqual(
+    Array(3).fill(expect.stringContaining("an empty or outdated data directory (2, 3) cannot vote. Start a majority")),
+  );
 });
 
 test("a node that has copied the metadata but is not a voter yet is listed among the nodes that cannot vote", () => {
@@ -119,7 +121,7 @@ test("a node that has copied the metadata but is not a voter yet is listed among
   world.run(25_000);
   start(second, "empty");
   world.run(60_000);
-  const warning = expect.stringContaining(`an empty data directory (${first}, ${second}) cannot vote`);
+  const warning = expect.stringContaining(`an empty or outdated data directory (${first}, ${second}) cannot vote`);
   expect(warnings()).toEqual([warning]);
 
   restart(first);

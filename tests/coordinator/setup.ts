@@ -134,7 +134,8 @@ export class TestNode {
   #start(): void {
     const storage = this.storage as unknown as Storage;
     this.replicaSet = new ReplicaSet({ io: this.io, nodeId: NODE, storage, settingsOf: () => SETTINGS, warn: () => {} });
-    this.replicaSet.start(this.image);
+    // Without a registration of an earlier process, the node may lead at once.
+    this.replicaSet.start(metadataImage(this.topics, []));
     this.#listeners.push((delta, image) => this.replicaSet.apply(delta, image));
     this.groups = new Groups({
       nodeId: NODE,

@@ -39,7 +39,7 @@ import { followBrokerConfigs, hasLostData, logCopying, Membership, type NodeCont
 import { coordinatorSettings, Groups, MarkerWriter, Transactions, transactionSettings } from "./coordinator/mod.ts";
 import { type Address, type Deadline, type Io } from "./io/mod.ts";
 import { nodeId as toNodeId, type Uuid } from "./protocol/mod.ts";
-import { ReplicaSet, type SenderSettings } from "./replication/mod.ts";
+import { ReplicaSet, type SenderSettings, verifyPart } from "./replication/mod.ts";
 import { clusterLinks, DISK_STALLED, followHealth, peerNetwork } from "./node_cluster.ts";
 import { openOrRepair, OutdatedDirectory } from "./node_repair.ts";
 import { type NodeParts, stopNode } from "./node_stop.ts";
@@ -325,7 +325,15 @@ async function start(
     const followerLags = () => links?.replicator.lags() ?? [];
     const peerConnectionsCreated = () => links?.network.connectionsCreated ?? 0;
     facts.started({ services, server, readiness, listeners });
-    admin?.serve({ services, server, readiness, logs, peerConnectionsCreated, followerLags });
+    admin?.serve({
+      services,
+      server,
+      readiness,
+      logs,
+      peerConnectionsCreated,
+      followerLags,
+      verifyPart: (...part) => verifyPart(nodeId, storage, remoteReplicas, ...part),
+    });
     readiness.phase = "serving";
     links?.disk.started();
     return new RunningNode({

@@ -5,7 +5,7 @@
 import type { KafkaServer, Readiness, Services } from "../broker/mod.ts";
 import type { Address, Deadline, Io } from "../io/mod.ts";
 import { type ProcessMeter, processMeter } from "../io/real/process.ts";
-import type { FollowerLag } from "../replication/mod.ts";
+import type { FollowerLag, VerifyPart } from "../replication/mod.ts";
 import type { LogRing } from "../telemetry/mod.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
 import { DiskSpace } from "./metrics/disk_space.ts";
@@ -26,6 +26,7 @@ export interface AdminDependencies {
   readonly peerConnectionsCreated: () => number;
   /** Returns the replication lag of each follower of this node. */
   readonly followerLags: () => readonly FollowerLag[];
+  readonly verifyPart: VerifyPart;
 }
 
 /** Dependencies of the routes. */

@@ -2,8 +2,7 @@
 export { RecordsNotDeletable } from "./errors.ts";
 export type { FollowerLag } from "./follower_lags.ts";
 export { LocalPartition } from "./partition.ts";
-export type { RemoteReplicas } from "./remote_replicas.ts";
-export { type ReplicaFinding, verifyPart } from "./verification.ts";
+export { type VerifyPart, verifyPart } from "./verification.ts";
 export { ReplicaReceiver } from "./replica_receiver.ts";
 export { Replicator } from "./replicator.ts";
 export type { SenderSettings } from "./sender_settings.ts";

@@ -8,13 +8,6 @@ import type { PartitionImage } from "../state/mod.ts";
 import type { LogDigest, Storage } from "../storage/types.ts";
 import { orProblem, type RemoteReplicas } from "./remote_replicas.ts";
 
-export interface VerificationDependencies {
-  readonly nodeId: NodeId;
-  readonly storage: Pick<Storage, "log">;
-  /** Null on a single node. */
-  readonly remote: Pick<RemoteReplicas, "digest"> | null;
-}
-
 export interface ReplicaFinding {
   /**
    * - `repaired`: the replica was damaged, and is intact now.
@@ -38,12 +31,16 @@ export interface VerifiedPart {
 }
 
 /** Checks the next committed records between the offsets `from` and `end`. */
+export type VerifyPart = (id: Replicated, from: number, end: number, deadline: Deadline) => Promise<VerifiedPart>;
+
+type Replicated = TopicIdPartition & Pick<PartitionImage, "replicas" | "isr">;
+
+/** @param remote null on a single node. */
 export async function verifyPart(
-  { nodeId, storage, remote }: VerificationDependencies,
-  id: TopicIdPartition & Pick<PartitionImage, "replicas" | "isr">,
-  from: number,
-  end: number,
-  deadline: Deadline,
+  nodeId: NodeId,
+  storage: Pick<Storage, "log">,
+  remote: RemoteReplicas | null,
+  ...[id, from, end, deadline]: Parameters<VerifyPart>
 ): Promise<VerifiedPart> {
   const findings: ReplicaFinding[] = [];
   const digestsOf = async (nodes: readonly NodeId[], from: number, end: number) => {
@@ -75,7 +72,7 @@ export async function verifyPart(
 }
 
 /** Compares the digests of the records from the offset `from` on. */
-export function findingsOf(digests: readonly (LogDigest & { readonly node: NodeId })[], from: number): readonly ReplicaFinding[] {
+function findingsOf(digests: readonly (LogDigest & { readonly node: NodeId })[], from: number): readonly ReplicaFinding[] {
   const findings: ReplicaFinding[] = [];
   for (const { node, damage, repaired } of digests) {
     if (repaired > 0) findings.push({ kind: "repaired", node, detail: `it has repaired damage at or after offset ${from}` });

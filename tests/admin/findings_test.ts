@@ -28,6 +28,8 @@ const HEALTHY: BrokerFacts = {
   logBytes: GIB,
   recentCommitMs: 5,
   offlineReplicas: NONE,
+  lostRecords: NONE,
+  unrepairedRecords: NONE,
   unloadableGroups: NONE,
   unloadableTransactions: NONE,
   transactions: { idle: [], knownProducers: [], long: NONE },
@@ -96,6 +98,8 @@ const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ["a wrong clock on the collecting node", cluster(node(1), ahead(2, 5000, 5010), ahead(3, 5000, 5010)), ["warning clocks-differ 1"]],
   ["a slow answer", cluster(node(1), node(2), ahead(3, 1000, 9000)), []],
   ["an offline replica", cluster(node(1, { offlineReplicas: DAMAGED })), ["error replicas-offline 1"]],
+  ["records without an intact copy", second({ lostRecords: DAMAGED }), ["error records-damaged 2"]],
+  ["records that wait for their repair", second({ unrepairedRecords: DAMAGED }), ["warning records-damaged 2"]],
   ["lost partitions", second(newer({ lost: MANY })), ["error partitions-lost 3"]],
   ["leaderless partitions", second(newer({ leaderless: MANY })), ["error partitions-leaderless 3"]],
   ["replicas that are not in sync", second(newer({ underReplicated: MANY, underMinInSync: MANY })), [

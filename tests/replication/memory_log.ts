@@ -308,6 +308,7 @@ export class MemoryStorage {
     this.byId.delete(key);
     this.deleted.push(key);
   }
+  readonly damage = { current: [], found: 0, repaired: 0, scrubbedBytes: 0 };
   async usage(): Promise<{ readonly path: string; readonly totalBytes: number; readonly usableBytes: number }> {
     return { path: "/data", totalBytes: 1_000, usableBytes: 600 };
   }

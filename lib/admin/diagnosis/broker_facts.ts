@@ -63,6 +63,8 @@ export class BrokerFactsReader {
       logBytes: [...storage.logs()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
       recentCommitMs: storage.stats.recentCommitMs,
       offlineReplicas: offlineReplicas(services),
+      lostRecords: damagedRecords(services, "lost"),
+      unrepairedRecords: damagedRecords(services, "waiting"),
       unloadableGroups: problemsIn(OFFSETS_TOPIC, groups.stats().loadFailures),
       unloadableTransactions: problemsIn(TRANSACTIONS_TOPIC, transactions.stats().loadFailures),
       transactions: { idle: idleTransactions(services), ...coordinatedTransactions(services) },
@@ -81,6 +83,17 @@ function offlineReplicas({ storage, controller }: Services): Sample<PartitionPro
     const topic = cause === null ? null : controller.image.topicById(topicId);
     return topic === null ? [] : [{ partition: `${topic.name}:${partition}`, cause: cause! }];
   }));
+}
+
+function damagedRecords({ storage, controller }: Services, wanted: "lost" | "waiting"): Sample<PartitionProblem> {
+  const problems = new Map<string, PartitionProblem>();
+  for (const { topicId, partition: index, offset, nextOffset, cause, state } of storage.damage.current) {
+    const partition = `${controller.image.topicById(topicId)?.name ?? topicId}:${index}`;
+    if (state === wanted && !problems.has(partition)) {
+      problems.set(partition, { partition, cause: `offsets ${offset} to ${nextOffset - 1}: ${cause}` });
+    }
+  }
+  return sampleOf([...problems.values()]);
 }
 
 function idleTransactions({ storage, controller, nodeId, io }: Services): TransactionFacts["idle"] {

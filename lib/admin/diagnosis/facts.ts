@@ -67,6 +67,9 @@ export interface BrokerFacts {
   /** Median duration of the latest group commits. 0 if there were too few. */
   readonly recentCommitMs: number;
   readonly offlineReplicas: Sample<PartitionProblem>;
+  /** Damaged records of which no replica has a copy, and those whose repair has failed for another reason. */
+  readonly lostRecords: Sample<PartitionProblem>;
+  readonly unrepairedRecords: Sample<PartitionProblem>;
   readonly unloadableGroups: Sample<PartitionProblem>;
   readonly unloadableTransactions: Sample<PartitionProblem>;
   readonly transactions: TransactionFacts;

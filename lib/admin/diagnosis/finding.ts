@@ -26,6 +26,7 @@ export const FINDING_IDS = [
   "address-misdirected",
   "address-unreachable",
   "replicas-offline",
+  "records-damaged",
   "partitions-lost",
   "partitions-leaderless",
   "partitions-under-min-isr",

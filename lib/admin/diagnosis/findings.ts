@@ -315,9 +315,38 @@ function problemsText({ count, examples }: Sample<PartitionProblem>): string {
   return `${sampleText({ count, examples: examples.map(({ partition }) => partition) }, "partition")}: ${examples[0]!.cause}`;
 }
 
-function* damage({ id, offlineReplicas, unloadableGroups, unloadableTransactions }: Broker, cluster: Cluster): Iterable<Finding> {
+function* damagedRecords({ id, lostRecords, unrepairedRecords }: Broker, cluster: Cluster): Iterable<Finding> {
+  const about = { id: "records-damaged", nodes: [id] } as const;
+  if (lostRecords.count > 0) {
+    const deletion = `barnabas topic delete-records ${lostRecords.examples[0]!.partition} --before OFFSET`;
+    yield {
+      ...about,
+      severity: "error",
+      problem: `Node ${id} has damaged records without an intact copy in ${problemsText(lostRecords)}`,
+      impact: "Consumers get CORRUPT_MESSAGE for these records, and do not skip them by themselves",
+      fixes: [
+        ...isInCluster(cluster) ? [] : [fix("Stop the broker, restore the damaged file from a backup, and start it again")],
+        fix("Move the consumers to the offset after the damage"),
+        fix("Or delete the damaged records. This also deletes all intact records before them", deletion),
+      ],
+    };
+  }
+  if (unrepairedRecords.count > 0) {
+    yield {
+      ...about,
+      severity: "warning",
+      problem: `Node ${id} cannot repair damaged records yet in ${problemsText(unrepairedRecords)}`,
+      impact: "These records have one copy fewer, and consumers wait for them while this node leads the partition",
+      fixes: [fix(`Start all nodes: the repair continues by itself. The log of node ${id} names what it waits for`)],
+    };
+  }
+}
+
+function* damage(broker: Broker, cluster: Cluster): Iterable<Finding> {
+  const { id, offlineReplicas, unloadableGroups, unloadableTransactions } = broker;
+  yield* damagedRecords(broker, cluster);
   const restore = isInCluster(cluster)
-    ? fix(`If all partitions of node ${id} are in sync on another node, restart it with an empty data directory. It copies everything`)
+    ? fix(`Start all nodes, so that damaged records can be restored. If node ${id} cannot use a file, remove the cause and restart it`)
     : fix("Stop the broker, restore the damaged files from a backup, and start it again");
   const about = { severity: "error", nodes: [id] } as const;
   if (offlineReplicas.count > 0) {

@@ -23,6 +23,7 @@ import { recordRoutes } from "./routes/records.ts";
 import { topicRoutes } from "./routes/topics.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
 import { shortWait } from "./short_wait.ts";
+import { verificationRoutes } from "./routes/verification.ts";
 import { kafkaProblem, kafkaProblemReply, Refused, WrongNode } from "./status.ts";
 
 const ABOUT = {
@@ -67,6 +68,7 @@ export function v1App(context: AdminContext): V1App {
   });
   clusterRoutes(api, context);
   diagnosisRoutes(api, context);
+  verificationRoutes(api, context);
   leaderRoutes(api, context);
   logRoutes(api, context);
   topicRoutes(api, context);

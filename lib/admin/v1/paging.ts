@@ -57,9 +57,9 @@ function cut<T>(left: readonly T[], keyOf: (row: T) => string, limit: number): P
   return { rows, nextCursor: left.length > limit ? encodeCursor(keyOf(rows.at(-1)!)) : null };
 }
 
-const encodeCursor = (key: string): string => new TextEncoder().encode(key).toBase64({ alphabet: "base64url", omitPadding: true });
+export const encodeCursor = (key: string): string => new TextEncoder().encode(key).toBase64({ alphabet: "base64url", omitPadding: true });
 
-function decodeCursor(cursor: string): string {
+export function decodeCursor(cursor: string): string {
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(Uint8Array.fromBase64(cursor, { alphabet: "base64url" }));
   } catch {
@@ -67,7 +67,7 @@ function decodeCursor(cursor: string): string {
   }
 }
 
-function unreadable(cursor: string): Refused {
+export function unreadable(cursor: string): Refused {
   return new Refused("INVALID_REQUEST", "Cannot continue: the cursor does not belong to this list. Start again without a cursor", [
     { in: "query", path: "cursor", accepted: "`nextCursor` of the previous page", got: JSON.stringify(cursor.slice(0, 100)) },
   ]);

@@ -1,6 +1,6 @@
 /**
  * DescribeLogDirs, versions 1-5: the data directory of this node, the size of its volume, and the size of the requested logs (null means
- * all). As in Kafka, the response leaves out logs that this node does not host.
+ * all). As in Kafka, the response leaves out logs that this node does not host. It also has the damage that this node has found.
  */
 import { DescribeLogDirs, type DescribeLogDirsRequest, type DescribeLogDirsResponse, errorCode } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
@@ -9,20 +9,34 @@ import { handler, type RequestContext } from "../handler.ts";
 type TopicResponse = DescribeLogDirsResponse["results"][number]["topics"][number];
 type PartitionResponse = TopicResponse["partitions"][number];
 
+/** Maximum number of damaged places in a response. */
+const DAMAGE_MAX = 20;
+
 export const describeLogDirs = handler<DescribeLogDirsRequest, DescribeLogDirsResponse>({
   api: DescribeLogDirs,
 
   async handle(request, context) {
     const { path, totalBytes, usableBytes } = await context.services.storage.usage(context.deadline);
+    const topics = describeTopics(request, context);
     return {
       throttleTimeMs: 0,
       errorCode: 0,
-      results: [{ errorCode: 0, logDir: path, topics: describeTopics(request, context), totalBytes, usableBytes, isCordoned: false }],
+      results: [{ errorCode: 0, logDir: path, topics, totalBytes, usableBytes, isCordoned: false, ...describeDamage(context) }],
     };
   },
 
   refuse: (_request, error) => ({ throttleTimeMs: 0, errorCode: errorCode(error), results: [] }),
 });
+
+function describeDamage({ services: { storage, controller } }: RequestContext) {
+  const { found, repaired, current } = storage.damage;
+  if (found === 0) return {};
+  const unrepaired = current.slice(0, DAMAGE_MAX).map((place) => ({
+    ...place,
+    topic: controller.image.topicById(place.topicId)?.name ?? place.topicId,
+  }));
+  return { damage: { found, repaired, unrepaired } };
+}
 
 function describeTopics(request: DescribeLogDirsRequest, { services }: RequestContext): TopicResponse[] {
   const topics = new Map<string, PartitionResponse[]>();

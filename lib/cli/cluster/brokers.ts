@@ -1,13 +1,19 @@
 /** `barnabas cluster info` shows a summary of the cluster. `barnabas cluster brokers` lists the brokers with their state and addresses. */
 import { command } from "../declare.ts";
 import { controllerState, MAJORITY_MUST_RUN, NO_CONTROLLER } from "../majority.ts";
+import { damageOf, damageTable } from "./damage.ts";
 import { impairedPartitions, impairedTable } from "./impaired.ts";
+
+/** Maximum wait for the damage of a broker. A frozen broker must not delay the summary for long. */
+const DAMAGE_MS = 2_000;
 
 export const info = command({
   name: "info",
   summary: "show a summary of the cluster",
   connects: true,
-  json: "clusterId, controller, brokers, fenced, topics, partitions, offline, underReplicated, impaired (partitions with their replicas)",
+  json:
+    "clusterId, controller, brokers, fenced, topics, partitions, offline, underReplicated, impaired (partitions with their replicas), " +
+    "damage (found, repaired, unrepaired, unknown: brokers that did not answer)",
   flags: {},
   arguments: {},
   examples: [{ command: "barnabas cluster info", does: "the cluster of the broker on this machine" }],
@@ -16,6 +22,8 @@ export const info = command({
     const admin = await clients.admin();
     const [cluster, topics] = await Promise.all([admin.describeCluster({ fenced: true }), admin.listTopics({ internal: true })]);
     const impaired = await impairedPartitions(clients, topics, io.deadlines.in("cluster info", clients.timeoutMs));
+    const active = cluster.nodes.filter(({ isFenced }) => !isFenced).map(({ id }) => id);
+    const damage = await damageOf(await clients.cluster(), active, io.deadlines.in("cluster info", Math.min(DAMAGE_MS, clients.timeoutMs)));
     const value = {
       clusterId: cluster.clusterId,
       controller: await controllerState(context) === "none" ? null : cluster.controller,
@@ -26,6 +34,7 @@ export const info = command({
       offline: impaired.filter(({ isOffline }) => isOffline).length,
       underReplicated: impaired.filter(({ outOfSync }) => outOfSync.length > 0).length,
       impaired,
+      damage,
     };
     await out.result(value, () =>
       [
@@ -38,8 +47,10 @@ export const info = command({
           ["Partitions", value.partitions],
           ["Offline", value.offline],
           ["Under-replicated", value.underReplicated],
+          ...damage.found === 0 ? [] : [["Damage", `${damage.found} found, ${damage.repaired} repaired`] as const],
         ]),
         impairedTable(out, impaired),
+        damageTable(out, damage),
       ].filter((part) => part !== "").join("\n"));
   },
 });

@@ -8,9 +8,10 @@ import { producers } from "./producers.ts";
 import { quorum } from "./quorum.ts";
 import { rescue } from "./rescue.ts";
 import { start } from "./start.ts";
+import { verify } from "./verify.ts";
 
 export const clusterGroup: CommandGroup = {
   name: "cluster",
   summary: "try out a cluster; show its brokers, quorum, disks, producers and supported APIs",
-  commands: [start, info, brokers, quorum, electLeaders, rescue, logDirs, producers, features],
+  commands: [start, info, brokers, quorum, electLeaders, verify, rescue, logDirs, producers, features],
 };

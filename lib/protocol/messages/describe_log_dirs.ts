@@ -16,6 +16,8 @@ import {
   optional,
   since,
   string,
+  struct,
+  tagged,
 } from "../schema/mod.ts";
 
 export const DescribeLogDirsRequest = message({
@@ -29,6 +31,12 @@ export const DescribeLogDirsRequest = message({
   },
 });
 export type DescribeLogDirsRequest = Infer<typeof DescribeLogDirsRequest>;
+
+const Damage = struct({
+  found: optional(int32, 0),
+  repaired: optional(int32, 0),
+  unrepaired: optional(array({ topic: string, partition: int32, offset: int64, nextOffset: int64, state: string }), []),
+});
 
 export const DescribeLogDirsResponse = message({
   name: "DescribeLogDirsResponse",
@@ -49,6 +57,8 @@ export const DescribeLogDirsResponse = message({
       totalBytes: since(4, int64, -1),
       usableBytes: since(4, int64, -1),
       isCordoned: since(5, bool, false),
+      /** Only Barnabas sends this field, and only after it has found damage. Other clients skip it (decision 37). */
+      damage: tagged(10_000, 2, Damage),
     }),
   },
 });

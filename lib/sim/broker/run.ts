@@ -223,9 +223,11 @@ export class BrokerRun {
   #compareNodes(isolation: Isolation = "read_uncommitted"): void {
     const checks = this.#clusterChecks;
     if (checks === null) return;
+    // Without the scrubber, only the reads of the comparison find the damage.
+    const isScrubbed = this.#needsRepairs && "log.scrub.interval.ms" in this.#plan.knobs;
     const difference = (): string | null => {
       if (!this.#nodes.areServing) return "a node is starting";
-      return checks.differenceOf(this.#nodes.running) ?? (this.#needsRepairs ? this.#nodes.damageLeft() : null);
+      return checks.differenceOf(this.#nodes.running) ?? (isScrubbed ? this.#nodes.damageLeft() : null);
     };
     let nextAt = 0;
     let isEqual = false;

@@ -20,6 +20,8 @@ const RUNNING_MAX = 4;
 /** The delay between two attempts doubles from the minimum to the maximum. */
 const RETRY_MS_MIN = 100;
 const RETRY_MS_MAX = 5_000;
+/** At the maximum, the delay is also at least this multiple of the duration of the attempt, which may have copied a whole segment. */
+const REST_FACTOR = 10;
 
 export class Repairs {
   readonly counts = { found: 0, repaired: 0 };
@@ -71,20 +73,22 @@ export class Repairs {
       if (this.#phase !== "running" || this.#running.size >= RUNNING_MAX) return;
       if (this.#running.has(log)) continue;
       this.#due.delete(log);
+      const startedAt = this.#io.clock.mono();
       const attempt = log.unlessClosed(() => this.#attempt(log)).catch((error: unknown) => {
         if (this.#phase === "running") this.#dependencies.failed(error);
       });
-      this.#running.set(log, attempt.then(() => this.#ended(log)));
+      this.#running.set(log, attempt.then(() => this.#ended(log, this.#io.clock.mono() - startedAt)));
     }
   }
 
-  #ended(log: StoredLog): void {
+  #ended(log: StoredLog, durationMs: number): void {
     this.#running.delete(log);
     const entry = this.#damaged.get(log)!;
     if (this.#due.has(log) || this.#phase === "stopped") return this.#startDue();
     if (log.isClosed || log.offlineReason !== null || log.damage.range === null) this.#damaged.delete(log);
     else if (this.replicas !== null) {
-      entry.timer = this.#io.timers.after(entry.retryMs, () => {
+      const delayMs = entry.retryMs < RETRY_MS_MAX ? entry.retryMs : Math.max(RETRY_MS_MAX, REST_FACTOR * durationMs);
+      entry.timer = this.#io.timers.after(delayMs, () => {
         this.#due.add(log);
         this.#startDue();
       }, false);

@@ -113,30 +113,39 @@ export class Restore {
       ownFrom === 0 ? base === this.#segment.base : base < ownFrom || base <= this.#segment.base
     );
     // Do not start a new segment in each attempt while no copy is available.
-    const hole = this.#segment.holes.find(({ offset, nextOffset }) => nextOffset > Math.max(offset, log.logStartOffset));
-    if (hole !== undefined) await this.#nextCopy(Math.max(hole.offset, log.logStartOffset), hole.nextOffset);
+    for (const { offset, nextOffset } of this.#segment.holes) {
+      const from = Math.max(offset, log.logStartOffset);
+      if (from < nextOffset) await this.#nextCopy(from, nextOffset);
+    }
     await this.#close(group.at(-1)!);
     await log.inTurn(() => {
       this.#checkUnchanged();
       return log.store.makeDirectory(); // It may have been lost together with the segment.
     });
     const writer = new SwapWriter(log, group);
-    let isSwapped = false;
-    try {
-      const progress = await this.#write(writer, group, ownFrom);
-      // The next compaction must look at the copied records again. Recovery learns this only from the checkpoint.
-      log.expectCopies(progress.cleanedTo, progress.hasGaps ? log.boundsOf(group.at(-1)!).end : 0);
-      await this.#checkpoint();
-      isSwapped = await log.swapRestored(group, writer.segment, this.#truncations);
-      if (!isSwapped) throw new NotRestored(LOG_CHANGED);
-      log.purgeOffset = progress.purgeOffset;
-    } catch (error) {
-      // If the swap itself has failed, the log is offline, and the next start needs the file.
-      if (!isSwapped && log.offlineReason === null) await log.store.dropSwap(writer.segment);
+    const purgeOffset = await this.#prepare(writer, group, ownFrom).catch(async (error: unknown) => {
+      await log.store.dropSwap(writer.segment);
       throw error;
+    });
+    // If the swap fails, the WAL may have its entry. The next start then needs the file.
+    if (!await log.swapRestored(group, writer.segment, this.#truncations)) {
+      await log.store.dropSwap(writer.segment);
+      throw new NotRestored(LOG_CHANGED);
     }
+    log.purgeOffset = purgeOffset;
     this.#dependencies.io.coveragePoint("storage.repair.rewritten");
     log.damage.replaced(group);
+  }
+
+  /** Writes the new file and the checkpoint that must precede its swap. Returns the purge offset that the log has with this file. */
+  async #prepare(writer: SwapWriter, group: readonly Segment[], ownFrom: number): Promise<number> {
+    const log = this.#log;
+    const { cleanedTo, purgeOffset, hasGaps } = await this.#write(writer, group, ownFrom);
+    this.#checkUnchanged();
+    // The next compaction must look at the copied records again. Recovery learns this only from the checkpoint.
+    log.expectCopies(cleanedTo, hasGaps ? log.boundsOf(group.at(-1)!).end : 0);
+    await this.#checkpoint();
+    return purgeOffset;
   }
 
   /** Ends the appends to a segment. Writes a checkpoint, so that recovery replays no older change on the new file. */

@@ -6,6 +6,7 @@ import type { Cluster } from "./nodes.ts";
 interface Partition {
   readonly partitionIndex: number;
   readonly leaderId: number;
+  readonly replicaNodes: readonly number[];
   readonly isrNodes: readonly number[];
 }
 
@@ -106,4 +107,12 @@ export async function askForEnds(
   const request = { replicaId: -1, isolationLevel: 0, topics: [{ name: topic, partitions }] };
   const response = await send<{ topics: { partitions: PartitionEnd[] }[] }>(cluster.address(node), ListOffsets, 7, request);
   return async () => (await response()).topics[0]!.partitions;
+}
+
+/** Waits until the first replica of each partition leads it. */
+export async function preferredLeaders(cluster: Cluster, topic: string): Promise<void> {
+  await eventually(`the preferred leaders of ${topic}`, async () => {
+    const partitions = await partitionsOf(cluster, 1, topic);
+    return partitions.every(({ leaderId, replicaNodes }) => leaderId === replicaNodes[0]) ? true : null;
+  });
 }

@@ -266,7 +266,7 @@ function* diskState(broker: Broker, cluster: Cluster): Iterable<Finding> {
     yield { id: "disk-failed", ...about, problem: `Node ${id}: ${failure}`, impact: `The node stores nothing and exits${takeOver}`, fixes };
   }
   if (reasonOf(broker, "storage_stalled") !== undefined) {
-    const impact = `The node acknowledges no records, and exits if this lasts longer than "wal.sync.exit.ms"${takeOver}`;
+    const impact = `The node acknowledges no records, and may exit after "wal.sync.exit.ms"${takeOver}`;
     yield { id: "disk-stalled", ...about, problem: `The disk of node ${id} does not complete a write`, impact, fixes: [checkDisk(id)] };
   }
   if (reasonOf(broker, "storage_full") !== undefined) {

@@ -40,7 +40,7 @@ const doctor = (cluster: TestCluster, id = 1) => doctorAt(urlOf(cluster, id));
 async function follow(finding: Finding | undefined): Promise<string> {
   let output = "";
   for (const { command } of finding!.fixes) {
-    if (command === null) continue;
+    if (!command?.startsWith("barnabas ")) continue;
     const ended = await runWith({ isReal: true, answer: "y" }, ...command.replace("TOPIC", "orders").split(" ").slice(1));
     expect({ command, ...ended }).toMatchObject({ code: 0 });
     output += ended.out;
@@ -278,6 +278,7 @@ test("doctor reports offline partitions and groups that cannot be loaded, and it
   const findings = await doctor(cluster);
   expect(findings).toEqual({
     "replicas-offline": expect.objectContaining({ problem: expect.stringContaining("(orders:0): a segment is missing") }),
+    "records-damaged": expect.objectContaining({ problem: expect.stringContaining("(__consumer_offsets:0)") }),
     "groups-not-loaded": expect.objectContaining({ problem: expect.stringContaining("(__consumer_offsets:0)") }),
   });
   for (const finding of Object.values(findings)) await follow(finding);

@@ -1,4 +1,5 @@
 /** Turns the facts of a cluster into findings. Pure. The advertised addresses are checked in `addresses.ts`. */
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
 import { VERSION } from "../../version.ts";
 import type { Answered, BrokerFacts, ClusterFacts, ImpairedPartitions, MetadataFacts, PartitionProblem, Sample } from "./facts.ts";
 import { ELECTIONS_WINDOW_MS, IDLE_TRANSACTION_MS, LONG_TRANSACTION_MS, sampleOf } from "./facts.ts";
@@ -318,7 +319,10 @@ function problemsText({ count, examples }: Sample<PartitionProblem>): string {
 function* damagedRecords({ id, lostRecords, unrepairedRecords }: Broker, cluster: Cluster): Iterable<Finding> {
   const about = { id: "records-damaged", nodes: [id] } as const;
   if (lostRecords.count > 0) {
-    const deletion = `barnabas topic delete-records ${lostRecords.examples[0]!.partition} --before OFFSET`;
+    // Records of internal topics cannot be skipped or deleted. Other findings cover these topics.
+    const skippable = lostRecords.examples.find(({ partition }) =>
+      ![OFFSETS_TOPIC, TRANSACTIONS_TOPIC].some((topic) => partition.startsWith(`${topic}:`))
+    );
     yield {
       ...about,
       severity: "error",
@@ -326,8 +330,13 @@ function* damagedRecords({ id, lostRecords, unrepairedRecords }: Broker, cluster
       impact: "Consumers get CORRUPT_MESSAGE for these records, and do not skip them by themselves",
       fixes: [
         ...isInCluster(cluster) ? [] : [fix("Stop the broker, restore the damaged file from a backup, and start it again")],
-        fix("Move the consumers to the offset after the damage"),
-        fix("Or delete the damaged records. This also deletes all intact records before them", deletion),
+        ...skippable === undefined ? [checkDisk(id)] : [
+          fix("Move the consumers to the OFFSET after the damage"),
+          fix(
+            "Or delete the damaged records. This also deletes all intact records before them",
+            `barnabas topic delete-records ${skippable.partition} --before OFFSET`,
+          ),
+        ],
       ],
     };
   }

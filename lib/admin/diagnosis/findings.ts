@@ -57,7 +57,7 @@ function lacksMajority({ nodes, metadata }: Cluster): boolean {
 
 const CHECK_NETWORK = fix("Check the network and the firewalls between the nodes, and the addresses in --voters");
 const RESCUE = fix(
-  "Only if most nodes have lost their data for good: stop the surviving node, and let it continue alone. The command shows what may be lost",
+  "Only if most nodes have lost their data for good: stop all nodes, and let the one with the newest data continue alone. The command shows what may be lost",
   "barnabas cluster rescue --data DIRECTORY",
 );
 const REPORT = fix("If the problem stays, collect the logs and metrics of the node for a bug report", "barnabas debug bundle");
@@ -327,7 +327,8 @@ function* damagedRecords({ id, lostRecords, unrepairedRecords }: Broker, cluster
       ...about,
       severity: "error",
       problem: `Node ${id} has damaged records without an intact copy in ${problemsText(lostRecords)}`,
-      impact: "Consumers get CORRUPT_MESSAGE for these records, and do not skip them by themselves",
+      impact: "Consumers get CORRUPT_MESSAGE for these records, and do not skip them by themselves" +
+        (isInCluster(cluster) ? ". New replicas cannot copy past them" : ""),
       fixes: [
         ...isInCluster(cluster) ? [] : [fix("Stop the broker, restore the damaged file from a backup, and start it again")],
         ...skippable === undefined ? [checkDisk(id)] : [
@@ -418,6 +419,7 @@ function* partitions(cluster: Cluster): Iterable<Finding> {
     ];
   };
   if (lost.count > 0) {
+    const down = lost.nodes.filter((id) => !brokers.some((broker) => broker.id === id));
     yield {
       id: "partitions-lost",
       severity: "error",
@@ -425,7 +427,7 @@ function* partitions(cluster: Cluster): Iterable<Finding> {
       problem: `No replica is known to have all records of ${sampleText(lost, "partition")}`,
       impact: "These partitions have no leader, and cannot be read or written",
       fixes: [
-        fix(`Start ${nodesText(lost.nodes)}, if necessary with an empty data directory`),
+        ...down.length > 0 ? [fix(`Start ${nodesText(down)} with the data that is left, even if that is an empty directory`)] : [],
         ...uncleanElection(lost, "Continue with the records that a running replica has. This loses all others, even acknowledged ones"),
       ],
     };

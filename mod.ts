@@ -15,4 +15,4 @@ export { RequestRefused, WaitTimeoutError } from "./lib/embed/errors.ts";
 export type { FixtureRecord, Payload, ProducedRecord } from "./lib/embed/produce.ts";
 export type { RecordsOptions, SeenRecord } from "./lib/embed/records.ts";
 export type { FixtureTopic } from "./lib/embed/topics.ts";
-export { SettingsRefused } from "./lib/node.ts";
+export { SettingsRefused } from "./lib/node/mod.ts";

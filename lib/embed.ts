@@ -9,7 +9,7 @@ import { waitForEvent, waitUntil } from "./embed/wait.ts";
 import type { Address, Deadline } from "./io/mod.ts";
 import { createMemoryIo } from "./io/memory/mod.ts";
 import { createRealIo } from "./io/real/mod.ts";
-import { type BootTopic, type RunningNode, SettingsRefused, startNode } from "./node.ts";
+import { type BootTopic, type RunningNode, SettingsRefused, startNode } from "./node/mod.ts";
 import { logOf } from "./telemetry/mod.ts";
 
 export interface BrokerOptions {

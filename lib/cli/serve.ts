@@ -3,9 +3,7 @@ import { formatAddress, type NodeSettings, parseAddress, parseCluster } from "..
 import type { HostProcess } from "../io/real/process.ts";
 import { createRealIo, realClock } from "../io/real/mod.ts";
 import { DeadlineExceeded, IoFailed } from "../io/mod.ts";
-import { type RunningNode, SettingsRefused, StartInterrupted, startNode } from "../node.ts";
-import { NotController } from "../node_cluster.ts";
-import { RepairPostponed } from "../node_repair.ts";
+import { NotController, RepairPostponed, type RunningNode, SettingsRefused, StartInterrupted, startNode } from "../node/mod.ts";
 import { slowChecksums, toNumberOrInfinity } from "../protocol/mod.ts";
 import { CorruptLog, DataDirectoryRefused } from "../storage/mod.ts";
 import { configureLog, type LogFormat, type LogLevel, logOf, LogRing } from "../telemetry/mod.ts";

@@ -1,6 +1,6 @@
 /** The flags of `serve` and their settings. `lib/config` validates the values. */
 import { brokerSettings, type Setting } from "../config/mod.ts";
-import type { BootTopic } from "../node.ts";
+import type { BootTopic } from "../node/mod.ts";
 import type { Flags, FlagValues } from "./declare.ts";
 
 export const SERVE_FLAGS = {

@@ -11,7 +11,7 @@ import {
   reachProblem,
 } from "../config/mod.ts";
 import type { HostProcess } from "../io/real/process.ts";
-import { bootTopicProblems } from "../node.ts";
+import { bootTopicProblems } from "../node/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { ExitCode } from "./exit.ts";
 import type { ServeFlags, SettingFlags } from "./serve_flags.ts";

@@ -3,7 +3,7 @@
  * they never interrupt the broker. Events without listeners are not tracked and cost nothing.
  */
 import { Closed, Overloaded } from "../io/mod.ts";
-import type { RunningNode } from "../node.ts";
+import type { RunningNode } from "../node/mod.ts";
 import type { RebalancedGroup } from "../coordinator/types.ts";
 import type { MetadataDelta, TopicImage } from "../state/metadata/image.ts";
 import { logOf } from "../telemetry/mod.ts";

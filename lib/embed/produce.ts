@@ -5,7 +5,7 @@
 import { murmur2, partitionOfHash } from "../client/mod.ts";
 import { resolveTopicConfig } from "../config/mod.ts";
 import { type Deadline, unpooled } from "../io/mod.ts";
-import type { RunningNode } from "../node.ts";
+import type { RunningNode } from "../node/mod.ts";
 import { BATCH_HEADER_BYTES, encodeBatch, type Int64, type KafkaErrorName, type NewRecord } from "../protocol/mod.ts";
 import type { Partition } from "../replication/types.ts";
 import { RequestRefused } from "./errors.ts";

@@ -1,6 +1,6 @@
 /** Reads records from an embedded broker without a client. Returns committed records only, joins no group and commits no offset. */
 import type { Deadline } from "../io/mod.ts";
-import type { RunningNode } from "../node.ts";
+import type { RunningNode } from "../node/mod.ts";
 import { AbortedTransactions, decodeBatch, type DecodedRecord, forEachBatch, type Int64, lastOffsetOf } from "../protocol/mod.ts";
 import type { Partition } from "../replication/types.ts";
 import { RequestRefused, WaitTimeoutError } from "./errors.ts";

@@ -1,6 +1,6 @@
 /** Creates, finds and deletes topics of an embedded broker, through the same controller commands as client requests. */
 import type { Deadline } from "../io/mod.ts";
-import type { RunningNode } from "../node.ts";
+import type { RunningNode } from "../node/mod.ts";
 import type { TopicImage } from "../state/metadata/image.ts";
 import { RequestRefused } from "./errors.ts";
 

@@ -2,7 +2,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { RequestsInProgress } from "../../lib/admin/requests_in_progress.ts";
 import { createDeadlines } from "../../lib/io/mod.ts";
-import type { RunningNode } from "../../lib/node.ts";
+import type { RunningNode } from "../../lib/node/mod.ts";
 import { ManualTime } from "../io/manual_time.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { ask } from "./ask_node.ts";

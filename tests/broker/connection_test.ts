@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { handler } from "../../lib/broker/handler.ts";
 import { apiVersions } from "../../lib/broker/handlers/api_versions.ts";
 import { NodeSettings } from "../../lib/config/mod.ts";
-import { kafkaLimits } from "../../lib/node_settings.ts";
+import { kafkaLimits } from "../../lib/node/mod.ts";
 import { encodeRequest, Produce, Writer } from "../../lib/protocol/mod.ts";
 import { EchoDesk, echoReplies, echoRequest } from "./echo.ts";
 import { type FakePort, fakePort, type FakeSocket } from "./fake_socket.ts";

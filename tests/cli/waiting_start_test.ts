@@ -2,7 +2,7 @@
 import { resetSync } from "@logtape/logtape";
 import { afterEach, expect, spyOn, test } from "bun:test";
 import { loadSettings, NodeSettings } from "../../lib/config/mod.ts";
-import { type BootTopic, type RunningNode, startNode } from "../../lib/node.ts";
+import { type BootTopic, type RunningNode, startNode } from "../../lib/node/mod.ts";
 import { Machine, Network, PageCacheDisk, World } from "../../lib/sim/mod.ts";
 import { configureLog } from "../../lib/telemetry/mod.ts";
 

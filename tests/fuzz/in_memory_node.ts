@@ -3,7 +3,7 @@ import { HANDLERS, KafkaServer } from "../../lib/broker/mod.ts";
 import { loadSettings, NodeSettings } from "../../lib/config/mod.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import type { HttpHandler, Io, Listener, Socket, SocketHandler } from "../../lib/io/mod.ts";
-import { type RunningNode, startNode } from "../../lib/node.ts";
+import { type RunningNode, startNode } from "../../lib/node/mod.ts";
 import { FakeSocket } from "../broker/fake_socket.ts";
 import { must } from "./target.ts";
 

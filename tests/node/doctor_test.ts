@@ -3,7 +3,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import type { Finding } from "../../lib/admin/diagnosis/mod.ts";
 import { Admin, Consumer, Producer } from "../../lib/connect.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
-import { rescue } from "../../lib/node_rescue.ts";
+import { rescue } from "../../lib/node/mod.ts";
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import { runWith } from "../cli/fake.ts";
 import { type ClusterOptions, DIRECTORY, TestCluster } from "../support/cluster.ts";

@@ -2,7 +2,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { FactCollector, openAdmin } from "../../lib/admin/mod.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
-import type { RunningNode } from "../../lib/node.ts";
+import type { RunningNode } from "../../lib/node/mod.ts";
 import { Metadata } from "../../lib/protocol/mod.ts";
 import type { Storage } from "../../lib/storage/mod.ts";
 import { Broker } from "../../mod.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { KafkaServer } from "../../lib/broker/mod.ts";
 import { loadSettings, NodeSettings } from "../../lib/config/mod.ts";
 import { createRealIo } from "../../lib/io/real/mod.ts";
-import { type BootTopic, SettingsRefused, startNode } from "../../lib/node.ts";
+import { type BootTopic, SettingsRefused, startNode } from "../../lib/node/mod.ts";
 import { Broker } from "../../mod.ts";
 import { finished, start as program } from "../cli/program.ts";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { Producer } from "../../lib/connect.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
-import { planRescue, rescue } from "../../lib/node_rescue.ts";
+import { planRescue, rescue } from "../../lib/node/mod.ts";
 import { DIRECTORY, type TestCluster } from "../support/cluster.ts";
 import { allInSync, createTopic, inEachPartition, readAll, startWithOrders, useLog, write } from "./orders.ts";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { loadSettings, NodeSettings } from "../../lib/config/mod.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
-import { startNode } from "../../lib/node.ts";
+import { startNode } from "../../lib/node/mod.ts";
 import { encodeRequest, errorName, Fetch, Metadata, Produce, type Uuid, Writer, ZERO_UUID } from "../../lib/protocol/mod.ts";
 import { batch } from "../replication/partition_setup.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";

@@ -1,7 +1,7 @@
 /** A cluster with long round trips between its nodes. */
 import { expect, test } from "bun:test";
 import { Admin, Producer } from "../../lib/connect.ts";
-import type { RunningNode } from "../../lib/node.ts";
+import type { RunningNode } from "../../lib/node/mod.ts";
 import { TestCluster } from "../support/cluster.ts";
 
 test.each([[400, {}], [900, { "peer.round.trip.max.ms": "1000" }]])(

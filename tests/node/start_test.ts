@@ -3,7 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { NodeSettings } from "../../lib/config/mod.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import { createDeadlines, type Io } from "../../lib/io/mod.ts";
-import { startNode } from "../../lib/node.ts";
+import { startNode } from "../../lib/node/mod.ts";
 import { NodeStorage } from "../../lib/storage/node_storage.ts";
 
 const memoryIo = (): Io => createMemoryIo({ onFatal: (_, why) => expect(why).toBe("") });

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { RunningNode } from "../../lib/node.ts";
+import type { RunningNode } from "../../lib/node/mod.ts";
 import { type NodeId, nodeId } from "../../lib/protocol/mod.ts";
 import { ClusterChecks } from "../../lib/sim/cluster/checks.ts";
 import type { World } from "../../lib/sim/world.ts";

@@ -8,7 +8,7 @@ import { createCpu } from "../../lib/io/cpu.ts";
 import { type Address, createDeadlines, type Disk, type Io, IoFailed, type Net, type Socket, type Timer } from "../../lib/io/mod.ts";
 import { createMemoryDisk, createMemoryIo, type MemoryDisk } from "../../lib/io/memory/mod.ts";
 import { createRealNet } from "../../lib/io/real/net.ts";
-import { type BootTopic, type RunningNode, startNode } from "../../lib/node.ts";
+import { type BootTopic, type RunningNode, startNode } from "../../lib/node/mod.ts";
 import type { MetadataImage } from "../../lib/state/mod.ts";
 import { copyFolder } from "./files.ts";
 import { freePort } from "./free_ports.ts";

@@ -1,5 +1,5 @@
 /** Returns the node inside an embedded broker. */
 import type { Broker } from "../../lib/embed.ts";
-import type { RunningNode } from "../../lib/node.ts";
+import type { RunningNode } from "../../lib/node/mod.ts";
 
 export const nodeOf = (broker: Broker): RunningNode => broker.node as RunningNode;

@@ -204,12 +204,6 @@ export const MODULES: Readonly<Record<string, Module>> = {
 
 /** Files directly in `lib`, and the module that each belongs to. */
 const MODULE_OF_FILE: Readonly<Record<string, string>> = {
-  "lib/node.ts": "node",
-  "lib/node_cluster.ts": "node",
-  "lib/node_settings.ts": "node",
-  "lib/node_repair.ts": "node",
-  "lib/node_rescue.ts": "node",
-  "lib/node_stop.ts": "node",
   "lib/embed.ts": "embed",
   "lib/connect.ts": "connect",
   "lib/version.ts": "version",

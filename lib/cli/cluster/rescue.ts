@@ -1,5 +1,5 @@
 /** `barnabas cluster rescue`: makes the last surviving node a working cluster. Works on the data directory of the stopped node. */
-import { planRescue, rescue as rescueDirectory, type RescuePlan } from "../../node_rescue.ts";
+import { planRescue, rescue as rescueDirectory, type RescuePlan } from "../../node/mod.ts";
 import { CorruptLog, DataDirectoryRefused } from "../../storage/mod.ts";
 import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";

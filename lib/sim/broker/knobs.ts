@@ -6,7 +6,7 @@
  * - `faults.`: timing of crashes.
  */
 import { loadSettings } from "../../config/mod.ts";
-import type { NodeTuning } from "../../node.ts";
+import type { NodeTuning } from "../../node/mod.ts";
 import { BALANCER, isBalanced } from "../cluster/load_balancer.ts";
 import type { NetworkOptions } from "../net/options.ts";
 import type { Plan } from "../plan.ts";

@@ -1,5 +1,5 @@
 /** The brokers of a simulation: one, or several that form a cluster. Each runs on its own machine with its own disk. */
-import type { RunningNode } from "../../node.ts";
+import type { RunningNode } from "../../node/mod.ts";
 import type { MetadataDelta } from "../../state/mod.ts";
 import { damageLeft, FileDamage, type NodeWithDisk } from "../cluster/file_damage.ts";
 import { PageCacheDisk } from "../disk/disk.ts";

@@ -3,8 +3,7 @@
  * The broker must stay within its limits, release a client's resources when the client disconnects, and release everything when it stops.
  */
 import type { NodeSettings } from "../../config/mod.ts";
-import type { NodeTuning, RunningNode } from "../../node.ts";
-import { kafkaLimits, storageSettings } from "../../node_settings.ts";
+import { kafkaLimits, type NodeTuning, type RunningNode, storageSettings } from "../../node/mod.ts";
 import { Violation } from "../world.ts";
 
 const PARTIAL_REQUESTS = "bytes of incomplete requests";

@@ -4,8 +4,7 @@
  */
 import { DeadlineExceeded, IoFailed } from "../../io/mod.ts";
 import { NodeSettings } from "../../config/mod.ts";
-import { type NodeTuning, type RunningNode, startNode } from "../../node.ts";
-import { RepairPostponed } from "../../node_repair.ts";
+import { type NodeTuning, RepairPostponed, type RunningNode, startNode } from "../../node/mod.ts";
 import { CorruptLog, DataDirectoryRefused, StorageFenced } from "../../storage/mod.ts";
 import type { ProcessMeter } from "../../admin/mod.ts";
 import type { Exit, Incarnation, Machine } from "../machine.ts";

@@ -7,7 +7,7 @@
  *
  * The topic of the workload `unclean` may lose committed records, so the checks that protect them skip this topic.
  */
-import type { RunningNode } from "../../node.ts";
+import type { RunningNode } from "../../node/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";
 import type { LocalPartition, Partition } from "../../replication/mod.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../../state/mod.ts";

@@ -2,7 +2,7 @@
  * Damages the segments and indexes of running nodes, and checks that the cluster repairs them. Any number of replicas may be damaged, but
  * one copy of each committed record stays intact. No client may then get wrong records or a fatal error.
  */
-import type { RunningNode } from "../../node.ts";
+import type { RunningNode } from "../../node/mod.ts";
 import { baseOffsetOf, BATCH_HEADER_BYTES, crc32c, hasValidCrc, lastOffsetOf, wholeBatchAt } from "../../protocol/mod.ts";
 import type { NodeStorage } from "../../storage/mod.ts";
 import type { PageCacheDisk } from "../disk/disk.ts";

@@ -1,5 +1,5 @@
 /** Compares the committed records of the replicas of a partition. Each replica deletes and compacts records on its own schedule. */
-import type { RunningNode } from "../../node.ts";
+import type { RunningNode } from "../../node/mod.ts";
 import {
   AbortedTransactions,
   batchSize,

@@ -181,7 +181,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a node does not notice that its data directory is an old copy",
     tier,
-    file: "lib/node_repair.ts",
+    file: "lib/node/repair.ts",
     line: "    if (missingCommits <= 0) return null;",
     wrong: "    if (missingCommits <= Infinity) return null;",
     script: "tests/sim/scripts/cluster/old_copy_while_the_others_run.json",

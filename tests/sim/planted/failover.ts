@@ -15,7 +15,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a broker with a stalled disk keeps its partitions",
     tier,
-    file: "lib/node_cluster.ts",
+    file: "lib/node/cluster.ts",
     line: "membership.setDisk(!isResponding ? ",
     wrong: "membership.setDisk(isResponding && !isResponding ? ",
     seedsMax: 100,
@@ -31,7 +31,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "nodes exit when all disks stall together",
     tier,
-    file: "lib/node_cluster.ts",
+    file: "lib/node/cluster.ts",
     line: 'storage.setPatient(stalls.state === "waiting")',
     wrong: "storage.setPatient(false)",
     seedsMax: 100,

@@ -1,6 +1,6 @@
 /** Connects the modules of a node to the other nodes of its cluster. Not used in single-node mode. */
-import { IncomingRequests, type KafkaServer, OutgoingRequests } from "./broker/mod.ts";
-import type { BrokerSettings, ClusterAddresses } from "./config/mod.ts";
+import { IncomingRequests, type KafkaServer, OutgoingRequests } from "../broker/mod.ts";
+import type { BrokerSettings, ClusterAddresses } from "../config/mod.ts";
 import {
   DiskStalls,
   Isolation,
@@ -10,18 +10,18 @@ import {
   RemoteCommands,
   type RoundTrips,
   untilRegistered,
-} from "./controller/mod.ts";
-import { type LocalNode, PeerNetwork, peerSettingsFor, RaftPeers } from "./controller/peers/mod.ts";
-import type { Io, Timer } from "./io/mod.ts";
-import { OutdatedCheck, type OutdatedDirectory } from "./node_repair.ts";
-import { type NodeId, nodeId, toNumberOrInfinity, type Uuid, ZERO_UUID } from "./protocol/mod.ts";
-import { ReplicaReceiver, Replicator, type SenderSettings } from "./replication/mod.ts";
-import { worksWithout } from "./state/mod.ts";
-import type { NodeStorage, Storage } from "./storage/mod.ts";
-import { logOf } from "./telemetry/mod.ts";
+} from "../controller/mod.ts";
+import { type LocalNode, PeerNetwork, peerSettingsFor, RaftPeers } from "../controller/peers/mod.ts";
+import type { Io, Timer } from "../io/mod.ts";
+import { OutdatedCheck, type OutdatedDirectory } from "./repair.ts";
+import { type NodeId, nodeId, toNumberOrInfinity, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
+import { ReplicaReceiver, Replicator, type SenderSettings } from "../replication/mod.ts";
+import { worksWithout } from "../state/mod.ts";
+import type { NodeStorage, Storage } from "../storage/mod.ts";
+import { logOf } from "../telemetry/mod.ts";
 
 // The start of a node can throw this error, and `cli` may not import `controller`.
-export { NotController } from "./controller/mod.ts";
+export { NotController } from "../controller/mod.ts";
 
 /** Time that a starting node waits for the rest of the cluster before it logs the missing nodes. */
 const WAITING_MS = 3_000;

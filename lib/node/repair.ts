@@ -2,12 +2,12 @@
  * Lets a node of a cluster start although its data directory is damaged or outdated. The node gives up what it cannot trust, and copies it
  * from the other nodes (decision 35).
  */
-import { type NodeController, NotController, RemoteCommands } from "./controller/mod.ts";
-import type { LocalDisk, PeerNetwork } from "./controller/peers/mod.ts";
-import { DeadlineExceeded, EXIT_SOFTWARE, type Io, Overloaded } from "./io/mod.ts";
-import type { NodeId } from "./protocol/mod.ts";
-import { CorruptLog, CorruptRaft, DAMAGED_FOLDER, type DirectoryRepair, type NodeStorage, RETIRED } from "./storage/mod.ts";
-import { logOf } from "./telemetry/mod.ts";
+import { type NodeController, NotController, RemoteCommands } from "../controller/mod.ts";
+import type { LocalDisk, PeerNetwork } from "../controller/peers/mod.ts";
+import { DeadlineExceeded, EXIT_SOFTWARE, type Io, Overloaded } from "../io/mod.ts";
+import type { NodeId } from "../protocol/mod.ts";
+import { CorruptLog, CorruptRaft, DAMAGED_FOLDER, type DirectoryRepair, type NodeStorage, RETIRED } from "../storage/mod.ts";
+import { logOf } from "../telemetry/mod.ts";
 
 /** Time for which a node with damaged files waits for the other nodes. After a power failure, they may start later than this node. */
 const ASK_MS = 20_000;

@@ -1,15 +1,15 @@
 /** Stops a node. Other nodes take over its partitions first, so that producers hardly notice. */
-import type { AdminNode } from "./admin/mod.ts";
-import type { Forwarding, KafkaServer, Readiness, Services } from "./broker/mod.ts";
-import type { Membership, NodeController } from "./controller/mod.ts";
-import type { Groups, Transactions } from "./coordinator/mod.ts";
-import { type Deadline, narrow } from "./io/mod.ts";
-import type { BoundListener } from "./node.ts";
-import type { ClusterLinks } from "./node_cluster.ts";
-import { toNumberOrInfinity } from "./protocol/mod.ts";
-import type { ReplicaSet } from "./replication/mod.ts";
-import type { Storage } from "./storage/mod.ts";
-import { logOf } from "./telemetry/mod.ts";
+import type { AdminNode } from "../admin/mod.ts";
+import type { Forwarding, KafkaServer, Readiness, Services } from "../broker/mod.ts";
+import type { Membership, NodeController } from "../controller/mod.ts";
+import type { Groups, Transactions } from "../coordinator/mod.ts";
+import { type Deadline, narrow } from "../io/mod.ts";
+import type { BoundListener } from "./start.ts";
+import type { ClusterLinks } from "./cluster.ts";
+import { toNumberOrInfinity } from "../protocol/mod.ts";
+import type { ReplicaSet } from "../replication/mod.ts";
+import type { Storage } from "../storage/mod.ts";
+import { logOf } from "../telemetry/mod.ts";
 
 /** The modules of a running node. */
 export interface NodeParts {

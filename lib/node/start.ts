@@ -2,7 +2,7 @@
  * The composition root. Builds the modules from settings and an `Io`, starts them in order and stops them in reverse order. All other logic
  * belongs in the modules.
  */
-import { type AdminNode, FactCollector, openAdmin, type ProcessMeter } from "./admin/mod.ts";
+import { type AdminNode, FactCollector, openAdmin, type ProcessMeter } from "../admin/mod.ts";
 import {
   AdvertisedCheck,
   type BrokerLimits,
@@ -21,7 +21,7 @@ import {
   type Services,
   StoppedBrokers,
   TransactionPartitions,
-} from "./broker/mod.ts";
+} from "../broker/mod.ts";
 import {
   type BrokerSettings,
   checkConfig,
@@ -34,17 +34,17 @@ import {
   parseCluster,
   parseListeners,
   resolveTopicConfig,
-} from "./config/mod.ts";
-import { followBrokerConfigs, hasLostData, logCopying, Membership, type NodeController, openController } from "./controller/mod.ts";
-import { coordinatorSettings, Groups, MarkerWriter, Transactions, transactionSettings } from "./coordinator/mod.ts";
-import { type Address, type Deadline, type Io } from "./io/mod.ts";
-import { nodeId as toNodeId, type Uuid } from "./protocol/mod.ts";
-import { ReplicaSet, type SenderSettings, verifyPart } from "./replication/mod.ts";
-import { clusterLinks, DISK_STALLED, followHealth, peerNetwork } from "./node_cluster.ts";
-import { openOrRepair, OutdatedDirectory } from "./node_repair.ts";
-import { type NodeParts, stopNode } from "./node_stop.ts";
-import { CLUSTER_LIMITS, controllerSettings, kafkaLimits, type RaftTuning, storageSettings } from "./node_settings.ts";
-import { topicNameProblem } from "./state/mod.ts";
+} from "../config/mod.ts";
+import { followBrokerConfigs, hasLostData, logCopying, Membership, type NodeController, openController } from "../controller/mod.ts";
+import { coordinatorSettings, Groups, MarkerWriter, Transactions, transactionSettings } from "../coordinator/mod.ts";
+import { type Address, type Deadline, type Io } from "../io/mod.ts";
+import { nodeId as toNodeId, type Uuid } from "../protocol/mod.ts";
+import { ReplicaSet, type SenderSettings, verifyPart } from "../replication/mod.ts";
+import { clusterLinks, DISK_STALLED, followHealth, peerNetwork } from "./cluster.ts";
+import { openOrRepair, OutdatedDirectory } from "./repair.ts";
+import { type NodeParts, stopNode } from "./stop.ts";
+import { CLUSTER_LIMITS, controllerSettings, kafkaLimits, type RaftTuning, storageSettings } from "./settings.ts";
+import { topicNameProblem } from "../state/mod.ts";
 import {
   DataDirectoryRefused,
   type DirectoryRepair,
@@ -54,8 +54,8 @@ import {
   startupRollback,
   type StorageSettings,
   TopicNameLog,
-} from "./storage/mod.ts";
-import { logOf, type LogRing } from "./telemetry/mod.ts";
+} from "../storage/mod.ts";
+import { logOf, type LogRing } from "../telemetry/mod.ts";
 
 export interface NodeOptions {
   readonly io: Io;

@@ -1,7 +1,7 @@
 /** Translates the broker's settings into the settings of each module. Contains no logic beyond that. */
-import { type NodeId, nodeId, toNumberOrInfinity, type Uuid } from "./protocol/mod.ts";
-import type { BrokerLimits } from "./broker/mod.ts";
-import type { BrokerSettings, ClusterAddresses, NodeSettings } from "./config/mod.ts";
+import { type NodeId, nodeId, toNumberOrInfinity, type Uuid } from "../protocol/mod.ts";
+import type { BrokerLimits } from "../broker/mod.ts";
+import type { BrokerSettings, ClusterAddresses, NodeSettings } from "../config/mod.ts";
 import {
   type ControllerSettings,
   loneController,
@@ -9,9 +9,9 @@ import {
   type RaftDriverSettings,
   raftSettingsFor,
   type RoundTrips,
-} from "./controller/mod.ts";
-import { DEFAULT_STORAGE_SETTINGS, MEMORY_STORAGE_SETTINGS, type StorageSettings } from "./storage/mod.ts";
-import { logOf } from "./telemetry/mod.ts";
+} from "../controller/mod.ts";
+import { DEFAULT_STORAGE_SETTINGS, MEMORY_STORAGE_SETTINGS, type StorageSettings } from "../storage/mod.ts";
+import { logOf } from "../telemetry/mod.ts";
 
 export function storageSettings(settings: BrokerSettings, inMemory: boolean): StorageSettings {
   return {

@@ -2,11 +2,11 @@
  * Makes the data directory of one node the start of a working cluster, after most nodes have lost their data (decision 36). Works on the
  * files of a stopped node.
  */
-import { formatAddress } from "./config/mod.ts";
-import type { Io } from "./io/mod.ts";
-import { type NodeId, nodeId, ZERO_UUID } from "./protocol/mod.ts";
-import { decodeRecords, decodeSnapshot, encodeSnapshot, MetadataState, rescueRecords } from "./state/mod.ts";
-import { DataDirectoryRefused, type DirectoryRepair, type NodeStorage, openStorage, type RaftStore, readIdentity } from "./storage/mod.ts";
+import { formatAddress } from "../config/mod.ts";
+import type { Io } from "../io/mod.ts";
+import { type NodeId, nodeId, ZERO_UUID } from "../protocol/mod.ts";
+import { decodeRecords, decodeSnapshot, encodeSnapshot, MetadataState, rescueRecords } from "../state/mod.ts";
+import { DataDirectoryRefused, type DirectoryRepair, type NodeStorage, openStorage, type RaftStore, readIdentity } from "../storage/mod.ts";
 
 /** What a rescue would do with one partition. */
 export interface RescuedPartition {

@@ -1,0 +1,6 @@
+/** A whole node: builds the other modules, starts and stops them, and repairs or rescues its data directory. */
+export { NotController } from "./cluster.ts";
+export { RepairPostponed } from "./repair.ts";
+export { planRescue, rescue, type RescuePlan } from "./rescue.ts";
+export { kafkaLimits, storageSettings } from "./settings.ts";
+export { type BootTopic, bootTopicProblems, type NodeTuning, RunningNode, SettingsRefused, StartInterrupted, startNode } from "./start.ts";

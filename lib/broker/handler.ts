@@ -10,7 +10,7 @@ import type { NodeId } from "../protocol/ids.ts";
 import type { Api } from "../protocol/schema/mod.ts";
 import type { Refusal } from "../state/mod.ts";
 import type { Services } from "./services.ts";
-import type { UnansweredAppends } from "./unanswered_appends.ts";
+import type { UnansweredAppends } from "./produce/unanswered_appends.ts";
 
 export interface ConnectionInfo {
   readonly id: number;

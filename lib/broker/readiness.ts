@@ -1,7 +1,7 @@
 /** Determines whether the node can serve clients, for `/readyz`, metrics and health checks. */
 import type { Controller } from "../controller/types.ts";
 import type { Storage } from "../storage/types.ts";
-import type { KafkaServer } from "./listener.ts";
+import type { KafkaServer } from "./connections/listener.ts";
 
 export type Phase = "starting" | "serving" | "draining";
 

@@ -16,13 +16,13 @@ import {
 } from "../protocol/mod.ts";
 import { Histogram, type HistogramCounts } from "../telemetry/mod.ts";
 import { apiFamilyOf, isUnexpected, kafkaErrorOf } from "./error_mapping.ts";
-import { type CountErrors, errorCounterOf } from "./reply_errors.ts";
+import { type CountErrors, errorCounterOf } from "./connections/reply_errors.ts";
 import { type AnyHandler, type ConnectionInfo, NO_REPLY, type RequestContext } from "./handler.ts";
-import type { PeerEvent, PeerLog } from "./peer_log.ts";
-import type { ReplySlot, ReplyWriter } from "./reply_writer.ts";
+import type { PeerEvent, PeerLog } from "./connections/client_log.ts";
+import type { ReplySlot, ReplyWriter } from "./connections/reply_writer.ts";
 import type { Services } from "./services.ts";
-import type { UnansweredAppends } from "./unanswered_appends.ts";
-import { type WaitingProducer, WaitingProducers } from "./waiting_producers.ts";
+import type { UnansweredAppends } from "./produce/unanswered_appends.ts";
+import { type WaitingProducer, WaitingProducers } from "./connections/waiting_producers.ts";
 
 /** Upper limit for timeouts that clients choose. */
 const BUDGET_MS_MAX = 3_600_000;

@@ -7,14 +7,14 @@ import type { NodeId } from "../protocol/ids.ts";
 import type { Partitions } from "../replication/types.ts";
 import type { Storage } from "../storage/types.ts";
 import type { BrokerSettings, NodeSettings } from "../config/mod.ts";
-import type { AdvertisedCheck } from "./advertised_check.ts";
-import type { FetchBudget } from "./fetch_budget.ts";
-import type { DelayedFetches } from "./delayed_fetches.ts";
-import type { FetchSessions } from "./fetch_session.ts";
+import type { AdvertisedCheck } from "./metadata/advertised_check.ts";
+import type { FetchBudget } from "./fetch/fetch_budget.ts";
+import type { DelayedFetches } from "./fetch/delayed_fetches.ts";
+import type { FetchSessions } from "./fetch/fetch_session.ts";
 import type { NodeRequests } from "./forwarding/node_requests.ts";
-import type { PendingFailovers } from "./pending_failovers.ts";
-import type { StoppedBrokers } from "./stopped_brokers.ts";
-import type { TransactionPartitions } from "./transaction_partitions.ts";
+import type { PendingFailovers } from "./metadata/pending_failovers.ts";
+import type { StoppedBrokers } from "./metadata/stopped_brokers.ts";
+import type { TransactionPartitions } from "./produce/transaction_partitions.ts";
 
 export interface Services {
   readonly io: Io;

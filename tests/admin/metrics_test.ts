@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { errorCounterOf } from "../../lib/broker/reply_errors.ts";
+import { errorCounterOf } from "../../lib/broker/connections/reply_errors.ts";
 import { HANDLERS } from "../../lib/broker/mod.ts";
 import {
   type Fields,

@@ -1,6 +1,6 @@
 /** A delayed fetch must end when records become readable, however they came into the log. */
 import { expect, test } from "bun:test";
-import { DelayedFetches } from "../../lib/broker/delayed_fetches.ts";
+import { DelayedFetches } from "../../lib/broker/fetch/delayed_fetches.ts";
 import { unpooled } from "../../lib/io/mod.ts";
 import { nodeId } from "../../lib/protocol/mod.ts";
 import { LocalPartition } from "../../lib/replication/mod.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { FetchBudget } from "../../lib/broker/fetch_budget.ts";
+import { FetchBudget } from "../../lib/broker/fetch/fetch_budget.ts";
 import { ManualTime } from "../replication/manual_time.ts";
 
 const MIB = 1024 * 1024;

@@ -8,7 +8,7 @@ import {
   nextEpoch,
   type SessionFetch,
   type SessionRequest,
-} from "../../lib/broker/fetch_session.ts";
+} from "../../lib/broker/fetch/fetch_session.ts";
 import { type Uuid, ZERO_UUID } from "../../lib/protocol/mod.ts";
 import { ManualTime } from "../replication/manual_time.ts";
 

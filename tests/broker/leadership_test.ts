@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { confirmLeadership, leadershipOf } from "../../lib/broker/leadership.ts";
+import { confirmLeadership, leadershipOf } from "../../lib/broker/operations/leadership.ts";
 import type { RequestContext } from "../../lib/broker/handler.ts";
 import type { Partition } from "../../lib/replication/types.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { FetchBudget } from "../../lib/broker/fetch_budget.ts";
-import type { FetchResult } from "../../lib/broker/fetch_read.ts";
+import { FetchBudget } from "../../lib/broker/fetch/fetch_budget.ts";
+import type { FetchResult } from "../../lib/broker/fetch/fetch_read.ts";
 import { type ReadPlan, ReplicaReader } from "../../lib/broker/forwarding/replica_reader.ts";
 import type { RequestContext } from "../../lib/broker/handler.ts";
 import { type Lease, unpooled } from "../../lib/io/mod.ts";

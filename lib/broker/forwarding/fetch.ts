@@ -5,7 +5,7 @@
  * Records that this node has in its own replicas are read locally, and the leader only confirms them (`local_reads.ts`).
  */
 import { errorCode, errorName, type FetchRequest, type FetchResponse, INT64_MAX, ZERO_UUID } from "../../protocol/mod.ts";
-import type { FetchOutcome, FetchTarget } from "../fetch_session.ts";
+import type { FetchOutcome, FetchTarget } from "../fetch/fetch_session.ts";
 import { NO_REPLY, type RequestContext } from "../handler.ts";
 import { errorTopics, sessionRequest } from "../handlers/fetch.ts";
 import { type LocalReads, readLocally } from "./local_reads.ts";

@@ -4,7 +4,7 @@
  * (docs/decisions/23_forwarding.md).
  */
 import { Fetch, type NodeId, nodeId, OFFSETS_TOPIC, Produce, TRANSACTIONS_TOPIC, ZERO_UUID } from "../../protocol/mod.ts";
-import { isBehindLoadBalancer } from "../endpoints.ts";
+import { isBehindLoadBalancer } from "../metadata/endpoints.ts";
 import type { AnyHandler, RequestContext } from "../handler.ts";
 import type { Services } from "../services.ts";
 import { forwardFetch } from "./fetch.ts";

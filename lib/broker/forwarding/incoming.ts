@@ -6,12 +6,12 @@ import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../../cont
 import { type Lease, type Piece, unpooled } from "../../io/mod.ts";
 import { decode, DecodeError, FRAME_PREFIX_BYTES, type Infer, Reader, readRequestPrefix, type RequestPrefix } from "../../protocol/mod.ts";
 import type { ConnectionInfo } from "../handler.ts";
-import type { KafkaServer } from "../listener.ts";
-import type { PeerEvent } from "../peer_log.ts";
-import type { ReplySlot } from "../reply_writer.ts";
+import type { KafkaServer } from "../connections/listener.ts";
+import type { PeerEvent } from "../connections/client_log.ts";
+import type { ReplySlot } from "../connections/reply_writer.ts";
 import type { Origin } from "../router.ts";
-import { UnansweredAppends } from "../unanswered_appends.ts";
-import type { WaitingProducer } from "../waiting_producers.ts";
+import { UnansweredAppends } from "../produce/unanswered_appends.ts";
+import type { WaitingProducer } from "../connections/waiting_producers.ts";
 import { EarlyRequests } from "./early_requests.ts";
 import { Forward, OWN_CONNECTION_ID, Proceed, PURPOSE, Release, sizeProblem } from "./messages.ts";
 

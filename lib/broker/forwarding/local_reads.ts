@@ -5,8 +5,8 @@
  * The response has the leader's offsets and errors, and the local records only if the leader has reported no problem.
  */
 import { errorCode, type FetchRequest, type FetchResponse } from "../../protocol/mod.ts";
-import { type FetchCandidate, type FetchRow, hasMore, readerOf, replicaOf, WITHOUT_RECORDS } from "../fetch_read.ts";
-import type { FetchTarget } from "../fetch_session.ts";
+import { type FetchCandidate, type FetchRow, hasMore, readerOf, replicaOf, WITHOUT_RECORDS } from "../fetch/fetch_read.ts";
+import type { FetchTarget } from "../fetch/fetch_session.ts";
 import type { RequestContext } from "../handler.ts";
 import { canRead, isReadable, ReplicaReader } from "./replica_reader.ts";
 

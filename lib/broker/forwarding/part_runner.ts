@@ -1,11 +1,11 @@
 /** Executes a client's request on several nodes: sends each node its part of the request, and merges the responses. */
 import { IoFailed, type Lease } from "../../io/mod.ts";
 import type { AnyApi, KafkaErrorName, NodeId } from "../../protocol/mod.ts";
-import { isBehindLoadBalancer } from "../endpoints.ts";
+import { isBehindLoadBalancer } from "../metadata/endpoints.ts";
 import { apiFamilyOf, kafkaErrorOf } from "../error_mapping.ts";
 import { type AnyHandler, type ConnectionInfo, NO_REPLY, type RequestContext } from "../handler.ts";
 import type { Services } from "../services.ts";
-import type { UnansweredAppends } from "../unanswered_appends.ts";
+import type { UnansweredAppends } from "../produce/unanswered_appends.ts";
 import type { OutgoingRequests, RunningPart } from "./outgoing.ts";
 import type { AnyMessage, Leaders, Split } from "./split.ts";
 

@@ -6,7 +6,7 @@
 import { type Deadline, EXIT_SOFTWARE } from "../../io/mod.ts";
 import type { Partition, Reader } from "../../replication/types.ts";
 import { logOf } from "../../telemetry/mod.ts";
-import { errorRow, type FetchCandidate, type FetchResult, nextOffsetOf, readRecords, wantedBytes } from "../fetch_read.ts";
+import { errorRow, type FetchCandidate, type FetchResult, nextOffsetOf, readRecords, wantedBytes } from "../fetch/fetch_read.ts";
 import type { ConnectionInfo, RequestContext } from "../handler.ts";
 import type { Services } from "../services.ts";
 import { onRelease } from "./outgoing.ts";

@@ -5,7 +5,7 @@
  *   only checked.
  */
 import { AlterConfigs, type AlterConfigsRequest, type AlterConfigsResponse } from "../../protocol/mod.ts";
-import { changeConfigs, refusedConfigs } from "../change_configs.ts";
+import { changeConfigs, refusedConfigs } from "../operations/change_configs.ts";
 import { handler } from "../handler.ts";
 
 export const alterConfigs = handler<AlterConfigsRequest, AlterConfigsResponse>({

@@ -15,7 +15,7 @@ import {
   toNumberOrInfinity,
 } from "../../protocol/mod.ts";
 import { mapBounded } from "../bounded.ts";
-import { deleteRecordsBefore } from "../delete_records.ts";
+import { deleteRecordsBefore } from "../operations/delete_records.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 const CONCURRENT_DELETIONS_MAX = 8;

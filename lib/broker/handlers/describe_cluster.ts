@@ -5,7 +5,7 @@
  */
 import { DescribeCluster, type DescribeClusterRequest, type DescribeClusterResponse, errorCode } from "../../protocol/mod.ts";
 import { ALL_ON_CLUSTER, NOT_REQUESTED } from "../authorized_operations.ts";
-import { controllerIdOf, reachableBrokers } from "../endpoints.ts";
+import { controllerIdOf, reachableBrokers } from "../metadata/endpoints.ts";
 import { handler } from "../handler.ts";
 
 const BROKERS = 1;

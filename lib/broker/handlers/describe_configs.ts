@@ -17,7 +17,7 @@ import {
 import { refused, type Row } from "../../state/mod.ts";
 import { resourceCode, resourceType } from "../config_resources.ts";
 import { handler, type RequestContext } from "../handler.ts";
-import { settingsOf } from "../settings_of.ts";
+import { settingsOf } from "../operations/settings_of.ts";
 
 type Resource = DescribeConfigsRequest["resources"][number];
 type Result = DescribeConfigsResponse["results"][number];

@@ -9,7 +9,7 @@ import {
 import { topicNameProblem } from "../../state/mod.ts";
 import { fewRepeats } from "../duplicates.ts";
 import { handler, type RequestContext } from "../handler.ts";
-import { ledPartition } from "../led_partition.ts";
+import { ledPartition } from "../operations/led_partition.ts";
 
 type PartitionResponse = DescribeProducersResponse["topics"][number]["partitions"][number];
 

@@ -16,9 +16,9 @@ import {
 } from "../../protocol/mod.ts";
 import { isInternalTopic, type MetadataImage, type PartitionImage, topicNameProblem } from "../../state/mod.ts";
 import { ALL_ON_TOPIC } from "../authorized_operations.ts";
-import { type Viewpoint, visibleLeader } from "../endpoints.ts";
+import { type Viewpoint, visibleLeader } from "../metadata/endpoints.ts";
 import { handler } from "../handler.ts";
-import { offlineReplica } from "../offline_replica.ts";
+import { offlineReplica } from "../metadata/offline_replica.ts";
 import type { Services } from "../services.ts";
 
 type TopicRow = DescribeTopicPartitionsResponse["topics"][number];

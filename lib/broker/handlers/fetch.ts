@@ -21,7 +21,7 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import type { Reader } from "../../replication/types.ts";
-import type { WatchedPartition } from "../delayed_fetches.ts";
+import type { WatchedPartition } from "../fetch/delayed_fetches.ts";
 import {
   emptyResult,
   errorRow,
@@ -34,11 +34,11 @@ import {
   replicaOf,
   wantedBytes,
   WITHOUT_RECORDS,
-} from "../fetch_read.ts";
-import type { FetchTarget, SessionFetch, SessionRequest } from "../fetch_session.ts";
+} from "../fetch/fetch_read.ts";
+import type { FetchTarget, SessionFetch, SessionRequest } from "../fetch/fetch_session.ts";
 import { handler, type RequestContext } from "../handler.ts";
-import { confirmLeadership } from "../leadership.ts";
-import { currentLeader, leaderEndpoints, type LeaderHint, NO_LEADER } from "../leader_hints.ts";
+import { confirmLeadership } from "../operations/leadership.ts";
+import { currentLeader, leaderEndpoints, type LeaderHint, NO_LEADER } from "../metadata/leader_hints.ts";
 import type { Services } from "../services.ts";
 
 /** Time limit for reading and sending, in addition to `max_wait_ms`. */

@@ -13,7 +13,7 @@ import {
   kafkaError,
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
-import { reachableBroker } from "../endpoints.ts";
+import { reachableBroker } from "../metadata/endpoints.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 const MANY_KEYS_SINCE = 4;

@@ -14,7 +14,7 @@ import {
 } from "../../protocol/mod.ts";
 import { producerIdError } from "../error_mapping.ts";
 import { handler } from "../handler.ts";
-import { fencedError } from "../transaction_errors.ts";
+import { fencedError } from "../produce/transaction_errors.ts";
 
 const FENCED_SINCE = 4;
 

@@ -20,9 +20,17 @@ import {
 import { mapBounded } from "../bounded.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
 import { handler, type RequestContext } from "../handler.ts";
-import { confirmLeadership, leadershipOf } from "../leadership.ts";
-import { missingPartition } from "../missing_partition.ts";
-import { EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING_UPLOAD, LATEST, LATEST_TIERED, MAX_TIMESTAMP, offsetAt } from "../offset_lookup.ts";
+import { confirmLeadership, leadershipOf } from "../operations/leadership.ts";
+import { missingPartition } from "../operations/missing_partition.ts";
+import {
+  EARLIEST,
+  EARLIEST_LOCAL,
+  EARLIEST_PENDING_UPLOAD,
+  LATEST,
+  LATEST_TIERED,
+  MAX_TIMESTAMP,
+  offsetAt,
+} from "../operations/offset_lookup.ts";
 
 /** Maps each special timestamp to the first ListOffsets version that supports it. */
 const SINCE: ReadonlyMap<Int64, number> = new Map([

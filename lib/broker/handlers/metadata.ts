@@ -21,10 +21,10 @@ import {
 } from "../../protocol/mod.ts";
 import { isInternalTopic, type MetadataImage, type PartitionImage, type TopicImage, topicNameProblem } from "../../state/mod.ts";
 import { ALL_ON_CLUSTER, ALL_ON_TOPIC, NOT_REQUESTED } from "../authorized_operations.ts";
-import { autoCreate } from "../auto_create.ts";
-import { controllerIdOf, reachableBrokers } from "../endpoints.ts";
+import { autoCreate } from "../metadata/auto_create.ts";
+import { controllerIdOf, reachableBrokers } from "../metadata/endpoints.ts";
 import { handler, type RequestContext } from "../handler.ts";
-import { offlineReplica } from "../offline_replica.ts";
+import { offlineReplica } from "../metadata/offline_replica.ts";
 
 type TopicRow = MetadataResponse["topics"][number];
 type PartitionRow = TopicRow["partitions"][number];

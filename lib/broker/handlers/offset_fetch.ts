@@ -20,7 +20,7 @@ import {
 } from "../../protocol/mod.ts";
 import { fewRepeats } from "../duplicates.ts";
 import { handler, type RequestContext } from "../handler.ts";
-import { confirmLeadership, leadershipOf } from "../leadership.ts";
+import { confirmLeadership, leadershipOf } from "../operations/leadership.ts";
 
 const GROUP_ERROR_SINCE = 2;
 const MANY_GROUPS_SINCE = 8;

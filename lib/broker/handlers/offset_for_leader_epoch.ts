@@ -13,8 +13,8 @@ import {
   type OffsetForLeaderEpochResponse,
 } from "../../protocol/mod.ts";
 import { handler, type RequestContext } from "../handler.ts";
-import { confirmLeadership, type Leadership, leadershipOf } from "../leadership.ts";
-import { missingPartition } from "../missing_partition.ts";
+import { confirmLeadership, type Leadership, leadershipOf } from "../operations/leadership.ts";
+import { missingPartition } from "../operations/missing_partition.ts";
 
 type PartitionRequest = OffsetForLeaderEpochRequest["topics"][number]["partitions"][number];
 type PartitionResponse = OffsetForLeaderEpochResponse["topics"][number]["partitions"][number];

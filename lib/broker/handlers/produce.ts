@@ -24,8 +24,8 @@ import {
 } from "../../protocol/mod.ts";
 import type { AcknowledgementWaiter, AppendOptions, AppendResult, Partition, RecordError } from "../../replication/types.ts";
 import { handler, NO_REPLY, type RequestContext } from "../handler.ts";
-import { currentLeader, leaderEndpoints, type LeaderHint, NO_LEADER } from "../leader_hints.ts";
-import { appendInTransaction, hasTransaction, type Joins, NEW_EPOCHS_SINCE } from "../transactional_produce.ts";
+import { currentLeader, leaderEndpoints, type LeaderHint, NO_LEADER } from "../metadata/leader_hints.ts";
+import { appendInTransaction, hasTransaction, type Joins, NEW_EPOCHS_SINCE } from "../produce/transactional_produce.ts";
 
 type Topic = ProduceRequest["topicData"][number];
 type TopicResponse = ProduceResponse["responses"][number];

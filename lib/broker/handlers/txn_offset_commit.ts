@@ -16,7 +16,7 @@ import {
 import type { Partition } from "../../replication/types.ts";
 import { groupWriteError } from "../error_mapping.ts";
 import { handler, type RequestContext } from "../handler.ts";
-import { fencedError } from "../transaction_errors.ts";
+import { fencedError } from "../produce/transaction_errors.ts";
 
 const NEW_EPOCHS_SINCE = 5;
 

@@ -1,10 +1,10 @@
 /** The services and request contexts of a broker whose disk and clock the test controls. */
-import { FetchBudget } from "../../../lib/broker/fetch_budget.ts";
-import { DelayedFetches } from "../../../lib/broker/delayed_fetches.ts";
-import { FETCH_SESSION_LIMITS, FetchSessions } from "../../../lib/broker/fetch_session.ts";
+import { FetchBudget } from "../../../lib/broker/fetch/fetch_budget.ts";
+import { DelayedFetches } from "../../../lib/broker/fetch/delayed_fetches.ts";
+import { FETCH_SESSION_LIMITS, FetchSessions } from "../../../lib/broker/fetch/fetch_session.ts";
 import type { RequestContext } from "../../../lib/broker/handler.ts";
 import type { Services } from "../../../lib/broker/services.ts";
-import { UnansweredAppends } from "../../../lib/broker/unanswered_appends.ts";
+import { UnansweredAppends } from "../../../lib/broker/produce/unanswered_appends.ts";
 import type { TopicConfig } from "../../../lib/config/mod.ts";
 import { type Deadline, type Lease, unpooled } from "../../../lib/io/mod.ts";
 import { producerId, ZERO_UUID } from "../../../lib/protocol/mod.ts";

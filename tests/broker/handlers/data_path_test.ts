@@ -1,8 +1,8 @@
 /** Tests produce and fetch with real sockets and the real storage on an in-memory disk. */
 import { expect, test } from "bun:test";
-import { FetchBudget } from "../../../lib/broker/fetch_budget.ts";
-import { DelayedFetches } from "../../../lib/broker/delayed_fetches.ts";
-import { FetchSessions } from "../../../lib/broker/fetch_session.ts";
+import { FetchBudget } from "../../../lib/broker/fetch/fetch_budget.ts";
+import { DelayedFetches } from "../../../lib/broker/fetch/delayed_fetches.ts";
+import { FetchSessions } from "../../../lib/broker/fetch/fetch_session.ts";
 import { HANDLERS, KafkaServer, type Services } from "../../../lib/broker/mod.ts";
 import { NodeSettings, resolveTopicConfig } from "../../../lib/config/mod.ts";
 import { createMemoryIo, type MemoryIo } from "../../../lib/io/memory/mod.ts";

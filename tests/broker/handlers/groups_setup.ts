@@ -1,8 +1,8 @@
 /** Calls the group handlers with a real coordinator on a simulated clock. Requests and responses pass through the codecs of their version. */
 import type { Handler, RequestContext } from "../../../lib/broker/handler.ts";
 import type { Services } from "../../../lib/broker/services.ts";
-import { TransactionPartitions } from "../../../lib/broker/transaction_partitions.ts";
-import { UnansweredAppends } from "../../../lib/broker/unanswered_appends.ts";
+import { TransactionPartitions } from "../../../lib/broker/produce/transaction_partitions.ts";
+import { UnansweredAppends } from "../../../lib/broker/produce/unanswered_appends.ts";
 import { unpooled } from "../../../lib/io/mod.ts";
 import { decode, encode, type Message, OFFSETS_TOPIC, Reader, Writer } from "../../../lib/protocol/mod.ts";
 import { PARTITIONS, TestNode } from "../../coordinator/setup.ts";

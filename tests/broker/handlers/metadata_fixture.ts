@@ -1,7 +1,7 @@
 /** Calls handlers as the router does: requests and responses pass through the codecs of their version. */
 import type { Handler, RequestContext } from "../../../lib/broker/handler.ts";
 import type { Services } from "../../../lib/broker/services.ts";
-import { StoppedBrokers } from "../../../lib/broker/stopped_brokers.ts";
+import { StoppedBrokers } from "../../../lib/broker/metadata/stopped_brokers.ts";
 import { NodeSettings } from "../../../lib/config/mod.ts";
 import { followBrokerConfigs, metadataRules } from "../../../lib/controller/mod.ts";
 import { type Address, unpooled } from "../../../lib/io/mod.ts";

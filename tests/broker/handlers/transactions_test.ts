@@ -11,7 +11,7 @@ import { transactions } from "../../../lib/broker/handlers/transactions.ts";
 import { txnOffsetCommit } from "../../../lib/broker/handlers/txn_offset_commit.ts";
 import { writeTxnMarkers } from "../../../lib/broker/handlers/write_txn_markers.ts";
 import type { NodeRequests } from "../../../lib/broker/forwarding/node_requests.ts";
-import { TransactionPartitions } from "../../../lib/broker/transaction_partitions.ts";
+import { TransactionPartitions } from "../../../lib/broker/produce/transaction_partitions.ts";
 import { unpooled } from "../../../lib/io/mod.ts";
 import {
   encodeBatch,

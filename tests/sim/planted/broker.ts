@@ -180,7 +180,7 @@ function refuseCommit(`,
   ),
   planted(
     "responses are sent in the order in which handlers finish",
-    "lib/broker/reply_writer.ts",
+    "lib/broker/connections/reply_writer.ts",
     "if (slot === this.#first) this.#collectReady();",
     `if (slot !== this.#first) {
       for (let before = this.#first; before !== null; before = before.next) {
@@ -220,13 +220,13 @@ function refuseCommit(`,
   ),
   planted(
     "memory for fetched records is not released after the response",
-    "lib/broker/fetch_budget.ts",
+    "lib/broker/fetch/fetch_budget.ts",
     "if (--count === 0) this.#release(usedBytes, client);",
     "if (--count < 0) this.#release(usedBytes, client);",
   ),
   planted(
     "memory for incomplete requests is not released",
-    "lib/broker/frame_reader.ts",
+    "lib/broker/connections/frame_reader.ts",
     "    partial.release();\n    this.#budget.releasePartial(partial.bytes.length);",
     "    partial.release();",
   ),

@@ -55,7 +55,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "forwarded requests keep waiting on a node that refuses clients",
     tier,
-    file: "lib/broker/listener.ts",
+    file: "lib/broker/connections/listener.ts",
     line: "    this.onRefusal(why);\n",
     wrong: "",
     script: "tests/sim/scripts/failover/forwarded_produce_at_a_stalled_disk.json",

@@ -87,7 +87,7 @@ export const PLANTED: readonly PlantedBug[] = [
   planted(
     "broker",
     "an old producer writes to a partition that is not in its transaction",
-    "lib/broker/transaction_partitions.ts",
+    "lib/broker/produce/transaction_partitions.ts",
     '!isNewEpoch && missing !== undefined && missing.size > 0 ? "TRANSACTION_ABORTABLE" : error',
     '!isNewEpoch && missing !== undefined && missing.size < 0 ? "TRANSACTION_ABORTABLE" : error',
   ),

@@ -1,0 +1,397 @@
+/**
+ * A client connection. Passes requests to the router and sends the replies in request order.
+ * - Pauses reading while too many requests are in progress, or while requests or unsent replies use too much memory.
+ * - Closes if the client is too slow or does not speak the Kafka protocol.
+ * Source: docs/architecture.md "Produce", HAZARDS N2, N3, N7.
+ */
+import type { Piece, Socket, SocketHandler, TimerHandle } from "../../io/mod.ts";
+import { FrameError, Produce, REQUEST_BYTES_MIN } from "../../protocol/mod.ts";
+import { FrameMemoryExceeded, FrameReader, type FrameSink } from "./frame_reader.ts";
+import type { ConnectionState, SharedResources } from "./connection_types.ts";
+import type { ConnectionInfo } from "../handler.ts";
+import type { PeerEvent } from "./client_log.ts";
+import { ReplyWriter } from "./reply_writer.ts";
+import type { Origin } from "../router.ts";
+import { UnansweredAppends } from "../produce/unanswered_appends.ts";
+
+export class Connection implements SocketHandler, FrameSink, Origin {
+  readonly info: ConnectionInfo;
+  readonly budgetMs = Infinity;
+  readonly replies: ReplyWriter;
+  readonly unansweredAppends = new UnansweredAppends(() => this.replies.open());
+  latestApiKey = -1;
+  /** True once the client has sent a Produce request on this connection. */
+  isProducer = false;
+  /** If true, the connection closes as soon as it finishes answering a request and has no others pending. Set by `KafkaServer.release`. */
+  closesWhenIdle = false;
+  readonly #shared: SharedResources;
+  readonly #socket: Socket;
+  readonly #frames: FrameReader;
+  #isClosed = false;
+  /** True after `drain`: no new requests start, and the connection closes after the last reply. */
+  #isDraining = false;
+  #isPaused = false;
+  #waitsForMemory = false;
+  #isContinueScheduled = false;
+  #activeAt: number;
+  readonly #openedAtMs: number;
+  #idleTimer: TimerHandle;
+  /** Timer that closes the connection if a request arrives too slowly. Null unless the broker is waiting for the rest of a request. */
+  #frameTimer: TimerHandle | null = null;
+  /** Timer that closes the connection if the client does not read its replies. Null unless replies are waiting for the client. */
+  #drainTimer: TimerHandle | null = null;
+  /** Timer that disconnects a client that is slow to finish sending a request while other connections are waiting for memory. */
+  #contendedTimer: TimerHandle | null = null;
+  /** Callbacks that run when the connection closes. At most one per request in progress. */
+  readonly #closeListeners = new Set<() => void>();
+
+  constructor(shared: SharedResources, socket: Socket, listener: string) {
+    this.#shared = shared;
+    this.#socket = socket;
+    this.info = {
+      id: socket.id,
+      listener,
+      isForwarded: false,
+      gateway: shared.gateways.has(listener) ? shared.router.services.nodeId : null,
+      remote: socket.remote,
+      local: socket.local,
+      principal: "User:ANONYMOUS",
+      clientSoftwareName: "",
+      clientSoftwareVersion: "",
+      clientId: null,
+    };
+    this.replies = new ReplyWriter(socket, shared.scratch, shared.unsent, () => this.#onProgress());
+    this.#frames = new FrameReader(shared.pool, shared.budget, shared.limits.frameBytesMax, this);
+    this.#activeAt = shared.io.clock.mono();
+    this.#openedAtMs = shared.io.clock.wall();
+    this.#idleTimer = this.#watchIdle();
+  }
+
+  get traffic(): { readonly receivedBytes: number; readonly sentBytes: number } {
+    return { receivedBytes: this.#frames.bytesRead, sentBytes: this.replies.sentBytes };
+  }
+
+  get state(): ConnectionState {
+    return {
+      info: this.info,
+      openedAtMs: this.#openedAtMs,
+      idleMs: this.#shared.io.clock.mono() - this.#activeAt,
+      receivedBytes: this.#frames.bytesRead,
+      sentBytes: this.replies.sentBytes,
+      requestsInFlight: this.replies.unanswered,
+      unsentBytes: this.replies.unsentBytes,
+    };
+  }
+
+  // ── called by the socket ──
+
+  onData(chunk: Uint8Array): void {
+    this.#read(() => this.#frames.push(chunk));
+  }
+
+  onDrain(): void {
+    this.#drainTimer?.cancel();
+    this.#drainTimer = null;
+    this.replies.onDrain();
+  }
+
+  onClose(_error: Error | null): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#idleTimer.cancel();
+    this.#frameTimer?.cancel();
+    this.#drainTimer?.cancel();
+    this.#contendedTimer?.cancel();
+    this.#frames.close();
+    this.replies.close();
+    this.#shared.budget.forget(this);
+    this.#shared.router.waitingProducers.forget(this);
+    this.#shared.onClosed(this);
+    for (const fire of this.#closeListeners) fire();
+    this.#closeListeners.clear();
+  }
+
+  // ── called by the frame reader, the memory budget, the waiting producers and the turn limit ──
+
+  onFrame(frame: Piece): void {
+    this.#shared.router.route(frame, this);
+    this.isProducer ||= this.latestApiKey === Produce.key;
+  }
+
+  shouldStop(): boolean {
+    const { apiKey } = this.#frames;
+    return this.#isClosed || this.#isDraining || this.replies.unanswered >= this.#shared.limits.requestsInFlightMax ||
+      this.replies.unsentBytes > this.#unsentBytesMax ||
+      (apiKey !== null && (!this.#shared.router.mayStart(apiKey, this) || this.#shared.turnLimit.mustWait(this)));
+  }
+
+  onRoom(): void {
+    this.#waitsForMemory = false;
+    this.#scheduleContinue();
+  }
+
+  onDiskReady(): void {
+    this.#shared.io.coveragePoint("broker.connection.waited_for_disk");
+    this.#continueIfRoom();
+  }
+
+  onNextTurn(): void {
+    this.#continueIfRoom();
+  }
+
+  // ── called by the router and the listener ──
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  whenClosed(fire: () => void): { cancel(): void } {
+    if (this.#isClosed) fire();
+    else this.#closeListeners.add(fire);
+    return { cancel: () => void this.#closeListeners.delete(fire) };
+  }
+
+  abort(event: PeerEvent, why: string): void {
+    if (this.#isClosed) return;
+    this.#shared.io.coveragePoint(`broker.connection.${event}`);
+    const client = this.info.clientSoftwareName === ""
+      ? ""
+      : ` (client ${this.info.clientSoftwareName} ${this.info.clientSoftwareVersion})`;
+    this.#shared.router.peerLog.log(event, this.info.remote, "Closed a connection", why + client);
+    this.#close();
+  }
+
+  /** Completes the requests in progress, then closes the connection. Starts no new requests. */
+  drain(): void {
+    this.#isDraining = true;
+    this.#pause();
+    this.#closeWhenDrained();
+  }
+
+  /** Closes the connection at once, without sending the remaining replies. */
+  destroy(): void {
+    this.#socket.destroy();
+    this.onClose(null);
+  }
+
+  // ── reading ──
+
+  #read(step: () => void): void {
+    if (this.#isClosed) return;
+    this.#activeAt = this.#shared.io.clock.mono();
+    // Sends all replies of this event-loop turn in one write.
+    this.replies.cork();
+    try {
+      step();
+    } catch (error) {
+      this.#closeOn(error);
+    }
+    this.replies.uncork();
+    this.#update();
+  }
+
+  #closeOn(error: unknown): void {
+    if (error instanceof FrameError) this.abort("badFrame", error.message);
+    else if (error instanceof FrameMemoryExceeded) this.abort("noMemory", error.message);
+    else throw error;
+  }
+
+  /** Pauses the socket if the connection must not read further requests now. Starts or stops the timers that detect slow clients. */
+  #update(): void {
+    if (this.#isClosed) return;
+    if (this.#isDraining) return this.#closeWhenDrained();
+    if (this.shouldStop()) {
+      this.#leaveMemoryQueue();
+      this.#pause();
+    } else if (!this.#waitsForMemory && !this.#queueForMemory() && this.#frames.hasBacklog) this.#pause();
+    // Resumes reading at once if the socket has already accepted all replies, because no later event would resume it.
+    this.#continueIfRoom();
+    this.#watchFrame();
+    this.#watchDrain();
+  }
+
+  /**
+   * Returns true if the connection must wait because requests use too much memory. In that case, pauses the socket and adds the connection
+   * to the wait queue.
+   */
+  #queueForMemory(): boolean {
+    const { budget, io } = this.#shared;
+    if (!budget.shouldWait(this, this.#frames.isMidFrame || this.#frames.hasBacklog)) return false;
+    this.#waitsForMemory = true;
+    io.coveragePoint("broker.connection.waits_for_memory");
+    this.#pause();
+    budget.waitForRoom(this);
+    return true;
+  }
+
+  /**
+   * Removes this connection from the queue of connections waiting for memory. Call this when the connection is paused for some other
+   * reason, or has no request to finish, so that it does not hold up the queue.
+   */
+  #leaveMemoryQueue(): void {
+    const { budget } = this.#shared;
+    if (!this.#waitsForMemory && !budget.isExempt(this)) return;
+    this.#waitsForMemory = false;
+    budget.forget(this);
+  }
+
+  /**
+   * Returns this connection's limit on unsent reply bytes. A lower limit applies while all connections together exceed `unsentBytesTotal`,
+   * so that slow readers cannot exhaust memory.
+   */
+  get #unsentBytesMax(): number {
+    const { limits, unsent } = this.#shared;
+    return unsent.bytes > limits.unsentBytesTotal ? Math.min(limits.unsentBytesMax, limits.unsentBytesScarce) : limits.unsentBytesMax;
+  }
+
+  #onProgress(): void {
+    if (this.#isClosed) return;
+    if (this.#isDraining) return this.#closeWhenDrained();
+    // The idle timeout starts after the last reply: the duration of a request is not idle time.
+    if (this.replies.unanswered === 0) this.#activeAt = this.#shared.io.clock.mono();
+    if (this.closesWhenIdle && !this.#frames.isMidFrame && !this.#frames.hasBacklog) this.#closeWhenDrained();
+    this.#continueIfRoom();
+    this.#watchDrain();
+  }
+
+  /**
+   * Resumes reading once pending requests and unsent bytes have both dropped to half of their limits. Resuming earlier would make the
+   * socket pause and resume too often.
+   */
+  #continueIfRoom(): void {
+    if (!this.#isPaused || this.#waitsForMemory || this.shouldStop()) return;
+    const { requestsInFlightMax } = this.#shared.limits;
+    if (this.replies.unanswered * 2 <= requestsInFlightMax && this.replies.unsentBytes * 2 <= this.#unsentBytesMax) {
+      this.#scheduleContinue();
+    }
+  }
+
+  /** Resumes reading in a later event-loop turn, so that no new request starts in the middle of the caller's work. */
+  #scheduleContinue(): void {
+    if (this.#isContinueScheduled) return;
+    this.#isContinueScheduled = true;
+    this.#shared.io.timers.soon(() => {
+      this.#isContinueScheduled = false;
+      this.#continue();
+    });
+  }
+
+  #continue(): void {
+    if (this.#waitsForMemory) return;
+    if (this.shouldStop()) return this.#leaveMemoryQueue();
+    if (!this.#frames.isMidFrame && !this.#frames.hasBacklog) this.#leaveMemoryQueue();
+    if (this.#queueForMemory()) return;
+    if (this.#frames.hasBacklog) this.#read(() => this.#frames.proceed());
+    if (this.#isClosed || this.#waitsForMemory || this.#frames.hasBacklog || this.shouldStop() || !this.#isPaused) return;
+    this.#isPaused = false;
+    this.#socket.resume();
+    this.#watchFrame();
+  }
+
+  #pause(): void {
+    if (this.#isPaused) return;
+    this.#isPaused = true;
+    this.#socket.pause();
+  }
+
+  // ── closing ──
+
+  #close(): void {
+    this.replies.uncork();
+    this.#socket.end();
+    this.onClose(null);
+  }
+
+  #closeWhenDrained(): void {
+    if (!this.#isClosed && this.replies.unanswered === 0 && this.replies.unsentBytes === 0) this.#close();
+  }
+
+  // ── slow clients ──
+
+  #watchIdle(): TimerHandle {
+    const { io, limits } = this.#shared;
+    return io.deadlines.wake({ op: "connection.idle", at: this.#activeAt + limits.idleMs }, () => {
+      const isIdle = io.clock.mono() - this.#activeAt >= limits.idleMs && this.replies.unanswered === 0 && this.replies.unsentBytes === 0;
+      if (isIdle) return this.#close();
+      // A connection with a request in progress is not idle: check it again after a full idle timeout.
+      if (this.replies.unanswered > 0) this.#activeAt = io.clock.mono();
+      this.#idleTimer = this.#watchIdle();
+    });
+  }
+
+  /**
+   * Starts or stops the timer that disconnects a client for sending a request too slowly. The timer is off while the broker has paused
+   * reading.
+   */
+  #watchFrame(): void {
+    this.#watchTurn();
+    const isAwaited = this.#frames.isMidFrame && !this.#isPaused;
+    if (isAwaited && this.#frameTimer === null) this.#watchHeader();
+    else if (!isAwaited && this.#frameTimer !== null) {
+      this.#frameTimer.cancel();
+      this.#frameTimer = null;
+    }
+  }
+
+  /**
+   * Starts a timer that disconnects the client if it is slow to finish sending a request while other connections are waiting for memory.
+   */
+  #watchTurn(): void {
+    const { io, limits, budget } = this.#shared;
+    const hasTurn = budget.isExempt(this) && this.#frames.isMidFrame && !this.#isPaused;
+    if (!hasTurn) {
+      this.#contendedTimer?.cancel();
+      this.#contendedTimer = null;
+    }
+    if (!hasTurn || this.#contendedTimer !== null) return;
+    const before = this.#frames.bytesRead;
+    this.#contendedTimer = io.deadlines.wake(io.deadlines.in("connection.turn", limits.contendedWindowMs), () => {
+      this.#contendedTimer = null;
+      const read = this.#frames.bytesRead - before;
+      if (!budget.isExempt(this) || !this.#frames.isMidFrame) return;
+      if (read >= limits.contendedBytesMin || !budget.hasLine) return this.#watchTurn();
+      this.abort(
+        "tooSlow",
+        `only ${read} bytes of a request arrived within ${limits.contendedWindowMs} ms, while other clients waited for its memory`,
+      );
+    });
+  }
+
+  #watchHeader(): void {
+    const { io, limits } = this.#shared;
+    const before = this.#frames.bytesRead;
+    this.#frameTimer = io.deadlines.wake(io.deadlines.in("connection.header", limits.headerMs), () => {
+      const read = this.#frames.bytesRead - before;
+      if (this.#frames.frameBytesRead < REQUEST_BYTES_MIN && read < REQUEST_BYTES_MIN) {
+        return this.abort("tooSlow", `the header of a request did not arrive within ${limits.headerMs} ms`);
+      }
+      this.#watchSpeed(before);
+    });
+  }
+
+  #watchSpeed(before: number): void {
+    const { io, limits } = this.#shared;
+    this.#frameTimer = io.deadlines.wake(io.deadlines.in("connection.frame", limits.frameWindowMs), () => {
+      const read = this.#frames.bytesRead - before;
+      if (read < limits.frameBytesPerWindowMin) {
+        return this.abort("tooSlow", `only ${read} bytes of a request arrived within ${limits.frameWindowMs} ms`);
+      }
+      this.#watchSpeed(this.#frames.bytesRead);
+    });
+  }
+
+  #watchDrain(): void {
+    if (!this.replies.isBlocked || this.#drainTimer !== null || this.#isClosed) return;
+    const { io, limits } = this.#shared;
+    this.#drainTimer = io.deadlines.wake(io.deadlines.in("connection.drain", limits.drainMs), () => {
+      io.coveragePoint("broker.connection.notReading");
+      this.#shared.router.peerLog.log(
+        "notReading",
+        this.info.remote,
+        "Closed a connection",
+        `the client read none of ${this.replies.unsentBytes} bytes of replies within ${limits.drainMs} ms`,
+      );
+      this.destroy();
+    });
+  }
+}

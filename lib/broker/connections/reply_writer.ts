@@ -1,0 +1,162 @@
+/** Sends the replies of a connection in the order of the requests, even if handlers finish in another order (HAZARDS N7). */
+import { ChunkQueue, type Lease, releaseAll, type Socket } from "../../io/mod.ts";
+
+/** Counter of unsent reply bytes, shared by all connections. */
+export interface UnsentTotal {
+  bytes: number;
+}
+
+/** Placeholder for a reply in the connection's send order. The holder must call exactly one of `answer` and `skip`. */
+export interface ReplySlot {
+  /**
+   * Sends the reply after all earlier replies.
+   * @param leases references to the buffers of `chunks`, released after sending. The chunks must not change until then.
+   */
+  answer(chunks: readonly Uint8Array[], leases: readonly Lease[]): void;
+  /** Completes the request without sending a reply (acks=0), so that later replies can be sent. */
+  skip(): void;
+}
+
+export class ReplyWriter {
+  readonly #queue: ChunkQueue;
+  readonly #onProgress: () => void;
+  readonly #total: UnsentTotal;
+  /** Head of the linked list of pending replies, which is in request order. The head is the oldest reply that is not ready yet. */
+  #first: Slot | null = null;
+  #last: Slot | null = null;
+  #open = 0;
+  #isFlushScheduled = false;
+  #corked = false;
+  #closed = false;
+  /** Total number of bytes that the socket has accepted. */
+  sentBytes = 0;
+
+  /**
+   * @param total count of unsent bytes, shared by all connections. This writer adds and subtracts its own bytes.
+   * @param onProgress called when the number of unanswered requests or unsent bytes drops.
+   */
+  constructor(socket: Socket, scratch: Uint8Array, total: UnsentTotal, onProgress: () => void) {
+    this.#queue = new ChunkQueue(socket, scratch);
+    this.#total = total;
+    this.#onProgress = onProgress;
+  }
+
+  /** Number of requests whose reply is not ready yet. */
+  get unanswered(): number {
+    return this.#open;
+  }
+
+  /** Bytes that are ready to be sent and that the socket has not accepted. */
+  get unsentBytes(): number {
+    return this.#queue.unsentBytes;
+  }
+
+  get isBlocked(): boolean {
+    return this.#queue.isBlocked;
+  }
+
+  /** Reserves the next position in the send order. */
+  open(): ReplySlot {
+    const slot = new Slot(this);
+    if (this.#last === null) this.#first = slot;
+    else this.#last.next = slot;
+    this.#last = slot;
+    this.#open++;
+    return slot;
+  }
+
+  /** Delays writes until `uncork`, so that several replies are sent together. */
+  cork(): void {
+    this.#corked = true;
+  }
+
+  uncork(): void {
+    this.#corked = false;
+    this.#flush();
+  }
+
+  /** Sends more replies, because the socket accepts bytes again. */
+  onDrain(): void {
+    if (!this.#closed) this.#sent(this.#queue.onDrain());
+  }
+
+  /** Drops all unsent replies and releases their buffers. Replies that arrive after this call are dropped, too. */
+  close(): void {
+    this.#closed = true;
+    this.#total.bytes -= this.#queue.unsentBytes;
+    this.#queue.close();
+    for (let slot = this.#first; slot !== null; slot = slot.next) {
+      releaseAll(slot.leases);
+      slot.leases = null;
+    }
+    this.#first = this.#last = null;
+  }
+
+  /** Called by a `Slot` once its request has a reply or needs none. Schedules sending of the replies that are now ready. @internal */
+  settled(slot: Slot): void {
+    this.#open--;
+    if (this.#closed) {
+      releaseAll(slot.leases);
+      return;
+    }
+    if (slot === this.#first) this.#collectReady();
+    if (!this.#corked) this.#scheduleFlush();
+    this.#onProgress();
+  }
+
+  /** Moves ready replies to the send queue, in request order. Stops at the first request that has no reply yet. */
+  #collectReady(): void {
+    let slot = this.#first;
+    for (; slot !== null && slot.isSettled; slot = slot.next) {
+      const before = this.#queue.unsentBytes;
+      this.#queue.push(slot.chunks, slot.leases);
+      this.#total.bytes += this.#queue.unsentBytes - before;
+    }
+    this.#first = slot;
+    if (slot === null) this.#last = null;
+  }
+
+  /** Flushes in a microtask, so that replies that become ready together are sent together. */
+  #scheduleFlush(): void {
+    if (this.#isFlushScheduled || this.#queue.isBlocked) return;
+    this.#isFlushScheduled = true;
+    Promise.resolve().then(() => {
+      this.#isFlushScheduled = false;
+      this.#flush();
+    });
+  }
+
+  #flush(): void {
+    if (!this.#queue.isBlocked && !this.#closed && !this.#queue.isEmpty) this.#sent(this.#queue.flush());
+  }
+
+  #sent(bytes: number): void {
+    this.#total.bytes -= bytes;
+    this.sentBytes += bytes;
+    this.#onProgress();
+  }
+}
+
+class Slot implements ReplySlot {
+  next: Slot | null = null;
+  chunks: readonly Uint8Array[] = [];
+  leases: readonly Lease[] | null = null;
+  isSettled = false;
+  readonly #writer: ReplyWriter;
+
+  constructor(writer: ReplyWriter) {
+    this.#writer = writer;
+  }
+
+  answer(chunks: readonly Uint8Array[], leases: readonly Lease[]): void {
+    this.chunks = chunks;
+    this.leases = leases.length === 0 ? null : leases;
+    this.isSettled = true;
+    this.#writer.settled(this);
+  }
+
+  skip(): void {
+    this.isSettled = true;
+    this.#writer.settled(this);
+  }
+}

@@ -1,0 +1,52 @@
+/**
+ * Limits how long requests may occupy one turn of the event loop. If a hundred clients send expensive requests at the same moment, the
+ * runtime would otherwise handle all of them before the next Raft heartbeat, and the controller would fence this node.
+ */
+import type { Io } from "../../io/mod.ts";
+
+export interface DeferredConnection {
+  /** Called in a later turn of the event loop. The connection may then try again to start its request. */
+  onNextTurn(): void;
+}
+
+/** Measuring a turn costs a callback. To keep short turns cheap, a measurement starts at most this often. */
+const MEASURE_EVERY_MS = 5;
+
+export class TurnLimit {
+  readonly #io: Pick<Io, "clock" | "timers">;
+  readonly #turnMsMax: number;
+  /** Connections that wait for the next turn, oldest first. */
+  readonly #deferred = new Set<DeferredConnection>();
+  /** Time at which the latest measurement started. */
+  #startedAt = -Infinity;
+  /** Whether the turn in which the latest measurement started is still running. */
+  #isMeasuring = false;
+
+  /** @param turnMsMax Infinity turns the limit off. */
+  constructor(io: Pick<Io, "clock" | "timers">, turnMsMax: number) {
+    this.#io = io;
+    this.#turnMsMax = turnMsMax;
+  }
+
+  /** Returns true if the current turn has already taken too long. In that case, calls the connection's `onNextTurn` later. */
+  mustWait(connection: DeferredConnection): boolean {
+    if (this.#turnMsMax === Infinity) return false;
+    const now = this.#io.clock.mono();
+    if (!this.#isMeasuring && now - this.#startedAt >= MEASURE_EVERY_MS) {
+      this.#startedAt = now;
+      this.#isMeasuring = true;
+      this.#io.timers.soon(this.#onTurnEnded);
+    }
+    if (!this.#isMeasuring || now - this.#startedAt < this.#turnMsMax) return false;
+    this.#deferred.add(connection);
+    return true;
+  }
+
+  readonly #onTurnEnded = (): void => {
+    this.#isMeasuring = false;
+    if (this.#deferred.size === 0) return;
+    const connections = [...this.#deferred];
+    this.#deferred.clear();
+    for (const connection of connections) connection.onNextTurn();
+  };
+}

@@ -1,0 +1,52 @@
+/**
+ * Applies backpressure to producers while the disk cannot keep up. The broker leaves their Produce requests unread in the socket until the
+ * disk's write queue has shrunk. Producers slow down without getting errors, and other connections are served as usual.
+ */
+import type { Backpressure } from "../../storage/types.ts";
+
+export interface WaitingProducer {
+  /** Called when the disk has caught up. The producer's connection then resumes reading requests. */
+  onDiskReady(): void;
+}
+
+export class WaitingProducers {
+  readonly #backpressure: Backpressure;
+  /** Producer connections that wait for the disk, oldest first so that none starves. */
+  readonly #waiting = new Set<WaitingProducer>();
+  #isHeld = false;
+
+  constructor(backpressure: Backpressure) {
+    this.#backpressure = backpressure;
+    backpressure.onChange((paused) => {
+      if (!paused && !this.#isHeld) this.#resume();
+    });
+  }
+
+  /** Returns whether the producer must wait. If so, calls its `onDiskReady` later. */
+  mustWait(producer: WaitingProducer): boolean {
+    if (!this.#backpressure.paused && !this.#isHeld) return false;
+    this.#waiting.add(producer);
+    return true;
+  }
+
+  /** Blocks all producers until `resume` is called. Used while this node hands its partitions over to other nodes. */
+  hold(): void {
+    this.#isHeld = true;
+  }
+
+  resume(): void {
+    this.#isHeld = false;
+    if (!this.#backpressure.paused) this.#resume();
+  }
+
+  /** Removes a producer whose connection has closed. */
+  forget(producer: WaitingProducer): void {
+    this.#waiting.delete(producer);
+  }
+
+  #resume(): void {
+    const producers = [...this.#waiting];
+    this.#waiting.clear();
+    for (const producer of producers) producer.onDiskReady();
+  }
+}

@@ -1,0 +1,35 @@
+/** Deletes the oldest records of a partition, for the Kafka API and the HTTP API. Source: KIP-107. */
+import type { Deadline } from "../../io/mod.ts";
+import { refused, type Row } from "../../state/mod.ts";
+import { kafkaErrorOf } from "../error_mapping.ts";
+import { ledPartition } from "./led_partition.ts";
+import type { Services } from "../services.ts";
+
+/**
+ * Deletes all records before `offset`. An offset of -1 means the high watermark.
+ * @returns the new log start offset, once it is durable. After the error REQUEST_TIMED_OUT, the outcome is unknown.
+ */
+export async function deleteRecordsBefore(
+  services: Services,
+  topic: string,
+  index: number,
+  offset: number,
+  deadline: Deadline,
+): Promise<Row<number>> {
+  const hosted = services.partitions.byName(topic, index) !== null;
+  if (hosted && services.controller.image.topics.get(topic)?.internal === true) {
+    return refused("INVALID_TOPIC_EXCEPTION", `Cannot delete records of "${topic}": it is an internal topic`);
+  }
+  const partition = ledPartition(services, topic, index);
+  if (!partition.ok) return partition;
+  try {
+    return { ok: true, value: await partition.value.deleteRecords(offset, deadline) };
+  } catch (error) {
+    const name = kafkaErrorOf(error);
+    if (name === "OFFSET_OUT_OF_RANGE") {
+      const range = `the partition has offsets from ${partition.value.logStartOffset} to ${partition.value.highWatermark}`;
+      return refused(name, `Cannot delete the records of "${topic}-${index}" before offset ${offset}: ${range}`);
+    }
+    return refused(name, error instanceof Error ? error.message : String(error));
+  }
+}

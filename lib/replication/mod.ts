@@ -1,10 +1,10 @@
 /** The partitions that this node hosts, and their replication to other nodes. */
 export { RecordsNotDeletable } from "./errors.ts";
-export type { FollowerLag } from "./follower_lags.ts";
-export { LocalPartition } from "./partition.ts";
-export { type VerifyPart, verifyPart } from "./verification.ts";
-export { ReplicaReceiver } from "./replica_receiver.ts";
+export type { FollowerLag } from "./leader/follower_lags.ts";
+export { LocalPartition } from "./partition/partition.ts";
+export { type VerifyPart, verifyPart } from "./comparison/verification.ts";
+export { ReplicaReceiver } from "./follower/receiver.ts";
 export { Replicator } from "./replicator.ts";
-export type { SenderSettings } from "./sender_settings.ts";
+export type { SenderSettings } from "./leader/sender_settings.ts";
 export { ReplicaSet, type ReplicaSetDependencies, type SettingsOf } from "./replica_set.ts";
 export type { AppendOptions, AppendResult, Partition, PartitionRead, Partitions, Reader, ReadRequest, RecordError } from "./types.ts";

@@ -3,7 +3,7 @@
  * arrived in time. Stale metadata would direct clients to former leaders, so clients must then use other nodes.
  */
 import type { Io, Timer } from "../io/mod.ts";
-import type { LocalPartition } from "./partition.ts";
+import type { LocalPartition } from "./partition/partition.ts";
 
 /** How long to wait for a metadata update after learning of a newer leader epoch, in addition to one round trip. */
 const OUTDATED_MS = 700;

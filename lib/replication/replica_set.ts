@@ -7,7 +7,7 @@ import { type NodeId, type TopicIdPartition, type Uuid, ZERO_UUID } from "../pro
 import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "../state/metadata/image.ts";
 import type { PartitionLog, Storage } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
-import { LocalPartition } from "./partition.ts";
+import { LocalPartition } from "./partition/partition.ts";
 import type { Replicator } from "./replicator.ts";
 import type { Partition, Partitions } from "./types.ts";
 

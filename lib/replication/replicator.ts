@@ -2,15 +2,15 @@
 import type { PeerNetwork } from "../controller/peers/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
 import type { ShorterLog } from "../state/mod.ts";
-import { type FollowerLag, FollowerLags } from "./follower_lags.ts";
-import { FollowerSender, type SenderEvents } from "./follower_sender.ts";
-import { InSyncChanges, type InSyncController } from "./in_sync_changes.ts";
-import { findShorterLogs } from "./log_comparison.ts";
+import { type FollowerLag, FollowerLags } from "./leader/follower_lags.ts";
+import { FollowerSender, type SenderEvents } from "./leader/sender.ts";
+import { InSyncChanges, type InSyncController } from "./leader/in_sync_changes.ts";
+import { findShorterLogs } from "./comparison/log_comparison.ts";
 import { OutdatedMetadata } from "./outdated_metadata.ts";
-import type { LocalPartition } from "./partition.ts";
-import { RemoteReplicas } from "./remote_replicas.ts";
-import type { ReplicationListener } from "./replication_listener.ts";
-import { defaultSenderSettings, type SenderSettings } from "./sender_settings.ts";
+import type { LocalPartition } from "./partition/partition.ts";
+import { RemoteReplicas } from "./comparison/remote_replicas.ts";
+import type { ReplicationListener } from "./partition/replication_listener.ts";
+import { defaultSenderSettings, type SenderSettings } from "./leader/sender_settings.ts";
 
 export class Replicator implements ReplicationListener {
   readonly remote: RemoteReplicas;

@@ -6,8 +6,8 @@ import type { Uuid } from "../protocol/ids.ts";
 import type { Int64 } from "../protocol/int64.ts";
 import type { ValidationBudget } from "../protocol/mod.ts";
 import type { AbortedTransaction, ActiveProducer, EpochEnd, LogRead, TimestampOffset, TransactionMarker } from "../storage/types.ts";
-import type { FirstBatches } from "./first_batches.ts";
-import type { TransactionJoin, TransactionJoins } from "./transaction_joins.ts";
+import type { FirstBatches } from "./partition/first_batches.ts";
+import type { TransactionJoin, TransactionJoins } from "./partition/transaction_joins.ts";
 
 export type { TransactionJoin };
 

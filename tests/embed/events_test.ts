@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { Broker, type BrokerEvents, WaitTimeoutError } from "../../mod.ts";
-import type { LocalPartition } from "../../lib/replication/partition.ts";
+import type { LocalPartition } from "../../lib/replication/partition/partition.ts";
 import { nodeOf } from "../support/node_of.ts";
 
 const start = (topics: readonly string[] = []) =>

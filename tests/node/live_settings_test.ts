@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { brokerSettings, type Setting } from "../../lib/config/mod.ts";
 import { compressionOf, IncrementalAlterConfigs, readBatchHeader } from "../../lib/protocol/mod.ts";
-import type { LocalPartition } from "../../lib/replication/partition.ts";
+import type { LocalPartition } from "../../lib/replication/partition/partition.ts";
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import type { NodeStorage } from "../../lib/storage/node_storage.ts";
 import { Broker, type FixtureRecord } from "../../mod.ts";

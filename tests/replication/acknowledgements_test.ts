@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { Acknowledgements } from "../../lib/replication/acknowledgements.ts";
+import { Acknowledgements } from "../../lib/replication/partition/acknowledgements.ts";
 import { ManualTime } from "./manual_time.ts";
 
 function queue() {

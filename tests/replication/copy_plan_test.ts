@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type CopyPlan, type LogView, planCopy } from "../../lib/replication/copy_plan.ts";
+import { type CopyPlan, type LogView, planCopy } from "../../lib/replication/follower/copy_plan.ts";
 import type { LeaderRecords } from "../../lib/replication/messages.ts";
 import { EpochHistory } from "../../lib/storage/log/epochs.ts";
 import { batch } from "./partition_setup.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { unpooled } from "../../lib/io/mod.ts";
-import { FollowerLog } from "../../lib/replication/follower_log.ts";
+import { FollowerLog } from "../../lib/replication/follower/follower_log.ts";
 import type { LeaderRecords } from "../../lib/replication/messages.ts";
 import { ManualTime } from "./manual_time.ts";
 import { MemoryLog } from "./memory_log.ts";

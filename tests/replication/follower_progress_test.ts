@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { FollowerProgress } from "../../lib/replication/follower_progress.ts";
+import { FollowerProgress } from "../../lib/replication/leader/follower_progress.ts";
 import type { CopyResult } from "../../lib/replication/messages.ts";
 
 const copied = (endOffset: number): CopyResult => ({ result: "copied", endOffset, epoch: -1 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { unpooled } from "../../lib/io/mod.ts";
 import { nodeId } from "../../lib/protocol/mod.ts";
-import { InSyncChanges } from "../../lib/replication/in_sync_changes.ts";
+import { InSyncChanges } from "../../lib/replication/leader/in_sync_changes.ts";
 import type { InSyncChange, PartitionImage, Row } from "../../lib/state/mod.ts";
 import { batch, partitionState, setUp, timeOnly } from "./partition_setup.ts";
 

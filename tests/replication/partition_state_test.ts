@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { nodeId } from "../../lib/protocol/mod.ts";
-import { type PartitionInput, PartitionState } from "../../lib/replication/partition_state.ts";
+import { type PartitionInput, PartitionState } from "../../lib/replication/partition/partition_state.ts";
 import type { PartitionImage } from "../../lib/state/metadata/image.ts";
 import { partitionState } from "./partition_setup.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { ReadableBytes } from "../../lib/replication/readable_bytes.ts";
+import { ReadableBytes } from "../../lib/replication/partition/readable_bytes.ts";
 
 const totals = (bytes: ReadableBytes) => [bytes.total("consumer"), bytes.total("committed")];
 

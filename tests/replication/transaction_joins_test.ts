@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { TransactionJoins } from "../../lib/replication/transaction_joins.ts";
+import { TransactionJoins } from "../../lib/replication/partition/transaction_joins.ts";
 
 const CASES = [
   ["the previous transaction", { producerEpoch: 5, isNewEpoch: true }, true],

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { IoFailed, nextTurn, unpooled } from "../../lib/io/mod.ts";
 import { decodeBatch, forEachBatch } from "../../lib/protocol/records/mod.ts";
-import { readRecords } from "../../lib/replication/partition_reads.ts";
+import { readRecords } from "../../lib/replication/partition/partition_reads.ts";
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import { type LogSettings, OffsetOutOfRange, openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
 import { COMPACT, HOUR, LATER, opened } from "./maintenance_setup.ts";

@@ -7,7 +7,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "the leader acknowledges records before its followers have them",
     tier,
-    file: "lib/replication/in_sync.ts",
+    file: "lib/replication/partition/in_sync.ts",
     line: "  for (const followerEnd of state.followerEnds) if (followerEnd < end) end = followerEnd;\n",
     wrong: "",
     seedsMax: 50,
@@ -15,7 +15,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a follower confirms records before they are on its disk",
     tier,
-    file: "lib/replication/replica_receiver.ts",
+    file: "lib/replication/follower/receiver.ts",
     line: "        partition!.whenCopied(copied.endOffset, item.logStartOffset, (error) => {",
     wrong: "        partition!.whenCopied(0, item.logStartOffset, (error) => {",
   },
@@ -67,7 +67,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "records are committed with fewer replicas than min.insync.replicas",
     tier,
-    file: "lib/replication/partition_state.ts",
+    file: "lib/replication/partition/partition_state.ts",
     line: "    if (this.#image === null || this.#hasEligibleReplicas) return false;",
     wrong: "    if (this.#image === null || this.#hasEligibleReplicas) return this.#inSyncCount > 0;",
   },
@@ -88,7 +88,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a follower of an empty partition never becomes in sync again",
     tier,
-    file: "lib/replication/follower_sender.ts",
+    file: "lib/replication/leader/sender.ts",
     line: "    if (known?.leaderEpoch === partition.leaderEpoch) return this.#add(known);",
     wrong: "    if (known?.leaderEpoch === partition.leaderEpoch) return;",
   },
@@ -119,7 +119,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a follower refuses records after a gap that compaction has left",
     tier,
-    file: "lib/replication/copy_plan.ts",
+    file: "lib/replication/follower/copy_plan.ts",
     line: "if (baseOffset >= logEndOffset) return at === 0",
     wrong: "if (baseOffset === logEndOffset) return at === 0",
   },
@@ -165,7 +165,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a new leader accepts a producer's second batch before its first",
     tier,
-    file: "lib/replication/producer_batch.ts",
+    file: "lib/replication/partition/producer_batch.ts",
     line: "partition.isReplicated && options.acks === -1",
     wrong: "false",
     seedsMax: 500,
@@ -189,7 +189,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a restarted node may lead although another replica has a longer log",
     tier,
-    file: "lib/replication/log_comparison.ts",
+    file: "lib/replication/comparison/log_comparison.ts",
     line: "isBehind(partition.logEnd, end)",
     wrong: "isBehind(end, end)",
   },

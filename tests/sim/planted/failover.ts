@@ -47,7 +47,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a follower that its leader cannot reach stays in sync",
     tier,
-    file: "lib/replication/slow_follower_check.ts",
+    file: "lib/replication/leader/slow_follower_check.ts",
     line: "      this.#isUnreachable = true;\n",
     wrong: "",
     seedsMax: 100,

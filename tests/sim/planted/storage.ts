@@ -102,7 +102,7 @@ export const PLANTED: readonly PlantedBug[] = [
       "    if (durableEndOffset < logEndOffset) this.#awaitSync();\n",
       "",
     ),
-    file: "lib/replication/partition.ts",
+    file: "lib/replication/partition/partition.ts",
   },
   // ── followers ──
   bug(

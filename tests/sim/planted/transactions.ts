@@ -73,14 +73,14 @@ export const PLANTED: readonly PlantedBug[] = [
   planted(
     "broker",
     "consumers get no list of aborted transactions",
-    "lib/replication/partition_reads.ts",
+    "lib/replication/partition/partition_reads.ts",
     "  return await log.abortedTransactions(fetchOffset, end);",
     "  return end < 0 ? await log.abortedTransactions(fetchOffset, end) : NO_ABORTED;",
   ),
   planted(
     "broker",
     "consumers with read_committed see open transactions",
-    "lib/replication/partition.ts",
+    "lib/replication/partition/partition.ts",
     "    return Math.min(this.highWatermark, this.#log.firstUnstableOffset);",
     "    return this.highWatermark;",
   ),

@@ -5,7 +5,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a follower keeps its compacted log after an unclean election",
     tier: "unclean",
-    file: "lib/replication/copy_plan.ts",
+    file: "lib/replication/follower/copy_plan.ts",
     line: "if (log.isCompacted && !isEmpty(log)) return true;",
     wrong: "if (log.isCompacted && !isEmpty(log)) return false;",
     seedsMax: 200,
@@ -13,7 +13,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a follower serves reads before its new leader has confirmed its records",
     tier: "unclean",
-    file: "lib/replication/partition.ts",
+    file: "lib/replication/partition/partition.ts",
     line: "this.#state.hasLeadersRecords && ",
     wrong: "",
     seedsMax: 500,

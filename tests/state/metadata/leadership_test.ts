@@ -1,6 +1,6 @@
 /**
  * Property tests of elections, ISR and ELR. Each run executes random commands on the metadata of one partition, beside a model of the records that its
- * replicas have on disk. Records in the model are committed by the same rules as in `replication/partition_state.ts`.
+ * replicas have on disk. Records in the model are committed by the same rules as in `replication/partition/partition_state.ts`.
  */
 import { expect, test } from "bun:test";
 import fc from "fast-check";

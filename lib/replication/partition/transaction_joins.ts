@@ -4,7 +4,7 @@
  * Before appending the first batch of a transaction, the leader asks the coordinator to add the partition to the transaction (a "join"). If
  * the transaction ends in the meantime, the batch must be rejected. Otherwise it would open a transaction that never ends.
  */
-import type { TransactionMarker } from "../protocol/records/mod.ts";
+import type { TransactionMarker } from "../../protocol/records/mod.ts";
 
 /** Permission of a producer to write the first batch of a transaction to a partition. */
 export interface TransactionJoin {

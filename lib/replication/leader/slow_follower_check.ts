@@ -2,9 +2,9 @@
  * Decides when a follower is too slow to stay in the in-sync replicas of a partition: it has been behind for `lagMs`, has been unreachable
  * for `unreachableMs`, or cannot write to its log. Sends nothing to the follower.
  */
-import type { Io, Timer } from "../io/mod.ts";
+import type { Io, Timer } from "../../io/mod.ts";
 import type { FollowerProgress } from "./follower_progress.ts";
-import type { LocalPartition } from "./partition.ts";
+import type { LocalPartition } from "../partition/partition.ts";
 import type { SenderSettings } from "./sender_settings.ts";
 
 export interface SlowFollowerEvents {

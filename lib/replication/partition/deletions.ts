@@ -3,10 +3,10 @@
  * that may become leader have deleted the records. Otherwise the records would be visible again after a change of the leader. Source:
  * Kafka's `DelayedDeleteRecords`.
  */
-import { type Deadline, DeadlineExceeded, type Deadlines } from "../io/mod.ts";
-import type { NodeId } from "../protocol/ids.ts";
-import { OffsetOutOfRange } from "../storage/mod.ts";
-import { RecordsNotDeletable } from "./errors.ts";
+import { type Deadline, DeadlineExceeded, type Deadlines } from "../../io/mod.ts";
+import type { NodeId } from "../../protocol/ids.ts";
+import { OffsetOutOfRange } from "../../storage/mod.ts";
+import { RecordsNotDeletable } from "../errors.ts";
 import type { LocalPartition } from "./partition.ts";
 
 /**

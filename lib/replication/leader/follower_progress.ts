@@ -2,7 +2,7 @@
  * The leader's view of one follower of a partition: which records the follower has, and which to send next. Does no I/O. Modeled on Raft's
  * tracking of follower progress (thesis 10.2.1).
  */
-import type { CopyResult } from "./messages.ts";
+import type { CopyResult } from "../messages.ts";
 
 export class FollowerProgress {
   /** Offset of the next record to send. */

@@ -2,10 +2,10 @@
  * Compares the replicas of a partition, a limited part at a time. Each replica reads the records from its own disk, and repairs the damage
  * that it finds. Only checksums cross the network.
  */
-import type { Deadline } from "../io/mod.ts";
-import type { NodeId, TopicIdPartition } from "../protocol/mod.ts";
-import type { PartitionImage } from "../state/mod.ts";
-import type { LogDigest, Storage } from "../storage/types.ts";
+import type { Deadline } from "../../io/mod.ts";
+import type { NodeId, TopicIdPartition } from "../../protocol/mod.ts";
+import type { PartitionImage } from "../../state/mod.ts";
+import type { LogDigest, Storage } from "../../storage/types.ts";
 import { orProblem, type RemoteReplicas } from "./remote_replicas.ts";
 
 export interface ReplicaFinding {

@@ -2,7 +2,7 @@
  * Counts the bytes that have become readable for consumers. A delayed fetch compares the total with an earlier one to see how many bytes
  * have arrived, without reading the log.
  */
-import type { Reader } from "./types.ts";
+import type { Reader } from "../types.ts";
 
 export class ReadableBytes {
   readonly #belowHighWatermark: BytesBelow;

@@ -4,10 +4,10 @@
  * The log accepts any sequence from a producer that it does not know. If such a producer's second batch were appended before its first, the
  * first one could never be appended.
  */
-import type { Clock } from "../io/mod.ts";
-import type { KafkaErrorName } from "../protocol/errors.ts";
-import type { BatchHeader } from "../protocol/records/mod.ts";
-import { isSequenceBefore } from "../storage/mod.ts";
+import type { Clock } from "../../io/mod.ts";
+import type { KafkaErrorName } from "../../protocol/errors.ts";
+import type { BatchHeader } from "../../protocol/records/mod.ts";
+import { isSequenceBefore } from "../../storage/mod.ts";
 
 type Batch = Pick<BatchHeader, "producerId" | "producerEpoch" | "baseSequence">;
 

@@ -5,10 +5,10 @@
  * It does no I/O: `LocalPartition` feeds it events and acts on the results.
  * See KIP-320 (leader epochs) and KIP-966 (`min.insync.replicas`).
  */
-import type { KafkaErrorName } from "../protocol/errors.ts";
-import type { NodeId } from "../protocol/ids.ts";
-import { type ConfiguredMinInSync, effectiveMinInSync } from "../protocol/mod.ts";
-import type { PartitionImage } from "../state/metadata/image.ts";
+import type { KafkaErrorName } from "../../protocol/errors.ts";
+import type { NodeId } from "../../protocol/ids.ts";
+import { type ConfiguredMinInSync, effectiveMinInSync } from "../../protocol/mod.ts";
+import type { PartitionImage } from "../../state/metadata/image.ts";
 import { nextHighWatermark } from "./in_sync.ts";
 
 export type PartitionInput =

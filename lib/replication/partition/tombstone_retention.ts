@@ -2,8 +2,8 @@
  * Makes a log keep all tombstones and transaction markers while a replica of its partition is out of sync. If that replica missed them, it
  * would keep deleted keys and open transactions forever (decision 32).
  */
-import type { PartitionImage } from "../state/metadata/image.ts";
-import type { LogSettings, PartitionLog } from "../storage/types.ts";
+import type { PartitionImage } from "../../state/metadata/image.ts";
+import type { LogSettings, PartitionLog } from "../../storage/types.ts";
 
 /** Returns the partition epoch if a replica is out of sync, otherwise -1. */
 export const outOfSyncEpochOf = ({ isr, replicas, partitionEpoch }: PartitionImage): number =>

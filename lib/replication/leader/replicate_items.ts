@@ -1,10 +1,10 @@
 /** Builds the part of a `Replicate` request that belongs to one partition. Changes neither the partition nor the follower's progress. */
-import { type Draft, lastOffsetOf, type NodeId, wholeBatchAt } from "../protocol/mod.ts";
-import type { LogRead } from "../storage/types.ts";
+import { type Draft, lastOffsetOf, type NodeId, wholeBatchAt } from "../../protocol/mod.ts";
+import type { LogRead } from "../../storage/types.ts";
 import type { FollowerProgress } from "./follower_progress.ts";
-import type { Replicate } from "./messages.ts";
-import type { LocalPartition } from "./partition.ts";
-import { outOfSyncEpochOf } from "./tombstone_retention.ts";
+import type { Replicate } from "../messages.ts";
+import type { LocalPartition } from "../partition/partition.ts";
+import { outOfSyncEpochOf } from "../partition/tombstone_retention.ts";
 
 export type ReplicateItem = Draft<typeof Replicate.request>["partitions"][number];
 

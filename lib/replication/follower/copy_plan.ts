@@ -2,9 +2,9 @@
  * Compares a follower's log with the records from the partition's leader, and decides what the follower does with them. Does no I/O and
  * changes nothing. Sources: KIP-101, KIP-279 (comparing logs by leader epochs), Raft's thesis 3.5 (log matching).
  */
-import { baseOffsetOf, batchSize, hasValidCrc, lastOffsetOf, leaderEpochOf, wholeBatchAt } from "../protocol/mod.ts";
-import type { PartitionLog } from "../storage/types.ts";
-import type { LeaderRecords } from "./messages.ts";
+import { baseOffsetOf, batchSize, hasValidCrc, lastOffsetOf, leaderEpochOf, wholeBatchAt } from "../../protocol/mod.ts";
+import type { PartitionLog } from "../../storage/types.ts";
+import type { LeaderRecords } from "../messages.ts";
 
 /** A read-only view of the follower's log. */
 export type LogView = Readonly<

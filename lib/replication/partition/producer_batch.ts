@@ -1,9 +1,9 @@
 /** Decides whether a partition appends the batch of an idempotent or transactional producer. Sources: KIP-98, KIP-890. */
-import { isTransactional, readBatchHeader } from "../protocol/records/mod.ts";
-import type { PartitionLog } from "../storage/types.ts";
+import { isTransactional, readBatchHeader } from "../../protocol/records/mod.ts";
+import type { PartitionLog } from "../../storage/types.ts";
 import { accepted, refused } from "./append_results.ts";
-import { SEQUENCE_ERRORS } from "./errors.ts";
-import type { AppendOptions, AppendResult, Partition } from "./types.ts";
+import { SEQUENCE_ERRORS } from "../errors.ts";
+import type { AppendOptions, AppendResult, Partition } from "../types.ts";
 
 /**
  * Returns null if the batch must be appended. Otherwise returns the result for the producer: an error, or the offsets of a duplicate.

@@ -1,6 +1,6 @@
 /** Calculates how far the followers are behind in the partitions that this node leads, for metrics. */
-import type { NodeId } from "../protocol/ids.ts";
-import type { LocalPartition } from "./partition.ts";
+import type { NodeId } from "../../protocol/ids.ts";
+import type { LocalPartition } from "../partition/partition.ts";
 
 export interface FollowerLag {
   readonly node: NodeId;

@@ -4,10 +4,10 @@
  * Each partition has two queues. Requests with `acks=1` wait for the sync to the local disk. Requests with `acks=all` wait for the high
  * watermark.
  */
-import type { Deadline, Deadlines, TimerHandle } from "../io/deadline.ts";
-import type { Clock } from "../io/io.ts";
-import type { KafkaErrorName } from "../protocol/errors.ts";
-import type { AcknowledgementWaiter } from "./types.ts";
+import type { Deadline, Deadlines, TimerHandle } from "../../io/deadline.ts";
+import type { Clock } from "../../io/io.ts";
+import type { KafkaErrorName } from "../../protocol/errors.ts";
+import type { AcknowledgementWaiter } from "../types.ts";
 
 interface Wait {
   readonly offset: number;

@@ -2,15 +2,15 @@
  * Replicates this node's partitions to one follower, batching many partitions into each request. A slow follower is not flooded with
  * requests: it falls behind, and later receives the missing records from the segment files if they are no longer in memory.
  */
-import type { OutgoingConnection, PeerNetwork, Voter } from "../controller/peers/mod.ts";
-import type { Io, Lease } from "../io/mod.ts";
-import type { NodeId } from "../protocol/mod.ts";
-import { CorruptLog, OffsetOutOfRange, RecordsUnavailable } from "../storage/mod.ts";
-import type { LogRead } from "../storage/types.ts";
-import { logOf } from "../telemetry/mod.ts";
+import type { OutgoingConnection, PeerNetwork, Voter } from "../../controller/peers/mod.ts";
+import type { Io, Lease } from "../../io/mod.ts";
+import type { NodeId } from "../../protocol/mod.ts";
+import { CorruptLog, OffsetOutOfRange, RecordsUnavailable } from "../../storage/mod.ts";
+import type { LogRead } from "../../storage/types.ts";
+import { logOf } from "../../telemetry/mod.ts";
 import { FollowerProgress } from "./follower_progress.ts";
-import { COPY_RESULTS, type CopyResult, LOG_ENDS_SINCE, Replicate } from "./messages.ts";
-import type { LocalPartition } from "./partition.ts";
+import { COPY_RESULTS, type CopyResult, LOG_ENDS_SINCE, Replicate } from "../messages.ts";
+import type { LocalPartition } from "../partition/partition.ts";
 import { endOf, hasNews, itemOf, type ReplicateItem } from "./replicate_items.ts";
 import type { SenderSettings } from "./sender_settings.ts";
 import { SlowFollowerCheck, type SlowFollowerEvents } from "./slow_follower_check.ts";

@@ -2,11 +2,11 @@
  * Asks the controller to change the in-sync replicas (ISR). A follower is added once it has all committed records, and removed if it is too
  * slow. Changes to several partitions are batched into one request. Source: KIP-497.
  */
-import { type Io, stopIfBroken } from "../io/mod.ts";
-import type { NodeId } from "../protocol/ids.ts";
-import type { InSyncChange, PartitionImage, Row } from "../state/mod.ts";
-import { logOf } from "../telemetry/mod.ts";
-import type { LocalPartition } from "./partition.ts";
+import { type Io, stopIfBroken } from "../../io/mod.ts";
+import type { NodeId } from "../../protocol/ids.ts";
+import type { InSyncChange, PartitionImage, Row } from "../../state/mod.ts";
+import { logOf } from "../../telemetry/mod.ts";
+import type { LocalPartition } from "../partition/partition.ts";
 
 export interface InSyncController {
   change(changes: readonly InSyncChange[]): Promise<readonly Row<PartitionImage>[]>;

@@ -2,13 +2,13 @@
  * Receives records from the leaders of the partitions that this node follows. Answers a request when all its records are on this node's
  * disk. Also answers the reads of other replicas (`remote_replicas.ts`).
  */
-import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../controller/peers/mod.ts";
-import { BufferPool, type Io, type Lease } from "../io/mod.ts";
-import { decode, DecodeError, type Reader, type RequestPrefix, type TopicIdPartition, type Uuid } from "../protocol/mod.ts";
-import { PURPOSE } from "./follower_sender.ts";
-import { COPY_RESULTS, type CopyResult, DigestReplica, type LogEnd, LogEnds, ReadReplica, Replicate } from "./messages.ts";
-import type { LocalPartition } from "./partition.ts";
-import { answerDigest, answerRead } from "./remote_replicas.ts";
+import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../../controller/peers/mod.ts";
+import { BufferPool, type Io, type Lease } from "../../io/mod.ts";
+import { decode, DecodeError, type Reader, type RequestPrefix, type TopicIdPartition, type Uuid } from "../../protocol/mod.ts";
+import { PURPOSE } from "../leader/sender.ts";
+import { COPY_RESULTS, type CopyResult, DigestReplica, type LogEnd, LogEnds, ReadReplica, Replicate } from "../messages.ts";
+import type { LocalPartition } from "../partition/partition.ts";
+import { answerDigest, answerRead } from "../comparison/remote_replicas.ts";
 
 /** The partitions of this node. */
 export interface ServedReplicas {

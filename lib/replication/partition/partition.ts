@@ -2,19 +2,19 @@
  * A partition hosted by this node: appends with Kafka's checks, reads, acknowledgements and leader epochs. Sources: KIP-98 (sequences),
  * KIP-101 and KIP-320 (epochs), KIP-966 (min.insync.replicas).
  */
-import type { TopicConfig } from "../config/mod.ts";
-import { type Deadline, invariant, type Io, type Lease, unpooled } from "../io/mod.ts";
-import type { Int64, KafkaErrorName, NodeId, Uuid } from "../protocol/mod.ts";
-import { BATCH_HEADER_BYTES, encodeEndTransactionMarker, validateProduceBatch } from "../protocol/records/mod.ts";
-import type { PartitionImage } from "../state/metadata/image.ts";
-import type { ActiveProducer, EpochEnd, LogRead, PartitionLog, TimestampOffset, TransactionMarker } from "../storage/types.ts";
+import type { TopicConfig } from "../../config/mod.ts";
+import { type Deadline, invariant, type Io, type Lease, unpooled } from "../../io/mod.ts";
+import type { Int64, KafkaErrorName, NodeId, Uuid } from "../../protocol/mod.ts";
+import { BATCH_HEADER_BYTES, encodeEndTransactionMarker, validateProduceBatch } from "../../protocol/records/mod.ts";
+import type { PartitionImage } from "../../state/metadata/image.ts";
+import type { ActiveProducer, EpochEnd, LogRead, PartitionLog, TimestampOffset, TransactionMarker } from "../../storage/types.ts";
 import { Acknowledgements } from "./acknowledgements.ts";
 import { Deletions, deletionTarget } from "./deletions.ts";
 import { accepted, refused } from "./append_results.ts";
-import { appendRefusal, MARKER_ERRORS } from "./errors.ts";
+import { appendRefusal, MARKER_ERRORS } from "../errors.ts";
 import { FirstBatches } from "./first_batches.ts";
-import { FollowerLog } from "./follower_log.ts";
-import type { CopyResult, LeaderRecords, LogEnd } from "./messages.ts";
+import { FollowerLog } from "../follower/follower_log.ts";
+import type { CopyResult, LeaderRecords, LogEnd } from "../messages.ts";
 import { readableEnd, readRecords } from "./partition_reads.ts";
 import { type PartitionInput, PartitionState } from "./partition_state.ts";
 import { checkProducerBatch } from "./producer_batch.ts";
@@ -22,7 +22,7 @@ import { ReadableBytes } from "./readable_bytes.ts";
 import type { ReplicationListener } from "./replication_listener.ts";
 import { TombstoneRetention } from "./tombstone_retention.ts";
 import { TransactionJoins } from "./transaction_joins.ts";
-import type { AcknowledgementWaiter, AppendOptions, AppendResult, Partition, PartitionRead, Reader, ReadRequest } from "./types.ts";
+import type { AcknowledgementWaiter, AppendOptions, AppendResult, Partition, PartitionRead, Reader, ReadRequest } from "../types.ts";
 import { Watchers } from "./watchers.ts";
 
 export class LocalPartition implements Partition {

@@ -2,12 +2,12 @@
  * Writes the records that a follower receives from the partition's leader into its log. If the two logs differ, removes the follower's
  * records from the first difference on. `copy_plan.ts` makes these decisions, and this file carries them out.
  */
-import type { Io, Lease } from "../io/mod.ts";
-import type { PartitionLog } from "../storage/types.ts";
-import { logOf } from "../telemetry/mod.ts";
+import type { Io, Lease } from "../../io/mod.ts";
+import type { PartitionLog } from "../../storage/types.ts";
+import { logOf } from "../../telemetry/mod.ts";
 import { planCopy } from "./copy_plan.ts";
-import { appendRefusal } from "./errors.ts";
-import type { CopyResult, LeaderRecords } from "./messages.ts";
+import { appendRefusal } from "../errors.ts";
+import type { CopyResult, LeaderRecords } from "../messages.ts";
 
 const BUSY: CopyResult = { result: "busy", endOffset: -1, epoch: -1 };
 const FAILED: CopyResult = { result: "failed", endOffset: -1, epoch: -1 };

@@ -1,10 +1,10 @@
 /** Reads the records of a partition for a fetch request, and finds the aborted transactions among them (KIP-98). */
-import type { Deadline } from "../io/deadline.ts";
-import { unpooled } from "../io/mod.ts";
-import { forEachBatch, lastOffsetOf } from "../protocol/records/mod.ts";
-import { OffsetOutOfRange } from "../storage/mod.ts";
-import type { AbortedTransaction, LogRead, PartitionLog } from "../storage/types.ts";
-import type { Partition, PartitionRead, Reader, ReadRequest } from "./types.ts";
+import type { Deadline } from "../../io/deadline.ts";
+import { unpooled } from "../../io/mod.ts";
+import { forEachBatch, lastOffsetOf } from "../../protocol/records/mod.ts";
+import { OffsetOutOfRange } from "../../storage/mod.ts";
+import type { AbortedTransaction, LogRead, PartitionLog } from "../../storage/types.ts";
+import type { Partition, PartitionRead, Reader, ReadRequest } from "../types.ts";
 
 const NOTHING: LogRead = { chunks: [], byteLength: 0, lease: unpooled };
 const NO_ABORTED: readonly never[] = [];

@@ -24,24 +24,24 @@ import {
 } from "../state/mod.ts";
 import type { RaftStore } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
-import { CommandRouter } from "./command_router.ts";
+import { CommandRouter } from "./commands/command_router.ts";
 import { NotController } from "./errors.ts";
-import { withJoiningVoter } from "./joining_voters.ts";
-import { LeaderTasks } from "./leader_tasks.ts";
-import { MetadataReads } from "./metadata_reads.ts";
-import type { Peers } from "./peers.ts";
-import { ProducerIds } from "./producer_ids.ts";
-import { Proposals } from "./proposals.ts";
-import { Propagation } from "./propagation.ts";
-import { ReadLease } from "./read_lease.ts";
-import { quorumStatus } from "./quorum_status.ts";
-import { RaftDriver, type RaftHost } from "./raft_driver.ts";
-import type { Executed, RemoteCommands } from "./remote_commands.ts";
+import { withJoiningVoter } from "./quorum/joining_voters.ts";
+import { LeaderTasks } from "./brokers/leader_tasks.ts";
+import { MetadataReads } from "./commands/metadata_reads.ts";
+import type { Peers } from "./quorum/peers.ts";
+import { ProducerIds } from "./commands/producer_ids.ts";
+import { Proposals } from "./commands/proposals.ts";
+import { Propagation } from "./commands/propagation.ts";
+import { ReadLease } from "./brokers/read_lease.ts";
+import { quorumStatus } from "./quorum/quorum_status.ts";
+import { RaftDriver, type RaftHost } from "./quorum/raft_driver.ts";
+import type { Executed, RemoteCommands } from "./commands/remote_commands.ts";
 import type { MeasuredRoundTrips } from "./round_trips.ts";
 import type { ControllerSettings } from "./settings.ts";
-import { StartPhases } from "./start_phases.ts";
-import { StateCheck } from "./state_check.ts";
-import { handleDifference } from "./state_difference.ts";
+import { StartPhases } from "./quorum/start_phases.ts";
+import { StateCheck } from "./quorum/state_check.ts";
+import { handleDifference } from "./quorum/state_difference.ts";
 import type {
   BrokerInstance,
   BrokerRegistration,

@@ -2,7 +2,7 @@
 import type { NodeId, Uuid } from "../protocol/ids.ts";
 import { defaultRaftSettings, type RaftSettings } from "../raft/mod.ts";
 import type { MetadataRules } from "../state/mod.ts";
-import { defaultRaftDriverSettings, type RaftDriverSettings } from "./raft_driver.ts";
+import { defaultRaftDriverSettings, type RaftDriverSettings } from "./quorum/raft_driver.ts";
 import { type MeasuredRoundTrips, RoundTrips } from "./round_trips.ts";
 
 export interface ControllerSettings {

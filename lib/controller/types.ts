@@ -15,7 +15,7 @@ import type {
   Row,
 } from "../state/metadata/mod.ts";
 import type { HistogramCounts } from "../telemetry/mod.ts";
-import type { ReadLease } from "./read_lease.ts";
+import type { ReadLease } from "./brokers/read_lease.ts";
 import type { MeasuredRoundTrips } from "./round_trips.ts";
 import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "../state/metadata/image.ts";
 

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { CommandRouter } from "../../lib/controller/command_router.ts";
+import { CommandRouter } from "../../lib/controller/commands/command_router.ts";
 import { NotController } from "../../lib/controller/errors.ts";
-import type { Proposals } from "../../lib/controller/proposals.ts";
-import type { RemoteCommands } from "../../lib/controller/remote_commands.ts";
+import type { Proposals } from "../../lib/controller/commands/proposals.ts";
+import type { RemoteCommands } from "../../lib/controller/commands/remote_commands.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import { Overloaded } from "../../lib/io/mod.ts";
 import type { Raft } from "../../lib/raft/mod.ts";

@@ -1,6 +1,6 @@
 /** When a node without a Raft leader sends its clients to other nodes, and when it keeps them. */
 import { expect, test } from "bun:test";
-import { Isolation } from "../../lib/controller/isolation.ts";
+import { Isolation } from "../../lib/controller/brokers/isolation.ts";
 import type { NodeId } from "../../lib/protocol/ids.ts";
 import { ManualTime } from "../io/manual_time.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { RoundTrips } from "../../lib/controller/mod.ts";
-import { MetadataReads } from "../../lib/controller/metadata_reads.ts";
+import { MetadataReads } from "../../lib/controller/commands/metadata_reads.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import type { Raft } from "../../lib/raft/mod.ts";
 import { leader } from "./leader.ts";

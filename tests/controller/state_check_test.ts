@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { StateCheck } from "../../lib/controller/state_check.ts";
+import { StateCheck } from "../../lib/controller/quorum/state_check.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import { nodeId } from "../../lib/protocol/mod.ts";
 

@@ -1,6 +1,6 @@
 /**
  * Prevents stale reads by rechecking leadership after each read. A paused or isolated broker may have lost leadership without noticing.
- * The check uses a time-based lease: no other broker can become the leader until this broker's lease expires (`controller/read_lease.ts`).
+ * The check uses a time-based lease: no other broker can become the leader until this broker's lease expires (`controller/brokers/read_lease.ts`).
  */
 import type { Partition } from "../../replication/types.ts";
 import type { RequestContext } from "../handler.ts";

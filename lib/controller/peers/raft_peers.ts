@@ -1,5 +1,5 @@
 /** Exchanges Raft messages with the other voters. Each pair of nodes has two connections, one for each direction. */
-import type { Peers } from "../peers.ts";
+import type { Peers } from "../quorum/peers.ts";
 import { decode, DecodeError, type NodeId, type Reader, type RequestPrefix } from "../../protocol/mod.ts";
 import type { Message } from "../../raft/types.ts";
 import { RAFT_PURPOSE } from "./handshake.ts";

@@ -40,7 +40,7 @@ export type MetadataRecord =
   | { readonly type: "producerIdsReserved"; readonly next: ProducerId }
   /** Sets the level of a feature. Level 0 disables the feature. */
   | { readonly type: "featureSet"; readonly feature: string; readonly level: number }
-  /** Requests a checksum of the state from each node. See `controller/state_check.ts`. */
+  /** Requests a checksum of the state from each node. See `controller/quorum/state_check.ts`. */
   | { readonly type: "stateCheckRequested" }
   /** Checksum of a node's state after the entry `index`. */
   | { readonly type: "stateReported"; readonly id: NodeId; readonly index: number; readonly checksum: number };

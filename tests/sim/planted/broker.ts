@@ -92,7 +92,7 @@ function refuseCommit(`,
   ),
   planted(
     "a metadata change is confirmed before it is committed",
-    "lib/controller/proposals.ts",
+    "lib/controller/commands/proposals.ts",
     "await this.#applied(index, driver.raft.term, records, deadline);",
     "void this.#applied(index, driver.raft.term, records, deadline);",
   ),

@@ -60,7 +60,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "an interrupted command is never repeated on the new controller",
     tier,
-    file: "lib/controller/command_router.ts",
+    file: "lib/controller/commands/command_router.ts",
     line: "error.outcomeUnknown) attempt = { ...command, isRetry: true };",
     wrong: "error.outcomeUnknown) throw error;",
   },
@@ -95,7 +95,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a broker answers consumers while it asks to be replaced",
     tier,
-    file: "lib/controller/read_lease.ts",
+    file: "lib/controller/brokers/read_lease.ts",
     line: "return this.#suspensions === 0 && ",
     wrong: "return ",
     script: "tests/sim/scripts/cluster/stop_without_answers.json",

@@ -7,7 +7,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "the controller never fences a broker that is silent",
     tier,
-    file: "lib/controller/broker_sessions.ts",
+    file: "lib/controller/brokers/broker_sessions.ts",
     line: "Math.max(answeredSentAt + silenceMs, this.#sessions.get(id)!.startedAt + sessionMs);",
     wrong: "Infinity;",
     seedsMax: 20,

@@ -1,7 +1,7 @@
 /** Planted bugs in the cluster metadata and in the storage of the Raft log. */
 import type { PlantedBug } from "./types.ts";
 
-const PROPOSALS = "lib/controller/proposals.ts";
+const PROPOSALS = "lib/controller/commands/proposals.ts";
 const STORE = "lib/storage/raft_store.ts";
 const tier = "metadata";
 
@@ -31,7 +31,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "producer ids beyond the reserved block are allocated",
     tier,
-    file: "lib/controller/producer_ids.ts",
+    file: "lib/controller/commands/producer_ids.ts",
     line: "    this.#end = first + this.#blockSize;",
     wrong: "    this.#end = first + this.#blockSize + 1;",
   },

@@ -5,7 +5,7 @@ const CORE = "lib/raft/raft.ts";
 const STATE = "lib/raft/state.ts";
 const FOLLOWER = "lib/raft/follower.ts";
 const REPLICATION = "lib/raft/replication.ts";
-const DRIVER = "lib/controller/raft_driver.ts";
+const DRIVER = "lib/controller/quorum/raft_driver.ts";
 const tier = "raft";
 
 export const PLANTED: readonly PlantedBug[] = [

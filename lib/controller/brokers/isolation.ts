@@ -4,9 +4,9 @@
  *
  * This check works without traffic. `OutdatedMetadata` uses the leader epochs in replication traffic, and needs no election timeout.
  */
-import type { Io, Timer } from "../io/mod.ts";
-import type { NodeId } from "../protocol/ids.ts";
-import type { NodeController } from "./node_controller.ts";
+import type { Io, Timer } from "../../io/mod.ts";
+import type { NodeId } from "../../protocol/ids.ts";
+import type { NodeController } from "../node_controller.ts";
 
 export interface IsolationOptions {
   readonly io: Pick<Io, "clock" | "timers">;

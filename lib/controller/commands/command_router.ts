@@ -2,10 +2,10 @@
  * Executes metadata commands on the Raft leader, which may be the local node or a remote one. If the leader changes, the command is
  * retried. The retry has `isRetry` set if an earlier attempt may have succeeded.
  */
-import { type Deadline, DeadlineExceeded, type Io, Overloaded } from "../io/mod.ts";
-import type { Raft } from "../raft/mod.ts";
-import type { MetadataCommand, MetadataReplies } from "../state/mod.ts";
-import { NotController } from "./errors.ts";
+import { type Deadline, DeadlineExceeded, type Io, Overloaded } from "../../io/mod.ts";
+import type { Raft } from "../../raft/mod.ts";
+import type { MetadataCommand, MetadataReplies } from "../../state/mod.ts";
+import { NotController } from "../errors.ts";
 import type { Proposals } from "./proposals.ts";
 import type { RemoteCommands } from "./remote_commands.ts";
 

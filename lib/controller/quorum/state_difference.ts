@@ -1,11 +1,11 @@
 /**
  * Handles metadata that differs between nodes: all nodes write their state to a file, and the node that differs from the majority stops.
  */
-import { EXIT_SOFTWARE, type Io } from "../io/mod.ts";
-import type { NodeId } from "../protocol/ids.ts";
-import { decodeRecords, encodeSnapshot, type MetadataState } from "../state/mod.ts";
-import type { RaftStore } from "../storage/types.ts";
-import { logOf } from "../telemetry/mod.ts";
+import { EXIT_SOFTWARE, type Io } from "../../io/mod.ts";
+import type { NodeId } from "../../protocol/ids.ts";
+import { decodeRecords, encodeSnapshot, type MetadataState } from "../../state/mod.ts";
+import type { RaftStore } from "../../storage/types.ts";
+import { logOf } from "../../telemetry/mod.ts";
 
 const SAVE_MS = 5_000;
 

@@ -3,9 +3,9 @@
  * broker only after its lease has expired (see `broker_sessions.ts`). So while the lease is valid, no other broker can have taken over its
  * partitions.
  */
-import { type Deadline, type Io, narrow } from "../io/mod.ts";
-import type { Raft } from "../raft/mod.ts";
-import type { ControllerSettings } from "./settings.ts";
+import { type Deadline, type Io, narrow } from "../../io/mod.ts";
+import type { Raft } from "../../raft/mod.ts";
+import type { ControllerSettings } from "../settings.ts";
 
 /** Maximum time that requests wait for an expired read lease to be renewed. Long enough to hide a controller election from clients. */
 const WAIT_MS = 2_000;

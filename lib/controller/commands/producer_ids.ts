@@ -1,5 +1,5 @@
 /** Allocates producer ids from blocks reserved through Raft (KIP-730). An id is handed out only after its reservation is committed. */
-import { type ProducerId, producerId } from "../protocol/mod.ts";
+import { type ProducerId, producerId } from "../../protocol/mod.ts";
 
 export class ProducerIds {
   readonly #reserve: () => Promise<ProducerId>;

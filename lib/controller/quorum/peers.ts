@@ -1,6 +1,6 @@
 /** Transport of Raft messages to the other voters. Not used with a single voter. */
-import type { NodeId } from "../protocol/ids.ts";
-import type { Message } from "../raft/mod.ts";
+import type { NodeId } from "../../protocol/ids.ts";
+import type { Message } from "../../raft/mod.ts";
 
 export interface Peers {
   /**

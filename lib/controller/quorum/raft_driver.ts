@@ -4,9 +4,9 @@
  *
  * Only one disk write runs at a time. If the outcome of a write is unknown, the node stops.
  */
-import { EXIT_DATA, EXIT_SOFTWARE, invariant } from "../io/mod.ts";
-import type { Deadline } from "../io/deadline.ts";
-import type { Io, Timer } from "../io/io.ts";
+import { EXIT_DATA, EXIT_SOFTWARE, invariant } from "../../io/mod.ts";
+import type { Deadline } from "../../io/deadline.ts";
+import type { Io, Timer } from "../../io/io.ts";
 import {
   CommittedEntryLost,
   type Entry,
@@ -16,9 +16,9 @@ import {
   type Raft,
   type Ready,
   type SnapshotMeta,
-} from "../raft/mod.ts";
-import type { RaftStore } from "../storage/types.ts";
-import { Histogram, logOf } from "../telemetry/mod.ts";
+} from "../../raft/mod.ts";
+import type { RaftStore } from "../../storage/types.ts";
+import { Histogram, logOf } from "../../telemetry/mod.ts";
 import type { Peers } from "./peers.ts";
 
 /** The state machine that Raft replicates. */

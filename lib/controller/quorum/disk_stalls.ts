@@ -2,7 +2,7 @@
  * Decides whether a node with a stalled disk gives up its work. That only helps if a majority of the nodes can still write. If the disks
  * stall together, for example because they are volumes of one storage system, the nodes keep their roles and wait.
  */
-import type { Io, Timer } from "../io/mod.ts";
+import type { Io, Timer } from "../../io/mod.ts";
 
 /** `waiting`: the disk is stalled, and the other nodes may be unable to take over. `yielding`: it is stalled, and they should take over. */
 export type StallState = "none" | "waiting" | "yielding";

@@ -2,17 +2,17 @@
  * Forwards metadata commands to the controller. If this node is the controller, executes the commands that other brokers forward. Commands
  * use dedicated connections, so that bulk data does not delay them.
  */
-import { type Deadline, DeadlineExceeded, Overloaded } from "../io/mod.ts";
-import { decode, DecodeError, type NodeId, nodeId, type Reader, type RequestPrefix } from "../protocol/mod.ts";
-import { decodeCommand, decodeReply, encodeCommand, encodeReply, type MetadataCommand, type MetadataReplies } from "../state/mod.ts";
-import { logOf } from "../telemetry/mod.ts";
-import { CommandTooLarge, NotController } from "./errors.ts";
-import { FactExchange } from "./fact_exchange.ts";
-import type { IncomingConnection, PurposeHandler } from "./peers/incoming.ts";
-import { Command, DescribeQuorum, Facts } from "./peers/messages.ts";
-import type { OutgoingConnection } from "./peers/outgoing.ts";
-import type { PeerNetwork } from "./peers/peer_network.ts";
-import type { QuorumStatus } from "./types.ts";
+import { type Deadline, DeadlineExceeded, Overloaded } from "../../io/mod.ts";
+import { decode, DecodeError, type NodeId, nodeId, type Reader, type RequestPrefix } from "../../protocol/mod.ts";
+import { decodeCommand, decodeReply, encodeCommand, encodeReply, type MetadataCommand, type MetadataReplies } from "../../state/mod.ts";
+import { logOf } from "../../telemetry/mod.ts";
+import { CommandTooLarge, NotController } from "../errors.ts";
+import { FactExchange } from "../fact_exchange.ts";
+import type { IncomingConnection, PurposeHandler } from "../peers/incoming.ts";
+import { Command, DescribeQuorum, Facts } from "../peers/messages.ts";
+import type { OutgoingConnection } from "../peers/outgoing.ts";
+import type { PeerNetwork } from "../peers/peer_network.ts";
+import type { QuorumStatus } from "../types.ts";
 
 export interface Executed<Kind extends MetadataCommand["kind"]> {
   readonly reply: MetadataReplies[Kind];

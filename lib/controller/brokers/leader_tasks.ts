@@ -1,12 +1,12 @@
 /** Background tasks of the Raft leader: fencing unresponsive brokers and electing preferred leaders. */
-import type { Io } from "../io/mod.ts";
-import type { Raft } from "../raft/mod.ts";
-import type { MetadataDelta, MetadataImage, PartitionKey } from "../state/mod.ts";
+import type { Io } from "../../io/mod.ts";
+import type { Raft } from "../../raft/mod.ts";
+import type { MetadataDelta, MetadataImage, PartitionKey } from "../../state/mod.ts";
 import { BrokerSessions } from "./broker_sessions.ts";
-import type { Peers } from "./peers.ts";
+import type { Peers } from "../quorum/peers.ts";
 import { PreferredLeaders } from "./preferred_leaders.ts";
-import type { Proposals } from "./proposals.ts";
-import type { ControllerSettings } from "./settings.ts";
+import type { Proposals } from "../commands/proposals.ts";
+import type { ControllerSettings } from "../settings.ts";
 
 export interface LeaderTasksOptions {
   readonly io: Io;

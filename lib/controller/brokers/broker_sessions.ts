@@ -2,12 +2,12 @@
  * Fences brokers that no longer respond, so that others take over their partitions. Only the Raft leader does this. It detects failures
  * through unanswered Raft heartbeats and, much sooner, through closed connections.
  */
-import type { Io, Timer } from "../io/mod.ts";
-import type { NodeId } from "../protocol/ids.ts";
-import type { Raft } from "../raft/mod.ts";
-import type { BrokerImage, BrokerInstance, MetadataImage } from "../state/mod.ts";
-import { logOf } from "../telemetry/mod.ts";
-import type { ControllerSettings } from "./settings.ts";
+import type { Io, Timer } from "../../io/mod.ts";
+import type { NodeId } from "../../protocol/ids.ts";
+import type { Raft } from "../../raft/mod.ts";
+import type { BrokerImage, BrokerInstance, MetadataImage } from "../../state/mod.ts";
+import { logOf } from "../../telemetry/mod.ts";
+import type { ControllerSettings } from "../settings.ts";
 
 export interface BrokerSessionsOptions {
   readonly io: Io;

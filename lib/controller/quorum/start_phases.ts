@@ -2,12 +2,12 @@
  * Tracks the startup of a node until its metadata is up to date. The commit index stored on disk may be stale, so startup ends only when
  * the node has caught up with the leader and applied an entry of the current term.
  */
-import type { Deadline, Io } from "../io/mod.ts";
-import { DeadlineExceeded } from "../io/mod.ts";
-import { ZERO_UUID } from "../protocol/mod.ts";
-import type { Raft } from "../raft/mod.ts";
-import type { MetadataImage } from "../state/mod.ts";
-import { NotController } from "./errors.ts";
+import type { Deadline, Io } from "../../io/mod.ts";
+import { DeadlineExceeded } from "../../io/mod.ts";
+import { ZERO_UUID } from "../../protocol/mod.ts";
+import type { Raft } from "../../raft/mod.ts";
+import type { MetadataImage } from "../../state/mod.ts";
+import { NotController } from "../errors.ts";
 
 /** The phases of a node's startup, in their usual order. After a leader change, the node may return to an earlier phase. */
 export type StartPhase = "electing a leader" | "applying committed entries" | "creating the cluster" | "usable";

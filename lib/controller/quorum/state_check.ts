@@ -3,9 +3,9 @@
  * checksum of its state at that entry, and commits the checksum to the log. All nodes thus see the same checksums, and agree on which node
  * differs from the majority.
  */
-import type { Io, Timer } from "../io/mod.ts";
-import type { NodeId } from "../protocol/ids.ts";
-import type { MetadataRecord } from "../state/mod.ts";
+import type { Io, Timer } from "../../io/mod.ts";
+import type { NodeId } from "../../protocol/ids.ts";
+import type { MetadataRecord } from "../../state/mod.ts";
 
 export interface StateCheckOptions {
   readonly io: Io;

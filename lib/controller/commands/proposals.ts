@@ -2,9 +2,9 @@
  * Metadata changes that are proposed but not applied yet. Each command is checked immediately against a speculative state, which includes
  * all earlier proposals. The caller gets the result after the change is committed and applied.
  */
-import type { Deadline, TimerHandle } from "../io/deadline.ts";
-import { DeadlineExceeded, invariant, Overloaded, stopIfBroken } from "../io/mod.ts";
-import type { Io } from "../io/io.ts";
+import type { Deadline, TimerHandle } from "../../io/deadline.ts";
+import { DeadlineExceeded, invariant, Overloaded, stopIfBroken } from "../../io/mod.ts";
+import type { Io } from "../../io/io.ts";
 import {
   decodeRecords,
   encodeRecords,
@@ -13,10 +13,10 @@ import {
   type MetadataRecord,
   type MetadataReplies,
   MetadataState,
-} from "../state/mod.ts";
-import { NotController } from "./errors.ts";
-import type { RaftDriver } from "./raft_driver.ts";
-import type { Entry } from "../raft/mod.ts";
+} from "../../state/mod.ts";
+import { NotController } from "../errors.ts";
+import type { RaftDriver } from "../quorum/raft_driver.ts";
+import type { Entry } from "../../raft/mod.ts";
 
 interface Waiting {
   /** Index of the Raft entry. The proposal is answered when this entry is applied. */

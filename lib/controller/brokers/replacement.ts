@@ -1,9 +1,9 @@
 /** Logs when a node that has lost its data begins to copy its partitions, and when it is in sync again. */
-import type { Io } from "../io/mod.ts";
-import { type NodeId, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
-import type { MetadataImage, TopicImage } from "../state/mod.ts";
-import { logOf } from "../telemetry/mod.ts";
-import type { Controller } from "./types.ts";
+import type { Io } from "../../io/mod.ts";
+import { type NodeId, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
+import type { MetadataImage, TopicImage } from "../../state/mod.ts";
+import { logOf } from "../../telemetry/mod.ts";
+import type { Controller } from "../types.ts";
 
 const NAMES_MAX = 10;
 const log = logOf("controller");

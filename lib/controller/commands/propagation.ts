@@ -2,9 +2,9 @@
  * Waits until all active brokers have applied an entry of the metadata. Clients can then use a new topic at once, whichever broker they
  * ask. Used on the Raft leader.
  */
-import { type Deadline, type Io, narrow } from "../io/mod.ts";
-import type { NodeId } from "../protocol/ids.ts";
-import type { Raft } from "../raft/mod.ts";
+import { type Deadline, type Io, narrow } from "../../io/mod.ts";
+import type { NodeId } from "../../protocol/ids.ts";
+import type { Raft } from "../../raft/mod.ts";
 
 /** Maximum time to wait. A broker that takes longer is overloaded, or has failed and is not fenced yet. */
 const PROPAGATION_MS = 2_000;

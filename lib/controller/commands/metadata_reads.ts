@@ -2,10 +2,10 @@
  * Checks that the local metadata is current before this node uses it to answer a request. A node that has not heard from the Raft leader
  * recently may have missed changes, so it first catches up with the leader's commit index.
  */
-import { type Deadline, DeadlineExceeded, type Io, narrow, nextTurn, Overloaded } from "../io/mod.ts";
-import type { Raft } from "../raft/mod.ts";
-import { NotController } from "./errors.ts";
-import type { MeasuredRoundTrips } from "./round_trips.ts";
+import { type Deadline, DeadlineExceeded, type Io, narrow, nextTurn, Overloaded } from "../../io/mod.ts";
+import type { Raft } from "../../raft/mod.ts";
+import { NotController } from "../errors.ts";
+import type { MeasuredRoundTrips } from "../round_trips.ts";
 
 /**
  * Maximum time to wait for the Raft leader to confirm that the local metadata is current, plus two round trips. After that, the node answers

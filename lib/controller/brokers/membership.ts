@@ -5,11 +5,11 @@
  * - Hands over partitions while its disk is full.
  * - Requests unfencing when the broker is healthy but fenced, for example after missed heartbeats.
  */
-import type { Deadline, Io, Timer } from "../io/mod.ts";
-import type { NodeId } from "../protocol/ids.ts";
-import { hasPartitionsToHandOver, type MetadataRules } from "../state/mod.ts";
-import { logOf } from "../telemetry/mod.ts";
-import type { BrokerRegistration, Controller } from "./types.ts";
+import type { Deadline, Io, Timer } from "../../io/mod.ts";
+import type { NodeId } from "../../protocol/ids.ts";
+import { hasPartitionsToHandOver, type MetadataRules } from "../../state/mod.ts";
+import { logOf } from "../../telemetry/mod.ts";
+import type { BrokerRegistration, Controller } from "../types.ts";
 
 /** Delay before a fenced broker asks to be unfenced. Keeps partition leadership from flapping when the connection is unstable. */
 const RETURN_AFTER_MS = 200;

@@ -2,10 +2,10 @@
  * Moves the leadership of each partition back to its preferred (first) replica once that replica is in sync again. This rebalances the
  * leaders after a rolling restart. Runs only on the Raft leader.
  */
-import type { Io, Timer } from "../io/mod.ts";
-import type { Raft } from "../raft/mod.ts";
-import type { Election, MetadataImage, PartitionKey, TopicImage } from "../state/mod.ts";
-import { logOf } from "../telemetry/mod.ts";
+import type { Io, Timer } from "../../io/mod.ts";
+import type { Raft } from "../../raft/mod.ts";
+import type { Election, MetadataImage, PartitionKey, TopicImage } from "../../state/mod.ts";
+import { logOf } from "../../telemetry/mod.ts";
 
 export interface PreferredLeadersOptions {
   readonly io: Io;

@@ -1,6 +1,6 @@
 /** Decides when the nodes that join a rescued cluster become voters (decision 36). Until then, they receive the log as observers. */
-import type { NodeId } from "../protocol/ids.ts";
-import type { RaftStatus } from "../raft/mod.ts";
+import type { NodeId } from "../../protocol/ids.ts";
+import type { RaftStatus } from "../../raft/mod.ts";
 
 /**
  * Returns the voters with one more node, or null if no node should be added now. Only meaningful on the leader.

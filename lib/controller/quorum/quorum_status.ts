@@ -1,7 +1,7 @@
 /** Describes the voters and their progress, for DescribeQuorum and for metrics. */
-import type { Clock } from "../io/mod.ts";
+import type { Clock } from "../../io/mod.ts";
 import type { RaftDriver } from "./raft_driver.ts";
-import type { QuorumStatus } from "./types.ts";
+import type { QuorumStatus } from "../types.ts";
 
 export function quorumStatus({ raft, snapshotFailure }: RaftDriver, clock: Clock): QuorumStatus {
   const { id, leader, term, commit, lastIndex, voters, followers } = raft.status;

@@ -1,14 +1,14 @@
 /** Entry point of the storage module. `openStorage` opens a data directory and recovers its content. */
 import { type Io, IoFailed } from "../io/mod.ts";
-import { claimDataDirectory, refusedBySystem } from "./data_directory.ts";
-import { MANIFEST_FILE, readManifest } from "./manifest.ts";
+import { claimDataDirectory, refusedBySystem } from "./directory/data_directory.ts";
+import { MANIFEST_FILE, readManifest } from "./checkpoint/manifest.ts";
 import { NodeStorage } from "./node_storage.ts";
 import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "./settings.ts";
 
-export { DAMAGED_FOLDER, type DirectoryRepair, readIdentity } from "./data_directory.ts";
+export { DAMAGED_FOLDER, type DirectoryRepair, readIdentity } from "./directory/data_directory.ts";
 export * from "./errors.ts";
 export type * from "./types.ts";
-export { type StartupRollback, startupRollback } from "./startup_rollback.ts";
+export { type StartupRollback, startupRollback } from "./directory/startup_rollback.ts";
 export {
   DEFAULT_LOG_SETTINGS,
   DEFAULT_STORAGE_SETTINGS,
@@ -16,9 +16,9 @@ export {
   type StorageLog,
   type StorageSettings,
 } from "./settings.ts";
-export { isSequenceBefore } from "./log/sequences.ts";
+export { isSequenceBefore } from "./log/producers/sequences.ts";
 export { NodeStorage } from "./node_storage.ts";
-export { RETIRED, type Witness } from "./witness.ts";
+export { RETIRED, type Witness } from "./directory/witness.ts";
 export { TopicNameLog } from "./topic_name_log.ts";
 
 const REBUILD = "it is rebuilt from all segments. Segments that were lost too are detected only if another node has a replica. " +

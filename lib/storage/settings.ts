@@ -1,6 +1,6 @@
 /** Settings of a node's storage, with their defaults. `node.ts` derives them from the broker's configuration. */
 import type { Uuid } from "../protocol/ids.ts";
-import type { DirectoryRepair } from "./data_directory.ts";
+import type { DirectoryRepair } from "./directory/data_directory.ts";
 import type { LogSettings } from "./types.ts";
 
 /** Writes a structured log line. */

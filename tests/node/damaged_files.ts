@@ -2,7 +2,7 @@
 import { Admin, Consumer, Producer } from "../../lib/connect.ts";
 import { baseOffsetOf, forEachBatch } from "../../lib/protocol/mod.ts";
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
-import type { Segment } from "../../lib/storage/log/segment.ts";
+import type { Segment } from "../../lib/storage/log/segments/segment.ts";
 import { type ClusterOptions, TestCluster } from "../support/cluster.ts";
 
 const LATER = { op: "test", at: Infinity };

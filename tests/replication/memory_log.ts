@@ -16,9 +16,9 @@ import {
   readEndTransactionMarker,
 } from "../../lib/protocol/records/mod.ts";
 import { CorruptLog, OffsetOutOfRange } from "../../lib/storage/errors.ts";
-import { abortedBy } from "../../lib/storage/log/aborted_transactions.ts";
+import { abortedBy } from "../../lib/storage/log/segments/aborted_transactions.ts";
 import { EpochHistory } from "../../lib/storage/log/epochs.ts";
-import { ProducerStates } from "../../lib/storage/log/producers.ts";
+import { ProducerStates } from "../../lib/storage/log/producers/producers.ts";
 import type {
   AbortedTransaction,
   ActiveProducer,

@@ -1,7 +1,7 @@
 /** The rules for records that fill a hole (decision 37). */
 import { expect, test } from "bun:test";
 import { baseOffsetOf } from "../../lib/protocol/mod.ts";
-import { emptyBatch } from "../../lib/storage/compacted_batch.ts";
+import { emptyBatch } from "../../lib/storage/cleanup/compacted_batch.ts";
 import { acceptCopy, combineProgress, progressFrom } from "../../lib/storage/damage/copy_check.ts";
 import type { ReplicaCopy } from "../../lib/storage/mod.ts";
 

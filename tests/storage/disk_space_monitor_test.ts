@@ -1,7 +1,7 @@
 /** When the free disk space is checked, and how much of it stays free. */
 import { expect, test } from "bun:test";
 import type { Io } from "../../lib/io/mod.ts";
-import { DiskSpaceMonitor } from "../../lib/storage/disk_space_monitor.ts";
+import { DiskSpaceMonitor } from "../../lib/storage/directory/disk_space_monitor.ts";
 import { DEFAULT_STORAGE_SETTINGS } from "../../lib/storage/settings.ts";
 import { settle } from "../broker/handlers/broker_setup.ts";
 import { ManualTime } from "../replication/manual_time.ts";

@@ -1,6 +1,6 @@
 /** The cache of open segment and index files. */
 import { expect, test } from "bun:test";
-import { FileCache } from "../../lib/storage/file_cache.ts";
+import { FileCache } from "../../lib/storage/directory/file_cache.ts";
 import { testIo } from "./setup.ts";
 
 test("FileCache returns to its limit after more files were in use at the same time", async () => {

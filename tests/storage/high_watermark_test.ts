@@ -1,7 +1,7 @@
 /** Tests of the high watermark that a log keeps over restarts. */
 import { expect, test } from "bun:test";
 import { openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
-import { readManifest, writeManifest } from "../../lib/storage/manifest.ts";
+import { readManifest, writeManifest } from "../../lib/storage/checkpoint/manifest.ts";
 import { faultyDisk } from "./faulty_disk.ts";
 import { append, batch, deadline, DIRECTORY, id, logSettings, memory, SETTINGS, synced, testIo } from "./setup.ts";
 

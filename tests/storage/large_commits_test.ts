@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import type { Io } from "../../lib/io/mod.ts";
 import { type NodeStorage, openStorage } from "../../lib/storage/mod.ts";
 import type { StorageSettings } from "../../lib/storage/settings.ts";
-import { readWholeFile, replaceFile } from "../../lib/storage/durable_file.ts";
+import { readWholeFile, replaceFile } from "../../lib/storage/directory/durable_file.ts";
 import { GroupCommit } from "../../lib/storage/wal/group_commit.ts";
 import { type CrashPoint, faultyDisk } from "./faulty_disk.ts";
 import { append, batch, deadline, DIRECTORY, durable, id, logSettings, memory, readAll, SETTINGS, testIo } from "./setup.ts";

@@ -1,8 +1,8 @@
 /** Tests for the sequence numbers of idempotent producers (KIP-98, HAZARDS E1). */
 import { expect, test } from "bun:test";
 import { readBatchHeader } from "../../lib/protocol/records/mod.ts";
-import { ProducerStates } from "../../lib/storage/log/producers.ts";
-import { addToSequence } from "../../lib/storage/log/sequences.ts";
+import { ProducerStates } from "../../lib/storage/log/producers/producers.ts";
+import { addToSequence } from "../../lib/storage/log/producers/sequences.ts";
 import { batch } from "./setup.ts";
 
 const MAX = 2 ** 31 - 1;

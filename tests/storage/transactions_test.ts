@@ -7,7 +7,7 @@ import {
   readBatchHeader,
   readEndTransactionMarker,
 } from "../../lib/protocol/records/mod.ts";
-import { ProducerStates } from "../../lib/storage/log/producers.ts";
+import { ProducerStates } from "../../lib/storage/log/producers/producers.ts";
 
 /** Applies batches in offset order, as a log does. */
 class Log {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { IoFailed } from "../../lib/io/mod.ts";
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
-import { Writeback } from "../../lib/storage/writeback.ts";
+import { Writeback } from "../../lib/storage/checkpoint/writeback.ts";
 import { memory, testIo } from "./setup.ts";
 
 const SETTINGS = { tailBytesMax: 1_000, tailHeldBytesMax: 100, tailBytesLimit: 2_000, recoveryMemoryBytes: 0 };

@@ -6,7 +6,7 @@ import { Closed, DeadlineExceeded, type Io, IoFailed, type Timer } from "../../i
 import { isFileDamage } from "../errors.ts";
 import type { Hole } from "../log/log_damage.ts";
 import type { StoredLog } from "../log/partition_log.ts";
-import type { Segment } from "../log/segment.ts";
+import type { Segment } from "../log/segments/segment.ts";
 import type { Damage, OtherReplicas } from "../types.ts";
 import { NotRestored, Restore, type RestoreDependencies } from "./restore.ts";
 

@@ -7,11 +7,11 @@
 import { type Io, IoFailed } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import { baseOffsetOf, forEachBatch, lastOffsetOf } from "../../protocol/records/mod.ts";
-import { emptyBatch } from "../compacted_batch.ts";
+import { emptyBatch } from "../cleanup/compacted_batch.ts";
 import type { Hole } from "../log/log_damage.ts";
 import type { StoredLog } from "../log/partition_log.ts";
-import type { Segment } from "../log/segment.ts";
-import { SwapWriter } from "../swap_writer.ts";
+import type { Segment } from "../log/segments/segment.ts";
+import { SwapWriter } from "../cleanup/swap_writer.ts";
 import type { OtherReplicas, ReplicaCopy } from "../types.ts";
 import { acceptCopy, type Accepted, combineProgress, type CompactionProgress, progressFrom } from "./copy_check.ts";
 

@@ -4,7 +4,7 @@
  */
 import { Closed, DeadlineExceeded, type Io, IoFailed, type Timer } from "../../io/mod.ts";
 import type { StoredLog } from "../log/partition_log.ts";
-import type { Segment } from "../log/segment.ts";
+import type { Segment } from "../log/segments/segment.ts";
 import type { StorageSettings } from "../settings.ts";
 
 /** Maximum delay between the start of the node and the first pass. Otherwise a node that restarts every day would never check its data. */

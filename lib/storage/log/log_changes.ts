@@ -8,7 +8,7 @@ import type { LogDependencies } from "./log_dependencies.ts";
 import type { LogRepair } from "./log_repair.ts";
 import type { LogChange, LogState, SwappedSegment } from "./log_state.ts";
 import type { StoredLog } from "./partition_log.ts";
-import type { Segment } from "./segment.ts";
+import type { Segment } from "./segments/segment.ts";
 
 export class LogChanges {
   readonly #dependencies: LogDependencies;

@@ -6,8 +6,8 @@ import { type Deadline, DeadlineExceeded } from "../../io/mod.ts";
 import { CorruptLog, RecordsUnavailable } from "../errors.ts";
 import type { DamageState } from "../types.ts";
 import type { LogState } from "./log_state.ts";
-import type { Segment } from "./segment.ts";
-import { SegmentWalk, type Span } from "./segment_walk.ts";
+import type { Segment } from "./segments/segment.ts";
+import { SegmentWalk, type Span } from "./segments/segment_walk.ts";
 
 /** A part of a segment's file that cannot be read. */
 export interface Hole extends Span {

@@ -2,8 +2,8 @@
 import type { StorageSettings } from "../settings.ts";
 import type { GroupCommit } from "../wal/group_commit.ts";
 import type { StoredLog } from "./partition_log.ts";
-import type { StoreDependencies } from "./segment_store.ts";
-import type { SegmentSyncs } from "./segment_syncs.ts";
+import type { StoreDependencies } from "./segments/segment_store.ts";
+import type { SegmentSyncs } from "./segments/segment_syncs.ts";
 
 export interface LogDependencies extends StoreDependencies {
   readonly settings: StorageSettings;

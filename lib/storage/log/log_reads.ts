@@ -7,10 +7,10 @@ import type { Int64 } from "../../protocol/mod.ts";
 import { forEachBatch, lastOffsetOf } from "../../protocol/records/mod.ts";
 import { CorruptLog, isFileDamage, OffsetOutOfRange, RecordsUnavailable } from "../errors.ts";
 import type { LogRead, TimestampOffset } from "../types.ts";
-import type { AbortedEntry } from "./aborted_transactions.ts";
+import type { AbortedEntry } from "./segments/aborted_transactions.ts";
 import type { LogState } from "./log_state.ts";
-import type { Segment } from "./segment.ts";
-import { EMPTY_READ } from "./segment_reader.ts";
+import type { Segment } from "./segments/segment.ts";
+import { EMPTY_READ } from "./segments/segment_reader.ts";
 import { firstAtOrAfter, largestTimestamp, type SearchRange } from "./timestamp_search.ts";
 
 const SCAN_BYTES = 1024 * 1024;

@@ -5,9 +5,9 @@
 import { IoFailed } from "../../io/mod.ts";
 import { hasValidCrc, lastOffsetOf, maxTimestampOf } from "../../protocol/records/mod.ts";
 import { CorruptLog, isFileDamage, RESTORE_ADVICE } from "../errors.ts";
-import { misplaced } from "./batch_place.ts";
+import { misplaced } from "./segments/batch_place.ts";
 import type { LogState, SwappedSegment } from "./log_state.ts";
-import { Segment, type SerializedSegment } from "./segment.ts";
+import { Segment, type SerializedSegment } from "./segments/segment.ts";
 
 /** Error codes that concern a single file. The log with this file goes offline, and the node continues. */
 const UNUSABLE = new Set(["EISDIR", "ENOTDIR", "EACCES", "EPERM", "EIO", "ELOOP"]);

@@ -18,15 +18,15 @@ import {
 } from "../../protocol/records/mod.ts";
 import { isInCluster, type StorageLog } from "../settings.ts";
 import type { LogSettings, PartitionLog } from "../types.ts";
-import type { SegmentBounds } from "./batch_place.ts";
+import type { SegmentBounds } from "./segments/batch_place.ts";
 import { EpochHistory } from "./epochs.ts";
 import { LogDamage } from "./log_damage.ts";
 import type { LogDependencies } from "./log_dependencies.ts";
 import { LogPhase } from "./log_phase.ts";
 import type { StoredLog } from "./partition_log.ts";
-import { ProducerStates } from "./producers.ts";
-import { Segment, type SerializedSegment } from "./segment.ts";
-import type { SegmentStore } from "./segment_store.ts";
+import { ProducerStates } from "./producers/producers.ts";
+import { Segment, type SerializedSegment } from "./segments/segment.ts";
+import type { SegmentStore } from "./segments/segment_store.ts";
 import { type SerializedLog, serializeLog } from "./serialized_log.ts";
 import { Tail } from "./tail.ts";
 

@@ -4,8 +4,8 @@
  */
 import { IoFailed } from "../../io/mod.ts";
 import type { LogState } from "./log_state.ts";
-import type { Segment } from "./segment.ts";
-import type { SegmentSyncs } from "./segment_syncs.ts";
+import type { Segment } from "./segments/segment.ts";
+import type { SegmentSyncs } from "./segments/segment_syncs.ts";
 
 export class LogSyncs {
   readonly #state: LogState;

@@ -9,7 +9,7 @@ import type { Int64 } from "../../protocol/int64.ts";
 import { readBatchHeader, writeInt32 } from "../../protocol/records/mod.ts";
 import { uuidToBytes } from "../../protocol/wire/mod.ts";
 import { OffsetOutOfRange } from "../errors.ts";
-import type { AbortedEntry } from "./aborted_transactions.ts";
+import type { AbortedEntry } from "./segments/aborted_transactions.ts";
 import type {
   ActiveProducer,
   EpochEnd,
@@ -24,7 +24,7 @@ import type {
   TransactionMarker,
 } from "../types.ts";
 import type { GroupCommit, Participant } from "../wal/group_commit.ts";
-import type { SegmentBounds } from "./batch_place.ts";
+import type { SegmentBounds } from "./segments/batch_place.ts";
 import { DurableWaiters } from "./durable_waiters.ts";
 import { LogAppends } from "./log_appends.ts";
 import { LogChanges } from "./log_changes.ts";
@@ -34,11 +34,11 @@ import { LogReads } from "./log_reads.ts";
 import { LogRepair } from "./log_repair.ts";
 import { LogState } from "./log_state.ts";
 import { LogSyncs } from "./log_syncs.ts";
-import type { ProducerStates } from "./producers.ts";
+import type { ProducerStates } from "./producers/producers.ts";
 import { digestOf, readCopy } from "./replica_reads.ts";
-import { Segment } from "./segment.ts";
-import { SegmentStore } from "./segment_store.ts";
-import { SegmentWalk } from "./segment_walk.ts";
+import { Segment } from "./segments/segment.ts";
+import { SegmentStore } from "./segments/segment_store.ts";
+import { SegmentWalk } from "./segments/segment_walk.ts";
 import { restoreLog, type SerializedLog } from "./serialized_log.ts";
 import { TailWriter } from "./tail_writer.ts";
 

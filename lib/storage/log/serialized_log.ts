@@ -3,9 +3,9 @@ import type { Uuid } from "../../protocol/ids.ts";
 import { int64ToJson } from "../../protocol/mod.ts";
 import type { OffsetRange } from "./log_damage.ts";
 import type { LogChange, LogState } from "./log_state.ts";
-import type { CommittedProducers, ProducerRow } from "./producer_rows.ts";
-import type { EndedRow } from "./producers.ts";
-import { Segment, type SerializedSegment } from "./segment.ts";
+import type { CommittedProducers, ProducerRow } from "./producers/producer_rows.ts";
+import type { EndedRow } from "./producers/producers.ts";
+import { Segment, type SerializedSegment } from "./segments/segment.ts";
 import type { TailEntry } from "./tail.ts";
 
 /** State of a log in the checkpoint. The fields have the same meaning as in `LogState`. */

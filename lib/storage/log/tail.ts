@@ -7,7 +7,7 @@ import { type Lease } from "../../io/mod.ts";
 import type { Int64 } from "../../protocol/mod.ts";
 import { baseOffsetOf, batchSize, lastOffsetOf } from "../../protocol/records/mod.ts";
 import type { LogRead } from "../types.ts";
-import type { Segment } from "./segment.ts";
+import type { Segment } from "./segments/segment.ts";
 
 export interface TailEntry {
   readonly baseOffset: number;

@@ -3,7 +3,7 @@ import { invariant, type WriteOptions } from "../../io/mod.ts";
 import type { LogDependencies } from "./log_dependencies.ts";
 import type { LogRepair } from "./log_repair.ts";
 import type { LogState } from "./log_state.ts";
-import type { SegmentStore } from "./segment_store.ts";
+import type { SegmentStore } from "./segments/segment_store.ts";
 import type { TailEntry } from "./tail.ts";
 
 /** Limit for a single write to a segment. Larger writes take milliseconds and would delay group commits. */

@@ -1,7 +1,7 @@
 /** Collects the entries, batches and callbacks of one group commit, which are written and synced together. Does no I/O. */
 import { EntryBuffer, headersCrcOf, type LogIdBytes } from "./entry.ts";
 import { FRAME_HEADER_BYTES, sealFrame, type WalPosition } from "./frame.ts";
-import type { NewDirectory } from "../fresh_directories.ts";
+import type { NewDirectory } from "../checkpoint/fresh_directories.ts";
 
 /** A log with batches in a group commit. Each log is notified once per commit. */
 export interface Participant {

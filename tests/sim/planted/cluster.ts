@@ -22,7 +22,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a read checks only the checksum of its first batch",
     tier,
-    file: "lib/storage/log/segment_reader.ts",
+    file: "lib/storage/log/segments/segment_reader.ts",
     line: " && hasValidCrc(bytes, stop) &&",
     wrong: " &&",
     script: "tests/sim/scripts/cluster/damage_found_by_reads.json",
@@ -134,7 +134,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "compaction removes tombstones that an absent replica lacks",
     tier,
-    file: "lib/storage/compaction_filter.ts",
+    file: "lib/storage/cleanup/compaction_filter.ts",
     line: " && header.baseOffset < this.#log.purgeOffset && !this.#log.settings.keepsTombstones",
     wrong: "",
   },

@@ -2,7 +2,7 @@
 import type { PlantedBug } from "./types.ts";
 
 const PROPOSALS = "lib/controller/commands/proposals.ts";
-const STORE = "lib/storage/raft_store.ts";
+const STORE = "lib/storage/raft/raft_store.ts";
 const tier = "metadata";
 
 export const PLANTED: readonly PlantedBug[] = [

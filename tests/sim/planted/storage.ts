@@ -187,7 +187,7 @@ export const PLANTED: readonly PlantedBug[] = [
       "",
       4_000,
     ),
-    also: [{ file: "lib/storage/compaction_filter.ts", line: " && header.baseOffset < this.#log.purgeOffset", wrong: "" }],
+    also: [{ file: "lib/storage/cleanup/compaction_filter.ts", line: " && header.baseOffset < this.#log.purgeOffset", wrong: "" }],
   },
   bug(
     "a tombstone is removed too early",

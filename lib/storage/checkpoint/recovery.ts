@@ -1,0 +1,353 @@
+/**
+ * Recovers the logs and Raft's state when a node starts. Loads the checkpoint, checks the part of the WAL after the checkpoint, and replays
+ * it into the logs. After a crash during recovery, the next start repeats all steps. Up to `keptBytesMax` bytes of the WAL stay in memory
+ * between checking and replaying. The rest is read twice.
+ */
+import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
+import type { Uuid } from "../../protocol/ids.ts";
+import { readAll } from "../log/segments/read_all.ts";
+import type { LogChange } from "../log/log_state.ts";
+import type { StoredLog } from "../log/partition_log.ts";
+import type { SerializedLog } from "../log/serialized_log.ts";
+import type { Manifest } from "./manifest.ts";
+import type { StoredRaft } from "../raft/raft_store.ts";
+import { forEachEntry, type LogStateEntry, type LogWalEntry } from "../wal/entry.ts";
+import { FRAME_HEADER_BYTES, type FrameHeader, readFrameHeader, type WalPosition } from "../wal/frame.ts";
+import type { WalFile, WalFiles } from "../wal/file.ts";
+import { endsTooEarly, rescanWal, type ScannedFrame, scanWal } from "../wal/scan.ts";
+import { isUuidDirectory, uuidOfDirectory } from "../directory/log_directory.ts";
+
+export interface RecoveryDependencies {
+  readonly io: Io;
+  readonly nodeId: number;
+  readonly topicsDirectory: string;
+  readonly files: WalFiles;
+  readonly raft: StoredRaft;
+  /** True if Raft's files were set aside. Raft's entries in the WAL are then skipped. */
+  readonly discardsRaft: boolean;
+  readonly fileMs: number;
+  find(topicId: Uuid, partition: number): StoredLog | null;
+  /** Creates the log in memory. @param exists whether the log's directory is on disk. */
+  open(topicId: Uuid, partition: number, exists: boolean): StoredLog;
+  forget(log: StoredLog): void;
+  /**
+   * Memory limit for caching WAL frames between the two passes of recovery (verify, then replay). Frames that do not fit are read twice.
+   */
+  readonly keptBytesMax: number;
+  /** Starts writing replayed records to their segments, and waits while memory is full. @throws the error of a failed write. */
+  relieve(): Promise<void>;
+}
+
+export interface Recovered {
+  /** The WAL file to which the node will append, starting at position `at`. */
+  readonly file: WalFile;
+  readonly at: WalPosition;
+  readonly replayedFrames: number;
+  readonly replayedBytes: number;
+  /** Number of appends in the replayed frames. */
+  readonly replayedAppends: number;
+  /** WAL files that the checkpoint still needs, oldest first. */
+  readonly generations: readonly number[];
+  /** Numbers of the obsolete WAL files. They can be reused once a checkpoint points to the new WAL file. */
+  readonly oldGenerations: readonly number[];
+}
+
+/**
+ * Recovers the logs and Raft's state. @param manifest the checkpoint. Null for a new directory, or if the checkpoint is missing or damaged:
+ * then all segments are read.
+ */
+export async function recover(dependencies: RecoveryDependencies, manifest: Manifest | null): Promise<Recovered> {
+  const { io, nodeId, files, raft, keptBytesMax } = dependencies;
+  const generations = await files.list();
+  const isClean = isCleanStop(manifest, generations);
+  if (!dependencies.discardsRaft) await raft.load(deadlineOf(dependencies, "raft.load"), manifest?.raftIndex ?? 0, isClean);
+  const from = manifest?.wal ?? await startOf(dependencies, generations[0] ?? 0);
+  const source = { io, nodeId, generations, path: (generation: number) => files.path(generation), keptBytesMax };
+  const replay = new Replay(dependencies);
+  const kept: ScannedFrame[] = [];
+  /** Position of the first frame that did not fit into memory. Frames from there on are read again for the replay. */
+  let rest: WalPosition | null = null;
+  let end = from;
+  let last: FrameHeader | null = null;
+  /** For each non-empty WAL file: the file's number, and the sequence number of its last frame plus one. */
+  const ends = new Map<number, number>();
+  let replayedFrames = 0;
+  let replayedBytes = 0;
+  const states = new LogStates();
+  if (!isClean && (generations.length > 0 || manifest !== null)) {
+    // Check all frames before changing any file, because replaying truncates segments to their size in the checkpoint. If a frame is
+    // damaged, the truncated part may be the only copy of its records. Raft entries change no file, so they are replayed during the check.
+    end = await scanWal(source, from, (frame) => {
+      replay.raft(frame, states);
+      if (frame.staysValid && rest === null) kept.push(frame);
+      else rest ??= frame.header;
+      last = frame.header;
+      ends.set(last.generation, last.sequence + 1);
+      replayedFrames++;
+      replayedBytes += frameBytes(frame.header);
+    });
+    if (end.sequence < (manifest?.sequence ?? 0)) throw endsTooEarly(files.path(end.generation), end, manifest!.sequence!);
+  }
+  raft.checkCommitted();
+  if (last !== null) await makeDurable(dependencies, last);
+  const savedLogs = states.restore(dependencies, manifest, isClean);
+  if (manifest === null) await rebuildLogs(dependencies);
+  for (const saved of savedLogs) if (saved.pending !== undefined) await replay.pending(saved, saved.pending);
+  if (last === null) {
+    const generation = (generations.at(-1) ?? from.generation) + 1;
+    const at = { ...end, generation, position: 0 };
+    return {
+      file: await files.take(generation),
+      at,
+      replayedFrames,
+      replayedBytes,
+      replayedAppends: 0,
+      generations: [generation],
+      oldGenerations: generations,
+    };
+  }
+  for (const frame of kept) await replay.frame(frame);
+  replay.applyCollected();
+  if (rest !== null) {
+    await rescanWal({ ...source, keptBytesMax: 0 }, rest, ends, async (frame) => {
+      await replay.frame(frame);
+      await dependencies.relieve();
+    });
+  }
+  io.coveragePoint("storage.recovery.replayed");
+  // Files after the last frame are empty: the node was killed right after it had created them. Keep the older files until the next
+  // checkpoint, because the current checkpoint may not be durable yet.
+  for (const generation of generations) if (generation > end.generation) await files.free(generation);
+  const file = await files.reopen(end.generation);
+  const needed = generations.filter((generation) => generation <= end.generation);
+  return { file, at: end, replayedFrames, replayedBytes, replayedAppends: replay.appends, generations: needed, oldGenerations: [] };
+}
+
+const frameBytes = ({ entriesBytes, batchesBytes }: FrameHeader): number => FRAME_HEADER_BYTES + entriesBytes + batchesBytes;
+
+/**
+ * Rewrites the last frame of the WAL in place and syncs it. If the previous process died before or during the sync of that frame, the frame
+ * may exist only in the page cache (HAZARDS W1). All earlier frames are durable, because each frame is written after the previous one was
+ * synced.
+ */
+async function makeDurable(dependencies: RecoveryDependencies, header: FrameHeader): Promise<void> {
+  const { io, files } = dependencies;
+  const path = files.path(header.generation);
+  const deadline = deadlineOf(dependencies, "wal.rewrite");
+  const file = await io.disk.open(path, { mode: "write" }, deadline);
+  try {
+    const bytes = new Uint8Array(frameBytes(header));
+    if (await readAll(file, bytes, header.position, deadline) < bytes.length) throw new IoFailed("read", path, "EIO");
+    await file.write([bytes], header.position, deadline);
+    await file.sync(deadline);
+  } finally {
+    await file.close(deadlineOf(dependencies, "wal.close"));
+  }
+}
+
+/**
+ * Returns whether the node stopped cleanly, in which case the WAL need not be read.
+ * Returns false if a WAL file is newer than the checkpoint, because the checkpoint may then be an old copy from a backup.
+ */
+const isCleanStop = (manifest: Manifest | null, generations: readonly number[]): boolean =>
+  manifest?.clean === true && generations.every((generation) => generation <= manifest.wal.generation);
+
+/** Returns the position at which to start the replay when there is no checkpoint: the first frame of the oldest WAL file. */
+async function startOf({ io, files }: RecoveryDependencies, generation: number): Promise<WalPosition> {
+  const at: WalPosition = { generation, position: 0, sequence: 1, previousCrc: 0 };
+  if (generation === 0) return at;
+
+  const deadline = io.deadlines.in("wal.recover", 30_000);
+  const file = await io.disk.open(files.path(generation), { mode: "read" }, deadline);
+  try {
+    const bytes = new Uint8Array(FRAME_HEADER_BYTES);
+    const count = await file.read(bytes, 0, deadline);
+    const header = count === bytes.length ? readFrameHeader(bytes, 0) : null;
+    return header?.generation === generation ? { ...at, sequence: header.sequence, previousCrc: header.previousCrc } : at;
+  } finally {
+    await file.close(deadline);
+  }
+}
+
+/**
+ * Collects the latest state of each log from the WAL. A commit writes such a state when its batches go directly to the segments
+ * (`large_commits.ts`). The state supersedes the checkpoint and the log's earlier WAL entries.
+ */
+class LogStates {
+  readonly #latest = new Map<string, { readonly state: Uint8Array; readonly sequence: number }>();
+
+  add({ topicId, partition, state }: LogStateEntry, sequence: number): void {
+    // Copy the state, because the frame may not stay in memory.
+    this.#latest.set(`${topicId}/${partition}`, { state: state.slice(), sequence });
+  }
+
+  /** Creates the logs in memory and returns their states. A state found in the WAL takes precedence over the one in the checkpoint. */
+  restore({ open }: RecoveryDependencies, manifest: Manifest | null, isClean: boolean): readonly SerializedLog[] {
+    const savedLogs = new Map((manifest?.logs ?? []).map((saved) => [`${saved.topicId}/${saved.partition}`, saved]));
+    for (const [key, { state }] of this.#latest) savedLogs.set(key, JSON.parse(new TextDecoder().decode(state)) as SerializedLog);
+    for (const [key, saved] of savedLogs) {
+      const hasFiles = saved.segments.some(([, size]) => size > 0);
+      const log = open(saved.topicId, saved.partition, hasFiles);
+      log.restore(saved, this.#latest.get(key)?.sequence);
+      // The segment may have batches of a commit that a crash has interrupted, even if the WAL has nothing of this log.
+      if (!isClean && hasFiles) log.repair.beginRecovery();
+    }
+    return [...savedLogs.values()];
+  }
+}
+
+type AppendEntry = Extract<LogWalEntry, { kind: "append" }>;
+
+/** Applies the entries of the WAL to the logs and to Raft. */
+class Replay {
+  readonly #dependencies: RecoveryDependencies;
+  /** Logs with replayed entries. */
+  readonly #changed = new Set<StoredLog>();
+  /**
+   * Appends that wait for `applyCollected`, by topic and partition. The WAL interleaves thousands of logs. Replaying one log after another
+   * is faster, because the state of the log stays in the processor's cache.
+   */
+  readonly #collected = new Map<Uuid, { readonly entry: AppendEntry; readonly sequence: number }[][]>();
+  /** Number of replayed appends. */
+  appends = 0;
+
+  constructor(dependencies: RecoveryDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Completes a truncation, deletion or compaction that was in progress when the checkpoint was written. */
+  async pending({ topicId, partition }: SerializedLog, change: LogChange): Promise<void> {
+    this.#dependencies.io.coveragePoint("storage.recovery.pending");
+    await this.#change({ topicId, partition, ...change });
+  }
+
+  /**
+   * Processes a frame in the first pass of recovery: replays its Raft entries, and adds its `logState` entries to `states`.
+   * @throws {CorruptLog} if a Raft entry is missing.
+   */
+  raft({ entries, batches, header: { sequence } }: ScannedFrame, states: LogStates): void {
+    forEachEntry(entries, batches, {
+      raft: (entry) => void (this.#dependencies.discardsRaft || this.#dependencies.raft.replay(entry)),
+      logState: (entry) => states.add(entry, sequence),
+    });
+  }
+
+  /**
+   * Replays the partition entries of a WAL frame, and skips its Raft entries. If the frame stays in memory, its appends are queued, and
+   * `applyCollected` applies them later.
+   */
+  async frame({ entries, batches, staysValid, header: { sequence } }: ScannedFrame): Promise<void> {
+    // Entries that cannot be applied synchronously: the first one that changes files, and all later ones.
+    let waiting: LogWalEntry[] | null = null;
+    const log = (entry: LogWalEntry): void => {
+      if (waiting !== null) waiting.push(entry);
+      else if (entry.kind !== "append") waiting = [entry];
+      else if (staysValid) this.#collect(entry, sequence);
+      else this.#append(entry, staysValid, sequence);
+    };
+    forEachEntry(entries, batches, { log });
+    if (waiting !== null) this.applyCollected();
+    for (const entry of waiting ?? [] as LogWalEntry[]) {
+      if (entry.kind === "append") this.#append(entry, staysValid, sequence);
+      else await this.#change(entry, sequence);
+    }
+  }
+
+  /** Replays the collected appends, one log after another. Call this before any other change to a log. */
+  applyCollected(): void {
+    for (const partitions of this.#collected.values()) {
+      partitions.forEach((appends) => {
+        for (const { entry, sequence } of appends) this.#append(entry, true, sequence);
+      });
+    }
+    this.#collected.clear();
+  }
+
+  #collect(entry: AppendEntry, sequence: number): void {
+    let partitions = this.#collected.get(entry.topicId);
+    if (partitions === undefined) this.#collected.set(entry.topicId, partitions = []);
+    (partitions[entry.partition] ??= []).push({ entry, sequence });
+  }
+
+  /** Replays an append in memory only. Opening the files of thousands of logs would slow down recovery. */
+  #append({ topicId, partition, baseOffset, bytes }: AppendEntry, staysValid: boolean, sequence: number): void {
+    const { find, open } = this.#dependencies;
+    this.appends++;
+    let log = find(topicId, partition);
+    if (log === null) {
+      // The log is newer than the checkpoint, so all its records are in the WAL.
+      log = open(topicId, partition, false);
+    }
+    if (sequence <= log.recoveredTo) return;
+    if (!this.#changed.has(log)) {
+      this.#changed.add(log);
+      log.repair.beginRecovery();
+    }
+    log.replayAppend(bytes, baseOffset, staysValid);
+  }
+
+  /** @param sequence sequence number of the frame with this entry. */
+  async #change(entry: Exclude<LogWalEntry, AppendEntry>, sequence = Infinity): Promise<void> {
+    const { find, open } = this.#dependencies;
+    // If a log start is replayed for an unknown log, create the log: a follower can set the start of a log without records. All other
+    // entries for unknown logs belong to deleted ones.
+    const log = find(entry.topicId, entry.partition) ?? (entry.kind === "logStart" ? open(entry.topicId, entry.partition, false) : null);
+    if (log === null || sequence <= log.recoveredTo) return;
+    if (entry.kind === "delete") return await this.#delete(log);
+    if (!this.#changed.has(log)) log.repair.beginRecovery();
+    this.#changed.add(log);
+    await log.inTurn(() => log.repair.trimToCheckpoint());
+    switch (entry.kind) {
+      case "logStart":
+        return await log.replayStart(entry.offset);
+      case "truncate":
+        return await log.replayTruncate(entry.offset);
+      case "swap":
+        return await log.repair.replaySwap(entry.replaced, JSON.parse(entry.segment));
+    }
+  }
+
+  #delete(log: StoredLog): Promise<void> {
+    log.close();
+    this.#dependencies.forget(log);
+    // Wait for a segment write in progress before removing the files.
+    return log.inTurn(async () => {
+      log.discard();
+      // A new log may use the same file names.
+      log.store.forgetFiles(log.segments);
+      await this.#dependencies.io.disk.removeDirectory(log.store.directory, deadlineOf(this.#dependencies, "log.remove"));
+    });
+  }
+}
+
+/** Rebuilds all logs without a checkpoint: finds them by their directories and reads all their segments. */
+async function rebuildLogs(dependencies: RecoveryDependencies): Promise<void> {
+  const { io, topicsDirectory } = dependencies;
+  for (const topic of await listOrNothing(dependencies, topicsDirectory)) {
+    if (topic.kind !== "directory" || !isUuidDirectory(topic.name)) continue;
+    const topicDirectory = `${topicsDirectory}/${topic.name}`;
+    for (const { name, kind } of await listOrNothing(dependencies, topicDirectory)) {
+      if (kind !== "directory" || !/^\d+$/.test(name)) continue;
+      const files = await io.disk.list(`${topicDirectory}/${name}`, deadlineOf(dependencies, "log.list"));
+      const bases = files.flatMap((file) => /^\d{20}\.log$/.test(file.name) ? [parseInt(file.name)] : []);
+      const topicId = uuidOfDirectory(topic.name);
+      // Skip logs that were already restored from their state in the WAL.
+      if (bases.length === 0 || dependencies.find(topicId, Number(name)) !== null) continue;
+      io.coveragePoint("storage.recovery.rebuild");
+      await dependencies.open(topicId, Number(name), true).repair.rebuild(bases);
+    }
+  }
+}
+
+async function listOrNothing(dependencies: RecoveryDependencies, path: string) {
+  try {
+    return await dependencies.io.disk.list(path, deadlineOf(dependencies, "log.list"));
+  } catch (error) {
+    if (error instanceof IoFailed && error.code === "ENOENT") return [];
+    throw error;
+  }
+}
+
+function deadlineOf({ io, fileMs }: RecoveryDependencies, op: string): Deadline {
+  return io.deadlines.in(op, fileMs);
+}

@@ -1,0 +1,141 @@
+/**
+ * Periodically deletes old segments (retention by age and size), compacts logs and forgets inactive producers. Retention deletes whole
+ * segments, oldest first, and only records below the high watermark.
+ */
+import { type Io, type Timer } from "../../io/mod.ts";
+import { compact, planCompaction } from "./compaction.ts";
+import { CorruptLog } from "../errors.ts";
+import type { StoredLog } from "../log/partition_log.ts";
+import { retentionStart } from "./retention.ts";
+import type { StorageSettings } from "../settings.ts";
+
+/** The wall clock has jumped if it drifts from the monotonic clock by more than this between two maintenance runs (HAZARDS C1). */
+const JUMP_MS = 60_000;
+/**
+ * After the wall clock jumps, this many retention runs delete at most one segment per log.
+ * This limits the data lost to a wrong clock before an operator corrects it.
+ */
+const CAREFUL_RUNS = 12;
+
+export interface MaintenanceDependencies {
+  readonly io: Io;
+  readonly settings: StorageSettings;
+  logs(): Iterable<StoredLog>;
+  /** Waits until the directories of all logs have been checked after the start. */
+  inspected(): Promise<void>;
+  /** Writes a checkpoint, and includes the given logs even if they have no new records. Resolves to false on failure. */
+  checkpoint(logs: readonly StoredLog[]): Promise<boolean>;
+  failed(error: unknown): void;
+}
+
+export class Maintenance {
+  readonly #dependencies: MaintenanceDependencies;
+  #timer: Timer | null = null;
+  #retaining: Promise<void> | null = null;
+  #compacting: Promise<void> | null = null;
+  #stopped = false;
+  #wallMs: number;
+  #monoMs: number;
+  #carefulRuns = 0;
+
+  constructor(dependencies: MaintenanceDependencies) {
+    this.#dependencies = dependencies;
+    this.#wallMs = dependencies.io.clock.wall();
+    this.#monoMs = dependencies.io.clock.mono();
+  }
+
+  start(): void {
+    const { io, settings: { retentionCheckMs } } = this.#dependencies;
+    if (retentionCheckMs <= 0 || this.#stopped) return;
+    this.#timer = io.timers.after(retentionCheckMs, () => {
+      // Retention continues while a compaction runs, which can take minutes. Otherwise the disk could fill meanwhile.
+      void this.#retainAll().finally(() => {
+        void this.#compactAll();
+        this.start();
+      });
+    }, false);
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+  }
+
+  /** Waits until the running retention and compaction have ended. */
+  async idle(): Promise<void> {
+    await this.#retaining;
+    await this.#compacting;
+  }
+
+  async run(): Promise<void> {
+    await this.#retainAll();
+    await this.#compactAll();
+  }
+
+  #retainAll(): Promise<void> {
+    return this.#retaining ??= this.#retainEach().catch(this.#dependencies.failed).finally(() => {
+      this.#retaining = null;
+    });
+  }
+
+  #compactAll(): Promise<void> {
+    return this.#compacting ??= this.#compact().catch(this.#dependencies.failed).finally(() => {
+      this.#compacting = null;
+    });
+  }
+
+  async #retainEach(): Promise<void> {
+    const nowMs = this.#dependencies.io.clock.wall();
+    this.#checkClock(nowMs);
+    const careful = this.#carefulRuns > 0;
+    for (const log of [...this.#dependencies.logs()]) {
+      if (this.#stopped) return;
+      if (log.isClosed || log.offlineReason !== null) continue;
+      log.expireProducers(nowMs - this.#dependencies.settings.producerIdExpirationMs);
+      await log.unlessClosed(() => this.#retain(log, nowMs, careful));
+    }
+    if (careful) this.#carefulRuns--;
+  }
+
+  async #compact(): Promise<void> {
+    // The check removes all swap files. A compaction would then replace its segments with an incomplete file, or with none.
+    await this.#dependencies.inspected();
+    if (this.#stopped) return;
+    const { io, settings, logs, checkpoint } = this.#dependencies;
+    const nowMs = io.clock.wall();
+    const plans = [...logs()].flatMap((log) => planCompaction(log, nowMs) ?? []);
+    if (plans.length === 0) return;
+    // Write a checkpoint before compaction replaces any segments. Recovery then replays only later WAL entries, so it cannot apply older
+    // changes to the compacted segments.
+    if (!await checkpoint(plans.map(({ log }) => log))) return;
+    for (const plan of plans) {
+      if (this.#stopped || plan.log.offlineReason !== null) continue;
+      io.coveragePoint("storage.compaction");
+      await plan.log.unlessClosed(() => plan.log.rewriting(() => compact(io, settings, plan, nowMs)));
+    }
+  }
+
+  async #retain(log: StoredLog, nowMs: number, careful: boolean): Promise<void> {
+    const start = retentionStart(log, nowMs, careful ? 1 : Infinity);
+    if (start <= log.logStartOffset && !log.hasSegmentsBelowStart) return;
+    this.#dependencies.io.coveragePoint(start > log.logStartOffset ? "storage.retention" : "storage.rolled_below_start");
+    try {
+      await log.advanceLogStart(start, this.#dependencies.io.deadlines.in("retention", 30_000));
+    } catch (error) {
+      // The log may have gone offline while the change was queued. This has been reported, and does not concern the other logs.
+      if (!(error instanceof CorruptLog)) throw error;
+    }
+  }
+
+  #checkClock(nowMs: number): void {
+    const monoMs = this.#dependencies.io.clock.mono();
+    const jumpMs = nowMs - this.#wallMs - (monoMs - this.#monoMs);
+    this.#wallMs = nowMs;
+    this.#monoMs = monoMs;
+    if (Math.abs(jumpMs) <= JUMP_MS) return;
+    this.#carefulRuns = CAREFUL_RUNS;
+    this.#dependencies.settings.log("warn", "The wall clock jumped: for a while, each retention run deletes at most one segment per log", {
+      jumpMs: Math.round(jumpMs),
+    });
+  }
+}

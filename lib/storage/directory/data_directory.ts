@@ -1,0 +1,259 @@
+/** Locks the data directory and checks its format version, node id and cluster id. Error messages include advice for the operator. */
+import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
+import { type Uuid, uuidFromBytes } from "../../protocol/mod.ts";
+import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
+import { DataDirectoryRefused, RESTORE_ADVICE } from "../errors.ts";
+import { MANIFEST_FILE } from "../checkpoint/manifest.ts";
+import type { StorageSettings } from "../settings.ts";
+
+/** Version of the directory's format. Increased with each change that older versions of Barnabas would misread. */
+export const FORMAT_VERSION = 2;
+const META_FILE = "meta.json";
+export const LOCK_FILE = "lock";
+/** Folder for the files that the latest repair has set aside. The node never reads them. */
+export const DAMAGED_FOLDER = "damaged";
+
+/**
+ * What a node of a cluster gives up before it recovers from the other nodes (decision 35). After each of these, the node may not vote
+ * until it has caught up.
+ * - `outdated`: the directory is an old copy. It keeps all files, but gets a new id, so that its replicas count as out of sync.
+ * - `wal`: the WAL is damaged. The directory gets a new id, and the logs are rebuilt from their segments.
+ * - `raft`: Raft's files are damaged. The node copies the metadata again, and its replicas are not affected.
+ */
+export type DirectoryRepair = "outdated" | "wal" | "raft";
+
+const SET_ASIDE: Readonly<Record<DirectoryRepair, readonly string[]>> = { outdated: [], wal: ["wal", MANIFEST_FILE], raft: ["raft"] };
+
+export interface DirectoryMeta {
+  readonly formatVersion: number;
+  readonly nodeId: number;
+  readonly clusterId: Uuid | null;
+  /** Ids of all nodes of the cluster. Absent in the directory of a single node. */
+  readonly voters?: readonly number[];
+  /** Random id of this directory. If a node returns with another id, it has lost its data. */
+  readonly directoryId: Uuid;
+  /** The repair in progress. After a crash, the next start repeats it. */
+  readonly repair?: DirectoryRepair;
+}
+
+export interface DataDirectory {
+  readonly meta: DirectoryMeta;
+  /** Whether this start initialized the directory. */
+  readonly isNew: boolean;
+  /** Saves the cluster id if the directory has none yet. @throws {DataDirectoryRefused} if the directory belongs to another cluster. */
+  setClusterId(clusterId: Uuid, deadline: Deadline): Promise<void>;
+  /** Records that the repair is complete. */
+  endRepair(deadline: Deadline): Promise<void>;
+  /**
+   * Checks that the directory and its `meta.json` still exist.
+   * @throws {DataDirectoryRefused} if they were removed while the node was running.
+   */
+  verify(deadline: Deadline): Promise<void>;
+  release(): void;
+}
+
+/**
+ * Locks the data directory and checks its content. Initializes a new directory. Begins or continues a repair.
+ * @throws {DataDirectoryRefused} if this node cannot use it.
+ */
+export async function claimDataDirectory(
+  io: Io,
+  directory: string,
+  { nodeId, clusterId, voters, repair: newRepair }: Pick<StorageSettings, "nodeId" | "clusterId" | "voters" | "repair">,
+  deadline: Deadline,
+): Promise<DataDirectory> {
+  const lock = await lockDirectory(io, directory, deadline);
+  try {
+    const found = await readMeta(io, directory, deadline);
+    if (found !== null) check(found, directory, { nodeId, clusterId, voters });
+    const keepsId = newRepair === null || newRepair === "raft";
+    const directoryId = (keepsId ? found?.directoryId : undefined) ?? uuidFromBytes(io.random("directory").bytes(16));
+    const repair = newRepair ?? found?.repair;
+    const isFirstDamage = found?.repair === undefined && newRepair !== null && newRepair !== "outdated";
+    if (isFirstDamage) await io.disk.removeDirectory(`${directory}/${DAMAGED_FOLDER}`, deadline);
+    let meta: DirectoryMeta = {
+      formatVersion: FORMAT_VERSION,
+      nodeId,
+      clusterId: clusterId ?? found?.clusterId ?? null,
+      ...(found?.voters === undefined ? {} : { voters: found.voters }),
+      directoryId,
+      ...(repair === undefined ? {} : { repair }),
+    };
+    const save = (deadline: Deadline) => replaceFile(io, directory, META_FILE, [new TextEncoder().encode(JSON.stringify(meta))], deadline);
+    // Sync the parent directory before `meta.json` is created. Later starts find `meta.json` and skip this sync.
+    if (found === null) await syncParent(io, directory, deadline);
+    const isCurrent = found?.formatVersion === FORMAT_VERSION && found.clusterId === meta.clusterId && found.directoryId === directoryId;
+    if (!isCurrent || newRepair !== null) await save(deadline);
+    if (repair !== undefined) await setAside(io, directory, SET_ASIDE[repair], deadline);
+    return {
+      get meta() {
+        return meta;
+      },
+      isNew: found === null,
+      async setClusterId(id, deadline) {
+        if (meta.clusterId === id) return;
+        check(meta, directory, { nodeId, clusterId: id, voters });
+        meta = { ...meta, clusterId: id, ...((voters?.length ?? 0) > 1 ? { voters: voters! } : {}) };
+        await save(deadline);
+      },
+      async endRepair(deadline) {
+        const { repair: _, ...rest } = meta;
+        meta = rest;
+        await save(deadline);
+      },
+      async verify(deadline) {
+        const names = await io.disk.list(directory, deadline).catch((error: unknown) => {
+          if (error instanceof IoFailed && error.code === "ENOENT") return [];
+          throw error;
+        });
+        if (names.some(({ name }) => name === META_FILE)) return;
+        throw refused(directory, `"${META_FILE}" was removed while the node was running`, RESTORE_ADVICE);
+      },
+      release: () => lock.release(),
+    };
+  } catch (error) {
+    lock.release();
+    throw error;
+  }
+}
+
+/** Moves files and folders of the data directory into `DAMAGED_FOLDER`. */
+async function setAside(io: Io, directory: string, names: readonly string[], deadline: Deadline): Promise<void> {
+  if (names.length === 0) return;
+  const folder = `${directory}/${DAMAGED_FOLDER}`;
+  await io.disk.makeDirectory(folder, deadline);
+  const moved = await io.disk.list(folder, deadline);
+  for (const { name, kind } of await io.disk.list(directory, deadline)) {
+    if (!names.includes(name)) continue;
+    const path = `${directory}/${name}`;
+    // If the name was already moved, an interrupted repair has created it again.
+    if (!moved.some((entry) => entry.name === name)) await io.disk.rename(path, `${folder}/${name}`, deadline);
+    else if (kind === "directory") await io.disk.removeDirectory(path, deadline);
+    else await io.disk.removeFile(path, deadline);
+  }
+  await io.disk.syncDirectory(folder, deadline);
+  await io.disk.syncDirectory(directory, deadline);
+}
+
+/** Returns the identity of a data directory without locking it, or null if it is empty. @throws {DataDirectoryRefused} */
+export function readIdentity(io: Io, directory: string, deadline: Deadline): Promise<DirectoryMeta | null> {
+  return readMeta(io, directory, deadline).catch((error: unknown) => {
+    if (error instanceof IoFailed && error.code === "ENOENT") return null;
+    throw error instanceof IoFailed ? refusedBySystem(directory, error) : error;
+  });
+}
+
+async function lockDirectory(io: Io, directory: string, deadline: Deadline): Promise<{ release(): void }> {
+  try {
+    await io.disk.makeDirectory(directory, deadline);
+    return await io.disk.lock(`${directory}/${LOCK_FILE}`, deadline);
+  } catch (error) {
+    if (!(error instanceof IoFailed)) throw error;
+    if (error.code === "EWOULDBLOCK") {
+      throw refused(directory, "another node is using it", "Stop that node, or start this one with another data directory");
+    }
+    throw refusedBySystem(directory, error);
+  }
+}
+
+/**
+ * Syncs the parent directory, so that a new data directory survives a power loss. Ignores EACCES: if this process cannot read the parent,
+ * the data directory is assumed to have existed before.
+ */
+async function syncParent(io: Io, directory: string, deadline: Deadline): Promise<void> {
+  const parent = directory.replace(/\/+$/, "").replace(/[^/]*$/, "");
+  try {
+    await io.disk.syncDirectory(parent === "" ? "." : parent, deadline);
+  } catch (error) {
+    if (!(error instanceof IoFailed && error.code === "EACCES")) throw error;
+  }
+}
+
+async function readMeta(io: Io, directory: string, deadline: Deadline): Promise<DirectoryMeta | null> {
+  const bytes = await readWholeFile(io, `${directory}/${META_FILE}`, deadline);
+  if (bytes === null) {
+    const entries = await io.disk.list(directory, deadline);
+    const foreign = entries.find(({ name }) => name !== LOCK_FILE && name !== `${META_FILE}.tmp`);
+    if (foreign === undefined) return null;
+    throw refused(
+      directory,
+      `it holds "${foreign.name}" but no "${META_FILE}"`,
+      foreign.name === "lost+found"
+        ? "If this is the root of a volume, use a subdirectory of it"
+        : `Use an empty directory for a new node. Otherwise the file was lost. ${RESTORE_ADVICE}`,
+    );
+  }
+  const meta = bytes === "damaged" ? null : jsonOf(bytes) as Partial<DirectoryMeta> | null;
+  if (typeof meta?.formatVersion !== "number") throw refused(directory, `"${META_FILE}" is damaged`, RESTORE_ADVICE);
+  return meta as DirectoryMeta;
+}
+
+function check(
+  found: DirectoryMeta,
+  directory: string,
+  { nodeId, clusterId, voters }: Pick<StorageSettings, "nodeId" | "clusterId" | "voters">,
+): void {
+  if (found.formatVersion > FORMAT_VERSION) {
+    throw refused(
+      directory,
+      `it has format ${found.formatVersion}, but this version supports formats up to ${FORMAT_VERSION}`,
+      "Use the version that wrote it, or a newer one",
+    );
+  }
+  if (found.nodeId !== nodeId) {
+    throw refused(
+      directory,
+      `it belongs to node ${found.nodeId}, this is node ${nodeId}`,
+      "Start with that node id, or with another directory",
+    );
+  }
+  if (clusterId !== null && found.clusterId !== null && found.clusterId !== clusterId) {
+    throw refused(
+      directory,
+      `it belongs to cluster "${found.clusterId}", this node to "${clusterId}"`,
+      `Start with the directory of this cluster, or with an empty one. Its folder "raft" may also have been lost. ${RESTORE_ADVICE}`,
+    );
+  }
+  if (found.clusterId !== null && voters !== null) checkVoters(found.voters ?? [found.nodeId], directory, voters);
+}
+
+/**
+ * Throws if the configured voters differ from those stored in the data directory. With changed voters, the cluster could elect two leaders,
+ * or an empty node could overwrite this node's data.
+ */
+function checkVoters(found: readonly number[], directory: string, voters: readonly number[]): void {
+  if (found.length === voters.length && found.every((id) => voters.includes(id))) return;
+  const before = found.length === 1 ? "a single node" : `a cluster of the nodes ${found.join(", ")}`;
+  const now = voters.length === 1 ? "a single node" : `part of a cluster of the nodes ${voters.join(", ")}`;
+  throw refused(
+    directory,
+    `it has the data of ${before}, and this node is ${now}`,
+    found.length === 1
+      ? "Use an empty directory for the cluster, and copy the topics to it, for example with MirrorMaker"
+      : `Set "controller.quorum.voters" (--voters) to the same nodes as before, or use another directory`,
+  );
+}
+
+/** For each error code of the operating system: what the operator should do. */
+const ADVICE: Readonly<Record<string, string>> = {
+  EISDIR: `A folder has taken the place of a file. ${RESTORE_ADVICE}`,
+  ENOTDIR: `A file has taken the place of a folder. ${RESTORE_ADVICE}`,
+  ENOENT: RESTORE_ADVICE,
+  EACCES: "Check the path, its owner and its permissions",
+  EPERM: "Check the path, its owner and its permissions",
+  EROFS: "Its file system is read-only: make it writable, or use another directory",
+  EIO: `The disk cannot read or write it: check the system log. ${RESTORE_ADVICE}`,
+  ENOSPC: "Free some space on that disk",
+  EDQUOT: "Free some space, or raise this user's quota",
+  EMFILE: "Raise this user's limit for open files (ulimit -n)",
+  ENFILE: "Raise the system's limit for open files",
+};
+
+/** Converts a system error into an error message with advice. */
+export function refusedBySystem(directory: string, error: IoFailed): DataDirectoryRefused {
+  return refused(directory, error.message, ADVICE[error.code] ?? "Check the system log", error);
+}
+
+function refused(directory: string, why: string, advice: string, cause?: unknown): DataDirectoryRefused {
+  return new DataDirectoryRefused(`Cannot use data directory "${directory}": ${why}. ${advice}`, { cause });
+}

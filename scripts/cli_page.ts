@@ -1,8 +1,8 @@
 /** `bun scripts/cli_page.ts`: generates docs/cli.md from the command declarations. A test checks that the page is up to date. */
 import { COMMANDS, isGroup } from "../lib/cli/commands.ts";
-import { type Command, flagsOf } from "../lib/cli/declare.ts";
-import { EXIT_CODES } from "../lib/cli/exit.ts";
-import { flagLabel, flagNotes, usageOf } from "../lib/cli/help.ts";
+import { type Command, flagsOf } from "../lib/cli/framework/declare.ts";
+import { EXIT_CODES } from "../lib/cli/framework/exit.ts";
+import { flagLabel, flagNotes, usageOf } from "../lib/cli/framework/help.ts";
 
 export async function cliPage(): Promise<string> {
   const shown = Object.entries(COMMANDS).filter(([, { hidden }]) => !hidden);

@@ -1,7 +1,7 @@
 /** Finds the URL of the HTTP admin API, from a flag or from the setting `admin.listener`. */
 import { formatAddress, isWildcard, loadSettings, parseAddress } from "../config/mod.ts";
-import type { Context } from "./context.ts";
-import { CommandFailed, ExitCode, UsageError } from "./exit.ts";
+import type { Context } from "./framework/context.ts";
+import { CommandFailed, ExitCode, UsageError } from "./framework/exit.ts";
 
 export const ADMIN_URL_FLAG = {
   type: "string",

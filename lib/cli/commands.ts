@@ -1,5 +1,5 @@
 /** All commands by name. Each is loaded on first use, so that `serve` starts quickly. */
-import type { Command, CommandGroup } from "./declare.ts";
+import type { Command, CommandGroup } from "./framework/declare.ts";
 
 export interface Entry {
   readonly summary: string;
@@ -9,10 +9,10 @@ export interface Entry {
 }
 
 export const COMMANDS: Readonly<Record<string, Entry>> = {
-  serve: { summary: "run a broker", load: async () => (await import("./serve.ts")).serveCommand },
+  serve: { summary: "run a broker", load: async () => (await import("./serve/serve.ts")).serveCommand },
   topic: { summary: "list, create, describe, change and delete topics", load: async () => (await import("./topic/mod.ts")).topicGroup },
-  produce: { summary: "send records to a topic", load: async () => (await import("./produce.ts")).produceCommand },
-  consume: { summary: "print records of topics", load: async () => (await import("./consume.ts")).consumeCommand },
+  produce: { summary: "send records to a topic", load: async () => (await import("./records/produce.ts")).produceCommand },
+  consume: { summary: "print records of topics", load: async () => (await import("./records/consume.ts")).consumeCommand },
   group: {
     summary: "list and describe consumer groups, move and delete their offsets",
     load: async () => (await import("./group/mod.ts")).groupGroup,
@@ -42,7 +42,7 @@ export const COMMANDS: Readonly<Record<string, Entry>> = {
     summary: "print the completion script of a shell",
     load: async () => (await import("./completion/mod.ts")).completionCommand,
   },
-  debug: { summary: "collect information for troubleshooting", load: async () => (await import("./debug.ts")).debugGroup },
+  debug: { summary: "collect information for troubleshooting", load: async () => (await import("./debug/mod.ts")).debugGroup },
   sim: {
     summary: "test the broker by deterministic simulation with failing machines",
     load: async () => (await import("./sim/mod.ts")).simCommand,

@@ -2,12 +2,12 @@
 import { type Diagnosis, type Finding, type Fix, fix, nodesText, withOwnProbes } from "../admin/diagnosis/mod.ts";
 import { ADMIN_URL_FLAG, chosenAdminUrl } from "./admin_url.ts";
 import { COMMANDS, isGroup } from "./commands.ts";
-import type { Context } from "./context.ts";
-import { command } from "./declare.ts";
-import { causeOf } from "./errors.ts";
-import { CommandFailed, ExitCode } from "./exit.ts";
-import { type Output, visible } from "./output.ts";
-import { counted } from "./values.ts";
+import type { Context } from "./framework/context.ts";
+import { command } from "./framework/declare.ts";
+import { causeOf } from "./framework/errors.ts";
+import { CommandFailed, ExitCode } from "./framework/exit.ts";
+import { type Output, visible } from "./framework/output.ts";
+import { counted } from "./framework/values.ts";
 
 export const doctorCommand = command({
   name: "doctor",

@@ -1,11 +1,11 @@
 /** `barnabas health`: a readiness check for containers and scripts. Uses HTTP by default, or the Kafka protocol with --bootstrap. */
 import { ADMIN_URL_FLAG, chosenAdminUrl } from "./admin_url.ts";
-import type { Context } from "./context.ts";
-import { command } from "./declare.ts";
-import { causeOf, isKafkaError, unreachable } from "./errors.ts";
-import { CommandFailed } from "./exit.ts";
-import { controllerState, NO_CONTROLLER } from "./majority.ts";
-import { counted } from "./values.ts";
+import type { Context } from "./framework/context.ts";
+import { command } from "./framework/declare.ts";
+import { causeOf, isKafkaError, unreachable } from "./framework/errors.ts";
+import { CommandFailed } from "./framework/exit.ts";
+import { controllerState, NO_CONTROLLER } from "./framework/majority.ts";
+import { counted } from "./framework/values.ts";
 
 export const healthCommand = command({
   name: "health",

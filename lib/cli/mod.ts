@@ -2,12 +2,12 @@
 import type { HostProcess } from "../io/real/process.ts";
 import { suggestion } from "../config/mod.ts";
 import { COMMANDS, isGroup } from "./commands.ts";
-import type { Command, CommandGroup } from "./declare.ts";
-import { endOf } from "./errors.ts";
-import { ExitCode, UsageError } from "./exit.ts";
-import { groupHelp, section } from "./help.ts";
-import type { OpenContext } from "./open_context.ts";
-import { runCommand } from "./run.ts";
+import type { Command, CommandGroup } from "./framework/declare.ts";
+import { endOf } from "./framework/errors.ts";
+import { ExitCode, UsageError } from "./framework/exit.ts";
+import { groupHelp, section } from "./framework/help.ts";
+import type { OpenContext } from "./framework/open_context.ts";
+import { runCommand } from "./framework/run.ts";
 
 /** Runs the command line. Never rejects: errors end the process with their exit code. */
 export async function runCommandLine(host: HostProcess): Promise<void> {

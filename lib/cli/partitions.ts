@@ -1,11 +1,11 @@
 /** Finds the partitions and offsets that the user selected on the command line. Queries the cluster. */
 import type { AdminApi, Outcome, PartitionOutcome, Position, TopicPartition, TopicView } from "../client/mod.ts";
-import type { Context } from "./context.ts";
-import { CommandFailed } from "./exit.ts";
-import { partitionErrors, valueOf } from "./outcomes.ts";
-import { type Output, visible } from "./output.ts";
+import type { Context } from "./framework/context.ts";
+import { CommandFailed } from "./framework/exit.ts";
+import { partitionErrors, valueOf } from "./framework/outcomes.ts";
+import { type Output, visible } from "./framework/output.ts";
 import { type Isolation, startsOfLast } from "./records/last.ts";
-import { type OffsetSpec, parseTopicPartitions } from "./values.ts";
+import { type OffsetSpec, parseTopicPartitions } from "./framework/values.ts";
 
 /**
  * Expands flag values such as `orders` or `orders:0,3-5` into a list of partitions.

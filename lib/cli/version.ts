@@ -1,6 +1,6 @@
 /** `barnabas version`: prints the version of this program. */
 import { VERSION } from "../version.ts";
-import { command } from "./declare.ts";
+import { command } from "./framework/declare.ts";
 
 export const versionCommand = command({
   name: "version",

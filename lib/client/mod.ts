@@ -2,7 +2,7 @@
 export { openAdmin } from "./admin/mod.ts";
 export { CorruptBatch, KafkaError } from "./errors.ts";
 export { openConsumer } from "./consumer/mod.ts";
-export { defaultGroupProtocol } from "./consumer/protocol_choice.ts";
+export { defaultGroupProtocol } from "./consumer/group/protocol_choice.ts";
 export { type BrokerIdentity, identifyBroker } from "./identify.ts";
 export { openCluster } from "./pool.ts";
 export { openProducer } from "./producer/mod.ts";

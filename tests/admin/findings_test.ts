@@ -6,7 +6,7 @@ import { FINDING_IDS } from "../../lib/admin/diagnosis/finding.ts";
 import { findingsOf } from "../../lib/admin/diagnosis/findings.ts";
 import type { Unready } from "../../lib/broker/mod.ts";
 import { COMMANDS, isGroup } from "../../lib/cli/commands.ts";
-import { parseCommand } from "../../lib/cli/parse.ts";
+import { parseCommand } from "../../lib/cli/framework/parse.ts";
 
 const GIB = 2 ** 30;
 const NONE = { count: 0, examples: [], electable: [], nodes: [] };

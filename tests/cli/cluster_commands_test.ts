@@ -1,6 +1,6 @@
 /** Commands that show and repair a cluster, against three real nodes in this process. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { ExitCode } from "../../lib/cli/exit.ts";
+import { ExitCode } from "../../lib/cli/framework/exit.ts";
 import { Admin, Consumer, Producer } from "../../lib/connect.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { runWith } from "./fake.ts";

@@ -1,7 +1,7 @@
 /** Tests `barnabas consume --group` with other members and with transactions. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { consumeCommand } from "../../lib/cli/consume.ts";
-import type { Command } from "../../lib/cli/declare.ts";
+import { consumeCommand } from "../../lib/cli/records/consume.ts";
+import type { Command } from "../../lib/cli/framework/declare.ts";
 import { Broker, Consumer, Producer } from "../../mod.ts";
 import { runWith } from "./fake.ts";
 

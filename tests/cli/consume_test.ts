@@ -9,9 +9,9 @@ import {
   KafkaError,
   type TopicPartition,
 } from "../../lib/client/mod.ts";
-import { consumeCommand } from "../../lib/cli/consume.ts";
-import type { Context } from "../../lib/cli/context.ts";
-import type { Command } from "../../lib/cli/declare.ts";
+import { consumeCommand } from "../../lib/cli/records/consume.ts";
+import type { Context } from "../../lib/cli/framework/context.ts";
+import type { Command } from "../../lib/cli/framework/declare.ts";
 import { Broker } from "../../mod.ts";
 import { runWith } from "./fake.ts";
 import { start } from "./program.ts";

@@ -3,8 +3,8 @@ import { afterAll, beforeAll, expect, setDefaultTimeout, spyOn, test } from "bun
 import { mkdir, mkdtemp, readdir, readFile, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { listData } from "../../lib/cli/data_listing.ts";
-import { tarOf } from "../../lib/cli/tar.ts";
+import { listData } from "../../lib/cli/debug/data_listing.ts";
+import { tarOf } from "../../lib/cli/debug/tar.ts";
 import type { Io } from "../../lib/io/mod.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import { runWith } from "./fake.ts";

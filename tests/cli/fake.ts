@@ -9,11 +9,11 @@ import type {
   TopicPartition,
 } from "../../lib/client/mod.ts";
 import { failureOf } from "../../lib/client/errors.ts";
-import type { OpenContext } from "../../lib/cli/open_context.ts";
-import type { Clients } from "../../lib/cli/context.ts";
-import type { Command } from "../../lib/cli/declare.ts";
+import type { OpenContext } from "../../lib/cli/framework/open_context.ts";
+import type { Clients } from "../../lib/cli/framework/context.ts";
+import type { Command } from "../../lib/cli/framework/declare.ts";
 import { commandLine } from "../../lib/cli/mod.ts";
-import { runCommand } from "../../lib/cli/run.ts";
+import { runCommand } from "../../lib/cli/framework/run.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import { type HostProcess, hostProcess } from "../../lib/io/real/process.ts";
 

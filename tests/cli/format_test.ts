@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
-import { UsageError } from "../../lib/cli/exit.ts";
+import { UsageError } from "../../lib/cli/framework/exit.ts";
 import { ByteSink } from "../../lib/cli/records/byte_sink.ts";
 import { compileFormat, unescaped } from "../../lib/cli/records/format.ts";
 import { jsonLine, recordOfJson, recordOfKcat } from "../../lib/cli/records/json_lines.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { untilInterrupted } from "../../lib/cli/interrupted.ts";
+import { untilInterrupted } from "../../lib/cli/framework/interrupted.ts";
 
 describe("untilInterrupted()", () => {
   test("yields items until the signal, also while it waits for the next one", async () => {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { COMMANDS, isGroup } from "../../lib/cli/commands.ts";
-import { flagsOf } from "../../lib/cli/declare.ts";
-import { parseCommand } from "../../lib/cli/parse.ts";
+import { flagsOf } from "../../lib/cli/framework/declare.ts";
+import { parseCommand } from "../../lib/cli/framework/parse.ts";
 import { cliPage } from "../../scripts/cli_page.ts";
 
 test("docs/cli.md is up to date: generate it with bun scripts/cli_page.ts", async () => {

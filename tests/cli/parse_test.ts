@@ -1,11 +1,11 @@
 import { describe, expect, test } from "bun:test";
-import { consumeCommand } from "../../lib/cli/consume.ts";
-import { debugBundleCommand } from "../../lib/cli/debug_bundle.ts";
-import { command } from "../../lib/cli/declare.ts";
-import { UsageError } from "../../lib/cli/exit.ts";
+import { consumeCommand } from "../../lib/cli/records/consume.ts";
+import { debugBundleCommand } from "../../lib/cli/debug/bundle.ts";
+import { command } from "../../lib/cli/framework/declare.ts";
+import { UsageError } from "../../lib/cli/framework/exit.ts";
 import { healthCommand } from "../../lib/cli/health.ts";
-import { parseCommand } from "../../lib/cli/parse.ts";
-import { serveCommand } from "../../lib/cli/serve.ts";
+import { parseCommand } from "../../lib/cli/framework/parse.ts";
+import { serveCommand } from "../../lib/cli/serve/serve.ts";
 
 const sample = command({
   name: "sample",

@@ -1,6 +1,6 @@
 /** Exit codes and advice of `serve` if the broker cannot start. */
 import { expect, test } from "bun:test";
-import { refuse } from "../../lib/cli/serve.ts";
+import { refuse } from "../../lib/cli/serve/serve.ts";
 import { NodeSettings } from "../../lib/config/mod.ts";
 import { NotController } from "../../lib/controller/mod.ts";
 import { DeadlineExceeded, IoFailed } from "../../lib/io/mod.ts";

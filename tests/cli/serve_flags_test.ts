@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import { brokerSettings, type Setting } from "../../lib/config/mod.ts";
-import { UsageError } from "../../lib/cli/exit.ts";
-import { command, type FlagValues } from "../../lib/cli/declare.ts";
-import { parseCommand } from "../../lib/cli/parse.ts";
-import { SERVE_FLAGS, serveFlags } from "../../lib/cli/serve_flags.ts";
+import { UsageError } from "../../lib/cli/framework/exit.ts";
+import { command, type FlagValues } from "../../lib/cli/framework/declare.ts";
+import { parseCommand } from "../../lib/cli/framework/parse.ts";
+import { SERVE_FLAGS, serveFlags } from "../../lib/cli/serve/serve_flags.ts";
 
 const serve = command({
   name: "serve",

@@ -2,11 +2,11 @@
 import { resetSync } from "@logtape/logtape";
 import { describe, expect, test } from "bun:test";
 import { COMMANDS, isGroup } from "../../lib/cli/commands.ts";
-import { flagsOf, type FlagValues } from "../../lib/cli/declare.ts";
-import { parseCommand } from "../../lib/cli/parse.ts";
-import { serveCommand } from "../../lib/cli/serve.ts";
-import { SERVE_FLAGS, serveFlags } from "../../lib/cli/serve_flags.ts";
-import { logSettings, serveSettings, settingsReport } from "../../lib/cli/serve_settings.ts";
+import { flagsOf, type FlagValues } from "../../lib/cli/framework/declare.ts";
+import { parseCommand } from "../../lib/cli/framework/parse.ts";
+import { serveCommand } from "../../lib/cli/serve/serve.ts";
+import { SERVE_FLAGS, serveFlags } from "../../lib/cli/serve/serve_flags.ts";
+import { logSettings, serveSettings, settingsReport } from "../../lib/cli/serve/serve_settings.ts";
 import { hostProcess } from "../../lib/io/real/process.ts";
 import { configureLog } from "../../lib/telemetry/mod.ts";
 

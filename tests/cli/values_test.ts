@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
-import { UsageError } from "../../lib/cli/exit.ts";
-import * as values from "../../lib/cli/values.ts";
+import { UsageError } from "../../lib/cli/framework/exit.ts";
+import * as values from "../../lib/cli/framework/values.ts";
 
 const NOW = Date.UTC(2026, 0, 31, 12);
 
@@ -95,7 +95,7 @@ test.each([["2026-02-30", 28], ["2028-02-30T12:00Z", 29], ["2026-12-32", 31], ["
 );
 
 test("parseTime() reads a date without a time as local midnight", () => {
-  const module = JSON.stringify(new URL("../../lib/cli/values.ts", import.meta.url).href);
+  const module = JSON.stringify(new URL("../../lib/cli/framework/values.ts", import.meta.url).href);
   const script = `process.stdout.write(String((await import(${module})).parseTime("2026-01-31", 0)))`;
   const { stdout } = Bun.spawnSync([process.execPath, "-e", script], { env: { ...process.env, TZ: "America/New_York" } });
   expect(Number(stdout.toString())).toBe(Date.UTC(2026, 0, 31, 5));

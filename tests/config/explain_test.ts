@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { brokerSettings, explainSettings, explainUnknown, loadSettings, topicSettings, unitOf } from "../../lib/config/mod.ts";
-import { explained } from "../../lib/cli/config_explain.ts";
+import { explained } from "../../lib/cli/config/explain.ts";
 import { configurationPage } from "../../scripts/configuration_page.ts";
 
 const one = (name: string, texts: Parameters<typeof loadSettings>[0] = {}) => explainSettings(loadSettings(texts), name)[0]!;

@@ -1,9 +1,9 @@
 /** `barnabas bench consume`: reads a topic from its beginning without printing the records. */
-import { command } from "../declare.ts";
-import { CommandFailed } from "../exit.ts";
+import { command } from "../framework/declare.ts";
+import { CommandFailed } from "../framework/exit.ts";
 import { chosenPartitions, endsOf } from "../partitions.ts";
-import { number, Progress } from "../progress.ts";
-import { durationText, sizeText } from "../values.ts";
+import { number, Progress } from "../framework/progress.ts";
+import { durationText, sizeText } from "../framework/values.ts";
 
 /** Timeout of one read. Ctrl-C takes effect after this time at the latest. */
 const WAIT_MS = 250;

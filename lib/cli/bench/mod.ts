@@ -1,5 +1,5 @@
 /** The commands of `barnabas bench`. */
-import type { CommandGroup } from "../declare.ts";
+import type { CommandGroup } from "../framework/declare.ts";
 import { benchConsume } from "./consume.ts";
 import { benchProduce } from "./produce.ts";
 

@@ -3,12 +3,12 @@
  * have been sent, to avoid coordinated omission.
  */
 import type { Io } from "../../io/mod.ts";
-import { command } from "../declare.ts";
-import { explained, isKafkaError } from "../errors.ts";
-import { CommandFailed } from "../exit.ts";
-import { number, Progress } from "../progress.ts";
+import { command } from "../framework/declare.ts";
+import { explained, isKafkaError } from "../framework/errors.ts";
+import { CommandFailed } from "../framework/exit.ts";
+import { number, Progress } from "../framework/progress.ts";
 import { SendWindow } from "../records/window.ts";
-import { sizeText } from "../values.ts";
+import { sizeText } from "../framework/values.ts";
 import { Latencies, type LatencySummary } from "./latencies.ts";
 
 export const benchProduce = command({

@@ -1,6 +1,6 @@
 /** `barnabas cluster info` shows a summary of the cluster. `barnabas cluster brokers` lists the brokers with their state and addresses. */
-import { command } from "../declare.ts";
-import { controllerState, MAJORITY_MUST_RUN, NO_CONTROLLER } from "../majority.ts";
+import { command } from "../framework/declare.ts";
+import { controllerState, MAJORITY_MUST_RUN, NO_CONTROLLER } from "../framework/majority.ts";
 import { damageOf, damageTable } from "./damage.ts";
 import { impairedPartitions, impairedTable } from "./impaired.ts";
 

@@ -2,8 +2,8 @@
 import type { Cluster } from "../../client/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
 import { DescribeLogDirs } from "../../protocol/mod.ts";
-import { isKafkaError } from "../errors.ts";
-import type { Output } from "../output.ts";
+import { isKafkaError } from "../framework/errors.ts";
+import type { Output } from "../framework/output.ts";
 
 export interface ClusterDamage {
   /** Numbers of damaged places since the brokers have started. */

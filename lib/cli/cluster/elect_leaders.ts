@@ -1,7 +1,7 @@
 /** `barnabas cluster elect-leaders`: makes the preferred replicas the leaders of their partitions. Source: KIP-460. */
-import { confirm, listed } from "../confirm.ts";
-import { command } from "../declare.ts";
-import { settle } from "../outcomes.ts";
+import { confirm, listed } from "../framework/confirm.ts";
+import { command } from "../framework/declare.ts";
+import { settle } from "../framework/outcomes.ts";
 import { chosenPartitions, partitionText } from "../partitions.ts";
 
 export const electLeaders = command({

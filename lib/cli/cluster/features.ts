@@ -1,8 +1,8 @@
 /** `barnabas cluster features`: API versions and features of a broker. Source: KIP-511, KIP-584. */
 import { ApiVersions, errorName } from "../../protocol/mod.ts";
 import { VERSION } from "../../version.ts";
-import { command } from "../declare.ts";
-import { CommandFailed } from "../exit.ts";
+import { command } from "../framework/declare.ts";
+import { CommandFailed } from "../framework/exit.ts";
 import { REQUEST_NAMES } from "./request_names.ts";
 
 export const features = command({

@@ -2,8 +2,8 @@
 import { DescribeTopicPartitions } from "../../protocol/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
 import type { Cluster, TopicView } from "../../client/mod.ts";
-import type { Clients } from "../context.ts";
-import type { Output } from "../output.ts";
+import type { Clients } from "../framework/context.ts";
+import type { Output } from "../framework/output.ts";
 
 export interface ImpairedPartition {
   readonly topic: string;

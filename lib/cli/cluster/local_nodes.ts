@@ -5,7 +5,7 @@
 import { formatAddress, parseAddress, parseProperties } from "../../config/mod.ts";
 import { type Io, IoFailed } from "../../io/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
-import { CommandFailed, ExitCode } from "../exit.ts";
+import { CommandFailed, ExitCode } from "../framework/exit.ts";
 
 export const NODES = 3;
 const HOST = "127.0.0.1";

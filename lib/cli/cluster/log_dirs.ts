@@ -1,9 +1,9 @@
 /** `barnabas cluster log-dirs`: shows the disk usage of the brokers. */
-import { command } from "../declare.ts";
-import { explained } from "../errors.ts";
-import { CommandFailed } from "../exit.ts";
-import { errorJson } from "../outcomes.ts";
-import { sizeText } from "../values.ts";
+import { command } from "../framework/declare.ts";
+import { explained } from "../framework/errors.ts";
+import { CommandFailed } from "../framework/exit.ts";
+import { errorJson } from "../framework/outcomes.ts";
+import { sizeText } from "../framework/values.ts";
 
 export const logDirs = command({
   name: "log-dirs",

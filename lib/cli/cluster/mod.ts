@@ -1,5 +1,5 @@
 /** The commands of `barnabas cluster`, in the order of the help. */
-import type { CommandGroup } from "../declare.ts";
+import type { CommandGroup } from "../framework/declare.ts";
 import { brokers, info } from "./brokers.ts";
 import { electLeaders } from "./elect_leaders.ts";
 import { features } from "./features.ts";

@@ -1,9 +1,9 @@
 /** `barnabas cluster producers`: shows the active idempotent producers of partitions. Source: KIP-664. */
-import { command } from "../declare.ts";
-import { CommandFailed } from "../exit.ts";
-import { partitionErrors } from "../outcomes.ts";
+import { command } from "../framework/declare.ts";
+import { CommandFailed } from "../framework/exit.ts";
+import { partitionErrors } from "../framework/outcomes.ts";
 import { chosenPartitions } from "../partitions.ts";
-import { timeText } from "../values.ts";
+import { timeText } from "../framework/values.ts";
 
 export const producers = command({
   name: "producers",

@@ -1,8 +1,8 @@
 /** `barnabas cluster quorum`: shows the leader and the replicas of the metadata log. Source: KIP-595, KIP-836. */
 import type { QuorumVoter } from "../../client/mod.ts";
-import { command } from "../declare.ts";
-import { MAJORITY_MUST_RUN } from "../majority.ts";
-import { timeText } from "../values.ts";
+import { command } from "../framework/declare.ts";
+import { MAJORITY_MUST_RUN } from "../framework/majority.ts";
+import { timeText } from "../framework/values.ts";
 
 export const quorum = command({
   name: "quorum",

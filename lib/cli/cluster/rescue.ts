@@ -1,13 +1,13 @@
 /** `barnabas cluster rescue`: makes the last surviving node a working cluster. Works on the data directory of the stopped node. */
 import { planRescue, rescue as rescueDirectory, type RescuePlan } from "../../node/mod.ts";
 import { CorruptLog, DataDirectoryRefused } from "../../storage/mod.ts";
-import { confirm } from "../confirm.ts";
-import type { Context } from "../context.ts";
-import { command } from "../declare.ts";
-import { isKafkaError } from "../errors.ts";
-import { CommandFailed, ExitCode } from "../exit.ts";
-import type { Output } from "../output.ts";
-import { counted } from "../values.ts";
+import { confirm } from "../framework/confirm.ts";
+import type { Context } from "../framework/context.ts";
+import { command } from "../framework/declare.ts";
+import { isKafkaError } from "../framework/errors.ts";
+import { CommandFailed, ExitCode } from "../framework/exit.ts";
+import type { Output } from "../framework/output.ts";
+import { counted } from "../framework/values.ts";
 
 /** Time limit for finding out whether another node runs. */
 const PROBE_MS = 2_000;

@@ -1,8 +1,8 @@
 /** Checks the `--set` flags of `barnabas cluster start`, which apply to all nodes. */
 import { loadSettings } from "../../config/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
-import { CommandFailed, ExitCode, UsageError } from "../exit.ts";
-import { assignments } from "../serve_flags.ts";
+import { CommandFailed, ExitCode, UsageError } from "../framework/exit.ts";
+import { assignments } from "../serve/serve_flags.ts";
 import { plannedProperties } from "./local_nodes.ts";
 
 const OWN_CLUSTER = 'To choose it yourself, start each node with "barnabas serve --voters"';

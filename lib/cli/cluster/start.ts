@@ -2,10 +2,10 @@
 import { DeadlineExceeded, type Io, IoFailed } from "../../io/mod.ts";
 import { createRealIo } from "../../io/real/mod.ts";
 import type { ChildProgram, HostProcess } from "../../io/real/process.ts";
-import { command } from "../declare.ts";
-import { CommandFailed, ExitCode } from "../exit.ts";
-import { Output } from "../output.ts";
-import { SERVE_FLAGS } from "../serve_flags.ts";
+import { command } from "../framework/declare.ts";
+import { CommandFailed, ExitCode } from "../framework/exit.ts";
+import { Output } from "../framework/output.ts";
+import { SERVE_FLAGS } from "../serve/serve_flags.ts";
 import { addressOf, hasUsualPorts, type LocalNode, NODES, prepareNodes, runningNodes } from "./local_nodes.ts";
 import { checkSharedSettings } from "./shared_settings.ts";
 

@@ -1,10 +1,10 @@
 /** `barnabas cluster verify`: compares the replicas of all partitions through the HTTP admin API. */
 import { ADMIN_URL_FLAG, chosenAdminUrl } from "../admin_url.ts";
-import type { Context } from "../context.ts";
-import { command } from "../declare.ts";
-import { causeOf } from "../errors.ts";
-import { CommandFailed, ExitCode } from "../exit.ts";
-import { counted } from "../values.ts";
+import type { Context } from "../framework/context.ts";
+import { command } from "../framework/declare.ts";
+import { causeOf } from "../framework/errors.ts";
+import { CommandFailed, ExitCode } from "../framework/exit.ts";
+import { counted } from "../framework/values.ts";
 
 interface Finding {
   readonly topic: string;

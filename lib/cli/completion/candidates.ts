@@ -5,8 +5,8 @@
 import { brokerSettings, topicSettings } from "../../config/mod.ts";
 import { COMMANDS, isGroup } from "../commands.ts";
 import type { AdminApi } from "../../client/mod.ts";
-import type { Context } from "../context.ts";
-import { type Argument, type Command, type Completes, type Flags, flagsOf } from "../declare.ts";
+import type { Context } from "../framework/context.ts";
+import { type Argument, type Command, type Completes, type Flags, flagsOf } from "../framework/declare.ts";
 
 export interface Candidates {
   readonly values: readonly (readonly [value: string, meaning: string])[];

@@ -1,8 +1,8 @@
 /** `barnabas completion`: prints the completion script of a shell. Also declares the hidden command that the scripts call. */
-import { command } from "../declare.ts";
+import { command } from "../framework/declare.ts";
 import { candidates } from "./candidates.ts";
 import { SCRIPTS, SHELLS } from "./scripts.ts";
-import { UsageError } from "../exit.ts";
+import { UsageError } from "../framework/exit.ts";
 
 export const completionCommand = command({
   name: "completion",

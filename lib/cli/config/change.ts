@@ -1,8 +1,8 @@
 /** Changes settings of several resources in one request, and reports the result of each. */
 import type { ConfigChange, ConfigResource } from "../../client/mod.ts";
-import type { Context } from "../context.ts";
-import { UsageError } from "../exit.ts";
-import { settle } from "../outcomes.ts";
+import type { Context } from "../framework/context.ts";
+import { UsageError } from "../framework/exit.ts";
+import { settle } from "../framework/outcomes.ts";
 
 export const RESOURCE_FORM = "topic/NAME, broker/ID, broker (the default of all brokers) or group/ID";
 

@@ -1,8 +1,8 @@
 /** `barnabas config get`: shows settings with their values and sources. */
 import { isDefault, noEffectIn, suggestion } from "../../config/mod.ts";
-import { command } from "../declare.ts";
-import { CommandFailed } from "../exit.ts";
-import { valueOf } from "../outcomes.ts";
+import { command } from "../framework/declare.ts";
+import { CommandFailed } from "../framework/exit.ts";
+import { valueOf } from "../framework/outcomes.ts";
 import { parseResource, RESOURCE_FORM } from "./change.ts";
 
 export const get = command({

@@ -1,6 +1,6 @@
 /** The commands of `barnabas config`, in the order of the help. */
-import type { CommandGroup } from "../declare.ts";
-import { explainCommand } from "../config_explain.ts";
+import type { CommandGroup } from "../framework/declare.ts";
+import { explainCommand } from "./explain.ts";
 import { get } from "./get.ts";
 import { set, unset } from "./set.ts";
 

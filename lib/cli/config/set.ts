@@ -1,7 +1,7 @@
 /** `barnabas config set` and `barnabas config unset`: change settings, or reset them to their defaults. */
-import { command } from "../declare.ts";
-import { UsageError } from "../exit.ts";
-import { parsePairs } from "../values.ts";
+import { command } from "../framework/declare.ts";
+import { UsageError } from "../framework/exit.ts";
+import { parsePairs } from "../framework/values.ts";
 import { changeConfigs, parseResource, RESOURCE_FORM } from "./change.ts";
 
 const validateOnly = { type: "boolean", help: "check the request without changing anything" } as const;

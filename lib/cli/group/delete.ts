@@ -1,8 +1,8 @@
 /** `barnabas group delete` deletes groups. `barnabas group delete-offsets` deletes selected committed offsets of a group. */
-import { confirm, listed } from "../confirm.ts";
-import { command } from "../declare.ts";
-import { UsageError } from "../exit.ts";
-import { inOrder, settle } from "../outcomes.ts";
+import { confirm, listed } from "../framework/confirm.ts";
+import { command } from "../framework/declare.ts";
+import { UsageError } from "../framework/exit.ts";
+import { inOrder, settle } from "../framework/outcomes.ts";
 import { chosenPartitions, partitionText } from "../partitions.ts";
 
 export const deleteGroups = command({

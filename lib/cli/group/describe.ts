@@ -1,10 +1,10 @@
 /** `barnabas group describe`: members, their partitions, and the lag of a group. */
 import type { AdminApi, GroupDescription } from "../../client/mod.ts";
-import { command } from "../declare.ts";
-import { explained } from "../errors.ts";
-import { CommandFailed } from "../exit.ts";
-import { errorJson, inOrder } from "../outcomes.ts";
-import type { Output } from "../output.ts";
+import { command } from "../framework/declare.ts";
+import { explained } from "../framework/errors.ts";
+import { CommandFailed } from "../framework/exit.ts";
+import { errorJson, inOrder } from "../framework/outcomes.ts";
+import type { Output } from "../framework/output.ts";
 import { endsOf } from "../partitions.ts";
 
 export const describe = command({

@@ -1,5 +1,5 @@
 /** `barnabas group list`: lists the groups of all brokers, optionally only those in a given state. */
-import { command } from "../declare.ts";
+import { command } from "../framework/declare.ts";
 import { matcher } from "../topic/list.ts";
 
 /** All states that Kafka defines for groups. Some of them exist only for certain types of groups. */

@@ -1,5 +1,5 @@
 /** The commands of `barnabas group`, in the order of the help. */
-import type { CommandGroup } from "../declare.ts";
+import type { CommandGroup } from "../framework/declare.ts";
 import { deleteGroups, deleteOffsets } from "./delete.ts";
 import { describe } from "./describe.ts";
 import { list } from "./list.ts";

@@ -1,9 +1,9 @@
 /** `barnabas group remove-member`: removes members from a group, for example static members that will not return. Source: KIP-345. */
 import type { AdminApi } from "../../client/mod.ts";
-import { confirm, listed } from "../confirm.ts";
-import { command } from "../declare.ts";
-import { CommandFailed, UsageError } from "../exit.ts";
-import { settle, valueOf } from "../outcomes.ts";
+import { confirm, listed } from "../framework/confirm.ts";
+import { command } from "../framework/declare.ts";
+import { CommandFailed, UsageError } from "../framework/exit.ts";
+import { settle, valueOf } from "../framework/outcomes.ts";
 
 export const removeMember = command({
   name: "remove-member",

@@ -1,11 +1,11 @@
 /** `barnabas group reset-offsets`: shows the new offsets, and commits them with --execute. Source of the options: KIP-122. */
 import type { AdminApi, KafkaError, TopicPartition } from "../../client/mod.ts";
-import type { Context } from "../context.ts";
-import { command } from "../declare.ts";
-import { explained } from "../errors.ts";
-import { CommandFailed, UsageError } from "../exit.ts";
+import type { Context } from "../framework/context.ts";
+import { command } from "../framework/declare.ts";
+import { explained } from "../framework/errors.ts";
+import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { chosenPartitions, endsOf, offsetsAt } from "../partitions.ts";
-import { OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "../values.ts";
+import { OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "../framework/values.ts";
 
 export const resetOffsets = command({
   name: "reset-offsets",

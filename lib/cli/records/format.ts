@@ -1,8 +1,8 @@
 /** Output formats of `barnabas consume`: named formats and custom format strings. They write bytes, not text, to preserve binary values. */
 import type { IncomingRecord } from "../../client/mod.ts";
-import { UsageError } from "../exit.ts";
-import { visible, visibleJson } from "../output.ts";
-import { timeText } from "../values.ts";
+import { UsageError } from "../framework/exit.ts";
+import { visible, visibleJson } from "../framework/output.ts";
+import { timeText } from "../framework/values.ts";
 import type { ByteSink } from "./byte_sink.ts";
 import { jsonLine } from "./json_lines.ts";
 

@@ -1,7 +1,7 @@
 /** Parses records from the input of `produce`: arguments, files and pipes. Keeps the position of each record for error messages. */
 import type { OutgoingRecord } from "../../client/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
-import { CommandFailed, ExitCode } from "../exit.ts";
+import { CommandFailed, ExitCode } from "../framework/exit.ts";
 import { fromBase64, recordOfJson, recordOfKcat } from "./json_lines.ts";
 
 export const INPUT_FORMATS = ["lines", "json", "kcat", "base64", "hex", "raw"] as const;

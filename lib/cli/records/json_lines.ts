@@ -4,7 +4,7 @@
  */
 import { type Int64, int64ToJson, isExactNumber, mayHaveInexactNumber, parseInt64 } from "../../protocol/mod.ts";
 import type { IncomingRecord, OutgoingRecord } from "../../client/mod.ts";
-import { CommandFailed } from "../exit.ts";
+import { CommandFailed } from "../framework/exit.ts";
 
 const STRICT = { fatal: true, ignoreBOM: true } as const;
 

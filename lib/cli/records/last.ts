@@ -3,9 +3,9 @@
  * markers use up offsets and compaction leaves gaps. The search therefore reads the log backwards.
  */
 import { type ConsumerApi, type ConsumerOptions, CorruptBatch, type IncomingRecord, type TopicPartition } from "../../client/mod.ts";
-import type { Context } from "../context.ts";
-import { CommandFailed } from "../exit.ts";
-import { durationText } from "../values.ts";
+import type { Context } from "../framework/context.ts";
+import { CommandFailed } from "../framework/exit.ts";
+import { durationText } from "../framework/values.ts";
 
 export type Isolation = NonNullable<ConsumerOptions["isolation"]>;
 

@@ -1,6 +1,6 @@
 /** Prints records in batches, and tracks the offsets of records that are completely written to the output. */
 import type { IncomingRecord, TopicPartition } from "../../client/mod.ts";
-import type { Output } from "../output.ts";
+import type { Output } from "../framework/output.ts";
 import { ByteSink } from "./byte_sink.ts";
 import type { RecordWriter } from "./format.ts";
 

@@ -2,8 +2,8 @@
 import type { Clock } from "../../io/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
 import type { Tally } from "../../sim/mod.ts";
-import { number } from "../progress.ts";
-import { counted, durationText } from "../values.ts";
+import { number } from "../framework/progress.ts";
+import { counted, durationText } from "../framework/values.ts";
 
 const DRAW_EVERY_MS = 200;
 

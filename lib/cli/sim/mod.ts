@@ -14,10 +14,10 @@ import {
   violationKey,
 } from "../../sim/mod.ts";
 import type { Failure, Plan, RunResult, TierName } from "../../sim/mod.ts";
-import type { Context } from "../context.ts";
-import { type Command, command } from "../declare.ts";
-import { CommandFailed, ExitCode } from "../exit.ts";
-import { counted, durationText } from "../values.ts";
+import type { Context } from "../framework/context.ts";
+import { type Command, command } from "../framework/declare.ts";
+import { CommandFailed, ExitCode } from "../framework/exit.ts";
+import { counted, durationText } from "../framework/values.ts";
 import { SimLine } from "./line.ts";
 import { commandFor, endlessText, type FailureReport, reportText, type TierReport, tierReport } from "./report.ts";
 import { simulationRequest, type TierLoaders, tiersNamed } from "./request.ts";

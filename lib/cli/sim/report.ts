@@ -1,8 +1,8 @@
 /** Formats the results of simulated runs as JSON and as text. */
 import type { RunResult, Tally, TierName } from "../../sim/mod.ts";
-import type { Output } from "../output.ts";
-import { number } from "../progress.ts";
-import { counted, durationText } from "../values.ts";
+import type { Output } from "../framework/output.ts";
+import { number } from "../framework/progress.ts";
+import { counted, durationText } from "../framework/values.ts";
 
 export interface FailureReport {
   readonly seed: number;

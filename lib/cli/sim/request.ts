@@ -1,5 +1,5 @@
 /** Determines what `barnabas sim` runs: one seed, a range of seeds, new seeds for a given time, or a script. */
-import { CommandFailed, UsageError } from "../exit.ts";
+import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { parseScript, type Plan, ScriptRefused, type TierName, TIERS } from "../../sim/mod.ts";
 
 export type SimulationRequest =

@@ -1,9 +1,9 @@
 /** `barnabas topic alter` changes the settings of topics. `barnabas topic add-partitions` increases their partition count. */
 import { changeConfigs } from "../config/change.ts";
-import { command } from "../declare.ts";
-import { UsageError } from "../exit.ts";
-import { inOrder, settle } from "../outcomes.ts";
-import { counted, parsePairs } from "../values.ts";
+import { command } from "../framework/declare.ts";
+import { UsageError } from "../framework/exit.ts";
+import { inOrder, settle } from "../framework/outcomes.ts";
+import { counted, parsePairs } from "../framework/values.ts";
 
 export const alter = command({
   name: "alter",

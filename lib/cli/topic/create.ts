@@ -1,7 +1,7 @@
 /** `barnabas topic create`: creates topics, or only checks whether they could be created. */
-import { command } from "../declare.ts";
-import { inOrder, settle } from "../outcomes.ts";
-import { counted, parsePairs } from "../values.ts";
+import { command } from "../framework/declare.ts";
+import { inOrder, settle } from "../framework/outcomes.ts";
+import { counted, parsePairs } from "../framework/values.ts";
 
 export const create = command({
   name: "create",

@@ -1,10 +1,10 @@
 /** `barnabas topic delete` deletes topics. `barnabas topic delete-records` deletes the oldest records of partitions. */
-import { confirm, listed } from "../confirm.ts";
-import { command } from "../declare.ts";
-import { CommandFailed, UsageError } from "../exit.ts";
-import { inOrder, settle } from "../outcomes.ts";
+import { confirm, listed } from "../framework/confirm.ts";
+import { command } from "../framework/declare.ts";
+import { CommandFailed, UsageError } from "../framework/exit.ts";
+import { inOrder, settle } from "../framework/outcomes.ts";
 import { chosenPartitions, endsOf, offsetsAt, partitionText } from "../partitions.ts";
-import { counted, OFFSET_SPEC_FORM, parseOffsetSpec } from "../values.ts";
+import { counted, OFFSET_SPEC_FORM, parseOffsetSpec } from "../framework/values.ts";
 
 export const deleteTopics = command({
   name: "delete",

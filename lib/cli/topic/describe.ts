@@ -3,12 +3,12 @@ import type { AdminApi, ConfigEntry, TopicView } from "../../client/mod.ts";
 import { isDefault, noEffectIn } from "../../config/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
 import { type ImpairedPartition, impairedPartitions, impairedTable, leaderText } from "../cluster/impaired.ts";
-import type { Clients } from "../context.ts";
-import { command } from "../declare.ts";
-import { explained } from "../errors.ts";
-import { CommandFailed } from "../exit.ts";
-import { errorJson, inOrder, valueOf } from "../outcomes.ts";
-import type { Output } from "../output.ts";
+import type { Clients } from "../framework/context.ts";
+import { command } from "../framework/declare.ts";
+import { explained } from "../framework/errors.ts";
+import { CommandFailed } from "../framework/exit.ts";
+import { errorJson, inOrder, valueOf } from "../framework/outcomes.ts";
+import type { Output } from "../framework/output.ts";
 import { endsOf } from "../partitions.ts";
 
 export const describe = command({

@@ -1,7 +1,7 @@
 /** `barnabas topic list`: lists topics with their partition counts and the state of their replicas. */
 import type { TopicView } from "../../client/mod.ts";
 import { isOffline } from "../cluster/impaired.ts";
-import { command } from "../declare.ts";
+import { command } from "../framework/declare.ts";
 
 export const list = command({
   name: "list",

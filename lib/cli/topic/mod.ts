@@ -1,5 +1,5 @@
 /** The subcommands of `barnabas topic`, in the order in which --help lists them. */
-import type { CommandGroup } from "../declare.ts";
+import type { CommandGroup } from "../framework/declare.ts";
 import { addPartitions, alter } from "./alter.ts";
 import { create } from "./create.ts";
 import { deleteRecords, deleteTopics } from "./delete.ts";

@@ -1,7 +1,7 @@
 /** `barnabas topic offsets`: shows the first and the next offset of partitions, and the offset for a given time. */
-import { command } from "../declare.ts";
+import { command } from "../framework/declare.ts";
 import { chosenPartitions, endsOf, offsetsAt } from "../partitions.ts";
-import { OFFSET_SPEC_FORM, parseOffsetSpec } from "../values.ts";
+import { OFFSET_SPEC_FORM, parseOffsetSpec } from "../framework/values.ts";
 
 export const offsets = command({
   name: "offsets",

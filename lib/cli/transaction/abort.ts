@@ -1,9 +1,9 @@
 /** `barnabas transaction abort`: aborts open transactions and fences their producers. */
 import type { Outcome, TransactionDescription } from "../../client/mod.ts";
 import { KafkaError } from "../../client/mod.ts";
-import { confirm, listed } from "../confirm.ts";
-import { command } from "../declare.ts";
-import { inOrder, settle, valueOf } from "../outcomes.ts";
+import { confirm, listed } from "../framework/confirm.ts";
+import { command } from "../framework/declare.ts";
+import { inOrder, settle, valueOf } from "../framework/outcomes.ts";
 
 export const abort = command({
   name: "abort",

@@ -1,12 +1,12 @@
 /** `barnabas transaction describe`: shows the latest transaction of each given transactional id. */
 import type { TransactionDescription } from "../../client/mod.ts";
-import { command } from "../declare.ts";
-import { explained } from "../errors.ts";
-import { CommandFailed } from "../exit.ts";
-import { errorJson, inOrder } from "../outcomes.ts";
-import type { Output } from "../output.ts";
+import { command } from "../framework/declare.ts";
+import { explained } from "../framework/errors.ts";
+import { CommandFailed } from "../framework/exit.ts";
+import { errorJson, inOrder } from "../framework/outcomes.ts";
+import type { Output } from "../framework/output.ts";
 import { partitionText } from "../partitions.ts";
-import { durationText, timeText } from "../values.ts";
+import { durationText, timeText } from "../framework/values.ts";
 
 export const describe = command({
   name: "describe",

@@ -3,12 +3,12 @@
  * transaction abort-hanging` aborts them. Source: KIP-664.
  */
 import type { AdminApi, PartitionOutcome, PartitionTransaction } from "../../client/mod.ts";
-import { confirm, listed } from "../confirm.ts";
-import { command } from "../declare.ts";
-import { CommandFailed } from "../exit.ts";
-import { partitionErrors, settle } from "../outcomes.ts";
+import { confirm, listed } from "../framework/confirm.ts";
+import { command } from "../framework/declare.ts";
+import { CommandFailed } from "../framework/exit.ts";
+import { partitionErrors, settle } from "../framework/outcomes.ts";
 import { chosenPartitions, partitionText } from "../partitions.ts";
-import { durationText, timeText } from "../values.ts";
+import { durationText, timeText } from "../framework/values.ts";
 
 const OLDER_THAN = {
   type: "duration",

@@ -1,6 +1,6 @@
 /** `barnabas transaction list`: lists transactional ids with the state of their latest transaction. */
 import { TRANSACTION_STATES } from "../../protocol/mod.ts";
-import { command } from "../declare.ts";
+import { command } from "../framework/declare.ts";
 import { matcher } from "../topic/list.ts";
 
 export const list = command({

@@ -1,5 +1,5 @@
 /** The commands of `barnabas transaction`, in the order of the help. */
-import type { CommandGroup } from "../declare.ts";
+import type { CommandGroup } from "../framework/declare.ts";
 import { abort } from "./abort.ts";
 import { describe } from "./describe.ts";
 import { abortHanging, findHanging } from "./hanging.ts";

@@ -3,7 +3,7 @@
  * coordinator.
  */
 import { DecodeError, DeleteGroups, DescribeGroups, type Infer, LeaveGroup, ListGroups } from "../../protocol/mod.ts";
-import { decodeAssignment, PROTOCOL_TYPE } from "../consumer/member_data.ts";
+import { decodeAssignment, PROTOCOL_TYPE } from "../consumer/group/member_data.ts";
 import { listOf } from "../consumer/partitions.ts";
 import { expectNoError, failureOf } from "../errors.ts";
 import { atCoordinator } from "../routes.ts";

@@ -6,7 +6,7 @@
 import type { TopicPartition } from "../types.ts";
 import { AssignedPartition } from "./assigned_partition.ts";
 import type { PartitionsByTopic } from "./assignors/types.ts";
-import type { GroupAction } from "./group_session.ts";
+import type { GroupAction } from "./group/group_session.ts";
 import { keyOf, listOf } from "./partitions.ts";
 import type { ConsumerSettings } from "./settings.ts";
 

@@ -3,7 +3,7 @@ import type { Io } from "../../io/mod.ts";
 import { openCluster } from "../pool.ts";
 import type { Cluster, ConsumerApi, ConsumerOptions } from "../types.ts";
 import { Consumer } from "./consumer.ts";
-import type { GroupProtocol } from "./protocol_choice.ts";
+import type { GroupProtocol } from "./group/protocol_choice.ts";
 
 /**
  * Creates a consumer without connecting. Its first request opens a connection.

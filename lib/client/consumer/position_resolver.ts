@@ -11,7 +11,7 @@ import type { Cluster, OffsetAndMetadata, Position } from "../types.ts";
 import type { AssignedPartition } from "./assigned_partition.ts";
 import { reportRetry } from "./fetch_retry.ts";
 import { Loop } from "./signal.ts";
-import { byTopic, type OffsetCommits } from "./offset_commits.ts";
+import { byTopic, type OffsetCommits } from "./group/offset_commits.ts";
 import type { ConsumerSettings } from "./settings.ts";
 
 /** Special timestamps in ListOffsets that request the end and the start of the log (KIP-79). */

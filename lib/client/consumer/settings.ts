@@ -4,7 +4,7 @@ import type { ClientSettings } from "../options.ts";
 import { expectAtLeast, rejectOptions } from "../options.ts";
 import type { Assignor, ConsumerOptions } from "../types.ts";
 import { ASSIGNORS } from "./assignors/by_name.ts";
-import type { GroupProtocol } from "./protocol_choice.ts";
+import type { GroupProtocol } from "./group/protocol_choice.ts";
 
 type Callbacks = Pick<ConsumerOptions, "onAssigned" | "onRevoked" | "onLost" | "onFetchRetry">;
 

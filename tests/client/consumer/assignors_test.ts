@@ -7,7 +7,12 @@ import * as fc from "fast-check";
 import { ASSIGNORS, isCooperative } from "../../../lib/client/consumer/assignors/by_name.ts";
 import { partitionsByTopic } from "../../../lib/client/consumer/assignors/balance.ts";
 import type { AssignorMember, GroupAssignment, PartitionsByTopic } from "../../../lib/client/consumer/assignors/types.ts";
-import { decodeAssignment, decodeSubscription, encodeAssignment, encodeSubscription } from "../../../lib/client/consumer/member_data.ts";
+import {
+  decodeAssignment,
+  decodeSubscription,
+  encodeAssignment,
+  encodeSubscription,
+} from "../../../lib/client/consumer/group/member_data.ts";
 import type { Assignor } from "../../../lib/client/types.ts";
 
 const NAMES = Object.keys(ASSIGNORS) as Assignor[];

@@ -1,9 +1,9 @@
 /** Commits that overlap with a rebalance or with each other. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Assignment } from "../../../lib/client/consumer/assignment.ts";
-import { CommitScheduler } from "../../../lib/client/consumer/commit_scheduler.ts";
-import type { GroupMember } from "../../../lib/client/consumer/group_member.ts";
-import { OffsetCommits } from "../../../lib/client/consumer/offset_commits.ts";
+import { CommitScheduler } from "../../../lib/client/consumer/group/commit_scheduler.ts";
+import type { GroupMember } from "../../../lib/client/consumer/group/group_member.ts";
+import { OffsetCommits } from "../../../lib/client/consumer/group/offset_commits.ts";
 import { consumerSettings } from "../../../lib/client/consumer/settings.ts";
 import { clientSettings } from "../../../lib/client/options.ts";
 import { errorCode, type KafkaErrorName, type OffsetCommitRequest } from "../../../lib/protocol/mod.ts";

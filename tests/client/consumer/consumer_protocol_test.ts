@@ -1,7 +1,7 @@
 /** The session of a member with the consumer protocol, and static members against an embedded broker. */
 import { describe, expect, test } from "bun:test";
 import { Admin, Consumer } from "../../../lib/connect.ts";
-import { ConsumerGroupSession } from "../../../lib/client/consumer/consumer_group_session.ts";
+import { ConsumerGroupSession } from "../../../lib/client/consumer/group/consumer_group_session.ts";
 import type { PartitionsByTopic } from "../../../lib/client/consumer/assignors/types.ts";
 import { Broker } from "../../../mod.ts";
 import { consumer, pollUntil, readTogether, RebalanceLog } from "./setup.ts";

@@ -1,7 +1,7 @@
 /** Fault injection: a consumer against a fake cluster that returns one kind of error at a time. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { KafkaError, openConsumer } from "../../../lib/client/mod.ts";
-import { encodeAssignment } from "../../../lib/client/consumer/member_data.ts";
+import { encodeAssignment } from "../../../lib/client/consumer/group/member_data.ts";
 import type { ConsumerOptions } from "../../../lib/client/types.ts";
 import {
   encodeBatch,

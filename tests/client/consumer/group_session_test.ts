@@ -1,7 +1,7 @@
 /** Tests of the `GroupSession` state machine with every response that a coordinator can send. */
 import { describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
-import { GroupSession, type Joined } from "../../../lib/client/consumer/group_session.ts";
+import { GroupSession, type Joined } from "../../../lib/client/consumer/group/group_session.ts";
 import type { PartitionsByTopic } from "../../../lib/client/consumer/assignors/types.ts";
 import type { KafkaErrorName } from "../../../lib/protocol/mod.ts";
 

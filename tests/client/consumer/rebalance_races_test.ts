@@ -1,6 +1,6 @@
 /** Events that reach a member of a classic group before or while its rebalance callbacks run. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { encodeAssignment } from "../../../lib/client/consumer/member_data.ts";
+import { encodeAssignment } from "../../../lib/client/consumer/group/member_data.ts";
 import { openConsumer } from "../../../lib/client/mod.ts";
 import type { ConsumerApi, ConsumerOptions } from "../../../lib/client/types.ts";
 import { errorCode, type KafkaErrorName } from "../../../lib/protocol/mod.ts";

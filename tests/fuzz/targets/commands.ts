@@ -3,14 +3,21 @@
  * and formats must print every record.
  */
 import { COMMANDS, isGroup } from "../../../lib/cli/commands.ts";
-import type { Command } from "../../../lib/cli/declare.ts";
-import { UsageError } from "../../../lib/cli/exit.ts";
-import { parseCommand } from "../../../lib/cli/parse.ts";
+import type { Command } from "../../../lib/cli/framework/declare.ts";
+import { UsageError } from "../../../lib/cli/framework/exit.ts";
+import { parseCommand } from "../../../lib/cli/framework/parse.ts";
 import { ByteSink } from "../../../lib/cli/records/byte_sink.ts";
 import { compileFormat, unescaped } from "../../../lib/cli/records/format.ts";
 import { INPUT_FORMATS, recordsOfArguments } from "../../../lib/cli/records/input.ts";
-import { CommandFailed } from "../../../lib/cli/exit.ts";
-import { parseDuration, parseOffsetSpec, parsePairs, parsePartitions, parseSize, parseTopicPartitions } from "../../../lib/cli/values.ts";
+import { CommandFailed } from "../../../lib/cli/framework/exit.ts";
+import {
+  parseDuration,
+  parseOffsetSpec,
+  parsePairs,
+  parsePartitions,
+  parseSize,
+  parseTopicPartitions,
+} from "../../../lib/cli/framework/values.ts";
 import type { IncomingRecord } from "../../../lib/client/mod.ts";
 import type { Draws } from "../../../lib/sim/random.ts";
 import { bytesOf, someText, textOf } from "../text.ts";

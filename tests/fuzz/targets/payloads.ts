@@ -3,7 +3,12 @@
  * A decoder must return a value that survives encoding and decoding, or throw its documented error.
  */
 import { assignedPartitions } from "../../../lib/admin/v1/groups/assignment.ts";
-import { decodeAssignment, decodeSubscription, encodeAssignment, encodeSubscription } from "../../../lib/client/consumer/member_data.ts";
+import {
+  decodeAssignment,
+  decodeSubscription,
+  encodeAssignment,
+  encodeSubscription,
+} from "../../../lib/client/consumer/group/member_data.ts";
 import { decodeGroupRecord, encodeGroupRecord } from "../../../lib/state/groups/mod.ts";
 import { subscribedTopics } from "../../../lib/state/groups/subscription.ts";
 import {

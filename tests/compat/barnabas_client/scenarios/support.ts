@@ -6,7 +6,7 @@ import { expect } from "bun:test";
 import { expectNoError } from "../../../../lib/client/errors.ts";
 import { atCoordinator, KafkaError, openAdmin, openCluster, openConsumer } from "../../../../lib/client/mod.ts";
 import type { AdminApi, Cluster, Outcome, TopicView } from "../../../../lib/client/mod.ts";
-import { encodeSubscription } from "../../../../lib/client/consumer/member_data.ts";
+import { encodeSubscription } from "../../../../lib/client/consumer/group/member_data.ts";
 import type { Deadline } from "../../../../lib/io/mod.ts";
 import { createRealIo } from "../../../../lib/io/real/mod.ts";
 import {

@@ -1,0 +1,34 @@
+/** The context of a running command: process, I/O, output and cluster clients. */
+import type { AdminApi, ClientOptions, Cluster, ConsumerApi, ConsumerOptions, ProducerApi, ProducerOptions } from "../../client/mod.ts";
+import type { HostProcess } from "../../io/real/process.ts";
+import type { Io } from "../../io/mod.ts";
+import type { CommonValues } from "./declare.ts";
+import type { Output } from "./output.ts";
+
+/** Creates and owns a command's Kafka clients, configured by --bootstrap and --timeout. `close` closes all of them. */
+export interface Clients {
+  readonly bootstrap: string;
+  readonly timeoutMs: number;
+  /** True after a broker has responded. */
+  readonly wasReached: boolean;
+  cluster(): Promise<Cluster>;
+  admin(): Promise<AdminApi>;
+  producer(options: Omit<ProducerOptions, keyof ClientOptions>): Promise<ProducerApi>;
+  consumer(options: Omit<ConsumerOptions, keyof ClientOptions>): Promise<ConsumerApi>;
+  close(): Promise<void>;
+}
+
+export interface Context {
+  readonly host: HostProcess;
+  readonly io: Io;
+  readonly out: Output;
+  readonly common: CommonValues;
+  /**
+   * Clients for the cluster of this command. Creating a client throws `CommandFailed` with `ExitCode.unreachable` if no broker responds.
+   */
+  readonly clients: Clients;
+  /** Creates clients for another cluster or with another timeout. The caller must close them. */
+  readonly clientsOf: (bootstrap: string, timeoutMs: number) => Clients;
+  /** Aborted on Ctrl-C or SIGTERM. Commands that set `endsWhenInterrupted` watch this signal to stop cleanly. */
+  readonly interrupted: AbortSignal;
+}

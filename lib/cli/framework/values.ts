@@ -1,0 +1,150 @@
+/** Parses and formats durations, sizes, times and positions in a log. */
+import { type Int64, parseInt64 } from "../../protocol/mod.ts";
+import type { Position } from "../../client/mod.ts";
+import { UsageError } from "./exit.ts";
+
+const DURATION_UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+const SIZE_UNITS: Readonly<Record<string, number>> = {
+  "": 1,
+  b: 1,
+  k: 1024,
+  kib: 1024,
+  kb: 1000,
+  m: 1024 ** 2,
+  mib: 1024 ** 2,
+  mb: 1000 ** 2,
+  g: 1024 ** 3,
+  gib: 1024 ** 3,
+  gb: 1000 ** 3,
+  t: 1024 ** 4,
+  tib: 1024 ** 4,
+  tb: 1000 ** 4,
+};
+
+/** Parses a duration such as `1h30m` to milliseconds; null if it is invalid. */
+export function parseDuration(text: string): number | null {
+  if (!/^(?:\d+(?:\.\d+)?(?:ms|s|m|h|d))+$/.test(text)) return null;
+  let ms = 0;
+  for (const [, number, unit] of text.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h|d)/g)) ms += Number(number) * DURATION_UNITS[unit!]!;
+  return Number.isSafeInteger(Math.round(ms)) ? Math.round(ms) : null;
+}
+
+/** Parses a size such as `64KiB` to bytes; null if it is invalid. */
+export function parseSize(text: string): number | null {
+  const match = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(text);
+  const unit = match && SIZE_UNITS[match[2]!.toLowerCase()];
+  if (!match || unit === undefined) return null;
+  const bytes = Math.round(Number(match[1]) * unit!);
+  return Number.isSafeInteger(bytes) ? bytes : null;
+}
+
+export const TIME_FORM = "2026-01-31T12:00:00Z, @1767225600000 (milliseconds since 1970) or 15m (that long ago)";
+
+/** Parses a time to milliseconds since 1970; null if it is invalid. A time without a time zone is local. */
+export function parseTime(text: string, nowMs: number): Int64 | null {
+  if (/^@\d+$/.test(text)) return parseInt64(text.slice(1));
+  const ago = parseDuration(text);
+  if (ago !== null) return nowMs - ago;
+  if (!/^\d{4}-\d{2}-\d{2}(?:[T ]\d{2}:\d{2}(?::\d{2}(?:\.\d+)?)?(?:Z|[+-]\d{2}:?\d{2})?)?$/.test(text)) return null;
+  // `Date.parse` moves February 30 into March, and reads a date without a time as UTC.
+  if (dayProblem(text) !== null) return null;
+  const date = text.slice(0, 10);
+  const ms = Date.parse(text === date ? `${date}T00:00` : text.replace(" ", "T"));
+  return Number.isNaN(ms) ? null : ms;
+}
+
+/** Returns a message if the text begins with a date whose day is not in its month. Otherwise returns null. */
+function dayProblem(text: string): string | null {
+  const [, month, day] = /^(\d{4}-(?:0[1-9]|1[0-2]))-(\d{2})/.exec(text) ?? [];
+  if (month === undefined) return null;
+  const last = new Date(`${month}-01`);
+  last.setUTCMonth(last.getUTCMonth() + 1, 0);
+  const days = last.getUTCDate();
+  return Number(day) >= 1 && Number(day) <= days ? null : `this date does not exist, choose a day from 01 to ${days}`;
+}
+
+/** Returns the error for a flag whose text `parseTime` has refused. @param accepted description of the values of the flag. */
+export function invalidTime(flag: string, text: string, accepted: string): UsageError {
+  return new UsageError(`Invalid "${flag} ${text}": ${dayProblem(text) ?? `accepted are ${accepted}`}`);
+}
+
+/** A position in a partition: an offset, a time, the start or end of the log, or a number of records before the end. */
+export type OffsetSpec = Position | { readonly last: number };
+
+export const OFFSET_SPEC_FORM = `earliest, latest, an offset, -N (the last N records), or a time: ${TIME_FORM}`;
+
+/** Parses a position such as `earliest`, an offset or a time. @throws {UsageError} if the text is invalid. */
+export function parseOffsetSpec(flag: string, text: string, nowMs: number): OffsetSpec {
+  if (text === "earliest" || text === "beginning" || text === "start") return "earliest";
+  if (text === "latest" || text === "end") return "latest";
+  if (/^\d{1,15}$/.test(text)) return Number(text);
+  if (/^-\d{1,15}$/.test(text)) return { last: Number(text.slice(1)) };
+  const timestamp = parseTime(text, nowMs);
+  if (timestamp === null) throw invalidTime(flag, text, OFFSET_SPEC_FORM);
+  return { timestamp };
+}
+
+/** Parses `NAME=VALUE` pairs. @throws {UsageError} */
+export function parsePairs(flag: string, texts: readonly string[]): readonly (readonly [name: string, value: string])[] {
+  return texts.map((text) => {
+    const at = text.indexOf("=");
+    if (at < 1) throw new UsageError(`Invalid "${`${flag} ${text}`.trim()}": write ${`${flag} NAME=VALUE`.trim()}`);
+    return [text.slice(0, at), text.slice(at + 1)] as const;
+  });
+}
+
+/** Parses `orders` or `orders:0,3-5`. For `orders`, the returned partitions are null, which means all. @throws {UsageError} */
+export function parseTopicPartitions(
+  flag: string,
+  text: string,
+): { readonly topic: string; readonly partitions: readonly number[] | null } {
+  const match = /^([^:]+)(?::(.+))?$/.exec(text);
+  if (!match) throw new UsageError(`Invalid "${flag} ${text}": write TOPIC or TOPIC:PARTITION,…`);
+  return { topic: match[1]!, partitions: match[2] === undefined ? null : parsePartitions(`${flag} ${text}`, match[2]) };
+}
+
+/** Maximum number of partitions in one flag. A larger number is probably a typing error. */
+const PARTITIONS_MAX = 100_000;
+
+/** Parses `0,3-5` to 0, 3, 4, 5. @throws {UsageError} */
+export function parsePartitions(where: string, text: string): readonly number[] {
+  const partitions = new Set<number>();
+  for (const part of text.split(",")) {
+    const match = /^(\d{1,9})(?:-(\d{1,9}))?$/.exec(part);
+    const from = Number(match?.[1]);
+    const to = Number(match?.[2] ?? match?.[1]);
+    if (!match || to < from || to - from >= PARTITIONS_MAX) {
+      throw new UsageError(`Invalid "${where}": partitions are written 0,3-5`);
+    }
+    for (let partition = from; partition <= to; partition++) partitions.add(partition);
+  }
+  return [...partitions].sort((a, b) => a - b);
+}
+
+/** Formats a size: `1.5 MiB`. */
+export function sizeText(bytes: number): string {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+  let at = 0;
+  while (bytes >= 1024 && at < units.length - 1) [bytes, at] = [bytes / 1024, at + 1];
+  return `${at === 0 ? bytes : bytes.toFixed(bytes < 10 ? 1 : 0)} ${units[at]}`;
+}
+
+/** Formats a duration: `2h 5m`, `12s`, `340ms`. */
+export function durationText(ms: number): string {
+  if (ms < 1000) return `${Math.round(ms)}ms`;
+  const seconds = Math.round(ms / 1000);
+  if (seconds < 60) return `${seconds}s`;
+  const minutes = Math.floor(seconds / 60);
+  if (minutes < 60) return `${minutes}m ${seconds % 60}s`;
+  const hours = Math.floor(minutes / 60);
+  return hours < 48 ? `${hours}h ${minutes % 60}m` : `${Math.floor(hours / 24)}d ${hours % 24}h`;
+}
+
+/** Formats a time as ISO 8601 in UTC; `-` for Kafka's -1 (no time). */
+export function timeText(ms: Int64): string {
+  return ms < 0 || ms > 8.64e15 ? "-" : new Date(Number(ms)).toISOString();
+}
+
+/** Returns a count with its noun: `1 record`, `12,000 records`. */
+export const counted = (count: number, noun: string): string =>
+  `${Math.round(count).toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;

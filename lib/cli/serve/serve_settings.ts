@@ -1,0 +1,121 @@
+/** Loads and checks the settings of `serve` from flags, environment and properties file. */
+import {
+  formatAddress,
+  isLoopback,
+  type LoadedSettings,
+  loadSettings,
+  NodeSettings,
+  parseAddress,
+  parseCluster,
+  parseListeners,
+  reachProblem,
+} from "../../config/mod.ts";
+import type { HostProcess } from "../../io/real/process.ts";
+import { bootTopicProblems } from "../../node/mod.ts";
+import { logOf } from "../../telemetry/mod.ts";
+import { ExitCode } from "../framework/exit.ts";
+import type { ServeFlags, SettingFlags } from "./serve_flags.ts";
+
+export interface ServeSettings {
+  readonly loaded: LoadedSettings;
+  /** The effective settings. Invalid values are replaced by defaults. */
+  readonly config: NodeSettings;
+  /** Reasons why the broker cannot start. */
+  readonly problems: readonly string[];
+  /** Exit code if there are problems. */
+  readonly exitCode: number;
+  /** Warnings about advertised addresses that some clients cannot reach. */
+  readonly notes: readonly string[];
+}
+
+export async function serveSettings(host: HostProcess, flags: ServeFlags): Promise<ServeSettings> {
+  const { loaded, problems } = await loadFor(host, flags);
+  const config = new NodeSettings(loaded.given);
+  const all = [
+    ...problems,
+    ...(flags.insecure ? [] : exposed(config)),
+    ...bootTopicProblems(flags.topics, config.values),
+  ];
+  const planned = parseListeners(config.values);
+  const notes = all.length > 0 || !planned.ok ? [] : planned.value.flatMap((listener) => reachProblem(listener) ?? []);
+  return { loaded, config, problems: all, exitCode: flags.problems.length > 0 ? ExitCode.usage : ExitCode.config, notes };
+}
+
+/** Reads the flags, the environment and the configuration file. Returns the settings and any validation errors. */
+export async function loadFor(
+  host: HostProcess,
+  { configFile, settings, installation, problems }: SettingFlags,
+): Promise<{ readonly loaded: LoadedSettings; readonly problems: readonly string[] }> {
+  let properties = "";
+  const unread: string[] = [];
+  if (configFile !== null) {
+    try {
+      properties = await host.readText(configFile);
+    } catch (error) {
+      unread.push(`Cannot read the settings in "${configFile}": ${(error as Error).message}`);
+    }
+  }
+  const loaded = loadSettings({ flags: settings, env: host.env, properties, installation });
+  return { loaded, problems: [...problems, ...unread, ...loaded.errors] };
+}
+
+/**
+ * Returns an error message for each listener on a non-loopback address. Such listeners are unsafe because the broker has no authentication
+ * (HAZARDS S3).
+ */
+function exposed(config: NodeSettings): readonly string[] {
+  const { listeners, adminListener } = config.values;
+  const cluster = parseCluster(config.values);
+  const peers = cluster.ok && cluster.value !== null ? [formatAddress(cluster.value.listen.host, cluster.value.listen.port)] : [];
+  return [...listeners, ...(adminListener === "none" ? [] : [adminListener]), ...peers].flatMap((text) => {
+    const parsed = parseAddress(text);
+    // Skip invalid addresses: `parseListeners` reports them.
+    if (!parsed.ok || isLoopback(parsed.value.host)) return [];
+    return [
+      `Cannot listen at "${text}" without authentication: anyone who can connect could read and delete all data. Listen on 127.0.0.1, or add --insecure if the network is trusted`,
+    ];
+  });
+}
+
+const log = logOf("config");
+
+/** Logs the configured settings at startup, including those that have no effect. Omits settings given as command-line flags. */
+export function logSettings({ loaded, notes }: ServeSettings): void {
+  const given = loaded.understood.filter(({ where }) => where !== "the flags");
+  const applied = given.filter(({ note }) => note === undefined).map(({ name, value }) => `${name}=${value}`);
+  if (applied.length > 0) log("info", "Settings applied", { settings: applied });
+  for (const { name, value, where, note } of given) {
+    if (note !== undefined) log("info", "Setting without effect", { name, value, where, note });
+  }
+  for (const { name, where, group, why } of byGroup(loaded.ignored)) log("warn", "Setting ignored", { name, where, group, why });
+  for (const warning of loaded.warnings) log("warn", warning);
+  for (const note of notes) log("info", note);
+}
+
+/** Returns the output of `serve --check`: all settings, warnings and errors. */
+export function settingsReport({ loaded, problems, notes }: ServeSettings): string {
+  const { understood, ignored, warnings } = loaded;
+  const lengths = [...understood.map(({ name, value }) => name.length + value.length + 1), ...ignored.map(({ name }) => name.length)];
+  const width = Math.max(0, ...lengths.filter((length) => length <= WIDTH_MAX));
+  const line = (left: string, right: string) =>
+    left.length > width ? `  ${left}\n  ${" ".repeat(width)}  ${right}` : `  ${left.padEnd(width)}  ${right}`;
+  const chapter = (title: string, lines: readonly string[]) => lines.length === 0 ? [] : [`${title} (${lines.length}):`, ...lines];
+  const lines = [
+    ...chapter(
+      "Understood",
+      understood.map(({ name, value, where, note }) => line(`${name}=${value}`, note === undefined ? where : `${where}: ${note}`)),
+    ),
+    ...chapter("Ignored", byGroup(ignored).map(({ name, where, group, why }) => line(name, `${where}: ${group}: ${why}`))),
+    ...chapter("Warnings", warnings.map((text) => `  ${text}`)),
+    ...chapter("Notes", notes.map((text) => `  ${text}`)),
+    ...chapter("Cannot be used", problems.map((text) => `  ${text}`)),
+  ];
+  const end = problems.length > 0 ? "The broker cannot start with these settings" : "The broker can start with these settings";
+  return `${[...lines, end].join("\n")}\n`;
+}
+
+/** Maximum width of the first column. A longer setting gets its own line, and its source follows on the next line. */
+const WIDTH_MAX = 60;
+
+const byGroup = <T extends { readonly group: string }>(ignored: readonly T[]): readonly T[] =>
+  [...Map.groupBy(ignored, ({ group }) => group).values()].flat();

@@ -31,10 +31,10 @@ export const PLANTED: readonly PlantedBug[] = [
     "return areValidEntries(entries, batches) ? { header, entries, batches, staysValid } : null;",
     "return { header, entries, batches, staysValid };",
   ),
-  bug("segments are not synced before the checkpoint", "checkpoint.ts", "        await log.syncs.syncFiles();\n", ""),
+  bug("segments are not synced before the checkpoint", "checkpoint/checkpoint.ts", "        await log.syncs.syncFiles();\n", ""),
   bug(
     "the directory entries of new segments are not synced",
-    "log/segment_store.ts",
+    "log/segments/segment_store.ts",
     '    if (mode === "create") this.#namesDirty = true;\n',
     "",
   ),
@@ -44,8 +44,13 @@ export const PLANTED: readonly PlantedBug[] = [
     "first !== undefined && first.position > 0 && ",
     "first !== undefined && ",
   ),
-  bug("a replaced file's directory is not synced", "durable_file.ts", "  await io.disk.syncDirectory(directory, deadline);\n", ""),
-  bug("a start does not sync the last frame of the WAL", "recovery.ts", "    await file.sync(deadline);\n", ""),
+  bug(
+    "a replaced file's directory is not synced",
+    "directory/durable_file.ts",
+    "  await io.disk.syncDirectory(directory, deadline);\n",
+    "",
+  ),
+  bug("a start does not sync the last frame of the WAL", "checkpoint/recovery.ts", "    await file.sync(deadline);\n", ""),
   bug(
     "replayed bytes do not count for the next checkpoint",
     "node_storage.ts",
@@ -71,12 +76,17 @@ export const PLANTED: readonly PlantedBug[] = [
     "isFound = lastOffsetOf(bytes, at) >= offset;",
     "isFound = lastOffsetOf(bytes, at) > offset;",
   ),
-  bug("a producer's last four batches are remembered", "log/producer_rows.ts", "const BATCHES_KEPT = 5;", "const BATCHES_KEPT = 4;"),
+  bug(
+    "a producer's last four batches are remembered",
+    "log/producers/producer_rows.ts",
+    "const BATCHES_KEPT = 5;",
+    "const BATCHES_KEPT = 4;",
+  ),
   {
     // One seed in many thousands finds this bug.
     ...bug(
       "only the last five batches of a producer are kept, durable or not",
-      "log/producer_rows.ts",
+      "log/producers/producer_rows.ts",
       "batches.length > BATCHES_KEPT && batches[BATCHES_KEPT]!.lastOffset < durableEnd",
       "batches.length > BATCHES_KEPT",
     ),
@@ -91,7 +101,7 @@ export const PLANTED: readonly PlantedBug[] = [
   bug("a borrowed buffer is used without retaining it", "log/log_appends.ts", "      lease.retain();\n", ""),
   bug(
     "Raft's term is not stored",
-    "raft_store.ts",
+    "raft/raft_store.ts",
     "        if (hardState !== null) buffer.hardState(hardState);\n",
     "",
   ),
@@ -131,41 +141,41 @@ export const PLANTED: readonly PlantedBug[] = [
     "Math.min(this.committedEnd, this.durableEnd)",
     "this.committedEnd",
   ),
-  bug("a truncation keeps the latest states of producers", "log/producers.ts", "    this.#return(this.#next);\n", ""),
+  bug("a truncation keeps the latest states of producers", "log/producers/producers.ts", "    this.#return(this.#next);\n", ""),
   bug(
     "later batches change the producer states that a truncation needs",
-    "log/producers.ts",
+    "log/producers/producers.ts",
     "producers.push([id, { ...producer, batches: producer.batches.slice() }]);",
     "producers.push([id, producer]);",
   ),
   // ── retention and compaction ──
   bug(
     "retention by size deletes one segment too many",
-    "retention.ts",
+    "cleanup/retention.ts",
     "!isActive && excess >= segment.size && segment.size > 0;",
     "!isActive && excess > 0;",
   ),
   bug(
     "retention by age uses a segment's first record",
-    "retention.ts",
+    "cleanup/retention.ts",
     "segment.newestMs(segments[index + 1])",
     "segment.firstTimestamp",
   ),
   bug(
     "retention deletes records of a compacted topic",
-    "retention.ts",
+    "cleanup/retention.ts",
     "  if (!cleanupPolicy.delete) return log.logStartOffset;\n",
     "",
   ),
   bug(
     "segments below the log start are not deleted after a roll",
-    "maintenance.ts",
+    "cleanup/maintenance.ts",
     "if (start <= log.logStartOffset && !log.hasSegmentsBelowStart) return;",
     "if (start <= log.logStartOffset) return;",
   ),
   bug(
     "compaction keeps the first record of a key",
-    "compaction.ts",
+    "cleanup/compaction.ts",
     "        latest.set(text, offset);",
     "        if (!latest.has(text)) latest.set(text, offset);",
   ),
@@ -173,7 +183,7 @@ export const PLANTED: readonly PlantedBug[] = [
     // One seed in several thousand finds this bug.
     ...bug(
       "compaction reports more progress than it has made",
-      "compaction.ts",
+      "cleanup/compaction.ts",
       "const cleanedTo = group === groups.at(-1) ? coveredTo : log.cleanedTo;",
       "const cleanedTo = coveredTo;",
     ),
@@ -182,7 +192,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     ...bug(
       "compaction removes tombstones without removing their keys",
-      "compaction_filter.ts",
+      "cleanup/compaction_filter.ts",
       "    if (header.baseOffset >= this.#coveredTo) return whole(bytes, at);\n",
       "",
       4_000,
@@ -191,14 +201,14 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   bug(
     "a tombstone is removed too early",
-    "compaction_filter.ts",
+    "cleanup/compaction_filter.ts",
     "hasHorizon && this.#isExpired(header);",
     "hasHorizon;",
     3_000,
   ),
   bug(
     "compaction ignores the minimum lag",
-    "compaction.ts",
+    "cleanup/compaction.ts",
     " || minCompactionLagMs > 0 && segment.newestMs(next) > nowMs - minCompactionLagMs",
     "",
     4_000,
@@ -207,7 +217,7 @@ export const PLANTED: readonly PlantedBug[] = [
     // One seed in many thousands finds this bug.
     ...bug(
       "a reader keeps a file that compaction has replaced",
-      "log/segment_store.ts",
+      "log/segments/segment_store.ts",
       "    this.forgetFiles(old);\n    this.#namesDirty = true;\n",
       "    this.#namesDirty = true;\n",
     ),
@@ -216,7 +226,7 @@ export const PLANTED: readonly PlantedBug[] = [
   // ── transactions ──
   bug(
     "a transaction ends before its marker is committed",
-    "log/undecided_transactions.ts",
+    "log/producers/undecided_transactions.ts",
     "    for (const { firstOffset } of this.#ended) if (firstOffset < first) first = firstOffset;\n",
     "",
   ),
@@ -228,13 +238,13 @@ export const PLANTED: readonly PlantedBug[] = [
   ),
   bug(
     "a checkpoint omits aborted transactions that are not in an index file",
-    "log/index_entries.ts",
+    "log/segments/index_entries.ts",
     "return [this.abortedCount, this.abortedCrc, ...numbers];",
     "return [this.abortedCount, this.abortedCrc];",
   ),
   bug(
     "a truncation lists aborted transactions twice",
-    "log/index_entries.ts",
+    "log/segments/index_entries.ts",
     "entry.lastOffset - this.#base < lastIndexed",
     "entry.lastOffset - this.#base < relativeOffset",
   ),
@@ -256,21 +266,21 @@ export const PLANTED: readonly PlantedBug[] = [
   ),
   bug(
     "compaction changes an open transaction",
-    "compaction.ts",
+    "cleanup/compaction.ts",
     "Math.min(log.firstUnstableOffset, log.highWatermark, log.producerStates.committedOffset)",
     "Math.min(log.highWatermark, log.producerStates.committedOffset)",
   ),
-  bug("an aborted transaction replaces earlier records of its keys", "compaction.ts", "aborted.has(header) || ", ""),
-  bug("compaction keeps records of aborted transactions", "compaction_filter.ts", "this.#aborted.has(header) ? [] : ", ""),
+  bug("an aborted transaction replaces earlier records of its keys", "cleanup/compaction.ts", "aborted.has(header) || ", ""),
+  bug("compaction keeps records of aborted transactions", "cleanup/compaction_filter.ts", "this.#aborted.has(header) ? [] : ", ""),
   bug(
     "compaction removes the marker of a transaction before its records",
-    "compaction_filter.ts",
+    "cleanup/compaction_filter.ts",
     "    if (this.#inTransaction.delete(header.producerId)) return whole(bytes, at);\n",
     "",
   ),
   bug(
     "the marker of a transaction is removed too early",
-    "compaction_filter.ts",
+    "cleanup/compaction_filter.ts",
     "    if (!this.#isExpired(header)) return whole(bytes, at);\n",
     "",
   ),
@@ -288,13 +298,13 @@ export const PLANTED: readonly PlantedBug[] = [
   ),
   bug(
     "a large commit does not sync the segments",
-    "large_commits.ts",
+    "checkpoint/large_commits.ts",
     "        await Promise.all(parts.map(({ log }) => log.syncSegments()));\n",
     "",
   ),
   bug(
     "recovery repeats changes that are older than a log's state in the WAL",
-    "recovery.ts",
+    "checkpoint/recovery.ts",
     "if (log === null || sequence <= log.recoveredTo) return;",
     "if (log === null) return;",
   ),
@@ -312,7 +322,7 @@ export const PLANTED: readonly PlantedBug[] = [
   ),
   bug(
     "a large commit writes to a directory whose name is not durable",
-    "large_commits.ts",
+    "checkpoint/large_commits.ts",
     "        await syncFreshDirectories(this.#io, this.#topicsDirectory, parts.map(({ log }) => log));\n",
     "",
   ),
@@ -326,7 +336,7 @@ export const PLANTED: readonly PlantedBug[] = [
   bug("overlap: a read during a truncation reports damage", "log/log_reads.ts", " && segment.truncations === truncations", ""),
   bug(
     "overlap: a new log writes to the removed files of its predecessor",
-    "recovery.ts",
+    "checkpoint/recovery.ts",
     "      log.store.forgetFiles(log.segments);\n",
     "",
     2_000,

@@ -212,7 +212,7 @@ describe("files", () => {
     const page = "| W1 | a sync fails | … |\n";
     const rule = (text: string) => rules.citations(source("lib/a/a.ts", text), page).length;
     expect([rule("// HAZARDS W1"), rule("// HAZARDS W1, W2 and W3"), rule("// see DESI" + "GN section 4")]).toEqual([0, 2, 1]);
-    expect([...product, ...tests].flatMap((file) => rules.citations(file, texts.get("docs/hazards.md") ?? ""))).toEqual([]);
+    expect([...product, ...tests].flatMap((file) => rules.citations(file, texts.get("docs/internals/hazards.md") ?? ""))).toEqual([]);
   });
 
   test("have meaningful names, and so do classes", () => {
@@ -269,15 +269,15 @@ describe("tests", () => {
 describe("dependencies", () => {
   const manifest = JSON.parse(texts.get("package.json")!) as rules.Manifest;
 
-  test("each have a reason in docs/dependencies.md", () => {
+  test("each have a reason in docs/internals/dependencies.md", () => {
     const sample = { dependencies: { a: "1.0.0", b: "^1.0.0" } };
     expect(rules.dependencyRows(sample, "| `a` | because nothing else does it as well |\n| `c` | because nothing else does it as well |\n"))
       .toEqual([
-        '"b" has no reason in docs/dependencies.md',
-        '"c" is in docs/dependencies.md but not in package.json',
+        '"b" has no reason in docs/internals/dependencies.md',
+        '"c" is in docs/internals/dependencies.md but not in package.json',
         '"b" is not pinned',
       ]);
-    expect(rules.dependencyRows(manifest, texts.get("docs/dependencies.md") ?? "")).toEqual([]);
+    expect(rules.dependencyRows(manifest, texts.get("docs/internals/dependencies.md") ?? "")).toEqual([]);
   });
 });
 

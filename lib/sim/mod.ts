@@ -28,7 +28,7 @@
  * | `workloads`, `oracles` | clients and invariants of the tiers broker, cluster, failover and unclean |
  * | `disk`, `net` | simulated disk with a page cache, simulated TCP network |
  *
- * docs/simulator.md describes the command line and how to add faults, workloads and oracles.
+ * docs/internals/simulator.md describes the command line and how to add faults, workloads and oracles.
  */
 export { Draws } from "./random.ts";
 export { type ScheduledEvent, Violation, World } from "./world.ts";

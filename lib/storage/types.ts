@@ -3,7 +3,7 @@
  *
  * A write takes three steps. `append` assigns offsets synchronously, in call order, and adds the batch to the next group commit. The group
  * commit writes all its entries to the WAL with a single write and a single fdatasync. Then `durableEndOffset` advances and the callers are
- * notified. No record is readable or acknowledged before it is durable (principle 3 in docs/architecture.md).
+ * notified. No record is readable or acknowledged before it is durable (principle 3 in docs/internals/architecture.md).
  */
 import type { Deadline } from "../io/deadline.ts";
 import type { Lease } from "../io/buffers.ts";

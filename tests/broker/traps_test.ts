@@ -1,4 +1,4 @@
-/** Pitfalls of real clients (docs/traps.md) that need a complete broker to test. */
+/** Pitfalls of real clients (docs/internals/traps.md) that need a complete broker to test. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";

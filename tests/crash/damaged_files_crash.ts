@@ -2,7 +2,7 @@
  * Damages the files of a stopped node, one at a time, and starts the executable (HAZARDS W4, W5, W8). Each start must have all acknowledged
  * data, report what is missing, or refuse with a message that names the file and a solution. No log may silently lose records, neither at
  * this start, nor at the next one, nor after the file is restored. Not tested: damage to the last frames of the newest write-ahead log
- * file, which looks like an incomplete write. See docs/hazards.md.
+ * file, which looks like an incomplete write. See docs/internals/hazards.md.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { chmod, cp, mkdir, mkdtemp, open, readdir, readFile, rename, rm, stat, truncate, writeFile } from "node:fs/promises";

@@ -17,8 +17,8 @@ for (const [name, seeds] of Object.entries(FAILED_SEEDS) as [TierName, readonly 
   }
 }
 
-test("failed_seeds.ts has every simulator seed of docs/track-record.md", async () => {
-  const page = await Bun.file(join(import.meta.dir, "../../docs/track-record.md")).text();
+test("failed_seeds.ts has every simulator seed of docs/internals/track-record.md", async () => {
+  const page = await Bun.file(join(import.meta.dir, "../../docs/internals/track-record.md")).text();
   const named = [
     ...page.matchAll(/barnabas sim (?:--tier (\w+) )?--seed (\d+)/g),
     ...page.matchAll(/\b(raft|peers|metadata|storage|broker), seed (\d+)/g),

@@ -38,7 +38,7 @@ for (const bug of new Set([...quick, ...scripted])) {
   });
 }
 
-test("docs/planted-bugs.md has one row for each planted bug", async () => {
+test("docs/internals/planted-bugs.md has one row for each planted bug", async () => {
   const rows = parsePage(await readFile(PAGE, "utf8"));
   expect([...rows.keys()].toSorted()).toEqual(bugs.map(({ name }) => name).toSorted());
   for (const { name, tier } of bugs) expect(rows.get(name)).toStartWith(`| ${tier} | ${name} | `);

@@ -117,14 +117,16 @@ export function machineNames(path: string, text: string): readonly string[] {
   });
 }
 
-/** Compares docs/dependencies.md with package.json. */
+/** Compares docs/internals/dependencies.md with package.json. */
 export function dependencyRows(manifest: Manifest, page: string): readonly string[] {
   const rows = new Map([...page.matchAll(/^\| `([^`]+)` \|(.*)\|\s*$/gm)].map(([, name, reason]) => [name!, reason!.trim()]));
   const packages = [...Object.keys(manifest.dependencies ?? {}), ...Object.keys(manifest.devDependencies ?? {})];
   return [
-    ...packages.filter((name) => (rows.get(name) ?? "").length < 20).map((name) => `"${name}" has no reason in docs/dependencies.md`),
+    ...packages.filter((name) => (rows.get(name) ?? "").length < 20).map((name) =>
+      `"${name}" has no reason in docs/internals/dependencies.md`
+    ),
     ...[...rows.keys()].filter((name) => !packages.includes(name)).map((name) =>
-      `"${name}" is in docs/dependencies.md but not in package.json`
+      `"${name}" is in docs/internals/dependencies.md but not in package.json`
     ),
     ...packages.filter((name) => !/^\d/.test({ ...manifest.dependencies, ...manifest.devDependencies }[name]!)).map((name) =>
       `"${name}" is not pinned`
@@ -137,14 +139,14 @@ export interface Manifest {
   readonly devDependencies?: Readonly<Record<string, string>>;
 }
 
-/** Finds references such as `HAZARDS W1` that docs/hazards.md does not explain, and references to pages outside of the repository. */
+/** Finds references such as `HAZARDS W1` that docs/internals/hazards.md does not explain, and references to pages outside of the repository. */
 export function citations(file: Source, page: string): readonly string[] {
   const known = new Set([...page.matchAll(/^\| ([A-Z]\d+) \|/gm)].map(([, name]) => name));
   const cited = [...file.text.matchAll(/HAZARDS ((?:[A-Z]\d+(?:-[A-Z]?\d+)?(?:, | and )?)+)/g)];
   return [
     ...cited.flatMap((match) =>
       (match[1]!.match(/[A-Z]\d+/g) ?? []).filter((name) => !known.has(name)).map((name) =>
-        at(file, file.text, match.index, `${name} is not in docs/hazards.md`)
+        at(file, file.text, match.index, `${name} is not in docs/internals/hazards.md`)
       )
     ),
     ...findAll(file, file.text, [{

@@ -2,7 +2,7 @@
  * A client connection. Passes requests to the router and sends the replies in request order.
  * - Pauses reading while too many requests are in progress, or while requests or unsent replies use too much memory.
  * - Closes if the client is too slow or does not speak the Kafka protocol.
- * Source: docs/architecture.md "Produce", HAZARDS N2, N3, N7.
+ * Source: docs/internals/architecture.md "Produce", HAZARDS N2, N3, N7.
  */
 import type { Piece, Socket, SocketHandler, TimerHandle } from "../../io/mod.ts";
 import { FrameError, Produce, REQUEST_BYTES_MIN } from "../../protocol/mod.ts";

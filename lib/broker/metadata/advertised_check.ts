@@ -1,6 +1,6 @@
 /**
  * Warns when the broker advertises a loopback address to a client on another machine, which usually cannot connect to it. The address is
- * advertised anyway, because it may work through a proxy or a tunnel (docs/traps.md). Each listener logs at most one warning per hour.
+ * advertised anyway, because it may work through a proxy or a tunnel (docs/internals/traps.md). Each listener logs at most one warning per hour.
  */
 import type { Address, Clock } from "../../io/mod.ts";
 import { formatAddress, isLoopback } from "../../config/mod.ts";

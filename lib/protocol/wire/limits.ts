@@ -1,4 +1,4 @@
-/** Limits that decoders check before they allocate memory. Sources: Kafka 4.4, and entry N4 (malformed input) in docs/hazards.md. */
+/** Limits that decoders check before they allocate memory. Sources: Kafka 4.4, and entry N4 (malformed input) in docs/internals/hazards.md. */
 
 export const ARRAY_ELEMENTS_MAX = 1_000_000;
 /** Maximum total number of array elements in one message. Prevents nested arrays from using excessive memory when decoded. */

@@ -1,6 +1,6 @@
 /**
  * Checks during the run that Raft never breaks its guarantees: one leader per term, equal logs, no lost committed entry. For this it
- * watches all messages, disks and applied entries. Source: Raft thesis, figure 3.2; docs/hazards.md R1 to R5.
+ * watches all messages, disks and applied entries. Source: Raft thesis, figure 3.2; docs/internals/hazards.md R1 to R5.
  */
 import type { Entry, Message, SnapshotMeta } from "../../raft/mod.ts";
 import type { World } from "../world.ts";

@@ -2,7 +2,7 @@
  * The write-ahead log. Each group commit writes and syncs all waiting entries together. One commit runs at a time,
  * while the next one collects new entries.
  *
- * Raft entries skip the queue, so that producer traffic cannot delay consensus (principle 8 in docs/architecture.md).
+ * Raft entries skip the queue, so that producer traffic cannot delay consensus (principle 8 in docs/internals/architecture.md).
  * After a failed or hung sync, the node is fenced: it never syncs again (HAZARDS W1, W2).
  */
 import { Closed, type Deadline, DeadlineExceeded, EXIT_SOFTWARE, type Io, IoFailed, Overloaded } from "../../io/mod.ts";

@@ -180,7 +180,7 @@ function looksIncomplete(before: Files, after: Files): boolean {
   return isBroken;
 }
 
-/** The checksum of a batch does not cover its leader epoch (docs/hazards.md). */
+/** The checksum of a batch does not cover its leader epoch (docs/internals/hazards.md). */
 function withoutEpochs(bytes: Uint8Array): Uint8Array {
   const copy = bytes.slice();
   forEachBatch(copy, (at) => patchLeaderEpoch(copy, at, 0));

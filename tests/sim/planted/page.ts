@@ -1,11 +1,11 @@
 /**
- * Reads and writes `docs/planted-bugs.md`, which shows how many seeds each planted bug took at its last measurement. `run.ts --write` updates only the measured
+ * Reads and writes `docs/internals/planted-bugs.md`, which shows how many seeds each planted bug took at its last measurement. `run.ts --write` updates only the measured
  * bugs. `npm test` checks that every bug has a row.
  */
 import { resolve } from "node:path";
 import type { PlantedBug } from "./types.ts";
 
-export const PAGE = resolve(import.meta.dir, "../../../docs/planted-bugs.md");
+export const PAGE = resolve(import.meta.dir, "../../../docs/internals/planted-bugs.md");
 
 /** The results of several hunts for one bug. */
 export interface Measured {

@@ -1,7 +1,7 @@
 /**
  * `bun tests/sim/planted/run.ts [--tier NAME] [--bug WORDS] [--times N] [--jobs N] [--seed N] [--write]`: applies each planted bug to a copy of the
  * source, and counts the seeds until the copy's simulator finds it, several times from different first seeds. Exits with 1 if a bug is not found.
- * With `--write`, saves the results in `docs/planted-bugs.md`.
+ * With `--write`, saves the results in `docs/internals/planted-bugs.md`.
  */
 import { parseArgs } from "node:util";
 import { existsSync } from "node:fs";

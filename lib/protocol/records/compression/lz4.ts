@@ -3,7 +3,7 @@
  * encoder writes independent blocks of 64 KiB, as the Java client does.
  *
  * We need a decoder that limits its output before allocating and that works in a compiled executable. No npm package does both
- * (docs/dependencies.md).
+ * (docs/internals/dependencies.md).
  */
 import { CorruptRecords } from "../errors.ts";
 import { BoundedOutput } from "./output.ts";

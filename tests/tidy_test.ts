@@ -108,9 +108,9 @@ describe("imports between modules", () => {
     expect(tableErrors()).toEqual([]);
   });
 
-  test("connect at most fifteen modules", () => {
+  test("connect at most sixteen modules", () => {
     expect(Object.keys(MODULES).filter((name) => !["node", "embed", "connect", "version", "invariant"].includes(name)).length)
-      .toBeLessThanOrEqual(15);
+      .toBeLessThanOrEqual(16);
   });
 
   test("follow the table in all of lib", () => {

@@ -11,15 +11,15 @@ export type { Peers } from "./quorum/peers.ts";
 export { CommandTooLarge, NotController } from "./errors.ts";
 export { NodeController } from "./node_controller.ts";
 export { defaultRaftDriverSettings, RaftDriver, type RaftDriverSettings, type RaftHost } from "./quorum/raft_driver.ts";
-export type { FactExchange } from "./fact_exchange.ts";
+export type { FactExchange } from "./commands/fact_exchange.ts";
 export { Isolation } from "./brokers/isolation.ts";
 export { Membership, untilRegistered } from "./brokers/membership.ts";
 export { DiskStalls, type StallState } from "./quorum/disk_stalls.ts";
-export { type MeasuredRoundTrips, raftSettingsFor, type RoundTrip, RoundTrips } from "./round_trips.ts";
+export { RaftPeers } from "./quorum/raft_peers.ts";
 export { RemoteCommands } from "./commands/remote_commands.ts";
 export { hasLostData, logCopying } from "./brokers/replacement.ts";
 export { followBrokerConfigs, metadataRules } from "./configs.ts";
-export { type ControllerSettings, loneController } from "./settings.ts";
+export { type ControllerSettings, loneController, raftSettingsFor } from "./settings.ts";
 export { randomUuid } from "./uuid.ts";
 
 /** Connections of the controller with the other nodes. */

@@ -37,7 +37,7 @@ import { ReadLease } from "./brokers/read_lease.ts";
 import { quorumStatus } from "./quorum/quorum_status.ts";
 import { RaftDriver, type RaftHost } from "./quorum/raft_driver.ts";
 import type { Executed, RemoteCommands } from "./commands/remote_commands.ts";
-import type { MeasuredRoundTrips } from "./round_trips.ts";
+import type { MeasuredRoundTrips } from "../peers/mod.ts";
 import type { ControllerSettings } from "./settings.ts";
 import { StartPhases } from "./quorum/start_phases.ts";
 import { StateCheck } from "./quorum/state_check.ts";

@@ -3,7 +3,7 @@ import type { NodeId, Uuid } from "../protocol/ids.ts";
 import { defaultRaftSettings, type RaftSettings } from "../raft/mod.ts";
 import type { MetadataRules } from "../state/mod.ts";
 import { defaultRaftDriverSettings, type RaftDriverSettings } from "./quorum/raft_driver.ts";
-import { type MeasuredRoundTrips, RoundTrips } from "./round_trips.ts";
+import { BASE_ROUND_TRIP_MAX_MS, type MeasuredRoundTrips, RoundTrips } from "../peers/mod.ts";
 
 export interface ControllerSettings {
   readonly nodeId: NodeId;
@@ -44,5 +44,29 @@ export function loneController(nodeId: NodeId, rules: MetadataRules, clusterId: 
     startMs: 30_000,
     sessionMs: 1_000,
     preferredLeaderDelayMs: 5_000,
+  };
+}
+
+/**
+ * Returns Raft settings that follow the limits of all nodes. A lease is as short as the lowest limit demands, and each wait for the end of
+ * another node's lease is as long as the highest limit demands. Nodes with different limits are therefore safe.
+ */
+export function raftSettingsFor(roundTrips: RoundTrips): RaftSettings {
+  // A lease is already one round trip old when it arrives.
+  const { leaseMs, voteRefusalMs, electionMinMs } = defaultRaftSettings;
+  return {
+    ...defaultRaftSettings,
+    get leaseMs() {
+      return leaseMs + roundTrips.lowestLimitMs - BASE_ROUND_TRIP_MAX_MS;
+    },
+    get voteRefusalMs() {
+      return voteRefusalMs + roundTrips.highestLimitMs - BASE_ROUND_TRIP_MAX_MS;
+    },
+    get electionMinMs() {
+      return Math.max(electionMinMs, this.voteRefusalMs);
+    },
+    get electionMaxMs() {
+      return 2 * this.electionMinMs;
+    },
   };
 }

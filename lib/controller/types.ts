@@ -16,7 +16,7 @@ import type {
 } from "../state/metadata/mod.ts";
 import type { HistogramCounts } from "../telemetry/mod.ts";
 import type { ReadLease } from "./brokers/read_lease.ts";
-import type { MeasuredRoundTrips } from "./round_trips.ts";
+import type { MeasuredRoundTrips } from "../peers/mod.ts";
 import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "../state/metadata/image.ts";
 
 export type { BrokerInstance, BrokerRegistration, ConfigChange, Election, InSyncChange, NewPartitions, PartitionKey, Row };

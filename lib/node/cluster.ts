@@ -6,12 +6,12 @@ import {
   Isolation,
   type Membership,
   type NodeController,
+  RaftPeers,
   randomUuid,
   RemoteCommands,
-  type RoundTrips,
   untilRegistered,
 } from "../controller/mod.ts";
-import { type LocalNode, PeerNetwork, peerSettingsFor, RaftPeers } from "../controller/peers/mod.ts";
+import { type LocalNode, PeerNetwork, peerSettingsFor, type RoundTrips } from "../peers/mod.ts";
 import type { Io, Timer } from "../io/mod.ts";
 import { OutdatedCheck, type OutdatedDirectory } from "./repair.ts";
 import { type NodeId, nodeId, toNumberOrInfinity, type Uuid, ZERO_UUID } from "../protocol/mod.ts";

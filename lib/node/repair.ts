@@ -3,7 +3,7 @@
  * from the other nodes (decision 35).
  */
 import { type NodeController, NotController, RemoteCommands } from "../controller/mod.ts";
-import type { LocalDisk, PeerNetwork } from "../controller/peers/mod.ts";
+import type { LocalDisk, PeerNetwork } from "../peers/mod.ts";
 import { DeadlineExceeded, EXIT_SOFTWARE, type Io, Overloaded } from "../io/mod.ts";
 import type { NodeId } from "../protocol/mod.ts";
 import { CorruptLog, CorruptRaft, DAMAGED_FOLDER, type DirectoryRepair, type NodeStorage, RETIRED } from "../storage/mod.ts";

@@ -2,14 +2,8 @@
 import { type NodeId, nodeId, toNumberOrInfinity, type Uuid } from "../protocol/mod.ts";
 import type { BrokerLimits } from "../broker/mod.ts";
 import type { BrokerSettings, ClusterAddresses, NodeSettings } from "../config/mod.ts";
-import {
-  type ControllerSettings,
-  loneController,
-  metadataRules,
-  type RaftDriverSettings,
-  raftSettingsFor,
-  type RoundTrips,
-} from "../controller/mod.ts";
+import { type ControllerSettings, loneController, metadataRules, type RaftDriverSettings, raftSettingsFor } from "../controller/mod.ts";
+import type { RoundTrips } from "../peers/mod.ts";
 import { DEFAULT_STORAGE_SETTINGS, MEMORY_STORAGE_SETTINGS, type StorageSettings } from "../storage/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 

@@ -1,5 +1,5 @@
 /** Copies the records of the partitions that this node leads to their followers, and keeps the in-sync replicas up to date. */
-import type { PeerNetwork } from "../controller/peers/mod.ts";
+import type { PeerNetwork } from "../peers/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
 import type { ShorterLog } from "../state/mod.ts";
 import { type FollowerLag, FollowerLags } from "./leader/follower_lags.ts";

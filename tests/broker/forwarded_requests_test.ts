@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { IncomingRequests } from "../../lib/broker/mod.ts";
 import { Forward, Proceed, Release } from "../../lib/broker/forwarding/messages.ts";
-import type { IncomingConnection, PeerNetwork } from "../../lib/controller/peers/mod.ts";
+import type { IncomingConnection, PeerNetwork } from "../../lib/peers/mod.ts";
 import { type Draft, encode, type Message, nodeId, PEER_VERSIONS, Reader, Writer } from "../../lib/protocol/mod.ts";
 import { EchoDesk, echoReplies, echoRequest } from "./echo.ts";
 import { fakePort } from "./fake_socket.ts";

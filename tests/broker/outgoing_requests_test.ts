@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import type { Forward } from "../../lib/broker/forwarding/messages.ts";
 import { type ForwardedBy, OutgoingRequests } from "../../lib/broker/forwarding/outgoing.ts";
 import { NO_REPLY } from "../../lib/broker/handler.ts";
-import type { PeerNetwork } from "../../lib/controller/peers/mod.ts";
+import type { PeerNetwork } from "../../lib/peers/mod.ts";
 import { DecodeError, type Infer, nodeId, Produce, ZERO_UUID } from "../../lib/protocol/mod.ts";
 
 function setUp() {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { RoundTrips } from "../../lib/controller/mod.ts";
+import { RoundTrips } from "../../lib/peers/mod.ts";
 import { MetadataReads } from "../../lib/controller/commands/metadata_reads.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import type { Raft } from "../../lib/raft/mod.ts";

@@ -2,10 +2,10 @@
 import { expect, test } from "bun:test";
 import { isUnexpected, kafkaErrorOf } from "../../lib/broker/mod.ts";
 import { RemoteCommands } from "../../lib/controller/mod.ts";
-import { PeerNetwork } from "../../lib/controller/peers/mod.ts";
+import { PeerNetwork } from "../../lib/peers/mod.ts";
 import { nodeId } from "../../lib/protocol/mod.ts";
 import { type MetadataCommand, refused } from "../../lib/state/mod.ts";
-import { Cluster, PORT, uuidOf } from "./peers/cluster.ts";
+import { Cluster, PORT, uuidOf } from "../peers/cluster.ts";
 
 const MESSAGE_BYTES_MAX = 20_000;
 

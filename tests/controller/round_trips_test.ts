@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { raftSettingsFor, RoundTrips } from "../../lib/controller/mod.ts";
+import { raftSettingsFor } from "../../lib/controller/mod.ts";
+import { RoundTrips } from "../../lib/peers/mod.ts";
 import { nodeId } from "../../lib/protocol/mod.ts";
 import { defaultRaftSettings } from "../../lib/raft/mod.ts";
 import { checkRaftSettings } from "../../lib/raft/settings.ts";

@@ -1,6 +1,5 @@
 /** Connections between replicas in one process. The test decides when each request and each response arrives, and which connections fail. */
-import { RoundTrips } from "../../lib/controller/mod.ts";
-import type { IncomingConnection, PeerNetwork, PurposeHandler, Voter } from "../../lib/controller/peers/mod.ts";
+import { type IncomingConnection, type PeerNetwork, type PurposeHandler, RoundTrips, type Voter } from "../../lib/peers/mod.ts";
 import { type Io, type Lease, releaseAll, unpooled } from "../../lib/io/mod.ts";
 import {
   type Draft,

@@ -59,6 +59,9 @@ export const MODULES: Readonly<Record<string, Module>> = {
     },
     types: { raft: "entries and hard state that it stores" },
   },
+  peers: {
+    imports: { io: "net, timers, buffers", telemetry: "logs", protocol: "framing and messages" },
+  },
   client: {
     imports: { io: "net, deadlines", telemetry: "logs and metrics", protocol: "messages", version: "sent in ApiVersions requests" },
   },
@@ -72,11 +75,12 @@ export const MODULES: Readonly<Record<string, Module>> = {
       config: "a topic's settings",
       state: "assignment of partitions to brokers",
     },
-    types: { controller: "connections to other nodes" },
+    types: { peers: "connections to other nodes" },
   },
   controller: {
     imports: {
-      io: "deadlines, random ids, connections to other nodes",
+      io: "deadlines, random ids",
+      peers: "connections for Raft messages and commands",
       telemetry: "logs and metrics",
       storage: "stores the Raft log",
       protocol: "error names, messages between nodes",
@@ -115,7 +119,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       coordinator: "names of its topics",
       controller: "error_mapping.ts converts its errors to Kafka's",
     },
-    types: { raft: "status for DescribeQuorum" },
+    types: { raft: "status for DescribeQuorum", peers: "connections for forwarded requests" },
     packages: { "re2js": "regular expressions of clients" },
   },
   // ── entry points ──
@@ -162,7 +166,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
       admin: "preloads the HTTP API, which brokers load on first use",
       client: "workloads use the real client",
       config: "tuning knobs are settings",
-      controller: "runs the metadata quorum with several voters, and the connections between them",
+      controller: "runs the metadata quorum with several voters",
+      peers: "runs the connections between voters",
       io: "implements it",
       protocol: "ids, record batches, and requests that the client cannot send",
       raft: "settings and invariants",
@@ -177,9 +182,10 @@ export const MODULES: Readonly<Record<string, Module>> = {
   invariant: { imports: {} },
   node: {
     imports: Object.fromEntries(
-      ["admin", "broker", "config", "controller", "coordinator", "io", "protocol", "replication", "state", "storage", "telemetry"].map(
-        (name) => [name, "creates all parts of a broker"],
-      ),
+      ["admin", "broker", "config", "controller", "coordinator", "io", "peers", "protocol", "replication", "state", "storage", "telemetry"]
+        .map(
+          (name) => [name, "creates all parts of a broker"],
+        ),
     ),
   },
   embed: {

@@ -2,7 +2,7 @@
  * Executes the requests that other nodes forward to this one. The router treats them like requests of this node's own clients, but never
  * forwards them again.
  */
-import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../../controller/peers/mod.ts";
+import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../../peers/mod.ts";
 import { type Lease, type Piece, unpooled } from "../../io/mod.ts";
 import { decode, DecodeError, FRAME_PREFIX_BYTES, type Infer, Reader, readRequestPrefix, type RequestPrefix } from "../../protocol/mod.ts";
 import type { ConnectionInfo } from "../handler.ts";

@@ -1,5 +1,5 @@
 /** Forwards client requests to other nodes, using one connection per node. */
-import type { OutgoingConnection, PeerNetwork } from "../../controller/peers/mod.ts";
+import type { OutgoingConnection, PeerNetwork } from "../../peers/mod.ts";
 import type { Controller } from "../../controller/types.ts";
 import { Closed, type Io, IoFailed, type Lease } from "../../io/mod.ts";
 import {

@@ -5,7 +5,7 @@
 import { type Deadline, DeadlineExceeded, type Io, narrow, nextTurn, Overloaded } from "../../io/mod.ts";
 import type { Raft } from "../../raft/mod.ts";
 import { NotController } from "../errors.ts";
-import type { MeasuredRoundTrips } from "../round_trips.ts";
+import type { MeasuredRoundTrips } from "../../peers/mod.ts";
 
 /**
  * Maximum time to wait for the Raft leader to confirm that the local metadata is current, plus two round trips. After that, the node answers

@@ -7,11 +7,9 @@ import { decode, DecodeError, type NodeId, nodeId, type Reader, type RequestPref
 import { decodeCommand, decodeReply, encodeCommand, encodeReply, type MetadataCommand, type MetadataReplies } from "../../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { CommandTooLarge, NotController } from "../errors.ts";
-import { FactExchange } from "../fact_exchange.ts";
-import type { IncomingConnection, PurposeHandler } from "../peers/incoming.ts";
-import { Command, DescribeQuorum, Facts } from "../peers/messages.ts";
-import type { OutgoingConnection } from "../peers/outgoing.ts";
-import type { PeerNetwork } from "../peers/peer_network.ts";
+import { FactExchange } from "./fact_exchange.ts";
+import type { IncomingConnection, OutgoingConnection, PeerNetwork, PurposeHandler } from "../../peers/mod.ts";
+import { Command, DescribeQuorum, Facts } from "./messages.ts";
 import type { QuorumStatus } from "../types.ts";
 
 export interface Executed<Kind extends MetadataCommand["kind"]> {

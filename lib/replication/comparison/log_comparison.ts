@@ -4,7 +4,7 @@
  * A replica with a longer log may only have records that were never committed. But the restarted node may also have forgotten records,
  * because its disk was restored from a snapshot of its last moments. The two cases look the same, so it must catch up first (decision 35).
  */
-import type { OutgoingConnection } from "../../controller/peers/mod.ts";
+import type { OutgoingConnection } from "../../peers/mod.ts";
 import type { Io } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";
 import type { ShorterLog } from "../../state/mod.ts";

@@ -2,7 +2,7 @@
  * Reads from the replicas on other nodes, whether they lead or follow: copies for a repair, and checksums for a comparison (decision 37).
  * The requests share the connections that carry replicated records.
  */
-import type { OutgoingConnection } from "../../controller/peers/mod.ts";
+import type { OutgoingConnection } from "../../peers/mod.ts";
 import { type Deadline, DeadlineExceeded, InvariantBroken, type Io } from "../../io/mod.ts";
 import type { Draft, Infer, NodeId, TopicIdPartition } from "../../protocol/mod.ts";
 import type { LogDigest, PartitionLog, ReplicaCopy } from "../../storage/types.ts";

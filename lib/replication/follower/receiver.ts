@@ -2,7 +2,7 @@
  * Receives records from the leaders of the partitions that this node follows. Answers a request when all its records are on this node's
  * disk. Also answers the reads of other replicas (`remote_replicas.ts`).
  */
-import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../../controller/peers/mod.ts";
+import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../../peers/mod.ts";
 import { BufferPool, type Io, type Lease } from "../../io/mod.ts";
 import { decode, DecodeError, type Reader, type RequestPrefix, type TopicIdPartition, type Uuid } from "../../protocol/mod.ts";
 import { PURPOSE } from "../leader/sender.ts";

@@ -2,7 +2,7 @@
  * Replicates this node's partitions to one follower, batching many partitions into each request. A slow follower is not flooded with
  * requests: it falls behind, and later receives the missing records from the segment files if they are no longer in memory.
  */
-import type { OutgoingConnection, PeerNetwork, Voter } from "../../controller/peers/mod.ts";
+import type { OutgoingConnection, PeerNetwork, Voter } from "../../peers/mod.ts";
 import type { Io, Lease } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";
 import { CorruptLog, OffsetOutOfRange, RecordsUnavailable } from "../../storage/mod.ts";

@@ -2,7 +2,8 @@
  * A node in simulations of the cluster metadata. It runs the controller of a broker, which creates and deletes topics, registers brokers
  * and allocates producer ids.
  */
-import { NodeController, type Peers, RoundTrips } from "../../controller/mod.ts";
+import { NodeController, type Peers } from "../../controller/mod.ts";
+import { RoundTrips } from "../../peers/mod.ts";
 import { EXIT_SOFTWARE, type Io } from "../../io/mod.ts";
 import { type NodeId, nodeId } from "../../protocol/mod.ts";
 import type { Entry, Raft, SnapshotMeta } from "../../raft/mod.ts";

@@ -1,10 +1,10 @@
 /**
- * The network for simulations of Raft over TCP: runs the real node-to-node transport (`lib/controller/peers`) on simulated TCP. Checks that
+ * The network for simulations of Raft over TCP: runs the real node-to-node transport (`lib/peers`) on simulated TCP. Checks that
  * messages arrive unchanged, at most once and in order, and that no connection is lost or leaked.
  */
-import type { Peers } from "../../controller/mod.ts";
+import { type Peers, RaftPeers } from "../../controller/mod.ts";
 import type { Io } from "../../io/mod.ts";
-import { type LocalNode, PeerNetwork, RaftPeers, type Voter } from "../../controller/peers/mod.ts";
+import { type LocalNode, PeerNetwork, type Voter } from "../../peers/mod.ts";
 import { type NodeId, uuidFromBytes, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Message } from "../../raft/mod.ts";
 import type { Machine } from "../machine.ts";

@@ -3,7 +3,7 @@
  * and a reliable network.
  */
 import { defaultRaftDriverSettings, type RaftDriverSettings } from "../../controller/mod.ts";
-import { defaultPeerSettings, type PeerSettings } from "../../controller/peers/mod.ts";
+import { defaultPeerSettings, type PeerSettings } from "../../peers/mod.ts";
 import { defaultRaftSettings, type RaftSettings } from "../../raft/mod.ts";
 
 const WORLD = {

@@ -2,7 +2,7 @@
  * Fuzzes the decoder of Raft messages between nodes. It must return a message that survives encoding and decoding, or throw a `DecodeError`.
  * Entries must follow each other, because the Raft core relies on that.
  */
-import { decodeRaft, encodeRaft, type RaftMessage } from "../../../lib/controller/peers/raft_codec.ts";
+import { decodeRaft, encodeRaft, type RaftMessage } from "../../../lib/controller/quorum/raft_codec.ts";
 import { FRAME_PREFIX_BYTES, nodeId, PEER_VERSIONS, readClientId, Reader, readRequestPrefix, Writer } from "../../../lib/protocol/mod.ts";
 import type { Entry } from "../../../lib/raft/mod.ts";
 import type { Draws } from "../../../lib/sim/random.ts";

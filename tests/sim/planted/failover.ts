@@ -39,7 +39,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "leases are too short for a slow network",
     tier,
-    file: "lib/controller/round_trips.ts",
+    file: "lib/controller/settings.ts",
     line: "return leaseMs + roundTrips.lowestLimitMs - BASE_ROUND_TRIP_MAX_MS;",
     wrong: "return leaseMs;",
     seedsMax: 100,

@@ -1,16 +1,16 @@
 /** Planted bugs in the connections between nodes. */
 import type { PlantedBug } from "./types.ts";
 
-const PEER = "lib/controller/peers/peer.ts";
-const SOCKET = "lib/controller/peers/framed_socket.ts";
-const SNAPSHOTS = "lib/controller/peers/snapshot_transfer.ts";
+const PEER = "lib/controller/quorum/raft_peer.ts";
+const SOCKET = "lib/peers/framed_socket.ts";
+const SNAPSHOTS = "lib/controller/quorum/snapshot_transfer.ts";
 const tier = "peers";
 
 export const PLANTED: readonly PlantedBug[] = [
   {
     name: "the kind of Raft entries is not sent",
     tier,
-    file: "lib/controller/peers/raft_codec.ts",
+    file: "lib/controller/quorum/raft_codec.ts",
     line: "kind: ENTRY_KINDS.indexOf(kind)",
     wrong: "kind: Math.min(1, ENTRY_KINDS.length, kind.length)",
     seedsMax: 50,
@@ -32,7 +32,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "an old connection stays open beside its replacement",
     tier,
-    file: "lib/controller/peers/listener.ts",
+    file: "lib/peers/listener.ts",
     line: '    known?.socket.close("replaced by a newer connection");\n',
     wrong: "",
   },

@@ -2,7 +2,7 @@
  * An incoming connection from another node. Handles the handshake and pings, and passes all other requests to the handler for the
  * connection's purpose (such as `raft`).
  */
-import { type BufferPool, invariant, type Lease, type Socket } from "../../io/mod.ts";
+import { type BufferPool, invariant, type Lease, type Socket } from "../io/mod.ts";
 import {
   decode,
   DecodeError,
@@ -18,7 +18,7 @@ import {
   type RequestPrefix,
   type Uuid,
   Writer,
-} from "../../protocol/mod.ts";
+} from "../protocol/mod.ts";
 import { FramedSocket, type FrameHandler } from "./framed_socket.ts";
 import { commonVersion, type Introduction } from "./handshake.ts";
 import { Hello, Ping } from "./messages.ts";

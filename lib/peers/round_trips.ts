@@ -3,9 +3,8 @@
  * safe, so their length follows the limit. Timeouts that only detect failures follow the measured time. See docs/decisions/39_slow_clusters.md.
  */
 import type { NodeId } from "../protocol/ids.ts";
-import { defaultRaftSettings, type RaftSettings } from "../raft/mod.ts";
 
-/** The limit that gives `defaultRaftSettings`. Nodes of older versions announce no limit, and always use these settings. */
+/** The limit for which Raft's default timeouts are made. Nodes of older versions announce no limit, and always use these timeouts. */
 export const BASE_ROUND_TRIP_MAX_MS = 100;
 
 /** Number of samples of which the shortest counts. A single late response usually shows a busy process, not a slow network. */
@@ -72,28 +71,4 @@ export class RoundTrips {
     return `the round trip to node ${slowest.node} takes ${slowest.ms} ms, but "peer.round.trip.max.ms" is ${this.#lowestLimitMs}. ` +
       "Raise this setting on all nodes, or use a faster network";
   }
-}
-
-/**
- * Returns Raft settings that follow the limits of all nodes. A lease is as short as the lowest limit demands, and each wait for the end of
- * another node's lease is as long as the highest limit demands. Nodes with different limits are therefore safe.
- */
-export function raftSettingsFor(roundTrips: RoundTrips): RaftSettings {
-  // A lease is already one round trip old when it arrives.
-  const { leaseMs, voteRefusalMs, electionMinMs } = defaultRaftSettings;
-  return {
-    ...defaultRaftSettings,
-    get leaseMs() {
-      return leaseMs + roundTrips.lowestLimitMs - BASE_ROUND_TRIP_MAX_MS;
-    },
-    get voteRefusalMs() {
-      return voteRefusalMs + roundTrips.highestLimitMs - BASE_ROUND_TRIP_MAX_MS;
-    },
-    get electionMinMs() {
-      return Math.max(electionMinMs, this.voteRefusalMs);
-    },
-    get electionMaxMs() {
-      return 2 * this.electionMinMs;
-    },
-  };
 }

@@ -1,12 +1,10 @@
 /** Exchanges Raft messages with the other voters. Each pair of nodes has two connections, one for each direction. */
-import type { Peers } from "../quorum/peers.ts";
+import type { Peers } from "./peers.ts";
 import { decode, DecodeError, type NodeId, type Reader, type RequestPrefix } from "../../protocol/mod.ts";
 import type { Message } from "../../raft/types.ts";
-import { RAFT_PURPOSE } from "./handshake.ts";
-import type { IncomingConnection, PurposeHandler } from "./incoming.ts";
-import { Ping, SnapshotChunk, WalProgress } from "./messages.ts";
-import { Peer, type PeerStats } from "./peer.ts";
-import type { PeerNetwork } from "./peer_network.ts";
+import { type IncomingConnection, type PeerNetwork, Ping, type PurposeHandler, RAFT_PURPOSE } from "../../peers/mod.ts";
+import { SnapshotChunk, WalProgress } from "./messages.ts";
+import { type PeerStats, RaftPeer } from "./raft_peer.ts";
 import { decodeRaft } from "./raft_codec.ts";
 
 /** State of another node's Raft log. `copying` means that the node has entries, but is still a learner. */
@@ -14,7 +12,7 @@ type ReportedLog = "empty" | "copying" | "voting";
 
 export class RaftPeers implements Peers, PurposeHandler {
   readonly network: PeerNetwork;
-  readonly #peers = new Map<NodeId, Peer>();
+  readonly #peers = new Map<NodeId, RaftPeer>();
   readonly #onDown: ((node: NodeId) => void)[] = [];
   readonly #onUp: (() => void)[] = [];
   /** For each node that has replied to a pre-vote, the state of its Raft log at its latest reply. */
@@ -29,7 +27,7 @@ export class RaftPeers implements Peers, PurposeHandler {
   constructor(network: PeerNetwork) {
     this.network = network;
     network.handle(RAFT_PURPOSE, this);
-    for (const voter of network.others) this.#peers.set(voter.id, new Peer(network, voter, (id) => this.#down(id)));
+    for (const voter of network.others) this.#peers.set(voter.id, new RaftPeer(network, voter, (id) => this.#down(id)));
   }
 
   send(message: Message): void {
@@ -131,7 +129,7 @@ export class RaftPeers implements Peers, PurposeHandler {
     this.#deliver(peer, message);
   }
 
-  #deliver(peer: Peer, message: Message): void {
+  #deliver(peer: RaftPeer, message: Message): void {
     peer.messagesReceived++;
     if (message.kind === "preVoteReply" && message.hasLeader) this.#withLeader.add(message.from);
     else if (message.kind !== "append") this.#withLeader.delete(message.from);

@@ -1,9 +1,10 @@
 import { describe, expect, test } from "bun:test";
-import { DescribeQuorum, Ping } from "../../../lib/controller/peers/messages.ts";
-import { nodeId } from "../../../lib/protocol/mod.ts";
-import type { Message } from "../../../lib/raft/mod.ts";
-import { Draws } from "../../../lib/sim/mod.ts";
-import { Cluster, heartbeat, PORT, type TestNode, uuidOf } from "./cluster.ts";
+import { DescribeQuorum } from "../../lib/controller/commands/messages.ts";
+import { Ping } from "../../lib/peers/messages.ts";
+import { nodeId } from "../../lib/protocol/mod.ts";
+import type { Message } from "../../lib/raft/mod.ts";
+import { Draws } from "../../lib/sim/mod.ts";
+import { Cluster, heartbeat, PORT, type TestNode, uuidOf } from "../peers/cluster.ts";
 
 const open = (...nodes: readonly TestNode[]) =>
   nodes.map(({ peers }) => peers.stats().reduce((sum, peer) => sum + peer.connectionsOpen, 0));

@@ -1,14 +1,15 @@
 /** Connections between nodes over real sockets, also with programs that are not nodes. */
 import { resetSync } from "@logtape/logtape";
 import { afterEach, expect, test } from "bun:test";
-import { Broker } from "../../../lib/embed.ts";
-import type { Address, Socket } from "../../../lib/io/mod.ts";
-import { createRealIo } from "../../../lib/io/real/mod.ts";
-import { PeerNetwork, type PeerSettings, RaftPeers } from "../../../lib/controller/peers/mod.ts";
-import { ApiVersions, encodeRequest, type NodeId, nodeId, Writer } from "../../../lib/protocol/mod.ts";
-import type { Message } from "../../../lib/raft/mod.ts";
-import { Draws } from "../../../lib/sim/mod.ts";
-import { configureLog } from "../../../lib/telemetry/mod.ts";
+import { Broker } from "../../lib/embed.ts";
+import type { Address, Socket } from "../../lib/io/mod.ts";
+import { createRealIo } from "../../lib/io/real/mod.ts";
+import { PeerNetwork, type PeerSettings } from "../../lib/peers/mod.ts";
+import { RaftPeers } from "../../lib/controller/mod.ts";
+import { ApiVersions, encodeRequest, type NodeId, nodeId, Writer } from "../../lib/protocol/mod.ts";
+import type { Message } from "../../lib/raft/mod.ts";
+import { Draws } from "../../lib/sim/mod.ts";
+import { configureLog } from "../../lib/telemetry/mod.ts";
 import { heartbeat, uuidOf } from "./cluster.ts";
 
 const io = createRealIo({

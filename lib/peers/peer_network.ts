@@ -2,9 +2,9 @@
  * Manages this node's connections to the other nodes of the cluster. Each kind of traffic (a "purpose", such as `raft` or `replication`)
  * has separate connections, so that bulk data does not delay heartbeats. A node sends requests only on its outgoing connections.
  */
-import type { Address, Io } from "../../io/mod.ts";
-import type { NodeId } from "../../protocol/mod.ts";
-import { RoundTrips } from "../round_trips.ts";
+import type { Address, Io } from "../io/mod.ts";
+import type { NodeId } from "../protocol/mod.ts";
+import { RoundTrips } from "./round_trips.ts";
 import { ConnectionLog } from "./connection_log.ts";
 import { Identity, type LocalNode } from "./handshake.ts";
 import type { PurposeHandler } from "./incoming.ts";

@@ -14,8 +14,8 @@ import {
   type SocketHandler,
   type Timer,
   unpooled,
-} from "../../io/mod.ts";
-import { DecodeError, FrameError, FrameSplitter } from "../../protocol/mod.ts";
+} from "../io/mod.ts";
+import { DecodeError, FrameError, FrameSplitter } from "../protocol/mod.ts";
 
 export interface FrameHandler {
   /**

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
-import { encodeRaft } from "../../../lib/controller/peers/raft_codec.ts";
-import { DecodeError, FRAME_PREFIX_BYTES, nodeId, PEER_VERSIONS, Writer } from "../../../lib/protocol/mod.ts";
-import { Draws } from "../../../lib/sim/random.ts";
-import { decodeFrame, someMessage } from "../../fuzz/targets/peers.ts";
+import { encodeRaft } from "../../lib/controller/quorum/raft_codec.ts";
+import { DecodeError, FRAME_PREFIX_BYTES, nodeId, PEER_VERSIONS, Writer } from "../../lib/protocol/mod.ts";
+import { Draws } from "../../lib/sim/random.ts";
+import { decodeFrame, someMessage } from "../fuzz/targets/peers.ts";
 
 const base = { from: nodeId(1), to: nodeId(2), term: 7 };
 const append = { ...base, kind: "append", prevIndex: 5, prevTerm: 6, commit: 5, sentAt: 12.5, entries: [] } as const;

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
-import type { RaftMessage } from "../../../lib/controller/peers/raft_codec.ts";
-import { SendQueue } from "../../../lib/controller/peers/send_queue.ts";
-import { nodeId } from "../../../lib/protocol/mod.ts";
-import { heartbeat } from "./cluster.ts";
+import type { RaftMessage } from "../../lib/controller/quorum/raft_codec.ts";
+import { SendQueue } from "../../lib/controller/quorum/send_queue.ts";
+import { nodeId } from "../../lib/protocol/mod.ts";
+import { heartbeat } from "../peers/cluster.ts";
 
 const append = (sentAt: number, bytes: number, term = 1): RaftMessage => ({
   ...heartbeat(1, 2, sentAt) as Extract<RaftMessage, { kind: "append" }>,

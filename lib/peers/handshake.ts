@@ -1,7 +1,6 @@
 /** Decides whether two nodes may connect to each other. Both sides of a new connection check the same rules. */
-import { type NodeId, PEER_VERSIONS, type Uuid } from "../../protocol/mod.ts";
-import type { Witness } from "../../storage/mod.ts";
-import type { RoundTrips } from "../round_trips.ts";
+import { type NodeId, PEER_VERSIONS, type Uuid } from "../protocol/mod.ts";
+import type { RoundTrips } from "./round_trips.ts";
 
 /** Name that identifies Raft connections in the handshake between nodes. */
 export const RAFT_PURPOSE = "raft";
@@ -32,6 +31,13 @@ export interface LocalNode {
   readonly disk?: LocalDisk;
 }
 
+/** One process of a node, with its data directory. */
+interface ProcessOnDisk {
+  readonly nodeId: number;
+  readonly directoryId: Uuid;
+  readonly incarnationId: Uuid;
+}
+
 /** The means with which nodes find out that one of them has forgotten what it had confirmed (decision 35). */
 export interface LocalDisk {
   readonly directoryId: Uuid;
@@ -40,7 +46,11 @@ export interface LocalDisk {
   /** Whether this node has not caught up with a leader yet. It must then not follow a node that is an old copy. */
   readonly isStarting: boolean;
   /** Knows the WAL progress of the other nodes. */
-  readonly witness: Pick<Witness, "record" | "sequenceBefore">;
+  readonly witness: {
+    record(report: ProcessOnDisk & { readonly sequence: number }): void;
+    /** Returns the WAL progress that earlier processes have reported for the data directory. */
+    sequenceBefore(process: ProcessOnDisk): number;
+  };
   /** Returns the WAL progress to report to other nodes, or null while this node is a learner. */
   sequence(): number | null;
   /**

@@ -2,7 +2,7 @@
  * Keeps one connection to another node open: connects, introduces this node, sends pings, and connects again after a failure. This node
  * sends its messages and requests on this connection. The other node does the same on a connection of its own.
  */
-import type { Address, Io, Lease, Random, Socket, Timer } from "../../io/mod.ts";
+import type { Address, Io, Lease, Random, Socket, Timer } from "../io/mod.ts";
 import {
   DecodeError,
   decodeResponse,
@@ -14,8 +14,8 @@ import {
   RESPONSE_BYTES_MIN,
   Writer,
   ZERO_UUID,
-} from "../../protocol/mod.ts";
-import type { RoundTrips } from "../round_trips.ts";
+} from "../protocol/mod.ts";
+import type { RoundTrips } from "./round_trips.ts";
 import type { ConnectionLog } from "./connection_log.ts";
 import { FramedSocket, type FrameHandler } from "./framed_socket.ts";
 import { commonVersion, type Identity, problemBetween, wrongNode } from "./handshake.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { FramedSocket } from "../../../lib/controller/peers/framed_socket.ts";
-import { BufferPool, type Io, type Lease, type Socket } from "../../../lib/io/mod.ts";
+import { FramedSocket } from "../../lib/peers/framed_socket.ts";
+import { BufferPool, type Io, type Lease, type Socket } from "../../lib/io/mod.ts";
 
 const frameOf = (length: number, content: number): Buffer => {
   const frame = Buffer.alloc(4 + length, content);

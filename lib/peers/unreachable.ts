@@ -1,5 +1,5 @@
 /** Explains why another node cannot be reached, and what to do about it. */
-import { DeadlineExceeded, IoFailed } from "../../io/mod.ts";
+import { DeadlineExceeded, IoFailed } from "../io/mod.ts";
 
 const CAUSES: Readonly<Record<string, string>> = {
   ECONNREFUSED: "no program listens there. Start that node, or correct its address in the list of voters",

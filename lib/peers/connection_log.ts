@@ -2,8 +2,8 @@
  * A rate-limited log for problems with connections to other nodes. Each distinct message is logged at most once a minute. The total number
  * of lines per minute is also capped, because stray clients can cause many distinct messages.
  */
-import type { Clock } from "../../io/mod.ts";
-import { type LogLevel, logOf, type Properties } from "../../telemetry/mod.ts";
+import type { Clock } from "../io/mod.ts";
+import { type LogLevel, logOf, type Properties } from "../telemetry/mod.ts";
 
 const REPEAT_MS = 60_000;
 /** Maximum number of log lines in a minute. */

@@ -1,6 +1,6 @@
 /** Accepts connections from other nodes. After the handshake, passes each connection to the handler for its purpose, such as `raft`. */
-import type { Address, Deadline, Listener, Socket } from "../../io/mod.ts";
-import type { NodeId } from "../../protocol/mod.ts";
+import type { Address, Deadline, Listener, Socket } from "../io/mod.ts";
+import type { NodeId } from "../protocol/mod.ts";
 import type { FramedSocket } from "./framed_socket.ts";
 import { duplicate, type Introduction, oldCopy, problemBetween, RAFT_PURPOSE, wrongNode } from "./handshake.ts";
 import { type HelloRequest, IncomingConnection, type PurposeHandler } from "./incoming.ts";

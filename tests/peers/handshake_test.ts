@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { commonVersion, type Introduction, problemBetween } from "../../../lib/controller/peers/handshake.ts";
+import { commonVersion, type Introduction, problemBetween } from "../../lib/peers/handshake.ts";
 import { uuidOf } from "./cluster.ts";
 
 const node = (id: number, minVersion: number, maxVersion: number, voters = [1, 2]): Introduction => ({

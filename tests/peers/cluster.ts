@@ -1,11 +1,12 @@
 /** Nodes that exchange Raft messages over the simulated network, without a Raft core. */
 import { resetSync } from "@logtape/logtape";
-import { createMemoryDisk } from "../../../lib/io/memory/mod.ts";
-import { PeerNetwork, type PeerSettings, RaftPeers, type Voter } from "../../../lib/controller/peers/mod.ts";
-import { type NodeId, nodeId, type Uuid, uuidFromBytes } from "../../../lib/protocol/mod.ts";
-import type { Message } from "../../../lib/raft/mod.ts";
-import { Machine, Network, type SimDisk, World } from "../../../lib/sim/mod.ts";
-import { configureLog } from "../../../lib/telemetry/mod.ts";
+import { createMemoryDisk } from "../../lib/io/memory/mod.ts";
+import { PeerNetwork, type PeerSettings, type Voter } from "../../lib/peers/mod.ts";
+import { RaftPeers } from "../../lib/controller/mod.ts";
+import { type NodeId, nodeId, type Uuid, uuidFromBytes } from "../../lib/protocol/mod.ts";
+import type { Message } from "../../lib/raft/mod.ts";
+import { Machine, Network, type SimDisk, World } from "../../lib/sim/mod.ts";
+import { configureLog } from "../../lib/telemetry/mod.ts";
 
 const NO_DISK: SimDisk = { mount: () => createMemoryDisk(0), end() {}, apply() {}, heal() {}, isDurable: () => false };
 export const PORT = 9093;

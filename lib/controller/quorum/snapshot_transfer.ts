@@ -5,7 +5,7 @@
 import { crc32c, DecodeError, type Infer, nodeId } from "../../protocol/mod.ts";
 import type { Message, SnapshotMeta } from "../../raft/types.ts";
 import { SnapshotChunk } from "./messages.ts";
-import type { OutgoingConnection } from "./outgoing.ts";
+import type { OutgoingConnection } from "../../peers/mod.ts";
 
 export type SnapshotMessage = Extract<Message, { readonly kind: "snapshot" }>;
 type Chunk = Infer<typeof SnapshotChunk.request>;

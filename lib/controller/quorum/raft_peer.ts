@@ -1,11 +1,15 @@
 /** The connections with one other voter: sends Raft messages to it, and counts the traffic in both directions. */
 import { type NodeId, Writer } from "../../protocol/mod.ts";
 import type { Message } from "../../raft/types.ts";
-import { RAFT_PURPOSE } from "./handshake.ts";
-import type { IncomingConnection } from "./incoming.ts";
+import {
+  type IncomingConnection,
+  type OutgoingConnection,
+  type PeerContext,
+  type PeerNetwork,
+  RAFT_PURPOSE,
+  type Voter,
+} from "../../peers/mod.ts";
 import { WAL_PROGRESS_SINCE, WalProgress } from "./messages.ts";
-import type { OutgoingConnection, PeerContext } from "./outgoing.ts";
-import type { PeerNetwork, Voter } from "./peer_network.ts";
 import { encodeRaft, frameOf, type RaftMessage } from "./raft_codec.ts";
 import { SendQueue } from "./send_queue.ts";
 import { SnapshotReceiver, SnapshotSender } from "./snapshot_transfer.ts";
@@ -27,7 +31,7 @@ export interface PeerStats {
 }
 
 /** Another voter, with the connections in both directions. */
-export class Peer {
+export class RaftPeer {
   readonly connection: OutgoingConnection;
   readonly snapshots: SnapshotReceiver;
   messagesReceived = 0;

@@ -1,6 +1,6 @@
 /** Timeouts and limits of the connections between nodes. */
 
-import { BASE_ROUND_TRIP_MAX_MS } from "../round_trips.ts";
+import { BASE_ROUND_TRIP_MAX_MS } from "./round_trips.ts";
 
 export interface PeerSettings {
   /** Longest expected round trip to another node (`peer.round.trip.max.ms`). */

@@ -1,7 +1,7 @@
 import { resetSync } from "@logtape/logtape";
 import { afterEach, expect, test } from "bun:test";
-import { ConnectionLog } from "../../../lib/controller/peers/connection_log.ts";
-import { configureLog } from "../../../lib/telemetry/mod.ts";
+import { ConnectionLog } from "../../lib/peers/connection_log.ts";
+import { configureLog } from "../../lib/telemetry/mod.ts";
 
 afterEach(() => resetSync());
 

@@ -2,10 +2,9 @@
  * Lets a node request the facts for a diagnosis from the other nodes. Uses the connections for commands, but needs no Raft leader. The
  * content of the facts is defined in `admin/diagnosis`.
  */
-import { type Deadline, DeadlineExceeded, type Io, stopIfBroken } from "../io/mod.ts";
-import type { IncomingConnection } from "./peers/incoming.ts";
-import { Facts } from "./peers/messages.ts";
-import type { OutgoingConnection } from "./peers/outgoing.ts";
+import { type Deadline, DeadlineExceeded, type Io, stopIfBroken } from "../../io/mod.ts";
+import type { IncomingConnection, OutgoingConnection } from "../../peers/mod.ts";
+import { Facts } from "./messages.ts";
 
 /** The facts of a node with the version of its program, or the reason why they are missing. */
 export type FactsAnswer = { readonly version: string; readonly json: string } | { readonly failure: string };

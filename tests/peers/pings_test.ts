@@ -1,8 +1,8 @@
 /** Pings on connections between nodes that are not used for Raft. */
 import { expect, test } from "bun:test";
-import { DescribeQuorum } from "../../../lib/controller/peers/messages.ts";
-import { longestPingInterval } from "../../../lib/controller/peers/pings.ts";
-import { defaultPeerSettings } from "../../../lib/controller/peers/settings.ts";
+import { DescribeQuorum } from "../../lib/controller/commands/messages.ts";
+import { longestPingInterval } from "../../lib/peers/pings.ts";
+import { defaultPeerSettings } from "../../lib/peers/settings.ts";
 import { Cluster, type TestNode } from "./cluster.ts";
 
 const { pingMs, unusedPingMs } = defaultPeerSettings;

@@ -4,6 +4,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
+import { moduleDiagram } from "../scripts/module_diagram.ts";
 import { forbiddenImports, MODULES, tableErrors } from "./tidy/modules.ts";
 import * as rules from "./tidy/rules.ts";
 import { type Source, source } from "./tidy/source.ts";
@@ -80,6 +81,17 @@ describe("imports between modules", () => {
     expect(violations("lib/unknown/a.ts", "")).toHaveLength(1);
     expect(violations("lib/unknown.ts", "")).toHaveLength(1);
     expect(violations("lib/raft/a.ts", 'import { a } from "../../tests/a.ts";')).toHaveLength(1);
+  });
+
+  test("are drawn in docs/internals/architecture.md: update it with bun scripts/module_diagram.ts", () => {
+    const sample = {
+      a: { imports: { b: "", c: "" }, types: { d: "" } },
+      b: { imports: { c: "" } },
+      c: { imports: {} },
+      d: { imports: {} },
+    };
+    expect(moduleDiagram(sample).split("\n").slice(2, -1)).toEqual(["  a --> b", "  a -.-> d", "  b --> c"]);
+    expect(/^```mermaid\n[^]*?^```$/m.exec(texts.get("docs/internals/architecture.md")!)?.[0]).toBe(moduleDiagram());
   });
 
   test("must use mod.ts, except for types from interface files", () => {
@@ -213,6 +225,18 @@ describe("files", () => {
     const rule = (text: string) => rules.citations(source("lib/a/a.ts", text), page).length;
     expect([rule("// HAZARDS W1"), rule("// HAZARDS W1, W2 and W3"), rule("// see DESI" + "GN section 4")]).toEqual([0, 2, 1]);
     expect([...product, ...tests].flatMap((file) => rules.citations(file, texts.get("docs/internals/hazards.md") ?? ""))).toEqual([]);
+  });
+
+  test("exist if a page for contributors names them", () => {
+    const paths = [...texts.keys()].map((path) => `/${path}`);
+    const missing = (text: string) =>
+      Array.from(text.matchAll(/`([\w/.-]+\.ts)`/g), ([, name]) => name!).filter((name) =>
+        !paths.some((path) => path.endsWith(`/${name}`))
+      );
+    expect(missing("`main.ts`, `io/mod.ts` and `o/mod.ts`")).toEqual(["o/mod.ts"]);
+    // The track record describes old commits.
+    const pages = [...texts].filter(([path]) => /^(?:CONTRIBUTING|docs\/(?:internals|decisions)\/(?!track-record).*)\.md$/.test(path));
+    expect(pages.flatMap(([path, text]) => missing(text).map((name) => `${path}: ${name}`))).toEqual([]);
   });
 
   test("have meaningful names, and so do classes", () => {

@@ -3,4 +3,5 @@ export { NotController } from "./cluster.ts";
 export { RepairPostponed } from "./repair.ts";
 export { planRescue, rescue, type RescuePlan } from "./rescue.ts";
 export { kafkaLimits, storageSettings } from "./settings.ts";
-export { type BootTopic, bootTopicProblems, type NodeTuning, RunningNode, SettingsRefused, StartInterrupted, startNode } from "./start.ts";
+export { type BootTopic, bootTopicProblems, type NodeTuning, RunningNode, SettingsRefused, startNode } from "./start.ts";
+export { StartInterrupted } from "./start_attempt.ts";

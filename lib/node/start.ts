@@ -26,6 +26,7 @@ import {
   type BrokerSettings,
   checkConfig,
   checkConfigs,
+  type ClusterAddresses,
   clusterIdOf,
   isWildcard,
   type Listener,
@@ -38,17 +39,18 @@ import {
 import { followBrokerConfigs, hasLostData, logCopying, Membership, type NodeController, openController } from "../controller/mod.ts";
 import { coordinatorSettings, Groups, MarkerWriter, Transactions, transactionSettings } from "../coordinator/mod.ts";
 import { type Address, type Deadline, type Io } from "../io/mod.ts";
-import { nodeId as toNodeId, type Uuid } from "../protocol/mod.ts";
+import { type NodeId, nodeId as toNodeId, type Uuid } from "../protocol/mod.ts";
 import { ReplicaSet, type SenderSettings, verifyPart } from "../replication/mod.ts";
-import { clusterLinks, DISK_STALLED, followHealth, peerNetwork } from "./cluster.ts";
+import { ClusterLinks, DISK_STALLED, followHealth, peerNetwork } from "./cluster.ts";
 import { openOrRepair, OutdatedDirectory } from "./repair.ts";
-import { type NodeParts, stopNode } from "./stop.ts";
+import { START_MS, StartAttempt } from "./start_attempt.ts";
+import { type BoundListener, type NodeParts, stopNode } from "./stop.ts";
 import { CLUSTER_LIMITS, controllerSettings, kafkaLimits, type RaftTuning, storageSettings } from "./settings.ts";
-import { topicNameProblem } from "../state/mod.ts";
+import { type MetadataRules, topicNameProblem } from "../state/mod.ts";
 import {
-  DataDirectoryRefused,
   type DirectoryRepair,
   type LogSettings,
+  type NodeStorage,
   openStorage,
   readIdentity,
   startupRollback,
@@ -96,19 +98,6 @@ export class SettingsRefused extends Error {
   /** Class name that Node.js prints for this error. Set explicitly, because the bundler may rename the class. */
   static override readonly name = "SettingsRefused";
   override readonly name = "SettingsRefused";
-}
-
-/** Thrown by `startNode` if the caller aborts startup. All files and connections have been closed. */
-export class StartInterrupted extends Error {
-  override readonly name = "StartInterrupted";
-}
-
-const START_MS = 60_000;
-/** Maximum time to close connections and files after a failed start. */
-const UNDO_MS = 10_000;
-
-export interface BoundListener extends Listener {
-  readonly bound: Address;
 }
 
 /** A node that is ready for clients. */
@@ -161,229 +150,274 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   }
 }
 
-async function start(
-  { io, config, directory, inMemory, topics = [], logs = null, meter, tuning = {}, interrupted }: NodeOptions,
-  repair: DirectoryRepair | null,
-): Promise<RunningNode> {
-  let deadline = io.deadlines.in("start", START_MS);
-  const settings = config.values;
-  const nodeId = toNodeId(settings.nodeId);
-  const planned = parseListeners(settings);
-  if (!planned.ok) throw new SettingsRefused(planned.problems.join("; "));
-  const cluster = parseCluster(settings);
-  if (!cluster.ok) throw new SettingsRefused(cluster.message);
-  const refused = bootTopicProblems(topics, settings);
-  if (refused.length > 0) throw new SettingsRefused(refused.join("; "));
-
-  const rollback = await startupRollback(io, directory, deadline);
-  const opened: (() => Promise<void> | void)[] = [];
-  let isUnused = () => true;
-  const { unlessInterrupted, interrupt } = interruptible(interrupted);
+async function start(options: NodeOptions, repair: DirectoryRepair | null): Promise<RunningNode> {
+  const deadline = options.io.deadlines.in("start", START_MS);
+  const plan = planOf(options);
+  const attempt = new StartAttempt(
+    options.io,
+    deadline,
+    await startupRollback(options.io, options.directory, deadline),
+    options.interrupted,
+  );
+  const context: StartContext = { ...options, ...plan, attempt };
   try {
-    const facts = new FactCollector(io, nodeId);
-    const admin = await openAdminListener(io, facts, settings.adminListener, deadline, meter);
-    opened.push(() => admin?.close());
-
-    const voters = cluster.value?.voters.map(({ id }) => id) ?? [settings.nodeId];
-    const storageOptions = { ...storageSettings(settings, inMemory), voters, isInCluster: cluster.value !== null, ...tuning.storage };
-    const named = new TopicNameLog(storageOptions.log);
-    opened.push(() => named.release());
-    const open = (repair: DirectoryRepair | null) => openStorage(io, { ...storageOptions, log: named.log, repair }, directory, false);
-    const network = async () => {
-      const identity = await readIdentity(io, directory, io.deadlines.in("start", START_MS));
-      return peerNetwork(io, { nodeId, clusterId: () => identity?.clusterId ?? null }, cluster.value!, settings);
-    };
-    const storage = await (cluster.value === null ? open(null) : openOrRepair({ directory, open, network, interrupted }, repair));
-    opened.push(() => storage.close(deadline));
-
-    const clusterId = clusterIdOf(settings.clusterId);
-    const links = cluster.value === null
-      ? null
-      : clusterLinks(io, settings, storage, cluster.value, clusterId ?? storage.identity.clusterId, interrupt, tuning.replication);
-    if (links !== null) {
-      opened.push(() => links.close());
-      facts.connect(links);
-      await links.network.start(cluster.value!.listen);
-      // Keep the files after a failed start if the node has voted or stored Raft entries. Raft requires that it remembers them.
-      isUnused = () => links.term() === 0;
-    }
-    const controllerOptions = controllerSettings(nodeId, config, clusterId, cluster.value, links?.roundTrips ?? null, tuning.raft);
-    const controller = await unlessInterrupted(openController(io, controllerOptions, storage.raft, links));
-    links?.started();
-    named.release((topicId) => controller.image.topicById(topicId)?.name);
-    opened.push(() => controller.close());
-    deadline = io.deadlines.in("start", START_MS); // Restart the time limit: recovery and the wait for other nodes may take any time.
-    if (links === null) isUnused = () => controller.image.topics.size === 0;
-    refuseOtherCluster(controller, clusterId, directory);
-    followBrokerConfigs(controller, nodeId, config);
-
-    // Checks that the data directory belongs to this cluster. Must run before `ReplicaSet`, which removes the logs of topics that this
-    // cluster has deleted.
-    await storage.setClusterId(controller.image.clusterId, deadline);
-    const replicas = new ReplicaSet({
-      io,
-      nodeId,
-      storage,
-      settingsOf: (topic) => {
-        const config = resolveTopicConfig(topic.configs, settings);
-        return tuning.log === undefined ? config : { ...config, log: { ...config.log, ...tuning.log } };
-      },
-      ...(links === null ? {} : { replicator: links.replicator }),
-    });
-    replicas.start(controller.image);
-    links?.receiver.serve(replicas);
-    const remoteReplicas = links?.replicator.remote ?? null;
-    if (remoteReplicas !== null) {
-      storage.repairFrom({
-        of: (id) => replicas.otherReplicasOf(id),
-        read: (...range) => remoteReplicas.read(...range),
-      });
-    }
-    controller.onApplied((delta, image) => replicas.apply(delta, image));
-    opened.push(() => replicas.close());
-
-    const groups = new Groups({
-      io,
-      nodeId,
-      controller,
-      partitions: replicas,
-      settings: coordinatorSettings(settings, (groupId) => controller.image.configs("group", groupId)),
-      log: logOf("coordinator"),
-    });
-    opened.push(() => groups.close());
-    const markers = new MarkerWriter({ io, controller, partitions: replicas, groups });
-    const nodeRequests = links === null ? null : new NodeRequests({ io, controller }, links.outgoing);
-    const transactions = new Transactions({
-      io,
-      nodeId,
-      controller,
-      partitions: replicas,
-      settings: transactionSettings(settings),
-      writer: markers,
-      remote: nodeRequests === null ? null : remoteMarkers(nodeRequests),
-      log: logOf("coordinator"),
-    });
-    opened.push(() => transactions.close());
-
-    const services: Services = {
-      io,
-      nodeId,
-      settings,
-      nodeSettings: config,
-      controller,
-      partitions: replicas,
-      storage,
-      groups,
-      transactions,
-      transactionPartitions: new TransactionPartitions(nodeId, controller, transactions, nodeRequests),
-      markers,
-      fetchSessions: new FetchSessions(io.clock, io.random("fetch-session"), {
-        ...FETCH_SESSION_LIMITS,
-        slots: settings.maxIncrementalFetchSessionCacheSlots,
-      }),
-      fetchBudget: new FetchBudget(io.deadlines),
-      delayedFetches: new DelayedFetches(io.deadlines),
-      advertisedCheck: new AdvertisedCheck(io.clock, io.net.gateways ?? []),
-      nodeRequests,
-      stoppedBrokers: new StoppedBrokers(io.clock, controller),
-      pendingFailovers: links === null ? null : new PendingFailovers(io, controller, links.raft),
-    };
-
-    const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
-    const gateways = forwarding === null ? [] : planned.value.filter(({ isForwarding }) => isForwarding).map(({ name }) => name);
-    const server = new KafkaServer(services, forwarding?.wrap(HANDLERS) ?? HANDLERS, {
-      limits: { ...kafkaLimits(settings), ...links === null ? {} : CLUSTER_LIMITS, ...tuning.limits },
-      gateways,
-    });
-    links?.incoming.serve(server);
-    opened.push(() => server.stop(deadline));
-    const listeners: BoundListener[] = [];
-    for (const listener of planned.value) {
-      const bound = await server.listen(listener.name, { host: listener.host || "0.0.0.0", port: listener.port }, deadline);
-      listeners.push({ ...listener, bound });
-    }
-    const { directoryId } = storage.identity;
-    const onReplaced = () => server.refuseClients(DISK_STALLED);
-    const membership = new Membership({ io, controller, id: nodeId, rules: controllerOptions.rules, onReplaced });
-    opened.push(() => membership.close());
-    const isReplacement = links !== null && hasLostData(controller.image, nodeId, directoryId);
-    const shorterLogs = links === null || isReplacement ? [] : await unlessInterrupted(links.replicator.shorterLogs(replicas.all()));
-    const registration = { id: nodeId, rack: settings.brokerRack || null, endpoints: listeners.map(endpointOf), directoryId, shorterLogs };
-    // Watch the disk before registering: from then on, producers may have to wait for this node.
-    if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId });
-    await unlessInterrupted(membership.register(registration, deadline));
-    storage.beginBackgroundWork(); // Clients can write from now on, and the wait for other brokers below may be long.
-    if (isReplacement) logCopying(io.clock, controller, nodeId);
-    // In a new cluster, the brokers for the other replicas of the topics may not have registered yet.
-    const hasAllTopics = topics.every(({ name }) => controller.image.topics.has(name));
-    const brokersNeeded = hasAllTopics ? 0 : Math.min(settings.defaultReplicationFactor, voters.length);
-    if (links !== null && controller.image.brokers.size < brokersNeeded) await unlessInterrupted(links.waitForBrokers(brokersNeeded));
-    deadline = io.deadlines.in("start", START_MS);
-    await unlessInterrupted(createMissing(controller, topics, deadline));
-
+    const facts = new FactCollector(context.io, context.nodeId);
+    const admin = await openAdminListener(context, facts);
+    const { storage, topicNames } = await openDataDirectory(context, repair);
+    const links = await connectToCluster(context, storage, facts);
+    const { controller, rules } = await startController(context, storage, links, topicNames);
+    const replicas = await startReplicas(context, storage, links, controller);
+    const core = { storage, links, controller, replicas };
+    const coordinators = startCoordinators(context, core);
+    const services = createServices(context, core, coordinators);
+    const { server, forwarding, gateways } = createServer(context, services, links);
+    const listeners = await listen(context, server);
+    const membership = await register(context, core, { server, listeners, rules });
+    await createBootTopics(context, core);
     const readiness = new Readiness(storage, controller, server, () => forwarding?.cutOffNodes(gateways) ?? []);
-    const followerLags = () => links?.replicator.lags() ?? [];
-    const peerConnectionsCreated = () => links?.network.connectionsCreated ?? 0;
-    facts.started({ services, server, readiness, listeners });
-    admin?.serve({
-      services,
-      server,
-      readiness,
-      logs,
-      peerConnectionsCreated,
-      followerLags,
-      verifyPart: (...part) => verifyPart(nodeId, storage, remoteReplicas, ...part),
-    });
-    readiness.phase = "serving";
-    links?.disk.started();
-    return new RunningNode({
-      services,
-      storage,
-      controller,
-      links,
-      forwarding,
-      membership,
-      replicas,
-      groups,
-      transactions,
-      server,
-      listeners,
-      admin,
-      readiness,
-    });
+    const { groups, transactions } = coordinators;
+    const parts = { ...core, groups, transactions, services, forwarding, membership, server, listeners, admin, readiness };
+    beginServing(context, parts, facts);
+    return new RunningNode(parts);
   } catch (error) {
-    deadline = io.deadlines.in("start.undo", UNDO_MS); // The time limit of the start may have passed.
-    for (const close of opened.reverse()) {
-      await Promise.resolve(close()).catch((cause: unknown) =>
-        logOf("node")("warn", "Cannot close after a failed start", { cause: String(cause) })
-      );
-    }
-    // Removes the files that this failed start has created, if there are no topics and therefore no data. Does not change a refused
-    // directory, because it belongs to another cluster or node.
-    if (isUnused() && !(error instanceof DataDirectoryRefused)) {
-      await rollback.takeBack().catch((cause: unknown) =>
-        logOf("node")("warn", "Cannot remove new files after a failed start", { cause: String(cause) })
-      );
-    }
+    await attempt.undo(error);
     throw error;
   }
 }
 
-/**
- * Lets events end the start while it waits. A promise that `unlessInterrupted` wraps rejects with the error passed to `interrupt`, or with
- * `StartInterrupted` if `signal` is aborted.
- */
-function interruptible(signal: AbortSignal | undefined) {
-  const { promise: interruption, resolve: interrupt } = Promise.withResolvers<Error>();
-  const stop = () => interrupt(new StartInterrupted("The start was interrupted"));
-  if (signal?.aborted) stop();
-  else signal?.addEventListener("abort", stop, { once: true });
-  const unlessInterrupted = <T>(work: Promise<T>): Promise<T> =>
-    new Promise((resolve, reject) => {
-      interruption.then(reject);
-      work.then(resolve, reject);
-    });
-  return { unlessInterrupted, interrupt };
+/** The settings of a node, parsed and checked. */
+interface Plan {
+  readonly settings: BrokerSettings;
+  readonly nodeId: NodeId;
+  readonly listeners: readonly Listener[];
+  /** Null for a single node. */
+  readonly cluster: ClusterAddresses | null;
+  /** Null if the setting is empty. */
+  readonly clusterId: Uuid | null;
+  readonly voters: readonly number[];
+}
+
+/** The first argument of each step of the start. */
+type StartContext = NodeOptions & Plan & { readonly attempt: StartAttempt };
+
+/** The modules that hold the data of a node. All later steps build on them. */
+interface Core extends Pick<NodeParts, "links" | "controller" | "replicas"> {
+  readonly storage: NodeStorage;
+}
+
+type Coordinators = Pick<Services, "markers" | "nodeRequests"> & Pick<NodeParts, "groups" | "transactions">;
+
+/** @throws {SettingsRefused} */
+function planOf({ config: { values: settings }, topics = [] }: NodeOptions): Plan {
+  const nodeId = toNodeId(settings.nodeId);
+  const listeners = parseListeners(settings);
+  if (!listeners.ok) throw new SettingsRefused(listeners.problems.join("; "));
+  const cluster = parseCluster(settings);
+  if (!cluster.ok) throw new SettingsRefused(cluster.message);
+  const refused = bootTopicProblems(topics, settings);
+  if (refused.length > 0) throw new SettingsRefused(refused.join("; "));
+  const voters = cluster.value?.voters.map(({ id }) => id) ?? [settings.nodeId];
+  return { settings, nodeId, listeners: listeners.value, cluster: cluster.value, clusterId: clusterIdOf(settings.clusterId), voters };
+}
+
+async function openAdminListener({ io, settings, meter, attempt }: StartContext, facts: FactCollector): Promise<AdminNode | null> {
+  if (settings.adminListener === "none") return null;
+  const parsed = parseAddress(settings.adminListener);
+  if (!parsed.ok) throw new SettingsRefused(`Invalid "admin.listener": ${parsed.message}`);
+  const admin = await openAdmin(io, facts, { host: parsed.value.host || "0.0.0.0", port: parsed.value.port }, attempt.deadline, meter);
+  attempt.onFailure(() => admin.close());
+  return admin;
+}
+
+/** Recovers the data. A node of a cluster sets damaged files aside if the other nodes have copies. */
+async function openDataDirectory(context: StartContext, repair: DirectoryRepair | null) {
+  const { io, settings, nodeId, cluster, voters, directory, inMemory, tuning, interrupted, attempt } = context;
+  const options = { ...storageSettings(settings, inMemory), voters, isInCluster: cluster !== null, ...tuning?.storage };
+  const topicNames = new TopicNameLog(options.log);
+  attempt.onFailure(() => topicNames.release());
+  const open = (repair: DirectoryRepair | null) => openStorage(io, { ...options, log: topicNames.log, repair }, directory, false);
+  const network = async () => {
+    const identity = await readIdentity(io, directory, io.deadlines.in("start", START_MS));
+    return peerNetwork(io, { nodeId, clusterId: () => identity?.clusterId ?? null }, cluster!, settings);
+  };
+  const storage = await (cluster === null ? open(null) : openOrRepair({ directory, open, network, interrupted }, repair));
+  attempt.onFailure(() => storage.close(attempt.deadline));
+  return { storage, topicNames };
+}
+
+/** Listens for the other nodes and connects to them. Returns null for a single node. */
+async function connectToCluster(context: StartContext, storage: NodeStorage, facts: FactCollector): Promise<ClusterLinks | null> {
+  const { io, settings, cluster, clusterId, tuning, attempt } = context;
+  if (cluster === null) return null;
+  const links = new ClusterLinks({
+    io,
+    settings,
+    storage,
+    cluster,
+    clusterId: clusterId ?? storage.identity.clusterId,
+    onOutdated: (error) => attempt.interrupt(error),
+    tuning: tuning?.replication ?? {},
+  });
+  attempt.onFailure(() => links.close());
+  facts.connect(links);
+  await links.network.start(cluster.listen);
+  // Keep the files after a failed start if the node has voted or stored Raft entries. Raft requires that it remembers them.
+  attempt.isUnused = () => links.term === 0;
+  return links;
+}
+
+/** Starts Raft and waits until the metadata is usable. */
+async function startController(context: StartContext, storage: NodeStorage, links: ClusterLinks | null, topicNames: TopicNameLog) {
+  const { io, config, nodeId, cluster, clusterId, directory, tuning, attempt } = context;
+  const settings = controllerSettings(nodeId, config, clusterId, cluster, links?.roundTrips ?? null, tuning?.raft);
+  const controller = await attempt.unlessInterrupted(openController(io, settings, storage.raft, links));
+  links?.wait.end();
+  topicNames.release((topicId) => controller.image.topicById(topicId)?.name);
+  attempt.onFailure(() => controller.close());
+  attempt.renewDeadline(); // Recovery and the wait for other nodes may take any time.
+  if (links === null) attempt.isUnused = () => controller.image.topics.size === 0;
+  refuseOtherCluster(controller, clusterId, directory);
+  followBrokerConfigs(controller, nodeId, config);
+  return { controller, rules: settings.rules };
+}
+
+/** Opens the partitions of this node, and makes them follow the metadata. */
+async function startReplicas(
+  { io, nodeId, settings, tuning, attempt }: StartContext,
+  storage: NodeStorage,
+  links: ClusterLinks | null,
+  controller: NodeController,
+): Promise<ReplicaSet> {
+  // Checks that the data directory belongs to this cluster. Must run before `ReplicaSet`, which removes the logs of topics that this
+  // cluster has deleted.
+  await storage.setClusterId(controller.image.clusterId, attempt.deadline);
+  const replicas = new ReplicaSet({
+    io,
+    nodeId,
+    storage,
+    settingsOf: (topic) => {
+      const config = resolveTopicConfig(topic.configs, settings);
+      return tuning?.log === undefined ? config : { ...config, log: { ...config.log, ...tuning.log } };
+    },
+    ...(links === null ? {} : { replicator: links.replicator }),
+  });
+  replicas.start(controller.image);
+  if (links !== null) {
+    links.receiver.serve(replicas);
+    storage.repairFrom({ of: (id) => replicas.otherReplicasOf(id), read: (...range) => links.replicator.remote.read(...range) });
+  }
+  controller.onApplied((delta, image) => replicas.apply(delta, image));
+  attempt.onFailure(() => replicas.close());
+  return replicas;
+}
+
+function startCoordinators({ io, nodeId, settings, attempt }: StartContext, { links, controller, replicas }: Core): Coordinators {
+  const shared = { io, nodeId, controller, partitions: replicas, log: logOf("coordinator") };
+  const groups = new Groups({
+    ...shared,
+    settings: coordinatorSettings(settings, (groupId) => controller.image.configs("group", groupId)),
+  });
+  attempt.onFailure(() => groups.close());
+  const markers = new MarkerWriter({ io, controller, partitions: replicas, groups });
+  const nodeRequests = links === null ? null : new NodeRequests({ io, controller }, links.outgoing);
+  const remote = nodeRequests === null ? null : remoteMarkers(nodeRequests);
+  const transactions = new Transactions({ ...shared, settings: transactionSettings(settings), writer: markers, remote });
+  attempt.onFailure(() => transactions.close());
+  return { groups, markers, nodeRequests, transactions };
+}
+
+function createServices(context: StartContext, { storage, links, controller, replicas }: Core, coordinators: Coordinators): Services {
+  const { io, nodeId, settings, config } = context;
+  return {
+    io,
+    nodeId,
+    settings,
+    nodeSettings: config,
+    controller,
+    partitions: replicas,
+    storage,
+    ...coordinators,
+    transactionPartitions: new TransactionPartitions(nodeId, controller, coordinators.transactions, coordinators.nodeRequests),
+    fetchSessions: new FetchSessions(io.clock, io.random("fetch-session"), {
+      ...FETCH_SESSION_LIMITS,
+      slots: settings.maxIncrementalFetchSessionCacheSlots,
+    }),
+    fetchBudget: new FetchBudget(io.deadlines),
+    delayedFetches: new DelayedFetches(io.deadlines),
+    advertisedCheck: new AdvertisedCheck(io.clock, io.net.gateways ?? []),
+    stoppedBrokers: new StoppedBrokers(io.clock, controller),
+    pendingFailovers: links === null ? null : new PendingFailovers(io, controller, links.raft),
+  };
+}
+
+/** Creates the server for Kafka's protocol. It executes forwarded requests at once, but does not listen for clients yet. */
+function createServer({ settings, listeners, tuning, attempt }: StartContext, services: Services, links: ClusterLinks | null) {
+  const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
+  const gateways = forwarding === null ? [] : listeners.filter(({ isForwarding }) => isForwarding).map(({ name }) => name);
+  const server = new KafkaServer(services, forwarding?.wrap(HANDLERS) ?? HANDLERS, {
+    limits: { ...kafkaLimits(settings), ...links === null ? {} : CLUSTER_LIMITS, ...tuning?.limits },
+    gateways,
+  });
+  links?.incoming.serve(server);
+  attempt.onFailure(() => server.stop(attempt.deadline));
+  return { server, forwarding, gateways };
+}
+
+async function listen({ listeners, attempt }: StartContext, server: KafkaServer): Promise<readonly BoundListener[]> {
+  const all: BoundListener[] = [];
+  for (const listener of listeners) {
+    const bound = await server.listen(listener.name, { host: listener.host || "0.0.0.0", port: listener.port }, attempt.deadline);
+    all.push({ ...listener, bound });
+  }
+  return all;
+}
+
+/** Registers this node as a broker. It can lead partitions from then on. */
+async function register(
+  { io, nodeId, settings, attempt }: StartContext,
+  { storage, links, controller, replicas }: Core,
+  { server, listeners, rules }: Pick<NodeParts, "server" | "listeners"> & { readonly rules: MetadataRules },
+): Promise<Membership> {
+  const { directoryId } = storage.identity;
+  const membership = new Membership({ io, controller, id: nodeId, rules, onReplaced: () => server.refuseClients(DISK_STALLED) });
+  attempt.onFailure(() => membership.close());
+  const isReplacement = links !== null && hasLostData(controller.image, nodeId, directoryId);
+  const shorterLogs = links === null || isReplacement ? [] : await attempt.unlessInterrupted(links.replicator.shorterLogs(replicas.all()));
+  const registration = { id: nodeId, rack: settings.brokerRack || null, endpoints: listeners.map(endpointOf), directoryId, shorterLogs };
+  // Watch the disk before registering: from then on, producers may have to wait for this node.
+  if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId });
+  await attempt.unlessInterrupted(membership.register(registration, attempt.deadline));
+  storage.beginBackgroundWork(); // Clients can write from now on, and the wait for other brokers in the next step may be long.
+  if (isReplacement) logCopying(io.clock, controller, nodeId);
+  return membership;
+}
+
+async function createBootTopics({ settings, voters, topics = [], attempt }: StartContext, { links, controller }: Core): Promise<void> {
+  // In a new cluster, the brokers for the other replicas of the topics may not have registered yet.
+  const hasAllTopics = topics.every(({ name }) => controller.image.topics.has(name));
+  const brokersNeeded = hasAllTopics ? 0 : Math.min(settings.defaultReplicationFactor, voters.length);
+  if (links !== null && controller.image.brokers.size < brokersNeeded) {
+    await attempt.unlessInterrupted(links.wait.forBrokers(brokersNeeded));
+  }
+  attempt.renewDeadline();
+  await attempt.unlessInterrupted(createMissing(controller, topics, attempt.deadline));
+}
+
+/** Opens the whole HTTP API, and reports the node as ready. */
+function beginServing({ nodeId, logs = null }: StartContext, parts: NodeParts & Core, facts: FactCollector): void {
+  const { services, storage, links, server, listeners, admin, readiness } = parts;
+  facts.started({ services, server, readiness, listeners });
+  admin?.serve({
+    services,
+    server,
+    readiness,
+    logs,
+    peerConnectionsCreated: () => links?.network.connectionsCreated ?? 0,
+    followerLags: () => links?.replicator.lags() ?? [],
+    verifyPart: (...part) => verifyPart(nodeId, storage, links?.replicator.remote ?? null, ...part),
+  });
+  readiness.phase = "serving";
+  links?.disk.started();
 }
 
 /** Returns the advertised endpoint of a listener, to which clients connect. */
@@ -436,17 +470,4 @@ async function createMissing(controller: NodeController, topics: readonly BootTo
     row.ok || row.error === "TOPIC_ALREADY_EXISTS" ? [] : [`"${missing[at]!.name}": ${row.message}`]
   );
   if (refused.length > 0) throw new SettingsRefused(`Cannot create topics at startup: ${refused.join("; ")}`);
-}
-
-async function openAdminListener(
-  io: Io,
-  facts: FactCollector,
-  listener: string,
-  deadline: Deadline,
-  meter?: ProcessMeter,
-): Promise<AdminNode | null> {
-  if (listener === "none") return null;
-  const parsed = parseAddress(listener);
-  if (!parsed.ok) throw new SettingsRefused(`Invalid "admin.listener": ${parsed.message}`);
-  return await openAdmin(io, facts, { host: parsed.value.host || "0.0.0.0", port: parsed.value.port }, deadline, meter);
 }

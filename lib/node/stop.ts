@@ -1,15 +1,19 @@
 /** Stops a node. Other nodes take over its partitions first, so that producers hardly notice. */
 import type { AdminNode } from "../admin/mod.ts";
 import type { Forwarding, KafkaServer, Readiness, Services } from "../broker/mod.ts";
+import type { Listener } from "../config/mod.ts";
 import type { Membership, NodeController } from "../controller/mod.ts";
 import type { Groups, Transactions } from "../coordinator/mod.ts";
-import { type Deadline, narrow } from "../io/mod.ts";
-import type { BoundListener } from "./start.ts";
+import { type Address, type Deadline, narrow } from "../io/mod.ts";
 import type { ClusterLinks } from "./cluster.ts";
 import { toNumberOrInfinity } from "../protocol/mod.ts";
 import type { ReplicaSet } from "../replication/mod.ts";
 import type { Storage } from "../storage/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
+
+export interface BoundListener extends Listener {
+  readonly bound: Address;
+}
 
 /** The modules of a running node. */
 export interface NodeParts {
@@ -89,7 +93,7 @@ async function drain(parts: NodeParts, deadline: Deadline): Promise<void> {
   // request, its outcome would be unknown.
   await admin?.drain(narrow(deadline, "stop.http", clock.mono(), (deadline.at - clock.mono()) * HTTP_SHARE));
   // Without a majority, no other node can take over.
-  if (links?.hasMajority() === true) await handOver(parts, deadline);
+  if (links?.raft.hasMajority() === true) await handOver(parts, deadline);
   const draining = narrow(deadline, "stop.drain", clock.mono(), (deadline.at - clock.mono()) * DRAIN_SHARE);
   const drained = server.stop(draining);
   // Answers fetches that wait for new records, and group members that wait for a rebalance. All other requests complete on their own.

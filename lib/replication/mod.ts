@@ -4,6 +4,7 @@ export type { FollowerLag } from "./leader/follower_lags.ts";
 export { LocalPartition } from "./partition/partition.ts";
 export { type VerifyPart, verifyPart } from "./comparison/verification.ts";
 export { ReplicaReceiver } from "./follower/receiver.ts";
+export type { InSyncController } from "./leader/in_sync_changes.ts";
 export { Replicator } from "./replicator.ts";
 export type { SenderSettings } from "./leader/sender_settings.ts";
 export { ReplicaSet, type ReplicaSetDependencies, type SettingsOf } from "./replica_set.ts";

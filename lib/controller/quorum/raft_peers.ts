@@ -82,6 +82,11 @@ export class RaftPeers implements Peers, PurposeHandler {
     return Array.from(this.#peers.values(), ({ problem }) => problem).filter((problem) => problem !== null);
   }
 
+  /** Returns whether this node can reach a majority of the voters, counting itself. */
+  hasMajority(): boolean {
+    return 2 * this.problems().length < this.#peers.size + 1;
+  }
+
   /** Returns why one node cannot be reached, or null. */
   problemOf(node: NodeId): string | null {
     return this.#peers.get(node)?.problem ?? null;

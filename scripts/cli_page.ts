@@ -1,6 +1,6 @@
 /** `bun scripts/cli_page.ts`: generates docs/cli.md from the command declarations. A test checks that the page is up to date. */
-import { COMMANDS, isGroup } from "../lib/cli/commands.ts";
-import { type Command, flagsOf } from "../lib/cli/framework/declare.ts";
+import { COMMANDS } from "../lib/cli/commands.ts";
+import { type Command, flagsOf, isGroup } from "../lib/cli/framework/declare.ts";
 import { EXIT_CODES } from "../lib/cli/framework/exit.ts";
 import { flagLabel, flagNotes, usageOf } from "../lib/cli/framework/help.ts";
 

@@ -5,7 +5,7 @@
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { moduleDiagram } from "../scripts/module_diagram.ts";
-import { forbiddenImports, MODULES, tableErrors } from "./tidy/modules.ts";
+import { forbiddenImports, importCircles, MODULES, tableErrors } from "./tidy/modules.ts";
 import * as rules from "./tidy/rules.ts";
 import { type Source, source } from "./tidy/source.ts";
 
@@ -210,6 +210,27 @@ describe("files", () => {
     expect(rules.tooLong(source("lib/a/a.ts", "a\n".repeat(rules.LINES_MAX + 1)), {})).toHaveLength(1);
     expect(rules.tooLong(source("lib/a/a.ts", "a\n"), { "lib/a/a.ts": "was long" })).toHaveLength(1);
     expect(lib.flatMap((file) => rules.tooLong(file, LONG))).toEqual([]);
+  });
+
+  /** Files with a longer function, with the reason. */
+  const LONG_FUNCTIONS: Readonly<Record<string, string>> = {
+    "lib/protocol/records/inspect.ts": "decodes varints inline, which saves 4 % of the time for small records",
+  };
+
+  test("have short functions", () => {
+    const body = "  a();\n".repeat(rules.FUNCTION_LINES_MAX);
+    const heads = ["function a(b: B): { c: C } {", "const a = async () => {", "class A {\n  b(\n    c: C,\n  ): void {"];
+    const good = [...heads.map((head) => `${head}\n${body}}`), `class A {\n${body}${body}}`, `const a = b({\n${body}${body}});`];
+    checkRule(rules.longFunctions, "lib/a/a.ts", heads.map((head) => `${head}\n${body}  a();\n}`), good);
+    const isChecked = ({ path }: Source) => !(path in LONG_FUNCTIONS) && !/^lib\/(?:admin|node|storage)\//.test(path);
+    expect(lib.filter(isChecked).flatMap(rules.longFunctions)).toEqual([]);
+    expect(lib.filter((file) => file.path in LONG_FUNCTIONS && rules.longFunctions(file).length === 0)).toEqual([]);
+  });
+
+  test("do not import each other in a circle", () => {
+    const [a, b] = [source("lib/a/a.ts", 'import type { B } from "./b.ts";'), source("lib/a/b.ts", 'const a = import("./a.ts");')];
+    expect(importCircles([a, b])).toEqual(["lib/a/a.ts → lib/a/b.ts → lib/a/a.ts"]);
+    expect(importCircles(lib.filter(({ path }) => !/^lib\/(?:admin|broker|embed|node|replication|storage)\//.test(path)))).toEqual([]);
   });
 
   test("start with a comment on their purpose", () => {

@@ -1,7 +1,7 @@
 /** Public interface of the module `broker`: the Kafka listeners and the handlers of all APIs. */
 export { AdvertisedCheck } from "./metadata/advertised_check.ts";
 export { isUnexpected, kafkaErrorOf } from "./error_mapping.ts";
-export type { ConnectionState } from "./connections/connection_types.ts";
+export type { ConnectionState } from "./connections/connection.ts";
 export { deleteRecordsBefore } from "./operations/delete_records.ts";
 export { FetchBudget } from "./fetch/fetch_budget.ts";
 export { DelayedFetches } from "./fetch/delayed_fetches.ts";

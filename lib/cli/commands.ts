@@ -1,14 +1,7 @@
 /** All commands by name. Each is loaded on first use, so that `serve` starts quickly. */
-import type { Command, CommandGroup } from "./framework/declare.ts";
+import type { CommandTable } from "./framework/declare.ts";
 
-export interface Entry {
-  readonly summary: string;
-  readonly load: () => Promise<Command | CommandGroup>;
-  /** Leaves the command out of `--help` and the documentation, because only the completion scripts of shells call it. */
-  readonly hidden?: true;
-}
-
-export const COMMANDS: Readonly<Record<string, Entry>> = {
+export const COMMANDS: CommandTable = {
   serve: { summary: "run a broker", load: async () => (await import("./serve/serve.ts")).serveCommand },
   topic: { summary: "list, create, describe, change and delete topics", load: async () => (await import("./topic/mod.ts")).topicGroup },
   produce: { summary: "send records to a topic", load: async () => (await import("./records/produce.ts")).produceCommand },
@@ -31,7 +24,7 @@ export const COMMANDS: Readonly<Record<string, Entry>> = {
   },
   doctor: {
     summary: "list what is wrong with a node or cluster, and how to fix it",
-    load: async () => (await import("./doctor.ts")).doctorCommand,
+    load: async () => (await import("./doctor.ts")).doctorCommand(COMMANDS),
   },
   health: {
     summary: "check whether a broker is ready; exit code 0 or 1",
@@ -51,8 +44,6 @@ export const COMMANDS: Readonly<Record<string, Entry>> = {
   __complete: {
     summary: "print completions for the shell scripts",
     hidden: true,
-    load: async () => (await import("./completion/mod.ts")).completeCommand,
+    load: async () => (await import("./completion/mod.ts")).completeCommand(COMMANDS),
   },
 };
-
-export const isGroup = (node: Command | CommandGroup): node is CommandGroup => "commands" in node;

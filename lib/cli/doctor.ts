@@ -1,50 +1,50 @@
 /** `barnabas doctor`: prints the diagnosis of a node, after it has also checked the advertised addresses from this machine. */
 import { type Diagnosis, type Finding, type Fix, fix, nodesText, withOwnProbes } from "../admin/diagnosis/mod.ts";
 import { ADMIN_URL_FLAG, chosenAdminUrl } from "./admin_url.ts";
-import { COMMANDS, isGroup } from "./commands.ts";
 import type { Context } from "./framework/context.ts";
-import { command } from "./framework/declare.ts";
+import { command, type CommandTable, isGroup } from "./framework/declare.ts";
 import { causeOf } from "./framework/errors.ts";
 import { CommandFailed, ExitCode } from "./framework/exit.ts";
 import { type Output, visible } from "./framework/output.ts";
 import { counted } from "./framework/values.ts";
 
-export const doctorCommand = command({
-  name: "doctor",
-  summary: "list what is wrong with a node or cluster, and how to fix it",
-  details: `Asks one node, which asks all others. Also works without a majority, and while the node starts. Changes nothing.
+export const doctorCommand = (commands: CommandTable) =>
+  command({
+    name: "doctor",
+    summary: "list what is wrong with a node or cluster, and how to fix it",
+    details: `Asks one node, which asks all others. Also works without a majority, and while the node starts. Changes nothing.
 Run it where your clients run: it also checks the advertised addresses from this machine.
 
 The exit code is 0 if nothing is wrong, 1 if there are errors or warnings, and 69 if the node does not answer.`,
-  json: "nodes (those that have answered), findings (id, severity, nodes, problem, impact, fixes), notes",
-  flags: {
-    "url": ADMIN_URL_FLAG,
-    "timeout": { type: "duration", default: "15s", help: "timeout for the answer of the node" },
-  },
-  arguments: {},
-  examples: [
-    { command: "barnabas doctor", does: "the node on this machine, and its cluster" },
-    { command: "barnabas doctor --url kafka-2.example:9644 --json", does: "through another node, for a script" },
-  ],
-  async run(context, { flags }) {
-    const { io, out, host } = context;
-    const answer = await ask(context, chosenAdminUrl(flags.url, host.env, "restart the node with --admin HOST:PORT"), flags.timeout);
-    if ("problem" in answer) {
-      await out.result({ nodes: [], findings: [answer], notes: [] }, () => findingText(out, answer));
-      throw new CommandFailed("", ExitCode.unreachable);
-    }
-    const { nodes, notes, reachable, findings: general } = await withOwnProbes(io, answer);
-    const findings = await Promise.all(general.map(async (finding) => (
-      { ...finding, fixes: await Promise.all(finding.fixes.map((one) => withBootstrap(one, reachable[0]))) }
-    )));
-    await out.result(
-      { nodes, findings, notes },
-      () => [...findings.map((one) => findingText(out, one)), summary(nodes, findings)].join("\n"),
-    );
-    if (!out.isJson) { for (const note of notes) out.note(`Note: ${visible(note)}`); }
-    if (findings.length > 0) throw new CommandFailed("");
-  },
-});
+    json: "nodes (those that have answered), findings (id, severity, nodes, problem, impact, fixes), notes",
+    flags: {
+      "url": ADMIN_URL_FLAG,
+      "timeout": { type: "duration", default: "15s", help: "timeout for the answer of the node" },
+    },
+    arguments: {},
+    examples: [
+      { command: "barnabas doctor", does: "the node on this machine, and its cluster" },
+      { command: "barnabas doctor --url kafka-2.example:9644 --json", does: "through another node, for a script" },
+    ],
+    async run(context, { flags }) {
+      const { io, out, host } = context;
+      const answer = await ask(context, chosenAdminUrl(flags.url, host.env, "restart the node with --admin HOST:PORT"), flags.timeout);
+      if ("problem" in answer) {
+        await out.result({ nodes: [], findings: [answer], notes: [] }, () => findingText(out, answer));
+        throw new CommandFailed("", ExitCode.unreachable);
+      }
+      const { nodes, notes, reachable, findings: general } = await withOwnProbes(io, answer);
+      const findings = await Promise.all(general.map(async (finding) => (
+        { ...finding, fixes: await Promise.all(finding.fixes.map((one) => withBootstrap(commands, one, reachable[0]))) }
+      )));
+      await out.result(
+        { nodes, findings, notes },
+        () => [...findings.map((one) => findingText(out, one)), summary(nodes, findings)].join("\n"),
+      );
+      if (!out.isJson) { for (const note of notes) out.note(`Note: ${visible(note)}`); }
+      if (findings.length > 0) throw new CommandFailed("");
+    },
+  });
 
 /** Returns the node's diagnosis, or a finding that explains why there is none. */
 async function ask({ host }: Context, url: string, timeoutMs: number): Promise<Diagnosis | Finding> {
@@ -79,9 +79,9 @@ async function ask({ host }: Context, url: string, timeoutMs: number): Promise<D
 }
 
 /** Adds the address of a broker to a command that needs one. The default address may belong to a failed node, or to another cluster. */
-async function withBootstrap({ action, command: line }: Fix, address: string | undefined): Promise<Fix> {
+async function withBootstrap(commands: CommandTable, { action, command: line }: Fix, address: string | undefined): Promise<Fix> {
   const [program, first = "", second] = line?.split(" ") ?? [];
-  const node = program === "barnabas" ? await COMMANDS[first]?.load() : undefined;
+  const node = program === "barnabas" ? await commands[first]?.load() : undefined;
   const called = node !== undefined && isGroup(node) ? node.commands.find(({ name }) => name === second) : node;
   return fix(action, called?.connects === true && address !== undefined ? `${line} --bootstrap ${address}` : line);
 }

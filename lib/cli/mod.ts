@@ -1,8 +1,8 @@
 /** Public API of `cli`: finds a command, runs it, and ends the process with its exit code. */
 import type { HostProcess } from "../io/real/process.ts";
 import { suggestion } from "../config/mod.ts";
-import { COMMANDS, isGroup } from "./commands.ts";
-import type { Command, CommandGroup } from "./framework/declare.ts";
+import { COMMANDS } from "./commands.ts";
+import { type Command, type CommandGroup, isGroup } from "./framework/declare.ts";
 import { endOf } from "./framework/errors.ts";
 import { ExitCode, UsageError } from "./framework/exit.ts";
 import { groupHelp, section } from "./framework/help.ts";

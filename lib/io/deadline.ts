@@ -5,7 +5,7 @@
  * All deadlines of a node share one low-resolution timer.
  */
 import { DeadlineExceeded, type Target } from "./errors.ts";
-import type { Clock, Timers } from "./io.ts";
+import type { Clock, Timers } from "./time.ts";
 import { type Waiter, Wheel } from "./wheel.ts";
 
 /** Time limit of an operation. `at` is a monotonic time, as returned by `clock.mono()`. */

@@ -3,7 +3,6 @@
  * outcome is unknown). `broker/error_mapping.ts` translates these errors into Kafka's error codes.
  */
 import { InvariantBroken } from "../invariant.ts";
-import type { Io } from "./io.ts";
 
 /** The system reported an error. The operation failed. */
 export class IoFailed extends Error {
@@ -53,6 +52,6 @@ export const EXIT_DATA = 65;
 export const EXIT_SOFTWARE = 70;
 
 /** Stops the node if `error` is a broken invariant. Call it where a `catch` would otherwise log the error and continue. */
-export function stopIfBroken(io: Pick<Io, "fatal">, error: unknown): void {
+export function stopIfBroken(io: { fatal(exitCode: number, why: string): void }, error: unknown): void {
   if (error instanceof InvariantBroken) io.fatal(EXIT_SOFTWARE, error.stack ?? error.message);
 }

@@ -6,6 +6,9 @@
  * outcome is unknown. An operation can keep running after its deadline, and the caller must not change its buffer until it ends.
  */
 import type { Deadline, Deadlines } from "./deadline.ts";
+import type { Clock, Timers } from "./time.ts";
+
+export type { Clock, Timer, Timers } from "./time.ts";
 
 export interface Io {
   readonly clock: Clock;
@@ -28,29 +31,6 @@ export interface Io {
   onIdle?(freeMemory: () => void): void;
   /** Marks a branch for the coverage report of the simulator. Does nothing in production. */
   coveragePoint(name: string): void;
-}
-
-export interface Clock {
-  /** Monotonic milliseconds with a fraction. For deadlines, leases, sessions and intervals. */
-  mono(): number;
-  /** Milliseconds since 1970. Can jump, so use it only for record timestamps, retention and logs. */
-  wall(): number;
-}
-
-export interface Timer {
-  cancel(): void;
-}
-
-export interface Timers {
-  /**
-   * Calls `fire` once, after at least `delayMs`.
-   * @param keepsAlive whether the pending timer keeps the process from exiting. Default: true.
-   */
-  after(delayMs: number, fire: () => void, keepsAlive?: boolean): Timer;
-  /** Calls `fire` in a later turn of the event loop, after pending I/O callbacks. */
-  soon(fire: () => void): void;
-  /** Calls `fire` after `delayMs`, with sub-millisecond precision. More expensive than `after`, which rounds up to whole milliseconds. */
-  precisely(delayMs: number, fire: () => void): void;
 }
 
 export interface Random {

@@ -2,7 +2,7 @@
  * A hierarchical timing wheel: runs many timers on a single system timer. Adding or cancelling a timer takes constant time. Timers never
  * fire early. Source: Varghese and Lauck, "Hashed and Hierarchical Timing Wheels".
  */
-import type { Clock, Timer, Timers } from "./io.ts";
+import type { Clock, Timer, Timers } from "./time.ts";
 
 /** Timer resolution. A deadline may fire up to this much later than requested. */
 export const TICK_MS = 10;

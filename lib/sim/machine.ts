@@ -6,15 +6,7 @@ import { type Clock, createCpu, createDeadlines, type Io, type Timer, type Timer
 import type { SimDisk } from "./disk/types.ts";
 import type { SimNet } from "./net/types.ts";
 import type { Draws } from "./random.ts";
-import { type Owner, type ScheduledEvent, type World } from "./world.ts";
-
-/**
- * How a process ends:
- * - `process`: it exits or is killed. The disk keeps all writes, and the operating system resets the connections.
- * - `power`: the machine loses power. Writes that were not synced are lost or only partly on disk, and the peers of its connections are not
- * notified.
- */
-export type EndKind = "process" | "power";
+import type { EndKind, Owner, ScheduledEvent, World } from "./world.ts";
 
 /** Timers fire late by up to this time, as on real machines, but never early. */
 const TIMER_LATE_MS = 0.5;

@@ -8,6 +8,14 @@ import { Draws } from "./random.ts";
 import { Trace } from "./trace.ts";
 
 /**
+ * How a process ends:
+ * - `process`: it exits or is killed. The disk keeps all writes, and the operating system resets the connections.
+ * - `power`: the machine loses power. Writes that were not synced are lost or only partly on disk, and the peers of its connections are not
+ * notified.
+ */
+export type EndKind = "process" | "power";
+
+/**
  * The process that an event belongs to. Events of a dead process are dropped. Events of a paused process (SIGSTOP) wait until the process
  * continues.
  */

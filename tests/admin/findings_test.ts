@@ -5,8 +5,9 @@ import type { Answered, BrokerFacts, ClusterFacts, MetadataFacts } from "../../l
 import { FINDING_IDS } from "../../lib/admin/diagnosis/finding.ts";
 import { findingsOf } from "../../lib/admin/diagnosis/findings.ts";
 import type { Unready } from "../../lib/broker/mod.ts";
-import { COMMANDS, isGroup } from "../../lib/cli/commands.ts";
+import { COMMANDS } from "../../lib/cli/commands.ts";
 import { parseCommand } from "../../lib/cli/framework/parse.ts";
+import { isGroup } from "../../lib/cli/framework/declare.ts";
 
 const GIB = 2 ** 30;
 const NONE = { count: 0, examples: [], electable: [], nodes: [] };

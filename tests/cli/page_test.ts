@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { COMMANDS, isGroup } from "../../lib/cli/commands.ts";
-import { flagsOf } from "../../lib/cli/framework/declare.ts";
+import { COMMANDS } from "../../lib/cli/commands.ts";
+import { flagsOf, isGroup } from "../../lib/cli/framework/declare.ts";
 import { parseCommand } from "../../lib/cli/framework/parse.ts";
 import { cliPage } from "../../scripts/cli_page.ts";
 

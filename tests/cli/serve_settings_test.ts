@@ -1,8 +1,8 @@
 /** Tests how `serve` handles flags, environment and properties files: it reports all problems at once, and a refused start leaves no files behind. */
 import { resetSync } from "@logtape/logtape";
 import { describe, expect, test } from "bun:test";
-import { COMMANDS, isGroup } from "../../lib/cli/commands.ts";
-import { flagsOf, type FlagValues } from "../../lib/cli/framework/declare.ts";
+import { COMMANDS } from "../../lib/cli/commands.ts";
+import { flagsOf, type FlagValues, isGroup } from "../../lib/cli/framework/declare.ts";
 import { parseCommand } from "../../lib/cli/framework/parse.ts";
 import { serveCommand } from "../../lib/cli/serve/serve.ts";
 import { SERVE_FLAGS, serveFlags } from "../../lib/cli/serve/serve_flags.ts";

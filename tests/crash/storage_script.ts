@@ -4,9 +4,9 @@ import type { Io } from "../../lib/io/mod.ts";
 import type { Entry, NodeId } from "../../lib/raft/types.ts";
 import { type NodeStorage, openStorage, type PartitionLog } from "../../lib/storage/mod.ts";
 import { append, batch, deadline, DIRECTORY, durable, id, logSettings, readAll, SETTINGS } from "../storage/setup.ts";
-import type { EndKind } from "../../lib/sim/machine.ts";
 import { OneMachine } from "../sim/one_machine.ts";
 import { crashingDisk, type CrashPoint } from "./crashing_disk.ts";
+import type { EndKind } from "../../lib/sim/world.ts";
 
 export const OPERATIONS = 200;
 const PARTITIONS = 3;

@@ -1,7 +1,7 @@
 /** One simulated disk for a test, used by one process at a time. */
 import { type Clock, createDeadlines, type Deadline, type Deadlines, type Disk, type DiskFile } from "../../lib/io/mod.ts";
 import { type DiskFault, PageCacheDisk, type PageCacheDiskOptions, World } from "../../lib/sim/mod.ts";
-import type { EndKind } from "../../lib/sim/machine.ts";
+import type { EndKind } from "../../lib/sim/world.ts";
 
 class Process {
   alive = true;

@@ -2,7 +2,7 @@
 import type { Disk, Io } from "../../lib/io/mod.ts";
 import { type Exit, Machine, PageCacheDisk, World } from "../../lib/sim/mod.ts";
 import { NO_NET } from "../../lib/sim/null_io.ts";
-import type { EndKind } from "../../lib/sim/machine.ts";
+import type { EndKind } from "../../lib/sim/world.ts";
 
 export class OneMachine {
   readonly world: World;

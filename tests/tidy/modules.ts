@@ -289,3 +289,18 @@ export function tableErrors(modules: Readonly<Record<string, Module>> = MODULES)
   for (const name of Object.keys(modules)) visit(name, []);
   return problems;
 }
+
+/** Returns circles of files that import each other, also for types or on first use. Reports at least one circle of each tangle. */
+export function importCircles(files: readonly Source[]): readonly string[] {
+  const importsOf = new Map(files.map(({ path, imports }) => [path, imports.map(({ specifier }) => join(dirname(path), specifier))]));
+  const circles: string[] = [];
+  const done = new Set<string>();
+  const visit = (path: string, way: readonly string[]): void => {
+    if (way.includes(path)) return void circles.push([...way.slice(way.indexOf(path)), path].join(" → "));
+    if (done.has(path)) return;
+    for (const imported of importsOf.get(path) ?? []) visit(imported, [...way, path]);
+    done.add(path);
+  };
+  for (const { path } of files) visit(path, []);
+  return circles;
+}

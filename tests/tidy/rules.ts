@@ -61,6 +61,28 @@ export function tooLong(file: Source, allowed: Readonly<Record<string, string>>)
   return [];
 }
 
+export const FUNCTION_LINES_MAX = 70;
+
+/** The end of a line that opens the body of a function, or of a statement in one. */
+const OPENS_BODY = /(?:=> \(?|\)(?:: .*)? )\{$/;
+
+/** Finds functions whose body has more than `FUNCTION_LINES_MAX` lines. Relies on the layout of `deno fmt`. */
+export function longFunctions({ path, code }: Source): readonly string[] {
+  const found = new Map<number, number>();
+  const open: { readonly line: number; readonly isBody: boolean }[] = [];
+  for (const [line, text] of code.split("\n").map((text) => text.trimEnd()).entries()) {
+    for (const { 0: brace, index } of text.matchAll(/[{}]/g)) {
+      if (brace === "{") open.push({ line, isBody: index === text.length - 1 && OPENS_BODY.test(text) });
+      else {
+        const block = open.pop();
+        const isOutermost = block?.isBody === true && !open.some(({ isBody }) => isBody);
+        if (isOutermost && line - block.line - 1 > FUNCTION_LINES_MAX) found.set(block.line + 1, line - block.line - 1);
+      }
+    }
+  }
+  return Array.from(found, ([line, length]) => `${path}:${line}: a function has ${length} lines, split it`);
+}
+
 /** Finds files without a comment at their beginning. */
 export function headComment(file: Source): readonly string[] {
   return /^(?:\/\*\*[\s\S]{20,}?\*\/|\/\/ .{20,})/.test(file.text) ? [] : [`${file.path}: has no head comment`];

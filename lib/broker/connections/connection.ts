@@ -4,15 +4,46 @@
  * - Closes if the client is too slow or does not speak the Kafka protocol.
  * Source: docs/internals/architecture.md "Produce", HAZARDS N2, N3, N7.
  */
-import type { Piece, Socket, SocketHandler, TimerHandle } from "../../io/mod.ts";
+import type { BufferPool, ByteBudget, Io, Piece, Socket, SocketHandler, TimerHandle } from "../../io/mod.ts";
 import { FrameError, Produce, REQUEST_BYTES_MIN } from "../../protocol/mod.ts";
 import { FrameMemoryExceeded, FrameReader, type FrameSink } from "./frame_reader.ts";
-import type { ConnectionState, SharedResources } from "./connection_types.ts";
 import type { ConnectionInfo } from "../handler.ts";
 import type { PeerEvent } from "./client_log.ts";
-import { ReplyWriter } from "./reply_writer.ts";
-import type { Origin } from "../router.ts";
+import { ReplyWriter, type UnsentTotal } from "./reply_writer.ts";
+import type { Origin, Router } from "../router.ts";
 import { UnansweredAppends } from "../produce/unanswered_appends.ts";
+import type { BrokerLimits } from "./limits.ts";
+import type { TurnLimit } from "./turn_limit.ts";
+
+/** Dependencies and limits that all connections of a broker share. */
+export interface SharedResources {
+  readonly io: Io;
+  readonly limits: BrokerLimits;
+  readonly pool: BufferPool;
+  readonly budget: ByteBudget;
+  /** Shared buffer in which small replies are joined into one write. */
+  readonly scratch: Uint8Array;
+  readonly unsent: UnsentTotal;
+  readonly router: Router;
+  readonly turnLimit: TurnLimit;
+  /** Listeners whose clients see this node as the only broker (`forwarding.listeners`). */
+  readonly gateways: ReadonlySet<string>;
+  /** Called once, after the connection has closed and released its buffers. */
+  readonly onClosed: (connection: Connection) => void;
+}
+
+export interface ConnectionState {
+  readonly info: ConnectionInfo;
+  /** Milliseconds since 1970. */
+  readonly openedAtMs: number;
+  /** Milliseconds since the connection last received data or finished answering its requests, whichever is later. */
+  readonly idleMs: number;
+  readonly receivedBytes: number;
+  readonly sentBytes: number;
+  readonly requestsInFlight: number;
+  /** Bytes of replies that the socket has not accepted yet. */
+  readonly unsentBytes: number;
+}
 
 export class Connection implements SocketHandler, FrameSink, Origin {
   readonly info: ConnectionInfo;

@@ -11,8 +11,7 @@ import {
   newScratch,
   type Socket,
 } from "../../io/mod.ts";
-import { Connection } from "./connection.ts";
-import type { ConnectionState, SharedResources } from "./connection_types.ts";
+import { Connection, type ConnectionState, type SharedResources } from "./connection.ts";
 import type { AnyHandler } from "../handler.ts";
 import { type BrokerLimits, DEFAULT_LIMITS } from "./limits.ts";
 import { type PeerEvent, PeerLog } from "./client_log.ts";

@@ -6,7 +6,13 @@ import type { Controller } from "../../controller/types.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import type { BrokerImage, MetadataImage } from "../../state/mod.ts";
 import type { ConnectionInfo } from "../handler.ts";
-import type { NodeEndpoint } from "./leader_hints.ts";
+
+export interface NodeEndpoint {
+  readonly nodeId: number;
+  readonly host: string;
+  readonly port: number;
+  readonly rack: string | null;
+}
 
 export interface ReachableBroker extends NodeEndpoint {
   readonly fenced: boolean;

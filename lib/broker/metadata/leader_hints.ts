@@ -1,18 +1,11 @@
 /** Returns the current leader of a partition and its endpoint, for responses that redirect a client (KIP-951). */
 import type { Uuid } from "../../protocol/ids.ts";
-import { reachableBrokers, type Viewpoint, visibleLeader } from "./endpoints.ts";
+import { type NodeEndpoint, reachableBrokers, type Viewpoint, visibleLeader } from "./endpoints.ts";
 import type { Services } from "../services.ts";
 
 export interface LeaderHint {
   readonly leaderId: number;
   readonly leaderEpoch: number;
-}
-
-export interface NodeEndpoint {
-  readonly nodeId: number;
-  readonly host: string;
-  readonly port: number;
-  readonly rack: string | null;
 }
 
 export const NO_LEADER: LeaderHint = { leaderId: -1, leaderEpoch: -1 };

@@ -3,10 +3,9 @@
  * from the cluster.
  */
 import { brokerSettings, topicSettings } from "../../config/mod.ts";
-import { COMMANDS, isGroup } from "../commands.ts";
 import type { AdminApi } from "../../client/mod.ts";
 import type { Context } from "../framework/context.ts";
-import { type Argument, type Command, type Completes, type Flags, flagsOf } from "../framework/declare.ts";
+import { type Argument, type Command, type CommandTable, type Completes, type Flags, flagsOf, isGroup } from "../framework/declare.ts";
 
 export interface Candidates {
   readonly values: readonly (readonly [value: string, meaning: string])[];
@@ -20,14 +19,14 @@ const NONE: Candidates = { values: [] };
 const CLUSTER_WAIT_MS = 1000;
 
 /** Returns the completions of the last word. @param words command line after the program name. The last word may be empty. */
-export async function candidates(context: Context, words: readonly string[]): Promise<Candidates> {
+export async function candidates(context: Context, commands: CommandTable, words: readonly string[]): Promise<Candidates> {
   const [first = "", ...rest] = words;
   if (words.length <= 1) {
-    const shown = Object.entries(COMMANDS).filter(([, { hidden }]) => !hidden);
+    const shown = Object.entries(commands).filter(([, { hidden }]) => !hidden);
     return { values: [...shown.map(([name, { summary }]) => [name, summary] as const), ["help", "list all commands"]] };
   }
-  if (first === "help") return await candidates(context, rest);
-  const entry = Object.hasOwn(COMMANDS, first) ? COMMANDS[first] : undefined;
+  if (first === "help") return await candidates(context, commands, rest);
+  const entry = Object.hasOwn(commands, first) ? commands[first] : undefined;
   if (entry === undefined) return NONE;
   const node = await entry.load();
   if (!isGroup(node)) return await ofCommand(context, node, rest);

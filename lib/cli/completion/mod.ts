@@ -1,5 +1,5 @@
 /** `barnabas completion`: prints the completion script of a shell. Also declares the hidden command that the scripts call. */
-import { command } from "../framework/declare.ts";
+import { command, type CommandTable } from "../framework/declare.ts";
 import { candidates } from "./candidates.ts";
 import { SCRIPTS, SHELLS } from "./scripts.ts";
 import { UsageError } from "../framework/exit.ts";
@@ -23,27 +23,28 @@ export const completionCommand = command({
   },
 });
 
-export const completeCommand = command({
-  name: "__complete",
-  summary: "print completions for the shell scripts",
-  details: "Prints one completion per line, followed by a tab and its description. Prints :files if file names are valid.",
-  flags: {},
-  arguments: {
-    shell: { label: "SHELL", help: SHELLS.join(", ") },
-    words: {
-      label: "WORD",
-      help: "words of the command line without the program name; the last one is completed",
-      many: true,
-      mayBeEmpty: true,
+export const completeCommand = (commands: CommandTable) =>
+  command({
+    name: "__complete",
+    summary: "print completions for the shell scripts",
+    details: "Prints one completion per line, followed by a tab and its description. Prints :files if file names are valid.",
+    flags: {},
+    arguments: {
+      shell: { label: "SHELL", help: SHELLS.join(", ") },
+      words: {
+        label: "WORD",
+        help: "words of the command line without the program name; the last one is completed",
+        many: true,
+        mayBeEmpty: true,
+      },
     },
-  },
-  examples: [{ command: "barnabas __complete bash -- topic de", does: "describe, delete, delete-records" }],
-  async run(context, { args }) {
-    const { values, isFile } = await candidates(context, args.words);
-    const typed = args.words.at(-1) ?? "";
-    // For a word such as `--topic=or`, Bash replaces only the part after the equals sign. Return only that part.
-    const cut = args.shell === "bash" && typed.startsWith("--") ? typed.indexOf("=") + 1 : 0;
-    const lines = values.filter(([value]) => value.startsWith(typed)).map(([value, meaning]) => `${value.slice(cut)}\t${meaning}\n`);
-    await context.out.data(lines.join("") + (isFile ? ":files\n" : ""));
-  },
-});
+    examples: [{ command: "barnabas __complete bash -- topic de", does: "describe, delete, delete-records" }],
+    async run(context, { args }) {
+      const { values, isFile } = await candidates(context, commands, args.words);
+      const typed = args.words.at(-1) ?? "";
+      // For a word such as `--topic=or`, Bash replaces only the part after the equals sign. Return only that part.
+      const cut = args.shell === "bash" && typed.startsWith("--") ? typed.indexOf("=") + 1 : 0;
+      const lines = values.filter(([value]) => value.startsWith(typed)).map(([value, meaning]) => `${value.slice(cut)}\t${meaning}\n`);
+      await context.out.data(lines.join("") + (isFile ? ":files\n" : ""));
+    },
+  });

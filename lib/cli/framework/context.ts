@@ -2,8 +2,18 @@
 import type { AdminApi, ClientOptions, Cluster, ConsumerApi, ConsumerOptions, ProducerApi, ProducerOptions } from "../../client/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
 import type { Io } from "../../io/mod.ts";
-import type { CommonValues } from "./declare.ts";
 import type { Output } from "./output.ts";
+
+/** Parsed values of the flags that commands share. `declare.ts` declares these flags. */
+export interface CommonValues {
+  readonly quiet: boolean;
+  readonly "no-color": boolean;
+  readonly help: boolean;
+  readonly bootstrap: string;
+  readonly timeout: number;
+  readonly yes: boolean;
+  readonly json: boolean;
+}
 
 /** Creates and owns a command's Kafka clients, configured by --bootstrap and --timeout. `close` closes all of them. */
 export interface Clients {

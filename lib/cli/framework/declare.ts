@@ -103,6 +103,18 @@ export interface CommandGroup {
   readonly commands: readonly Command[];
 }
 
+export interface Entry {
+  readonly summary: string;
+  readonly load: () => Promise<Command | CommandGroup>;
+  /** Leaves the command out of `--help` and the documentation, because only the completion scripts of shells call it. */
+  readonly hidden?: true;
+}
+
+/** All commands and groups by their first word. */
+export type CommandTable = Readonly<Record<string, Entry>>;
+
+export const isGroup = (node: Command | CommandGroup): node is CommandGroup => "commands" in node;
+
 export function command<const F extends Flags, const A extends Arguments>(declaration: Declaration<F, A>): Command {
   // The cast is safe, because the parser creates the values from the same declaration.
   return declaration as unknown as Command;
@@ -146,8 +158,3 @@ export function flagsOf(
     ...COMMON_FLAGS,
   };
 }
-
-/** Parsed values of the flags that commands share, such as --json and --bootstrap. */
-export type CommonValues = FlagValues<
-  typeof COMMON_FLAGS & typeof CONNECT_FLAGS & typeof YES_FLAG & { json: { type: "boolean"; help: "" } }
->;

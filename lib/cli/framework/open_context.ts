@@ -2,8 +2,7 @@
 import { createRealIo } from "../../io/real/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
 import { RealClients } from "./clients.ts";
-import type { Context } from "./context.ts";
-import type { CommonValues } from "./declare.ts";
+import type { CommonValues, Context } from "./context.ts";
 import { ExitCode } from "./exit.ts";
 import type { Output } from "./output.ts";
 

@@ -1,7 +1,7 @@
 /** Runs one command: parses its arguments, creates its context, handles signals and returns the exit code. */
 import type { HostProcess } from "../../io/real/process.ts";
-import type { Context } from "./context.ts";
-import type { Command, CommonValues } from "./declare.ts";
+import type { CommonValues, Context } from "./context.ts";
+import type { Command } from "./declare.ts";
 import { endOf } from "./errors.ts";
 import { CommandFailed, ExitCode } from "./exit.ts";
 import { commandHelp } from "./help.ts";

@@ -149,30 +149,7 @@ async function asMember(
     const waited = durationText(context.clients.timeoutMs);
     context.out.error(`Still trying to join group "${group}" after ${waited}: its coordinator is unavailable, or waits for other members`);
   };
-  const printed = () => printer.takeFlushed();
-  const unprinted = new Set<string>();
-  const commit = async (consumer: ConsumerApi) => {
-    // Commit the position wherever all received records are printed: it is after transaction markers and aborted records. This includes
-    // partitions without records. Otherwise a later run with --from latest would skip records that arrive between the runs.
-    const positions = consumer.assignment.flatMap((partition) => {
-      const offset = unprinted.has(keyOf(partition)) ? null : consumer.position(partition);
-      return offset === null ? [] : [{ ...partition, offset }];
-    });
-    const offsets = [...new Map([...printed(), ...positions].map((row) => [keyOf(row), row])).values()];
-    if (offsets.length > 0) await consumer.commit(offsets);
-  };
-  let isCommitFailing = false;
-  /** Commits during the run. With --follow, reports a temporary failure once and continues, because a later commit replaces this one. */
-  const commitWhileReading = async () => {
-    try {
-      await commit(consumer);
-      isCommitFailing = false;
-    } catch (error) {
-      if (reading.stops !== null || !isKafkaError(error) || !(error.retriable || REBALANCE_ERRORS.has(error.error))) throw error;
-      if (!isCommitFailing) context.out.error(`${error.message}. Records since the last commit may be printed again`);
-      isCommitFailing = true;
-    }
-  };
+  const { unprinted, commit, commitWhileReading } = commitsOf(context, reading);
   const consumer: ConsumerApi = await context.clients.consumer({
     groupId: group,
     autoOffsetReset: reset,
@@ -182,11 +159,11 @@ async function asMember(
     // Without this commit, the next owner of the partitions would read the printed records again.
     onRevoked: async () => {
       setJoined(false);
-      await commitWhileReading();
+      await commitWhileReading(consumer);
     },
     onLost: () => {
       setJoined(false);
-      printed();
+      printer.takeFlushed();
     },
     onFetchRetry: reading.errors.onFetchRetry,
   });
@@ -194,7 +171,7 @@ async function asMember(
   let committedAt = clock.mono();
   const commitNowAndThen = async () => {
     if (clock.mono() - committedAt < COMMIT_EVERY_MS) return;
-    await commitWhileReading();
+    await commitWhileReading(consumer);
     committedAt = clock.mono();
   };
   try {
@@ -219,6 +196,34 @@ async function asMember(
   } finally {
     await commit(consumer);
   }
+}
+
+/** Returns functions that commit the offsets of the printed records. The reader keeps the partitions with other records in `unprinted`. */
+function commitsOf({ out }: Context, { printer, stops }: Reading) {
+  const unprinted = new Set<string>();
+  const commit = async (consumer: ConsumerApi) => {
+    // Commit the position wherever all received records are printed: it is after transaction markers and aborted records. This includes
+    // partitions without records. Otherwise a later run with --from latest would skip records that arrive between the runs.
+    const positions = consumer.assignment.flatMap((partition) => {
+      const offset = unprinted.has(keyOf(partition)) ? null : consumer.position(partition);
+      return offset === null ? [] : [{ ...partition, offset }];
+    });
+    const offsets = [...new Map([...printer.takeFlushed(), ...positions].map((row) => [keyOf(row), row])).values()];
+    if (offsets.length > 0) await consumer.commit(offsets);
+  };
+  let isCommitFailing = false;
+  /** Commits during the run. With --follow, reports a temporary failure once and continues, because a later commit replaces this one. */
+  const commitWhileReading = async (consumer: ConsumerApi) => {
+    try {
+      await commit(consumer);
+      isCommitFailing = false;
+    } catch (error) {
+      if (stops !== null || !isKafkaError(error) || !(error.retriable || REBALANCE_ERRORS.has(error.error))) throw error;
+      if (!isCommitFailing) out.error(`${error.message}. Records since the last commit may be printed again`);
+      isCommitFailing = true;
+    }
+  };
+  return { unprinted, commit, commitWhileReading };
 }
 
 /**

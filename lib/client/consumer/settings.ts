@@ -60,19 +60,7 @@ export function consumerSettings(
       `"heartbeatIntervalMs" is ${numbers.heartbeatIntervalMs}, expected less than "sessionTimeoutMs" (${numbers.sessionTimeoutMs})`,
     );
   }
-  const groupProtocol = options.groupProtocol ?? defaultProtocol;
-  if (!["classic", "consumer"].includes(groupProtocol)) {
-    rejectOptions(`"groupProtocol" is "${groupProtocol}", expected classic or consumer`);
-  }
-  if (groupProtocol === "consumer" && options.assignors !== undefined) {
-    rejectOptions(`"assignors" needs "groupProtocol" classic: with the consumer protocol, the broker assigns the partitions`);
-  }
-  const assignors = options.assignors ?? ["range", "cooperative-sticky"];
-  const unknown = assignors.find((name) => !(name in ASSIGNORS));
-  if (unknown !== undefined) {
-    rejectOptions(`"assignors" contains "${unknown}", expected one or more of ${Object.keys(ASSIGNORS).join(", ")}`);
-  }
-  if (assignors.length === 0 || new Set(assignors).size < assignors.length) rejectOptions(`"assignors" is empty or contains a duplicate`);
+  const { groupProtocol, assignors } = protocolSettings(options, defaultProtocol);
   const autoOffsetReset = options.autoOffsetReset ?? "latest";
   if (!["earliest", "latest", "none"].includes(autoOffsetReset)) {
     rejectOptions(`"autoOffsetReset" is "${autoOffsetReset}", expected earliest, latest or none`);
@@ -103,6 +91,23 @@ export function consumerSettings(
     rackId: options.rackId ?? "",
     client,
   };
+}
+
+function protocolSettings(options: ConsumerOptions, defaultProtocol: GroupProtocol): Pick<ConsumerSettings, "groupProtocol" | "assignors"> {
+  const groupProtocol = options.groupProtocol ?? defaultProtocol;
+  if (!["classic", "consumer"].includes(groupProtocol)) {
+    rejectOptions(`"groupProtocol" is "${groupProtocol}", expected classic or consumer`);
+  }
+  if (groupProtocol === "consumer" && options.assignors !== undefined) {
+    rejectOptions(`"assignors" needs "groupProtocol" classic: with the consumer protocol, the broker assigns the partitions`);
+  }
+  const assignors = options.assignors ?? ["range", "cooperative-sticky"];
+  const unknown = assignors.find((name) => !(name in ASSIGNORS));
+  if (unknown !== undefined) {
+    rejectOptions(`"assignors" contains "${unknown}", expected one or more of ${Object.keys(ASSIGNORS).join(", ")}`);
+  }
+  if (assignors.length === 0 || new Set(assignors).size < assignors.length) rejectOptions(`"assignors" is empty or contains a duplicate`);
+  return { groupProtocol, assignors };
 }
 
 /**

@@ -1,13 +1,8 @@
 /** HTTP/1.1 for the admin API, through `Bun.serve` or `node:http`. Limits the size of request bodies (HAZARDS S3). */
 import { IoFailed } from "../errors.ts";
 import type { Address, HttpHandler, Listener } from "../io.ts";
+import { BODY_BYTES_MAX, DEFAULT_HOST, IDLE_TIMEOUT_S } from "./http_limits.ts";
 import { isBun } from "./runtime.ts";
-
-export const IDLE_TIMEOUT_S = 60;
-/** Maximum size of a request body. Larger ones get status 413 without being read. The admin API also enforces its own, lower limit. */
-export const BODY_BYTES_MAX = 1536 * 1024;
-/** Host in the URL of a request without a `Host` header. HTTP/1.0 allows this, and health checks of load balancers use it. */
-export const DEFAULT_HOST = "localhost";
 
 export async function listenHttp(address: Address, serve: HttpHandler): Promise<Listener> {
   try {

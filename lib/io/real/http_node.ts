@@ -2,7 +2,7 @@
 import { createAdaptorServer } from "@hono/node-server";
 import type { Server } from "node:http";
 import type { Address, HttpHandler, Listener } from "../io.ts";
-import { BODY_BYTES_MAX, DEFAULT_HOST, IDLE_TIMEOUT_S } from "./http.ts";
+import { BODY_BYTES_MAX, DEFAULT_HOST, IDLE_TIMEOUT_S } from "./http_limits.ts";
 
 export function listenWithNode(address: Address, serve: HttpHandler): Promise<Listener> {
   const server = createAdaptorServer({

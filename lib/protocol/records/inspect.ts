@@ -7,7 +7,11 @@ import type { BatchHeader } from "./batch.ts";
 import { CorruptRecords } from "./errors.ts";
 import { forEachRecord, readHeaders } from "./record.ts";
 import { type Cursor, readVarint, readVarlong } from "./varint.ts";
-import type { BadRecord } from "./validate.ts";
+
+export interface BadRecord {
+  readonly batchIndex: number;
+  readonly message: string | null;
+}
 
 export interface RecordRules {
   /** Whether every record must have a key. */

@@ -27,7 +27,7 @@ import {
 } from "./batch.ts";
 import { recompressed, recordsPayload } from "./build.ts";
 import { CompressionUnavailable, CorruptRecords, DecompressionLimitExceeded } from "./errors.ts";
-import { inspectRecords, type RecordRules } from "./inspect.ts";
+import { type BadRecord, inspectRecords, type RecordRules } from "./inspect.ts";
 
 /** Topic settings that a produced batch must satisfy. */
 export interface BatchRules {
@@ -61,11 +61,6 @@ export interface BatchContext {
  */
 export class ValidationBudget {
   bytesLeft = 32 * 1024 * 1024;
-}
-
-export interface BadRecord {
-  readonly batchIndex: number;
-  readonly message: string | null;
 }
 
 export type BatchCheck =

@@ -3,10 +3,9 @@
  * The run's random seed determines how long calls take and which unsynced data is lost.
  */
 import { type Deadlines, type Disk, IoFailed, SyncGate } from "../../io/mod.ts";
-import type { EndKind } from "../machine.ts";
 import type { DiskFault } from "../plan.ts";
 import type { Draws } from "../random.ts";
-import type { Owner, World } from "../world.ts";
+import type { EndKind, Owner, World } from "../world.ts";
 import { firstBytes, lengthOf } from "./chunks.ts";
 import { DiskFaults } from "./faults.ts";
 import type { SimFile } from "./file.ts";

@@ -4,8 +4,7 @@
  */
 import type { Resolver } from "../../io/mod.ts";
 import type { Draws } from "../random.ts";
-import type { EndKind } from "../machine.ts";
-import type { Owner, ScheduledEvent, World } from "../world.ts";
+import type { EndKind, Owner, ScheduledEvent, World } from "../world.ts";
 
 export interface Call<T> {
   /** Name of the call in the trace. */

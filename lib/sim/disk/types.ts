@@ -1,8 +1,7 @@
 /** The interface of a simulated disk. The disk outlives the processes that use it. */
 import type { Deadlines, Disk } from "../../io/mod.ts";
-import type { EndKind } from "../machine.ts";
 import type { DiskFault } from "../plan.ts";
-import type { Owner } from "../world.ts";
+import type { EndKind, Owner } from "../world.ts";
 
 export interface SimDisk {
   /** Returns the disk as one process sees it. After the end of the process, its calls in progress may still take effect. */

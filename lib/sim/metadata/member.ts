@@ -11,10 +11,11 @@ import { type MetadataRules, snapshotHash } from "../../state/mod.ts";
 import { openStorage, type RaftStore, type StorageSettings } from "../../storage/mod.ts";
 import { PageCacheDisk } from "../disk/disk.ts";
 import { formatRecordId } from "../disk/types.ts";
-import { type EndKind, Machine } from "../machine.ts";
+import { Machine } from "../machine.ts";
 import { ModelDisk } from "../raft/disk.ts";
 import type { ClusterContext, Member, ProposalOutcome, StateMachineFactory } from "../raft/member.ts";
 import { AcknowledgedMetadata } from "./acknowledged_metadata.ts";
+import type { EndKind } from "../world.ts";
 
 /** Startup timeout of a node. Longer than any run, so that a node that hangs during startup stays stuck and fails the run. */
 const START_MS = 1_000_000;

@@ -13,9 +13,8 @@ import {
   type Socket,
   type SocketHandler,
 } from "../../io/mod.ts";
-import type { EndKind } from "../machine.ts";
 import type { NetFault } from "../plan.ts";
-import type { Owner, World } from "../world.ts";
+import type { EndKind, Owner, World } from "../world.ts";
 import { End } from "./end.ts";
 import { Host, type OpenPort } from "./host.ts";
 import { Link } from "./link.ts";

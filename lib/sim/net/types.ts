@@ -1,8 +1,7 @@
 /** The interface of the simulated network. */
 import type { Deadlines, Net } from "../../io/mod.ts";
-import type { EndKind } from "../machine.ts";
 import type { NetFault } from "../plan.ts";
-import type { Owner } from "../world.ts";
+import type { EndKind, Owner } from "../world.ts";
 
 export interface SimNet {
   /** Returns the network as a process on machine `host` sees it. Machines are addressed by name: `dial({ host: "node1", port: 9092 })`. */

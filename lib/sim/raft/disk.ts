@@ -6,10 +6,10 @@ import { type Deadline, DeadlineExceeded, type Disk, IoFailed } from "../../io/m
 import type { Entry, HardState, SnapshotMeta } from "../../raft/mod.ts";
 import type { RaftStore } from "../../storage/mod.ts";
 import type { SimDisk } from "../disk/types.ts";
-import type { EndKind, Incarnation, MachineClock } from "../machine.ts";
+import type { Incarnation, MachineClock } from "../machine.ts";
 import type { DiskFault } from "../plan.ts";
 import type { Draws } from "../random.ts";
-import type { ScheduledEvent, World } from "../world.ts";
+import type { EndKind, ScheduledEvent, World } from "../world.ts";
 import { NO_FILES } from "../null_io.ts";
 
 /** Checks the changes of the data on disk. Its methods are called before each change is made. */

@@ -2,8 +2,8 @@
 import { RaftDriver, type RaftHost } from "../../controller/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";
 import { type Entry, Raft, type SnapshotMeta } from "../../raft/mod.ts";
-import { type EndKind, Machine } from "../machine.ts";
-import type { World } from "../world.ts";
+import { Machine } from "../machine.ts";
+import type { EndKind, World } from "../world.ts";
 import { ModelDisk } from "./disk.ts";
 import type { Knobs } from "./knobs.ts";
 import { chained, commandOf, decodeState, EMPTY_CHAIN, encodeState } from "./ledger.ts";

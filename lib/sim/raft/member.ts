@@ -4,8 +4,8 @@
  */
 import type { NodeId } from "../../protocol/mod.ts";
 import type { Raft, SnapshotMeta } from "../../raft/mod.ts";
-import type { EndKind, Machine } from "../machine.ts";
-import type { World } from "../world.ts";
+import type { Machine } from "../machine.ts";
+import type { EndKind, World } from "../world.ts";
 import type { Knobs } from "./knobs.ts";
 import type { RaftNetwork } from "./network.ts";
 import type { ObservedNode, Oracles } from "./oracles.ts";

@@ -2,8 +2,7 @@
 import { uuidFromBytes } from "../../protocol/wire/mod.ts";
 import { CorruptLog } from "../../storage/mod.ts";
 import { Violation } from "../world.ts";
-import { readWhole } from "./recovered.ts";
-import { DIRECTORY, type StorageRun } from "./run.ts";
+import { DIRECTORY, readWhole, type StorageRun } from "./run.ts";
 
 /** Runs the simulation until `done` returns true. */
 type Phase = (done: () => boolean) => void;

@@ -2,8 +2,7 @@
 import type { NodeStorage } from "../../storage/mod.ts";
 import { Violation } from "../world.ts";
 import type { PartitionModel } from "./partition_model.ts";
-import { readWhole } from "./recovered.ts";
-import type { RunningNode, StorageRun } from "./run.ts";
+import { readWhole, type RunningNode, type StorageRun } from "./run.ts";
 import type { TopicModel } from "./topics.ts";
 
 /**

@@ -42,38 +42,40 @@ const ASSIGNORS: readonly (readonly Assignor[])[] = [
   ["range", "cooperative-sticky"],
 ];
 
+function planGroups(kind: string, draws: Draws): ReturnType<Workload["plan"]> {
+  const sessionMs = atLeastOne(draws.skewed(6_000, 15_000));
+  const operations = atLeastOne(draws.skewed(10, 100));
+  return {
+    kind,
+    clients: 1 + draws.below(4),
+    operations,
+    knobs: {
+      ...clientKnobs(draws),
+      ...restartKnobs(draws, 0.4),
+      ...producerKnobs(draws, operations),
+      ...readerKnobs(draws),
+      partitions: 1 + draws.below(4),
+      producers: 1 + draws.below(2),
+      assignors: draws.below(ASSIGNORS.length),
+      staticShare: draws.pick([0, 0, 0.5, 1]),
+      stints: 1 + draws.below(4),
+      stintMs: atLeastOne(draws.skewed(500, 12_000)),
+      dawdleShare: draws.pick([0, 0, 0.01]),
+      churnMs: draws.below(20_000),
+      sessionMs,
+      heartbeatMs: atLeastOne(draws.between(sessionMs / 20, sessionMs / 2)),
+      maxPollMs: atLeastOne(draws.skewed(3_000, 20_000)),
+      // 0 disables automatic commits. The members then call `commit()` themselves.
+      autoCommitMs: draws.chance(0.5) ? atLeastOne(draws.skewed(50, 5_000)) : 0,
+      commitShare: draws.between(0.05, 0.5),
+    },
+  };
+}
+
 const groupWorkload = (kind: string, oracles: readonly OracleName[]): Workload => ({
   kind,
 
-  plan(draws) {
-    const sessionMs = atLeastOne(draws.skewed(6_000, 15_000));
-    const operations = atLeastOne(draws.skewed(10, 100));
-    return {
-      kind,
-      clients: 1 + draws.below(4),
-      operations,
-      knobs: {
-        ...clientKnobs(draws),
-        ...restartKnobs(draws, 0.4),
-        ...producerKnobs(draws, operations),
-        ...readerKnobs(draws),
-        partitions: 1 + draws.below(4),
-        producers: 1 + draws.below(2),
-        assignors: draws.below(ASSIGNORS.length),
-        staticShare: draws.pick([0, 0, 0.5, 1]),
-        stints: 1 + draws.below(4),
-        stintMs: atLeastOne(draws.skewed(500, 12_000)),
-        dawdleShare: draws.pick([0, 0, 0.01]),
-        churnMs: draws.below(20_000),
-        sessionMs,
-        heartbeatMs: atLeastOne(draws.between(sessionMs / 20, sessionMs / 2)),
-        maxPollMs: atLeastOne(draws.skewed(3_000, 20_000)),
-        // 0 disables automatic commits. The members then call `commit()` themselves.
-        autoCommitMs: draws.chance(0.5) ? atLeastOne(draws.skewed(50, 5_000)) : 0,
-        commitShare: draws.between(0.05, 0.5),
-      },
-    };
-  },
+  plan: (draws) => planGroups(kind, draws),
 
   async run(context) {
     const partitions = partitionsOf(TOPIC, knob(context, "partitions"));

@@ -3,10 +3,50 @@ import { broken, invariant } from "../../invariant.ts";
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { Changes } from "./consumer/changes.ts";
 import { type Expiry, expiry } from "./expiry_queue.ts";
-import { type Member, metadataFor } from "./member.ts";
-import type { TimerTarget } from "./state.ts";
 import { subscribedTopics } from "./subscription.ts";
 import type { GroupStateName, MemberProtocol, RequestId, StoredGroup } from "./types.ts";
+
+export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
+
+/** Purpose of a timer of a classic group: the timeout that expires, and its group or member. */
+export type ClassicTimerTarget =
+  | { readonly kind: "session" | "pendingMember"; readonly group: ClassicGroup; readonly memberId: string }
+  | { readonly kind: "join" | "sync"; readonly group: ClassicGroup };
+
+/** A member of a classic group, with its pending requests and its session timer. */
+export interface Member {
+  readonly memberId: string;
+  /** Instance id of a static member (KIP-345), otherwise null. */
+  readonly instanceId: string | null;
+  readonly clientId: string;
+  readonly clientHost: string;
+  rebalanceTimeoutMs: number;
+  sessionTimeoutMs: number;
+  /** Supported protocols in the member's order of preference. Never empty. */
+  protocols: readonly MemberProtocol[];
+  assignment: Uint8Array;
+  /** Pending JoinGroup request, or null. The reply is sent when the rebalance ends. */
+  awaitingJoin: RequestId | null;
+  /** Pending SyncGroup request, or null. The reply is sent when the assignment is durable. */
+  awaitingSync: RequestId | null;
+  /** True until the first JoinGroup is answered. Unlike other members, a new member can time out while its JoinGroup is pending. */
+  isNew: boolean;
+  readonly session: Expiry<ClassicTimerTarget>;
+}
+
+/** Returns the member's metadata for `protocol`, or null if the member does not support it. */
+export function metadataFor(member: Member, protocol: string): Uint8Array | null {
+  return member.protocols.find((candidate) => candidate.name === protocol)?.metadata ?? null;
+}
+
+/** Returns whether both lists have the same protocols and metadata in the same order. */
+export function sameProtocols(a: readonly MemberProtocol[], b: readonly MemberProtocol[]): boolean {
+  return a.length === b.length && a.every((protocol, i) => protocol.name === b[i]!.name && sameBytes(protocol.metadata, b[i]!.metadata));
+}
+
+function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
+  return a.length === b.length && a.every((byte, i) => byte === b[i]);
+}
 
 /** Protocol type of consumers. The broker can decode the metadata in their JoinGroup requests. */
 const CONSUMER = "consumer";
@@ -24,11 +64,11 @@ const NEXT_STATES: Readonly<Record<GroupStateName, readonly GroupStateName[]>> =
 export class ClassicGroup {
   readonly groupId: string;
   /** Timer that ends a rebalance even if some members have not joined. */
-  readonly joinTimer: Expiry<TimerTarget>;
+  readonly joinTimer: Expiry<ClassicTimerTarget>;
   /** Timer for the SyncGroup phase of a rebalance. On expiry, members that have not sent SyncGroup are removed. */
-  readonly syncTimer: Expiry<TimerTarget>;
+  readonly syncTimer: Expiry<ClassicTimerTarget>;
   /** Member ids that the broker returned with MEMBER_ID_REQUIRED, and that no client has used yet (KIP-394). */
-  readonly pendingJoin = new Map<string, Expiry<TimerTarget>>();
+  readonly pendingJoin = new Map<string, Expiry<ClassicTimerTarget>>();
   /** Members of this generation that have not sent SyncGroup yet. */
   readonly pendingSync = new Set<string>();
   /** Former ids of static members that the log may still contain, each with the state of the write that removes it. */
@@ -65,8 +105,8 @@ export class ClassicGroup {
   constructor(groupId: string, nowWallMs: number) {
     this.groupId = groupId;
     this.#stateTimestampMs = nowWallMs;
-    this.joinTimer = expiry<TimerTarget>({ kind: "join", group: this });
-    this.syncTimer = expiry<TimerTarget>({ kind: "sync", group: this });
+    this.joinTimer = expiry<ClassicTimerTarget>({ kind: "join", group: this });
+    this.syncTimer = expiry<ClassicTimerTarget>({ kind: "sync", group: this });
   }
 
   /** Restores a group from its record. The group is stable if it has members. */
@@ -89,7 +129,7 @@ export class ClassicGroup {
         awaitingJoin: null,
         awaitingSync: null,
         isNew: false,
-        session: expiry<TimerTarget>({ kind: "session", group, memberId: member.memberId }),
+        session: expiry<ClassicTimerTarget>({ kind: "session", group, memberId: member.memberId }),
       }, stored.protocolType);
     }
     if (stored.members.length > 0) group.#state = "Stable";
@@ -224,7 +264,7 @@ export class ClassicGroup {
       awaitingJoin: null,
       awaitingSync: null,
       isNew: false,
-      session: expiry<TimerTarget>({ kind: "session", group: this, memberId: newMemberId }),
+      session: expiry<ClassicTimerTarget>({ kind: "session", group: this, memberId: newMemberId }),
     };
     this.remove(old.memberId);
     this.add(replacement, this.protocolType ?? "");

@@ -4,11 +4,10 @@
  */
 import { replaceConsumer } from "./consumer/migration.ts";
 import { expiry } from "./expiry_queue.ts";
-import { ClassicGroup } from "./group.ts";
-import { EMPTY_BYTES, type Member, sameProtocols } from "./member.ts";
+import { ClassicGroup, type ClassicTimerTarget, EMPTY_BYTES, type Member, sameProtocols } from "./group.ts";
 import { completeIfAllJoined, currentGeneration, emptyGroup, rebalanceOrComplete, removeMember, removePendingMember } from "./rebalance.ts";
 import { appendGroup, storeRemoval, trackFormerId } from "./save.ts";
-import { joinRefused, type StepContext, syncRefused, type TimerTarget } from "./state.ts";
+import { joinRefused, type StepContext, syncRefused } from "./state.ts";
 import type { JoinCommand } from "./types.ts";
 
 export function join(context: StepContext, command: JoinCommand): void {
@@ -67,7 +66,7 @@ function joinNew(context: StepContext, group: ClassicGroup, command: JoinCommand
     if (group.pendingJoin.size >= context.state.settings.maxSize) {
       return context.reply(command.requestId, joinRefused("GROUP_MAX_SIZE_REACHED", ""));
     }
-    const timer = expiry<TimerTarget>({ kind: "pendingMember", group, memberId: command.newMemberId });
+    const timer = expiry<ClassicTimerTarget>({ kind: "pendingMember", group, memberId: command.newMemberId });
     group.pendingJoin.set(command.newMemberId, timer);
     context.schedule(timer, command.sessionTimeoutMs);
     context.reply(command.requestId, joinRefused("MEMBER_ID_REQUIRED", command.newMemberId));
@@ -128,7 +127,7 @@ function addMember(context: StepContext, group: ClassicGroup, command: JoinComma
     awaitingJoin: command.requestId,
     awaitingSync: null,
     isNew: true,
-    session: expiry<TimerTarget>({ kind: "session", group, memberId }),
+    session: expiry<ClassicTimerTarget>({ kind: "session", group, memberId }),
   };
   if (group.initialDelay !== null) group.initialDelay.memberAdded = true;
   group.add(member, command.protocolType);

@@ -2,8 +2,7 @@
  * The rebalance of a classic group: waits for members, starts a generation, and waits until all members have requested their assignment.
  * Source: KIP-62 (rebalance timeout), KIP-134 (initial delay), KIP-345 (static members), KIP-389 (group size).
  */
-import type { ClassicGroup } from "./group.ts";
-import { EMPTY_BYTES, type Member } from "./member.ts";
+import { type ClassicGroup, EMPTY_BYTES, type Member } from "./group.ts";
 import { appendGroup, retryFormerIds, storeRemoval } from "./save.ts";
 import { joinRefused, type StepContext, syncRefused } from "./state.ts";
 import type { JoinReply, StoredGroup } from "./types.ts";

@@ -1,7 +1,6 @@
 /** Writes the records of a classic group to the log. */
 import { appendTombstones } from "./consumer/save.ts";
-import type { ClassicGroup } from "./group.ts";
-import type { Member } from "./member.ts";
+import type { ClassicGroup, Member } from "./group.ts";
 import type { AppendCallback, StepContext } from "./state.ts";
 import type { StoredGroup } from "./types.ts";
 

@@ -3,8 +3,7 @@
  */
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import { consumerExpired } from "./consumer/removal.ts";
-import type { ClassicGroup } from "./group.ts";
-import { EMPTY_BYTES, type Member } from "./member.ts";
+import { type ClassicGroup, EMPTY_BYTES, type Member } from "./group.ts";
 import {
   completeIfAllJoined,
   completeJoin,

@@ -4,20 +4,15 @@
  */
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { TransactionMarker } from "../../protocol/records/mod.ts";
-import type { ConsumerGroup } from "./consumer/group.ts";
-import type { ConsumerTimerTarget } from "./consumer/member.ts";
+import type { ConsumerGroup, ConsumerTimerTarget } from "./consumer/group.ts";
 import { type Expiry, ExpiryQueue } from "./expiry_queue.ts";
-import type { ClassicGroup } from "./group.ts";
-import { EMPTY_BYTES, type Member } from "./member.ts";
+import { type ClassicGroup, type ClassicTimerTarget, EMPTY_BYTES, type Member } from "./group.ts";
 import { OffsetTable } from "./offset_table.ts";
 import { TransactionalOffsets } from "./transactional_offsets.ts";
 import type { GroupRecord, GroupSettings, HeartbeatReply, JoinReply, Now, ProducerIdentity, Reply, RequestId, SyncReply } from "./types.ts";
 
 /** Purpose of a timer: the timeout that expires, and its group or member. */
-export type TimerTarget =
-  | { readonly kind: "session" | "pendingMember"; readonly group: ClassicGroup; readonly memberId: string }
-  | { readonly kind: "join" | "sync"; readonly group: ClassicGroup }
-  | ConsumerTimerTarget;
+export type TimerTarget = ClassicTimerTarget | ConsumerTimerTarget;
 
 /** Callback for the result of an append. Runs in a later step. `error` is null if the records are durable. */
 export type AppendCallback = (context: StepContext, error: KafkaErrorName | null) => void;
@@ -27,6 +22,8 @@ export interface GroupsState {
   readonly groups: Map<string, ClassicGroup>;
   /** Groups that use the protocol of KIP-848. `groups` contains all others. */
   readonly consumerGroups: Map<string, ConsumerGroup>;
+  /** For each consumer group with an append in progress: the callbacks that run when its latest append has succeeded or failed. */
+  readonly lastAppends: Map<ConsumerGroup, AppendCallback[]>;
   readonly offsets: OffsetTable;
   readonly transactional: TransactionalOffsets;
   readonly timers: ExpiryQueue<TimerTarget>;
@@ -37,6 +34,7 @@ export function emptyState(settings: GroupSettings): GroupsState {
     settings,
     groups: new Map(),
     consumerGroups: new Map(),
+    lastAppends: new Map(),
     offsets: new OffsetTable(),
     transactional: new TransactionalOffsets(),
     timers: new ExpiryQueue(),

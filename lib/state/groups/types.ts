@@ -14,6 +14,9 @@ import type {
   ConsumerHeartbeatReply,
   Topics,
 } from "./consumer/types.ts";
+import type { MemberProtocol, RequestId } from "./shared_types.ts";
+
+export type { MemberProtocol, RequestId };
 
 export interface GroupSettings {
   /** Range of allowed session timeouts, inclusive: `group.min.session.timeout.ms` to `group.max.session.timeout.ms`. */
@@ -42,14 +45,6 @@ export interface GroupSettings {
 export interface Now {
   readonly mono: number;
   readonly wall: number;
-}
-
-/** Identifies a request, so that a reply can be matched to it even if a later call to the state machine returns that reply. */
-export type RequestId = number;
-
-export interface MemberProtocol {
-  readonly name: string;
-  readonly metadata: Uint8Array;
 }
 
 export interface JoinCommand {

@@ -2,8 +2,8 @@
  * Fuzzes the parsers of the command line tool: arguments, format strings and values. Each must return a valid value or throw a UsageError,
  * and formats must print every record.
  */
-import { COMMANDS, isGroup } from "../../../lib/cli/commands.ts";
-import type { Command } from "../../../lib/cli/framework/declare.ts";
+import { COMMANDS } from "../../../lib/cli/commands.ts";
+import { type Command, isGroup } from "../../../lib/cli/framework/declare.ts";
 import { UsageError } from "../../../lib/cli/framework/exit.ts";
 import { parseCommand } from "../../../lib/cli/framework/parse.ts";
 import { ByteSink } from "../../../lib/cli/records/byte_sink.ts";

@@ -6,8 +6,7 @@
  */
 import type { KafkaErrorName } from "../../../protocol/mod.ts";
 import type { PartitionsByTopic } from "../assignors/types.ts";
-import type { GroupAction } from "./group_session.ts";
-import type { MemberSession } from "./membership.ts";
+import type { GroupAction, MemberSession } from "./group_session.ts";
 import { without } from "../partitions.ts";
 
 /** Content of a heartbeat. A field is null if it has not changed since the last heartbeat. */

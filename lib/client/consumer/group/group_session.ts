@@ -8,8 +8,20 @@
  */
 import type { KafkaErrorName } from "../../../protocol/mod.ts";
 import type { AssignorMember, Claims, GroupAssignment, PartitionsByTopic } from "../assignors/types.ts";
-import type { MemberSession } from "./membership.ts";
 import { keyOf, listOf, union, without } from "../partitions.ts";
+
+/** The consumer's view of a group member's state machine. Tells the consumer which rebalance callback to run or which error to throw. */
+export interface MemberSession {
+  /** Whether the member is waiting for the application to poll, in order to run a rebalance callback or throw an error. */
+  readonly needsPoll: boolean;
+  readonly stateVersion: number;
+  readonly topics: readonly string[];
+  next(): GroupAction;
+  /** Reports that the application's `onRevoked` or `onLost` callback has finished, so that the member can rejoin. */
+  revoked(stateVersion: number, partitions: PartitionsByTopic): void;
+  /** Reports that the application's rebalance callbacks for a new assignment have finished. */
+  applied(stateVersion: number): void;
+}
 
 export type GroupAction =
   /** Nothing to do until the next event. */

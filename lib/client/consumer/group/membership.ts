@@ -5,8 +5,7 @@
 import type { Deadline, Io } from "../../../io/mod.ts";
 import type { KafkaErrorName } from "../../../protocol/mod.ts";
 import type { Cluster } from "../../types.ts";
-import type { PartitionsByTopic } from "../assignors/types.ts";
-import type { GroupAction } from "./group_session.ts";
+import type { MemberSession } from "./group_session.ts";
 import type { Committer } from "./offset_commits.ts";
 import type { ConsumerSettings } from "../settings.ts";
 
@@ -47,17 +46,4 @@ export interface Membership {
   leave(deadline: Deadline): Promise<void>;
   /** Leaves the group for good. Never throws: if the request fails, the group removes the member when its session expires. */
   close(deadline: Deadline): Promise<void>;
-}
-
-/** The consumer's view of a group member's state machine. Tells the consumer which rebalance callback to run or which error to throw. */
-export interface MemberSession {
-  /** Whether the member is waiting for the application to poll, in order to run a rebalance callback or throw an error. */
-  readonly needsPoll: boolean;
-  readonly stateVersion: number;
-  readonly topics: readonly string[];
-  next(): GroupAction;
-  /** Reports that the application's `onRevoked` or `onLost` callback has finished, so that the member can rejoin. */
-  revoked(stateVersion: number, partitions: PartitionsByTopic): void;
-  /** Reports that the application's rebalance callbacks for a new assignment have finished. */
-  applied(stateVersion: number): void;
 }

@@ -2,8 +2,7 @@
 import type { KafkaErrorName } from "../../../protocol/errors.ts";
 import type { StepContext } from "../state.ts";
 import type { CommitCommand, GroupRecord } from "../types.ts";
-import type { ConsumerGroup } from "./group.ts";
-import type { ConsumerMember } from "./member.ts";
+import type { ConsumerGroup, ConsumerMember } from "./group.ts";
 import { appendTombstones } from "./save.ts";
 
 /** Returns the error for an offset commit, or null if the member may commit all partitions of the request. */

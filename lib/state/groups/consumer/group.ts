@@ -4,15 +4,42 @@
 import { invariant } from "../../../invariant.ts";
 import type { Uuid } from "../../../protocol/ids.ts";
 import type { Int64 } from "../../../protocol/int64.ts";
-import type { AppendCallback } from "../state.ts";
 import type { GroupRecord } from "../types.ts";
 import { type MemberAssignment, NOT_JOINED } from "./assignment.ts";
 import { type Change, Changes, inLoadOrder } from "./changes.ts";
-import { type ConsumerMember, newMember } from "./member.ts";
 import { NO_PARTITIONS, type OwnedPartitions, type Partitions } from "./partitions.ts";
 import { DEFAULT_DETAILS, type MemberDetails, restoredDetails, storedMember } from "./member_details.ts";
 import { type Subscription, Subscriptions } from "./subscription.ts";
 import type { ConsumerGroupRecord, ConsumerGroupStateName, StoredRegex } from "./types.ts";
+import { type Expiry, expiry } from "../expiry_queue.ts";
+
+/** Identifies the member whose session timeout or rebalance timeout expires. */
+export interface ConsumerTimerTarget {
+  readonly kind: "consumerMember";
+  readonly group: ConsumerGroup;
+  readonly memberId: string;
+}
+
+export interface ConsumerMember {
+  readonly memberId: string;
+  /**
+   * The member's subscription and client details. Set this field and `assignment` only through `ConsumerGroup`, to keep its indexes valid.
+   */
+  details: MemberDetails;
+  assignment: MemberAssignment;
+  readonly session: Expiry<ConsumerTimerTarget>;
+  readonly rebalance: Expiry<ConsumerTimerTarget>;
+}
+
+export function newMember(group: ConsumerGroup, memberId: string, details: MemberDetails): ConsumerMember {
+  return {
+    memberId,
+    details,
+    assignment: NOT_JOINED,
+    session: expiry<ConsumerTimerTarget>({ kind: "consumerMember", group, memberId }),
+    rebalance: expiry<ConsumerTimerTarget>({ kind: "consumerMember", group, memberId }),
+  };
+}
 
 export class ConsumerGroup {
   readonly groupId: string;
@@ -30,8 +57,6 @@ export class ConsumerGroup {
   topicsVersion = -1;
   /** Time at which the target assignment was last computed, in monotonic milliseconds. -Infinity if not computed since log replay. */
   assignedAtMs = -Infinity;
-  /** Callbacks that run when the latest append of this group has succeeded or failed. Null if no append is in progress. */
-  lastAppend: AppendCallback[] | null = null;
   /** Whether the tombstones of the group are being written. */
   isDeleting = false;
   readonly #members = new Map<string, ConsumerMember>();

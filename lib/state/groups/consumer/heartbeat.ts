@@ -5,8 +5,7 @@
 import type { KafkaErrorName } from "../../../protocol/errors.ts";
 import type { StepContext } from "../state.ts";
 import type { MemberAssignment } from "./assignment.ts";
-import { ConsumerGroup } from "./group.ts";
-import type { ConsumerMember } from "./member.ts";
+import { ConsumerGroup, type ConsumerMember } from "./group.ts";
 import { takeNextStep } from "./next_step.ts";
 import { openGroup, type Refusal } from "./open_group.ts";
 import { includesAll, listOf, type PartitionList, samePartitions } from "./partitions.ts";

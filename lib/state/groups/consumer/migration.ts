@@ -3,15 +3,13 @@
  * first KIP-848 member joins, and downgraded when the last KIP-848 member leaves. Source: KIP-848 (online migration).
  */
 import type { Uuid } from "../../../protocol/ids.ts";
-import { ClassicGroup } from "../group.ts";
-import { EMPTY_BYTES } from "../member.ts";
+import { ClassicGroup, EMPTY_BYTES } from "../group.ts";
 import { prepareRebalance, removePendingMember } from "../rebalance.ts";
 import { appendGroup } from "../save.ts";
 import { joinRefused, type StepContext, syncRefused } from "../state.ts";
 import type { StoredGroup } from "../types.ts";
 import { readAssignment, readSubscription, writeAssignment } from "./classic_protocol.ts";
-import { ConsumerGroup } from "./group.ts";
-import type { ConsumerMember } from "./member.ts";
+import { ConsumerGroup, type ConsumerMember } from "./group.ts";
 import { listOf, partitionsOf } from "./partitions.ts";
 import type { MemberDetails } from "./member_details.ts";
 import { appendFor } from "./save.ts";

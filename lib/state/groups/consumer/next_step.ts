@@ -1,9 +1,8 @@
 /** Moves a consumer group member one step closer to its target assignment. Runs whenever the member joins or sends a heartbeat. */
 import type { StepContext } from "../state.ts";
 import { reconcile } from "./assignment.ts";
-import type { ConsumerGroup } from "./group.ts";
+import type { ConsumerGroup, ConsumerMember } from "./group.ts";
 import { checkStep } from "./invariants.ts";
-import type { ConsumerMember } from "./member.ts";
 import type { PartitionList } from "./partitions.ts";
 import type { Subscription } from "./subscription.ts";
 import { considerTopics, subscribedIds, updateTarget } from "./target.ts";

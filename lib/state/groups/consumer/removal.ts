@@ -1,7 +1,6 @@
 /** Removes members from a consumer group: members that leave, send no heartbeats, or do not give up their partitions in time. */
 import type { StepContext } from "../state.ts";
-import type { ConsumerGroup } from "./group.ts";
-import type { ConsumerMember, ConsumerTimerTarget } from "./member.ts";
+import type { ConsumerGroup, ConsumerMember, ConsumerTimerTarget } from "./group.ts";
 import { downgradeIfClassic } from "./migration.ts";
 import { save } from "./save.ts";
 

@@ -29,9 +29,10 @@ export function appendTombstones(context: StepContext, groupId: string, changes:
  */
 export function appendFor(context: StepContext, group: ConsumerGroup, records: readonly GroupRecord[], failed: () => void): void {
   const callbacks: AppendCallback[] = [];
-  group.lastAppend = callbacks;
+  const { lastAppends } = context.state;
+  lastAppends.set(group, callbacks);
   context.append(records, (later, error) => {
-    if (group.lastAppend === callbacks) group.lastAppend = null;
+    if (lastAppends.get(group) === callbacks) lastAppends.delete(group);
     if (error !== null) failed();
     for (const callback of callbacks) callback(later, error);
   });
@@ -46,6 +47,7 @@ export function saveAndReply<R extends Reply>(
   refused: (error: KafkaErrorName) => R,
 ): void {
   save(context, group);
-  if (group.lastAppend === null) context.reply(requestId, reply);
-  else group.lastAppend.push((later, error) => later.reply(requestId, error === null ? reply : refused(error)));
+  const callbacks = context.state.lastAppends.get(group);
+  if (callbacks === undefined) context.reply(requestId, reply);
+  else callbacks.push((later, error) => later.reply(requestId, error === null ? reply : refused(error)));
 }

@@ -1,8 +1,7 @@
 /** Static members of consumer groups: they keep their partitions while their client restarts. Source: KIP-345, KIP-848. */
 import type { StepContext } from "../state.ts";
 import { NOT_JOINED } from "./assignment.ts";
-import type { ConsumerGroup } from "./group.ts";
-import type { ConsumerMember } from "./member.ts";
+import type { ConsumerGroup, ConsumerMember } from "./group.ts";
 import { NO_PARTITIONS, type OwnedPartitions } from "./partitions.ts";
 import { cancelTimers } from "./removal.ts";
 import { LEAVE_TEMPORARILY } from "./types.ts";

@@ -5,7 +5,7 @@
 import type { KafkaErrorName } from "../../../protocol/errors.ts";
 import type { Uuid } from "../../../protocol/ids.ts";
 import type { Int64 } from "../../../protocol/int64.ts";
-import type { MemberProtocol, RequestId } from "../types.ts";
+import type { MemberProtocol, RequestId } from "../shared_types.ts";
 import type { MemberAssignment } from "./assignment.ts";
 import type { PartitionList, Partitions } from "./partitions.ts";
 

@@ -1,0 +1,24 @@
+/** The clocks and timers of an `Io`. Deadlines are built on them. */
+
+export interface Clock {
+  /** Monotonic milliseconds with a fraction. For deadlines, leases, sessions and intervals. */
+  mono(): number;
+  /** Milliseconds since 1970. Can jump, so use it only for record timestamps, retention and logs. */
+  wall(): number;
+}
+
+export interface Timer {
+  cancel(): void;
+}
+
+export interface Timers {
+  /**
+   * Calls `fire` once, after at least `delayMs`.
+   * @param keepsAlive whether the pending timer keeps the process from exiting. Default: true.
+   */
+  after(delayMs: number, fire: () => void, keepsAlive?: boolean): Timer;
+  /** Calls `fire` in a later turn of the event loop, after pending I/O callbacks. */
+  soon(fire: () => void): void;
+  /** Calls `fire` after `delayMs`, with sub-millisecond precision. More expensive than `after`, which rounds up to whole milliseconds. */
+  precisely(delayMs: number, fire: () => void): void;
+}

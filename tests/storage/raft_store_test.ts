@@ -74,7 +74,7 @@ test("a checkpoint saves only Raft's durable state, not writes in progress", asy
 test("raft.persist() reports a timeout as one of the disk", async () => {
   const faulty = faultyDisk(memory());
   const time = new ManualTime();
-  const io = { ...testIo(faulty), deadlines: createDeadlines(time.clock, time.timers) };
+  const io = { ...testIo(faulty), clock: time.clock, deadlines: createDeadlines(time.clock, time.timers) };
   const storage = await openStorage(io, SETTINGS, DIRECTORY);
   await faulty.kill();
   const failure = storage.raft.persist(null, [entry(1, 1)], io.deadlines.in("test", 100)).catch((error: unknown) => error);

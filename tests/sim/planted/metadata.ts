@@ -62,7 +62,7 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a Raft write is acknowledged before it is durable",
     tier,
     file: STORE,
-    line: '    await this.#io.deadlines.guard(deadline, { path: "wal" }, written);',
-    wrong: '    void this.#io.deadlines.guard(deadline, { path: "wal" }, written).catch(() => {});',
+    line: '    await this.#io.deadlines.guard(this.#own(deadline), { path: "wal" }, written);',
+    wrong: '    void this.#io.deadlines.guard(this.#own(deadline), { path: "wal" }, written).catch(() => {});',
   },
 ];

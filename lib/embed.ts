@@ -1,5 +1,6 @@
 /** An embedded broker for tests and applications. It runs in the same process, on a free port, and uses the same code as the executable. */
 import type { Int64 } from "./protocol/mod.ts";
+import { type Call, committedOffsets, EMBEDDING_CALLER, withLag } from "./broker/mod.ts";
 import { loadSettings, NodeSettings } from "./config/mod.ts";
 import { type BrokerEventName, type BrokerEvents, Events, type Subscription } from "./embed/events.ts";
 import { type FixtureRecord, produce, type ProducedRecord } from "./embed/produce.ts";
@@ -136,7 +137,7 @@ export class Broker implements AsyncDisposable {
     records: readonly (FixtureRecord | string)[],
     { timeoutMs = WAIT_MS }: WaitOptions = {},
   ): Promise<readonly ProducedRecord[]> {
-    return produce(this.#node, topic, records, this.#in("produce", timeoutMs));
+    return produce(this.#node, topic, records, this.#call("produce", timeoutMs));
   }
 
   /**
@@ -148,7 +149,7 @@ export class Broker implements AsyncDisposable {
    */
   records<As extends keyof Decoded = "text">(topic: string, options: RecordsOptions<As> = {}): Promise<readonly SeenRecord<As>[]> {
     const timeoutMs = options.timeoutMs ?? WAIT_MS;
-    return records(this.#node, topic, { ...options, timeoutMs }, this.#in("records", timeoutMs));
+    return records(this.#node, topic, { ...options, timeoutMs }, this.#call("records", timeoutMs));
   }
 
   /**
@@ -156,8 +157,10 @@ export class Broker implements AsyncDisposable {
    * @throws {RangeError} if a client has committed an offset beyond 2^53. No log can contain such an offset.
    */
   async lag(groupId: string): Promise<readonly GroupLag[]> {
-    const { partitions } = await this.#node.services.groups.lag(groupId, this.#in("lag", WAIT_MS));
-    return partitions.map(({ topic, partition, committed, lag }) => ({
+    const { services } = this.#node;
+    const call = this.#call("lag", WAIT_MS);
+    const { offsets } = await committedOffsets(services, groupId, call);
+    return (await withLag(services, offsets, call)).map(({ topic, partition, committed, lag }) => ({
       topic,
       partition,
       committedOffset: exactNumber(committed.offset),
@@ -223,6 +226,10 @@ export class Broker implements AsyncDisposable {
       // Cancel the timer that `Io` keeps for later use, because the timer would keep the closed broker in memory.
       this.#node.services.io.deadlines.releaseTimerWhenIdle();
     }
+  }
+
+  #call(op: string, budgetMs: number): Call {
+    return { caller: EMBEDDING_CALLER, deadline: this.#in(op, budgetMs) };
   }
 
   #in(op: string, budgetMs: number): Deadline {

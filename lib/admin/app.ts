@@ -5,14 +5,14 @@
 import { Hono } from "hono";
 import { stopIfBroken } from "../io/mod.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
+import type { App } from "./forwarding.ts";
 import { browserGuard } from "./guard.ts";
-import type { AdminContext } from "./mod.ts";
+import type { AdminContext } from "./context.ts";
 import { problem } from "./problem.ts";
 import type { RequestEnv } from "./requests_in_progress.ts";
 import { health } from "./routes/health.ts";
 import { metrics } from "./routes/metrics.ts";
 import { version } from "./routes/version.ts";
-import type { V1App } from "./v1/app.ts";
 
 const DOCS = "/v1/docs";
 
@@ -30,7 +30,7 @@ export function adminApp(needs: AdminContext): Hono {
     !/^\/(?:v1\/?)?$/.test(path)
   ).sort();
 
-  let v1: Promise<V1App> | null = null;
+  let v1: Promise<App> | null = null;
   app.all("/v1/*", async ({ req, env }) => {
     v1 ??= import("./v1/app.ts").then(({ v1App }) => v1App(needs));
     return (await v1).fetch(req.raw, env as RequestEnv);

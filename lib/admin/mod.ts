@@ -2,12 +2,12 @@
  * The HTTP server of a node, and the entry point of the `admin` module. The server answers health checks during recovery, so that a
  * recovering node is not mistaken for a dead one. The other routes are loaded once the node is ready.
  */
-import type { KafkaServer, Readiness, Services } from "../broker/mod.ts";
+import { ANONYMOUS, NO_ADDRESS } from "../broker/mod.ts";
 import type { Address, Deadline, Io } from "../io/mod.ts";
 import { type ProcessMeter, processMeter } from "../io/real/process.ts";
-import type { FollowerLag, VerifyPart } from "../replication/mod.ts";
-import type { LogRing } from "../telemetry/mod.ts";
+import type { AdminDependencies } from "./context.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
+import { type App, forwardedHttp } from "./forwarding.ts";
 import { DiskSpace } from "./metrics/disk_space.ts";
 import { LeadershipChanges } from "./metrics/leadership_changes.ts";
 import { problem } from "./problem.ts";
@@ -16,28 +16,8 @@ import { type RequestEnv, RequestsInProgress } from "./requests_in_progress.ts";
 export { FactCollector } from "./diagnosis/fact_collector.ts";
 export type { ProcessMeter };
 
-export interface AdminDependencies {
-  readonly services: Services;
-  readonly server: KafkaServer;
-  readonly readiness: Readiness;
-  /** Buffer with the latest log lines, or null if log lines are not kept. */
-  readonly logs: LogRing | null;
-  /** Returns how many connections this node has opened to other nodes. */
-  readonly peerConnectionsCreated: () => number;
-  /** Returns the replication lag of each follower of this node. */
-  readonly followerLags: () => readonly FollowerLag[];
-  readonly verifyPart: VerifyPart;
-}
-
-/** Dependencies of the routes. */
-export interface AdminContext extends AdminDependencies {
-  /** Host that the HTTP server listens on. */
-  readonly boundTo: string;
-  readonly facts: FactCollector;
-  readonly meter: ProcessMeter;
-  readonly disk: DiskSpace;
-  readonly leadershipChanges: LeadershipChanges;
-}
+/** Returns the handler for the HTTP requests that other nodes forward to this one. It also works if this node has no HTTP listener. */
+export const forwardedHttpHandler = () => forwardedHttp(async (services) => (await import("./v1/app.ts")).forwardedApp(services));
 
 export interface AdminNode {
   readonly address: Address;
@@ -51,10 +31,6 @@ export interface AdminNode {
   /** Waits until clients have stopped sending requests, or until the deadline. */
   whenQuiet(deadline: Deadline): Promise<void>;
   close(): void;
-}
-
-interface App {
-  fetch(request: Request, env: RequestEnv): Response | Promise<Response>;
 }
 
 /**
@@ -81,7 +57,8 @@ export async function openAdmin(
   try {
     const listener = await io.net.listenHttp(
       address,
-      (request) => requests.run((env) => answer(request, env)),
+      (request, remote) =>
+        requests.run((isLate) => answer(request, { isLate, caller: { principal: ANONYMOUS, remote: remote ?? NO_ADDRESS } })),
       deadline,
     );
     return {

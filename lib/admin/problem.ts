@@ -55,7 +55,6 @@ export const HTTP_PROBLEMS = {
   "key-in-use": { status: 409, title: "Idempotency key in use", meaning: "The first request with this key is still in progress" },
   "body-too-large": { status: 413, title: "Body too large", meaning: "The body is larger than 1 MiB" },
   "unsupported-media-type": { status: 415, title: "Unsupported media type", meaning: "Bodies must be application/json in UTF-8" },
-  "wrong-node": { status: 421, title: "Wrong node", meaning: "Only the node that `detail` names can execute the request" },
   "key-reused": { status: 422, title: "Idempotency key reused", meaning: "The key was used with a different request before" },
   "internal-error": {
     status: 500,
@@ -77,9 +76,13 @@ export interface ProblemExtras {
   readonly errors?: readonly FieldError[];
 }
 
-export function problem(name: HttpProblem, detail: string, { headers = {}, errors }: ProblemExtras = {}): Response {
+export function problemOf(name: HttpProblem, detail: string): Problem {
   const { title, status } = HTTP_PROBLEMS[name];
-  return problemReply({ type: problemType(name), title, status, detail, ...(errors && { errors }) }, headers);
+  return { type: problemType(name), title, status, detail };
+}
+
+export function problem(name: HttpProblem, detail: string, { headers = {}, errors }: ProblemExtras = {}): Response {
+  return problemReply({ ...problemOf(name, detail), ...(errors && { errors }) }, headers);
 }
 
 export function problemReply(body: Problem, headers: Readonly<Record<string, string>> = {}): Response {

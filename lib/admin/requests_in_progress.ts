@@ -1,10 +1,14 @@
 /** Counts the HTTP requests in progress, so that a stopping node can complete them and refuse later ones. */
+import type { Caller } from "../broker/mod.ts";
 import type { Deadline, Io } from "../io/mod.ts";
 
 /** Facts about a request that the routes receive as Hono's `env`. */
 export interface RequestEnv {
   /** Whether the request arrived after the node had begun to stop. Operations refuse such a request. */
   readonly isLate: boolean;
+  readonly caller: Caller;
+  /** Deadline of a request that another node has forwarded to this one. Such a request is never forwarded again. */
+  readonly forwardedUntil?: Deadline;
 }
 
 /** Time after a response in which the client may send its next request. */
@@ -25,12 +29,12 @@ export class RequestsInProgress {
   }
 
   /** Runs the handler of a request. */
-  async run(handle: (env: RequestEnv) => Promise<Response>): Promise<Response> {
+  async run(handle: (isLate: boolean) => Promise<Response>): Promise<Response> {
     const isLate = this.#isStopping;
     if (isLate) this.#lateCount++;
     else this.#count++;
     try {
-      const response = await handle({ isLate });
+      const response = await handle(isLate);
       // If the node exits while a client reuses the connection, that client cannot know the outcome of its request.
       if (this.#isStopping) response.headers.set("connection", "close");
       return response;

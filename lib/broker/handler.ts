@@ -4,31 +4,14 @@
  */
 import type { Lease } from "../io/buffers.ts";
 import type { Deadline } from "../io/deadline.ts";
-import type { Address } from "../io/io.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
-import type { NodeId } from "../protocol/ids.ts";
 import type { Api } from "../protocol/schema/mod.ts";
 import type { Refusal } from "../state/mod.ts";
+import type { ConnectionInfo, NO_REPLY } from "./call.ts";
 import type { Services } from "./services.ts";
 import type { UnansweredAppends } from "./produce/unanswered_appends.ts";
 
-export interface ConnectionInfo {
-  readonly id: number;
-  /** Name of the listener that accepted the connection. */
-  readonly listener: string;
-  /** Id of the only broker that the client sees if it is connected to one of the `forwarding.listeners`. Null on other listeners. */
-  readonly gateway: NodeId | null;
-  /** Whether the client is connected to another node, which forwards its requests to this one. */
-  readonly isForwarded: boolean;
-  readonly remote: Address;
-  readonly local: Address;
-  readonly principal: string;
-  /** Name of the client's software, from its ApiVersions request (v3 or newer, KIP-511). Empty if unknown. */
-  clientSoftwareName: string;
-  clientSoftwareVersion: string;
-  /** Client id in the latest request. Null if that request has none. */
-  clientId: string | null;
-}
+export { type ConnectionInfo, NO_REPLY } from "./call.ts";
 
 export interface RequestContext {
   readonly connection: ConnectionInfo;
@@ -57,9 +40,6 @@ export interface RequestContext {
   /** Closes the connection. This is how a request without a response (acks=0) reports an error. */
   closeConnection(why: string): void;
 }
-
-/** Returned by a handler if the request has no response (Produce with acks=0). */
-export const NO_REPLY: unique symbol = Symbol("no reply");
 
 export interface Handler<Request, Response> {
   readonly api: Api<Request, Response>;

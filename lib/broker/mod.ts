@@ -1,5 +1,6 @@
 /** Public interface of the module `broker`: the Kafka listeners and the handlers of all APIs. */
 export { AdvertisedCheck } from "./metadata/advertised_check.ts";
+export { ANONYMOUS, type Call, type Caller, EMBEDDING_CALLER, NO_ADDRESS, NODE_CALLER } from "./call.ts";
 export { isUnexpected, kafkaErrorOf } from "./error_mapping.ts";
 export type { ConnectionState } from "./connections/connection.ts";
 export { deleteRecordsBefore } from "./operations/delete_records.ts";
@@ -13,13 +14,18 @@ export { OutgoingRequests } from "./forwarding/outgoing.ts";
 export { remoteMarkers } from "./forwarding/remote_markers.ts";
 export { HANDLERS } from "./handlers/mod.ts";
 export { confirmLeadership, leadershipOf } from "./operations/leadership.ts";
-export { ledPartition } from "./operations/led_partition.ts";
+export { leaderOf, ledPartition, type PartitionName } from "./operations/led_partition.ts";
 export { type BrokerLimits, DEFAULT_LIMITS } from "./connections/limits.ts";
 export { KafkaServer, type KafkaServerOptions, type KafkaServerStats } from "./connections/listener.ts";
 export { offlineReplica } from "./metadata/offline_replica.ts";
 export { type PeerEvent, PeerLog } from "./connections/client_log.ts";
 export { type Phase, Readiness, type Unready, UNREADY_CODES } from "./readiness.ts";
 export * from "./operations/offset_lookup.ts";
+export * from "./operations/lag.ts";
+export { readBatches } from "./operations/read_batches.ts";
+export { writeBatch, type Written } from "./operations/write_batch.ts";
+export { type AnyHandler, handler, NO_REPLY } from "./handler.ts";
+export { inProcess } from "./in_process.ts";
 export { settingsOf } from "./operations/settings_of.ts";
 export type { Services } from "./services.ts";
 export { PendingFailovers } from "./metadata/pending_failovers.ts";

@@ -8,6 +8,7 @@ import type { Partitions } from "../replication/types.ts";
 import type { Storage } from "../storage/types.ts";
 import type { BrokerSettings, NodeSettings } from "../config/mod.ts";
 import type { AdvertisedCheck } from "./metadata/advertised_check.ts";
+import type { Execute } from "./call.ts";
 import type { FetchBudget } from "./fetch/fetch_budget.ts";
 import type { DelayedFetches } from "./fetch/delayed_fetches.ts";
 import type { FetchSessions } from "./fetch/fetch_session.ts";
@@ -30,6 +31,7 @@ export interface Services {
   readonly transactions: TransactionCoordinator;
   readonly transactionPartitions: TransactionPartitions;
   readonly markers: MarkerWriter;
+  readonly execute: Execute;
   /** Sends Kafka requests to other nodes. Null on a single node. */
   readonly nodeRequests: NodeRequests | null;
   readonly fetchSessions: FetchSessions;

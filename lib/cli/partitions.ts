@@ -1,5 +1,6 @@
 /** Finds the partitions and offsets that the user selected on the command line. Queries the cluster. */
 import type { AdminApi, Outcome, PartitionOutcome, Position, TopicPartition, TopicView } from "../client/mod.ts";
+import { resetOffset, type ResetTarget } from "../protocol/mod.ts";
 import type { Context } from "./framework/context.ts";
 import { CommandFailed } from "./framework/exit.ts";
 import { partitionErrors, valueOf } from "./framework/outcomes.ts";
@@ -66,12 +67,12 @@ export async function offsetsAt(
   const [starts, ends, found] = await Promise.all([at("earliest"), at("latest"), typeof position === "object" ? at(position) : []]);
   const ranges = partitions.map((partition, row) => ({ ...partition, start: starts[row] ?? 0, end: ends[row] ?? 0 }));
   if (typeof spec === "object" && "last" in spec) return await startsOfLast(context, ranges, spec.last, isolation);
-  return ranges.map(({ start, end }, row) => {
-    if (spec === "earliest") return start;
-    if (spec === "latest") return end;
-    if (typeof spec === "number") return Math.min(Math.max(spec, start), end);
-    return found[row] ?? end;
-  });
+  const to: ResetTarget = typeof spec === "string"
+    ? { kind: spec }
+    : typeof spec === "number"
+    ? { kind: "offset", offset: spec }
+    : { kind: "timestamp", timestamp: spec.timestamp };
+  return ranges.map((range, row) => resetOffset({ ...range, atTime: found[row] ?? -1, committed: null }, to)!.offset);
 }
 
 export const partitionText = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`;

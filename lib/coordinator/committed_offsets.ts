@@ -1,9 +1,8 @@
-/** Reads the committed offsets of a group from its loaded shard, and computes the group's lag. Changes nothing and never waits. */
-import { toNumberOrInfinity, ZERO_UUID } from "../protocol/mod.ts";
-import type { Partitions } from "../replication/types.ts";
+/** Reads the committed offsets of a group from its loaded shard. Changes nothing and never waits. */
+import { ZERO_UUID } from "../protocol/mod.ts";
 import type { CommittedOffset, GroupsMachine } from "../state/groups/mod.ts";
 import type { MetadataImage } from "../state/metadata/image.ts";
-import type { FetchedOffset, FetchedOffsets, PartitionLag } from "./types.ts";
+import type { FetchedOffset, FetchedOffsets } from "./types.ts";
 
 /**
  * Returns the committed offsets of a group, except those of deleted topics.
@@ -48,23 +47,6 @@ export function fetchOffsets(
       partitions: partitions.filter(({ committed, isUndecided }) => committed !== null || isUndecided),
     })).filter(({ partitions }) => partitions.length > 0),
   };
-}
-
-/** Returns the lag of each partition that has a committed offset. The lag is null if `replicas` does not have the partition. */
-export function lagOf(fetched: FetchedOffsets, replicas: Partitions): PartitionLag[] {
-  return fetched.topics.flatMap(({ topic, partitions }) =>
-    partitions.flatMap(({ partition, committed }): PartitionLag[] => {
-      if (committed === null || committed.offset < 0) return [];
-      const endOffset = replicas.byName(topic, partition)?.highWatermark ?? null;
-      return [{
-        topic,
-        partition,
-        committed,
-        endOffset,
-        lag: endOffset === null ? null : Math.max(endOffset - toNumberOrInfinity(committed.offset), 0),
-      }];
-    })
-  );
 }
 
 /**

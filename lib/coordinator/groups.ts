@@ -26,7 +26,7 @@ import type {
 } from "../state/groups/mod.ts";
 import type { MetadataDelta } from "../state/metadata/image.ts";
 import { type Log, logOf } from "../telemetry/mod.ts";
-import { fetchOffsets, lagOf } from "./committed_offsets.ts";
+import { fetchOffsets } from "./committed_offsets.ts";
 import { type GroupHost, GroupShard } from "./group_shard.ts";
 import { InternalTopic } from "./internal_topic.ts";
 import { memberId } from "./member_id.ts";
@@ -36,15 +36,7 @@ import { OffsetExpiry } from "./offset_expiry.ts";
 import { Shards } from "./shards.ts";
 import { TopicDeletions } from "./topic_deletions.ts";
 import { TopicsOfGroups } from "./topics.ts";
-import type {
-  Awaitable,
-  CoordinatorSettings,
-  FetchedOffsets,
-  GroupCoordinator,
-  GroupStats,
-  PartitionLag,
-  RebalancedGroup,
-} from "./types.ts";
+import type { Awaitable, CoordinatorSettings, FetchedOffsets, GroupCoordinator, GroupStats, RebalancedGroup } from "./types.ts";
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -62,7 +54,6 @@ export class Groups implements GroupCoordinator {
   readonly #io: Io;
   readonly #random: Random;
   readonly #controller: Controller;
-  readonly #partitions: Partitions;
   readonly #topic: InternalTopic;
   readonly #topics: TopicsOfGroups;
   readonly #deletions: TopicDeletions;
@@ -78,7 +69,6 @@ export class Groups implements GroupCoordinator {
     this.#io = io;
     this.#random = io.random("member-id");
     this.#controller = controller;
-    this.#partitions = partitions;
     this.#topic = new InternalTopic(OFFSETS_TOPIC, controller, () => offsetsTopic(settings), log, "Consumer groups do not work");
     this.#topics = new TopicsOfGroups(controller);
     this.#deletions = new TopicDeletions(io, (groupId) => this.partitionFor(groupId));
@@ -284,14 +274,6 @@ export class Groups implements GroupCoordinator {
   refuseFetch(groupId: string, memberId: string | null, memberEpoch: number): KafkaErrorName {
     const host = this.#shards.host(groupId);
     return typeof host === "string" ? host : host.shard.groups.refuseFetch(groupId, memberId, memberEpoch);
-  }
-
-  async lag(
-    groupId: string,
-    deadline: Deadline,
-  ): Promise<{ readonly error: KafkaErrorName; readonly partitions: readonly PartitionLag[] }> {
-    const fetched = await this.fetch(groupId, null, true, deadline);
-    return { error: fetched.error, partitions: lagOf(fetched, this.#partitions) };
   }
 
   stats(): GroupStats {

@@ -9,7 +9,6 @@ export type {
   FetchedOffsets,
   GroupCoordinator,
   GroupStats,
-  PartitionLag,
   RebalancedGroup,
 } from "./types.ts";
 export { MarkerWriter } from "./transactions/marker_writer.ts";

@@ -65,16 +65,6 @@ export interface FetchedOffsets {
   }[];
 }
 
-export interface PartitionLag {
-  readonly topic: string;
-  readonly partition: number;
-  readonly committed: CommittedOffset;
-  /** High watermark of the partition, or null if this node does not host it. */
-  readonly endOffset: number | null;
-  /** Number of records not consumed yet, or null if the end is unknown. */
-  readonly lag: number | null;
-}
-
 /** State of a group when a rebalance has ended. */
 export interface RebalancedGroup {
   readonly groupId: string;
@@ -159,9 +149,4 @@ export interface GroupCoordinator {
   stats(): GroupStats;
   /** Calls `listener` when the end of a rebalance is durable. */
   onRebalanced(listener: (group: RebalancedGroup) => void): { cancel(): void };
-  /**
-   * Returns the committed offsets of the group, each with the end of its partition and the lag. Omits negative offsets, which Kafka's
-   * clients read as "no offset".
-   */
-  lag(groupId: string, deadline: Deadline): Promise<{ readonly error: KafkaErrorName; readonly partitions: readonly PartitionLag[] }>;
 }

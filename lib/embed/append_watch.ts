@@ -6,7 +6,15 @@ import type { Services } from "../broker/services.ts";
 import type { Controller } from "../controller/types.ts";
 import type { Partition } from "../replication/types.ts";
 import type { TopicImage } from "../state/metadata/image.ts";
-import type { AppendedEvent } from "./events.ts";
+
+/** A range of records that became readable in a partition since the previous event. The range can span several batches. */
+export interface AppendedEvent {
+  readonly topic: string;
+  readonly partition: number;
+  readonly baseOffset: number;
+  /** Number of new offsets. `baseOffset + count` is the new end of the partition. */
+  readonly count: number;
+}
 
 interface Watched {
   readonly partition: Partition;

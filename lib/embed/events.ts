@@ -7,22 +7,15 @@ import type { RunningNode } from "../node/mod.ts";
 import type { RebalancedGroup } from "../coordinator/types.ts";
 import type { MetadataDelta, TopicImage } from "../state/metadata/image.ts";
 import { logOf } from "../telemetry/mod.ts";
-import { AppendWatch } from "./append_watch.ts";
+import { type AppendedEvent, AppendWatch } from "./append_watch.ts";
+
+export type { AppendedEvent };
 
 export interface TopicEvent {
   readonly topic: string;
   /** Topic id, in the text form that Kafka's tools use. */
   readonly topicId: string;
   readonly partitions: number;
-}
-
-/** A range of records that became readable in a partition since the previous event. The range can span several batches. */
-export interface AppendedEvent {
-  readonly topic: string;
-  readonly partition: number;
-  readonly baseOffset: number;
-  /** Number of new offsets. `baseOffset + count` is the new end of the partition. */
-  readonly count: number;
 }
 
 export interface BrokerEvents {

@@ -2,12 +2,11 @@
  * Writes records to an embedded broker without a client. Builds the same batches as a producer, and resolves when they are durable.
  * Sources: KIP-98 (batches), KIP-480 (partitions for records without a key).
  */
+import { type Call, writeBatch, type Written } from "../broker/mod.ts";
 import { murmur2, partitionOfHash } from "../client/mod.ts";
 import { resolveTopicConfig } from "../config/mod.ts";
-import { type Deadline, unpooled } from "../io/mod.ts";
 import type { RunningNode } from "../node/mod.ts";
-import { BATCH_HEADER_BYTES, encodeBatch, type Int64, type KafkaErrorName, type NewRecord } from "../protocol/mod.ts";
-import type { Partition } from "../replication/types.ts";
+import { BATCH_HEADER_BYTES, encodeBatch, type Int64, type NewRecord } from "../protocol/mod.ts";
 import { RequestRefused } from "./errors.ts";
 import { topicOf } from "./topics.ts";
 
@@ -41,10 +40,11 @@ export async function produce(
   node: RunningNode,
   topic: string,
   records: readonly (FixtureRecord | string)[],
-  deadline: Deadline,
+  call: Call,
 ): Promise<readonly ProducedRecord[]> {
   const { services } = node;
-  const { partitions, configs } = await topicOf(node, topic, deadline);
+  const image = await topicOf(node, topic, call.deadline);
+  const { partitions, configs } = image;
   const batchBytesMax = Math.min(BATCH_BYTES_TARGET, resolveTopicConfig(configs, services.settings).batch.maxMessageBytes);
   const nowMs = services.io.clock.wall();
   const keyless = Math.floor(services.io.random("produce").float() * partitions.length);
@@ -55,41 +55,30 @@ export async function produce(
     const headers = Object.entries(record.headers ?? {}).map(([key, value]) => ({ key, value: bytesOf(value) }));
     return { index, partition, key, value: bytesOf(record.value), headers, timestamp: record.timestamp ?? nowMs };
   });
-  const results: ProducedRecord[] = [];
-  const unknown: Promise<void>[] = [];
-  for (const [index, own] of Map.groupBy(placed, ({ partition }) => partition)) {
-    const partition = services.partitions.byName(topic, index);
-    if (partition === null) {
-      throw new RequestRefused(
-        "UNKNOWN_TOPIC_OR_PARTITION",
-        `Cannot produce to "${topic}-${index}": the last partition of the topic is ${partitions.length - 1}`,
-      );
-    }
-    for (const batch of batchesOf(own, batchBytesMax)) {
-      const { baseOffset, lastOffset } = append(partition, batch);
-      for (const [at, { index: place }] of batch.entries()) results[place] = { topic, partition: index, offset: baseOffset + at };
-      unknown.push(acknowledged(partition, lastOffset, deadline));
-    }
+  const missing = placed.find(({ partition }) => partitions[partition] === undefined);
+  if (missing !== undefined) {
+    throw new RequestRefused(
+      "UNKNOWN_TOPIC_OR_PARTITION",
+      `Cannot produce to "${topic}-${missing.partition}": the last partition of the topic is ${partitions.length - 1}`,
+    );
   }
-  await Promise.all(unknown);
+  const results: ProducedRecord[] = [];
+  await Promise.all(Array.from(Map.groupBy(placed, ({ partition }) => partition), async ([partition, own]) => {
+    // One batch at a time, so that no record is written after a refused one.
+    for (const batch of batchesOf(own, batchBytesMax)) {
+      const written = await writeBatch(services, { topic: image, partition, bytes: encodeBatch({ records: batch }), acks: -1 }, call);
+      if (!written.ok) throw refusal(`${topic}-${partition}`, written);
+      for (const [at, { index }] of batch.entries()) results[index] = { topic, partition, offset: written.baseOffset + at };
+    }
+  }));
   return results;
 }
 
-function append(partition: Partition, records: readonly NewRecord[]): { readonly baseOffset: number; readonly lastOffset: number } {
-  const result = partition.append(encodeBatch({ records }), unpooled, { internal: false, acks: -1 });
-  if (result.ok) return result;
-  const { error, message, recordErrors: [first] } = result;
-  const where = `${partition.topic}-${partition.partition}`;
-  throw new RequestRefused(error, first?.message ?? message ?? `Cannot append to "${where}": ${error}`);
-}
-
-async function acknowledged(partition: Partition, lastOffset: number, deadline: Deadline): Promise<void> {
-  const { promise, resolve } = Promise.withResolvers<KafkaErrorName | null>();
-  partition.whenAcknowledged(lastOffset, -1, deadline, { acknowledged: (_, error) => resolve(error) }, 0);
-  const error = await promise;
-  if (error !== null) {
-    throw new RequestRefused(error, `The records may or may not be in "${partition.topic}-${partition.partition}": ${error}`);
+function refusal(where: string, { error, message, recordErrors }: Written & { readonly ok: false }): RequestRefused {
+  if (error === "REQUEST_TIMED_OUT" || error === "NOT_ENOUGH_REPLICAS_AFTER_APPEND") {
+    return new RequestRefused(error, `The records may or may not be in "${where}": ${message ?? error}`);
   }
+  return new RequestRefused(error, recordErrors?.[0]?.message ?? message ?? `Cannot append to "${where}": ${error}`);
 }
 
 function* batchesOf<R extends NewRecord>(records: readonly R[], batchBytesMax: number): Iterable<readonly R[]> {

@@ -1,7 +1,8 @@
 /** Reads records from an embedded broker without a client. Returns committed records only, joins no group and commits no offset. */
+import { type Call, readBatches, type Services } from "../broker/mod.ts";
 import type { Deadline } from "../io/mod.ts";
 import type { RunningNode } from "../node/mod.ts";
-import { AbortedTransactions, decodeBatch, type DecodedRecord, forEachBatch, type Int64, lastOffsetOf } from "../protocol/mod.ts";
+import { decodeBatch, type DecodedRecord, type Int64 } from "../protocol/mod.ts";
 import type { Partition } from "../replication/types.ts";
 import { RequestRefused, WaitTimeoutError } from "./errors.ts";
 import { unknownTopic } from "./topics.ts";
@@ -39,6 +40,8 @@ export interface RecordsOptions<As extends keyof Decoded = "text"> {
 /** Maximum number of records that a call without `count` returns. */
 const RECORDS_MAX = 100_000;
 const READ_BYTES = 1024 * 1024;
+/** Minimum time limit for one read. */
+const READ_MS = 5_000;
 /** Maximum size of a decompressed batch. Reading a larger one fails, so that it cannot use up the memory. */
 const UNPACKED_BYTES_MAX = 256 * 1024 * 1024;
 
@@ -52,15 +55,16 @@ export async function records<As extends keyof Decoded>(
   node: RunningNode,
   topic: string,
   options: RecordsOptions<As>,
-  deadline: Deadline,
+  call: Call,
 ): Promise<readonly SeenRecord<As>[]> {
+  const { deadline } = call;
   const { count = Infinity, decode = "text" as As } = options;
   const partitions = partitionsOf(node, topic, options.partition);
   const wake = waker(node, partitions, deadline);
   try {
     const readers = await Promise.all(partitions.map((partition) => readerAt(partition, options.from ?? "start", deadline)));
     for (;;) {
-      for (const reader of readers) await reader.read(count === Infinity ? RECORDS_MAX + 1 : count, deadline);
+      for (const reader of readers) await reader.read(node.services, count === Infinity ? RECORDS_MAX + 1 : count, call);
       const found = readers.reduce((sum, { records }) => sum + records.length, 0);
       if (count === Infinity && found > RECORDS_MAX) {
         throw new RequestRefused(
@@ -113,29 +117,25 @@ class Reader {
   }
 
   /** Reads to the end of the partition, or until there are `max` records. */
-  async read(max: number, deadline: Deadline): Promise<void> {
-    const { partition } = this;
-    while (this.#next < partition.lastStableOffset && this.records.length < max) {
+  async read(services: Services, max: number, call: Call): Promise<void> {
+    const { topic, partition } = this.partition;
+    while (this.#next < this.partition.lastStableOffset && this.records.length < max) {
       const from = this.#next;
-      const request = { fetchOffset: from, maxBytes: READ_BYTES, atLeastOne: true, reader: "committed" } as const;
-      const { records: { chunks, lease }, abortedTransactions } = await partition.read(request, deadline);
-      try {
-        // Copies the bytes: the returned records outlive the lease.
-        this.#take(new Uint8Array(Buffer.concat(chunks)), from, new AbortedTransactions(abortedTransactions ?? []));
-      } finally {
-        lease.release();
+      // `timeoutMs` limits the wait for new records. Existing records are returned even if it is 0.
+      const deadline = { op: call.deadline.op, at: Math.max(call.deadline.at, services.io.clock.mono() + READ_MS) };
+      const read = await readBatches(services, { topic, partition, from, maxBytes: READ_BYTES, isCommittedOnly: true }, {
+        ...call,
+        deadline,
+      });
+      if (!read.ok) throw new RequestRefused(read.error, read.message);
+      if (read.value.length === 0) return;
+      for (const { bytes, nextOffset } of read.value) {
+        for (const record of bytes === null ? [] : decodeBatch(bytes, 0, UNPACKED_BYTES_MAX)) {
+          if (record.offset >= from) this.records.push(record);
+        }
+        this.#next = nextOffset;
       }
-      if (this.#next === from) return;
     }
-  }
-
-  #take(bytes: Uint8Array, from: number, aborted: AbortedTransactions): void {
-    forEachBatch(bytes, (at) => {
-      if (aborted.isVisible(bytes, at)) {
-        for (const record of decodeBatch(bytes, at, UNPACKED_BYTES_MAX)) if (record.offset >= from) this.records.push(record);
-      }
-      this.#next = lastOffsetOf(bytes, at) + 1;
-    });
   }
 }
 

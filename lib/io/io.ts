@@ -170,7 +170,7 @@ export interface Net {
   listenHttp(address: Address, serve: HttpHandler, deadline: Deadline): Promise<Listener>;
 }
 
-export type HttpHandler = (request: Request) => Response | Promise<Response>;
+export type HttpHandler = (request: Request, remote: Address | null) => Response | Promise<Response>;
 
 // ── CPU jobs ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 

@@ -2,7 +2,7 @@
  * The composition root. Builds the modules from settings and an `Io`, starts them in order and stops them in reverse order. All other logic
  * belongs in the modules.
  */
-import { type AdminNode, FactCollector, openAdmin, type ProcessMeter } from "../admin/mod.ts";
+import { type AdminNode, FactCollector, forwardedHttpHandler, openAdmin, type ProcessMeter } from "../admin/mod.ts";
 import {
   AdvertisedCheck,
   type BrokerLimits,
@@ -12,6 +12,7 @@ import {
   FetchSessions,
   Forwarding,
   HANDLERS,
+  inProcess,
   KafkaServer,
   type KafkaServerStats,
   NodeRequests,
@@ -169,8 +170,9 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     const replicas = await startReplicas(context, storage, links, controller);
     const core = { storage, links, controller, replicas };
     const coordinators = startCoordinators(context, core);
-    const services = createServices(context, core, coordinators);
-    const { server, forwarding, gateways } = createServer(context, services, links);
+    const broker = createBroker(context, core, coordinators);
+    const { services, forwarding } = broker;
+    const { server, gateways } = createServer(context, broker, links);
     const listeners = await listen(context, server);
     const membership = await register(context, core, { server, listeners, rules });
     await createBootTopics(context, core);
@@ -326,9 +328,10 @@ function startCoordinators({ io, nodeId, settings, attempt }: StartContext, { li
   return { groups, markers, nodeRequests, transactions };
 }
 
-function createServices(context: StartContext, { storage, links, controller, replicas }: Core, coordinators: Coordinators): Services {
+/** Creates the handlers of the Kafka APIs and their dependencies. */
+function createBroker(context: StartContext, { storage, links, controller, replicas }: Core, coordinators: Coordinators) {
   const { io, nodeId, settings, config } = context;
-  return {
+  const services: Services = {
     io,
     nodeId,
     settings,
@@ -347,20 +350,28 @@ function createServices(context: StartContext, { storage, links, controller, rep
     advertisedCheck: new AdvertisedCheck(io.clock, io.net.gateways ?? []),
     stoppedBrokers: new StoppedBrokers(io.clock, controller),
     pendingFailovers: links === null ? null : new PendingFailovers(io, controller, links.raft),
+    execute: (...request) => execute(...request),
   };
+  const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
+  const handlers = forwarding?.wrap([...HANDLERS, forwardedHttpHandler()]) ?? HANDLERS;
+  const execute = inProcess(services, handlers);
+  return { services, forwarding, handlers };
 }
 
 /** Creates the server for Kafka's protocol. It executes forwarded requests at once, but does not listen for clients yet. */
-function createServer({ settings, listeners, tuning, attempt }: StartContext, services: Services, links: ClusterLinks | null) {
-  const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
+function createServer(
+  { settings, listeners, tuning, attempt }: StartContext,
+  { services, forwarding, handlers }: ReturnType<typeof createBroker>,
+  links: ClusterLinks | null,
+) {
   const gateways = forwarding === null ? [] : listeners.filter(({ isForwarding }) => isForwarding).map(({ name }) => name);
-  const server = new KafkaServer(services, forwarding?.wrap(HANDLERS) ?? HANDLERS, {
+  const server = new KafkaServer(services, handlers, {
     limits: { ...kafkaLimits(settings), ...links === null ? {} : CLUSTER_LIMITS, ...tuning?.limits },
     gateways,
   });
   links?.incoming.serve(server);
   attempt.onFailure(() => server.stop(attempt.deadline));
-  return { server, forwarding, gateways };
+  return { server, gateways };
 }
 
 async function listen({ listeners, attempt }: StartContext, server: KafkaServer): Promise<readonly BoundListener[]> {

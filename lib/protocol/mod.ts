@@ -4,6 +4,7 @@ export * from "./errors.ts";
 export * from "./exact_json.ts";
 export * from "./frame.ts";
 export * from "./frame_splitter.ts";
+export * from "./group_offsets.ts";
 export * from "./header.ts";
 export * from "./ids.ts";
 export * from "./member_data.ts";

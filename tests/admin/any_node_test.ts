@@ -1,5 +1,8 @@
 /** HTTP requests that concern other nodes than the one that receives them, on three real nodes in this process. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import type { RequestContext } from "../../lib/broker/handler.ts";
+import { HANDLERS, LATEST, leaderOffsets } from "../../lib/broker/mod.ts";
+import { Admin } from "../../mod.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { type Answer, ask } from "./ask_node.ts";
 
@@ -22,15 +25,18 @@ async function start(): Promise<TestCluster> {
   return cluster;
 }
 
-test("a node neither shows nor changes the settings of another broker", async () => {
+test("a node shows and changes the settings of another broker", async () => {
   await using cluster = await start();
-  const refusal = { status: 421, body: { detail: expect.stringContaining("node 3") } };
-  expect(await ask(cluster, 1, "PATCH", "/brokers/3/configs", { set: { "metrics.topics.max": "7" } })).toMatchObject(refusal);
-  expect(await ask(cluster, 1, "GET", "/brokers/3/configs")).toMatchObject(refusal);
-  // After a change of its own, node 3 has applied all earlier changes.
-  await askWhenReady(cluster, 3, "PATCH", "/brokers/3/configs", { set: { "metrics.group.lag.max": "8" } });
-  const { body } = await ask(cluster, 3, "GET", "/brokers/3/configs?changed=true&prefix=metrics");
-  expect(body.configs).toMatchObject([{ name: "metrics.group.lag.max" }]);
+  const changed = { status: 200, body: { configs: [{ name: "metrics.topics.max", value: "7" }] } };
+  expect(await askWhenReady(cluster, 1, "PATCH", "/brokers/3/configs", { set: { "metrics.topics.max": "7" } })).toMatchObject(changed);
+  expect(await askWhenReady(cluster, 2, "GET", "/brokers/3/configs?changed=true&prefix=metrics")).toMatchObject(changed);
+  expect((await ask(cluster, 1, "GET", "/brokers/1/configs?changed=true&prefix=metrics")).body.configs).toEqual([]);
+  expect((await ask(cluster, 1, "GET", "/brokers/3/configs?prefix=node.id")).body.configs).toMatchObject([{ value: "3" }]);
+  await kill(cluster, 3);
+  expect(await ask(cluster, 1, "GET", "/brokers/3/configs")).toMatchObject({
+    status: 503,
+    body: { detail: expect.stringContaining("node 3") },
+  });
 });
 
 test("PUT of an existing topic compares the requested replicas", async () => {
@@ -52,10 +58,8 @@ async function createGroup(cluster: TestCluster): Promise<number> {
   for (const id of cluster.ids) {
     await produce(cluster, id, Array.from({ length: id }, (_, at) => ({ partition: id - 1, value: "a", timestamp: 1_000 + at })));
   }
-  const { status, body } = await resetTo(cluster, 1, { kind: "earliest" });
-  const coordinator = status === 200 ? 1 : Number(/node (\d) does/.exec(body.detail)![1]);
-  expect((await resetTo(cluster, coordinator, { kind: "earliest" })).status).toBe(200);
-  return coordinator;
+  expect((await resetTo(cluster, 1, { kind: "earliest" })).status).toBe(200);
+  return (await askWhenReady(cluster, 1, "GET", "/groups/new")).body.coordinator;
 }
 
 /** Kills a node, and waits until its partition of "tea" has no leader. */
@@ -137,12 +141,13 @@ test("a node returns 404 if the topic is deleted before the leader receives the 
   await using cluster = await start();
   const records = [{ partition: 2, value: "a" }];
   expect((await produce(cluster, 1, records)).status).toBe(200);
-  const requests = cluster.node(1).services.nodeRequests!;
-  const send = requests.send.bind(requests);
-  requests.send = async (...request) => {
+  const { services } = cluster.node(1);
+  const { execute } = services;
+  const executeLate: typeof execute = async (...request) => {
     await askWhenReady(cluster, 3, "DELETE", "/topics/tea");
-    return await send(...request);
+    return await execute(...request);
   };
+  Object.assign(services, { execute: executeLate });
   expect(await ask(cluster, 1, "POST", "/topics/tea/records", { records })).toMatchObject({
     status: 404,
     body: { detail: expect.stringContaining("the topic was deleted") },
@@ -189,10 +194,84 @@ test("operations on a partition explain why they fail", async () => {
   });
   await kill(cluster, 3);
   for (const [method, path] of [["GET", "records"], ["GET", "producers"], ["DELETE", "records?before=0"]] as const) {
-    expect((await askWhenReady(cluster, 1, method, `/topics/tea/partitions/1/${path}`)).status).toBe(421);
+    expect((await askWhenReady(cluster, 1, method, `/topics/tea/partitions/1/${path}`)).status).toBe(200);
     expect((await ask(cluster, 1, method, `/topics/tea/partitions/2/${path}`)).body).toMatchObject({
       status: 503,
       kafkaError: "LEADER_NOT_AVAILABLE",
     });
   }
+});
+
+test("every node reads and deletes the records of another leader", async () => {
+  await using cluster = await start();
+  await produce(cluster, 1, ["a", "b"].map((value) => ({ partition: 2, value })));
+  const path = "/topics/tea/partitions/2/records";
+  expect((await askWhenReady(cluster, 2, "DELETE", `${path}?before=1`)).body.startOffset).toBe(1);
+  for (const id of cluster.ids) {
+    expect((await askWhenReady(cluster, id, "GET", path)).body.records).toMatchObject([{ offset: 1, value: { data: "b" } }]);
+    expect((await ask(cluster, id, "GET", `${path}?offset=0`)).body).toMatchObject({ status: 400, errors: [{ accepted: "1 to 2" }] });
+  }
+});
+
+test("every node lists, shows and changes the groups and transactions of all coordinators", async () => {
+  await using cluster = await start();
+  const other = await createGroup(cluster) % 3 + 1;
+  await using admin = await Admin.connect({ bootstrapServers: cluster.bootstrapServers });
+  const transactions = ["a", "b", "c", "d"].map((transactionalId) => ({ transactionalId, state: "Empty" }));
+  await admin.fenceProducers(transactions.map(({ transactionalId }) => transactionalId));
+  for (const id of cluster.ids) {
+    const get = async (path: string) => (await askWhenReady(cluster, id, "GET", path)).body;
+    expect((await get("/groups")).groups).toEqual([{ groupId: "new", state: "Empty", protocolType: "" }]);
+    expect((await get("/groups?state=Stable")).groups).toEqual([]);
+    expect((await get("/groups/new/offsets")).offsets).toMatchObject([1, 2, 3].map((lag) => ({ lag })));
+    const first = await get("/transactions?limit=3");
+    expect([...first.transactions, ...(await get(`/transactions?cursor=${first.nextCursor}`)).transactions]).toMatchObject(transactions);
+    expect(await get("/transactions/a")).toEqual({ ...first.transactions[0], partitions: [] });
+    expect((await askWhenReady(cluster, id, "POST", "/transactions/a/abort")).body.result).toBe("no open transaction");
+  }
+  expect((await ask(cluster, other, "DELETE", "/groups/new/offsets?topic=tea&partition=0")).body.partitions).toEqual([0]);
+  expect((await ask(cluster, other, "DELETE", "/groups/new")).status).toBe(200);
+  expect((await ask(cluster, other, "GET", "/groups/new")).status).toBe(404);
+});
+
+test("the outcome of a forwarded change is unknown if the other node fails meanwhile", async () => {
+  await using cluster = await start();
+  await produce(cluster, 1, [{ partition: 2, value: "a" }]);
+  cluster.node(3).services.partitions.byName("tea", 2)!.deleteRecords = () => new Promise(() => queueMicrotask(() => cluster.kill(3)));
+  expect((await ask(cluster, 1, "DELETE", "/topics/tea/partitions/2/records?before=1")).status).toBe(504);
+});
+
+test.each(
+  [
+    ["Produce", "POST", "/topics/tea/records", { records: [{ partition: 2, value: "b" }] }],
+    ["Fetch", "GET", "/topics/tea/partitions/2/records", undefined],
+    ["ListOffsets", "POST", "/groups/new/offsets/reset", { to: { kind: "latest" }, dryRun: true }],
+    ["OffsetCommit", "POST", "/groups/new/offsets/reset", { to: { kind: "latest" } }],
+  ] as const,
+)("the %s handler gets the caller and the deadline of an HTTP request to any node", async (api, method, path, body) => {
+  await using cluster = await start();
+  await createGroup(cluster);
+  using handle = spyOn(HANDLERS.find((handler) => handler.api.name === api)!, "handle");
+  for (const id of cluster.ids) {
+    handle.mockClear();
+    expect((await askWhenReady(cluster, id, method, `${path}?timeoutMs=20000`, body)).status).toBe(200);
+    expect(handle).toHaveBeenCalled();
+    for (const [, { connection, deadline, services }] of handle.mock.calls as [unknown, RequestContext][]) {
+      expect(connection).toMatchObject({ principal: "User:ANONYMOUS", remote: { host: "127.0.0.1" } });
+      expect(deadline.at - services.io.clock.mono()).toBeLessThanOrEqual(20_000);
+    }
+  }
+});
+
+test("concurrent requests keep their principals when they are forwarded", async () => {
+  await using cluster = await start();
+  await produce(cluster, 1, [{ partition: 2, value: "a" }]);
+  using handle = spyOn(HANDLERS.find((handler) => handler.api.name === "ListOffsets")!, "handle");
+  const { services } = cluster.node(1);
+  const callers = ["User:a", "User:b"].map((principal, port) => ({ principal, remote: { host: "10.0.0.7", port } }));
+  const deadline = services.io.deadlines.in("test", 30_000);
+  await Promise.all(callers.map((caller) => leaderOffsets(services, [{ topic: "tea", partition: 2 }], LATEST, { caller, deadline })));
+  expect(handle.mock.calls.map(([, { connection }]) => connection)).toMatchObject(
+    callers.map((caller) => ({ ...caller, isForwarded: true })),
+  );
 });

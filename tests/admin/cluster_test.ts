@@ -41,7 +41,7 @@ test("the HTTP API shows partitions with missing replicas, and elects leaders", 
   await cluster.until(({ topics }) => topics.get("orders")!.partitions[0]!.leader === 3);
 });
 
-test("nodes that do not coordinate a group name its coordinator", async () => {
+test("all nodes show the same group", async () => {
   await using cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0" } });
   await using admin = await Admin.connect({ bootstrapServers: cluster.bootstrapServers });
   await admin.createTopics([{ name: "orders" }]);
@@ -51,12 +51,10 @@ test("nodes that do not coordinate a group name its coordinator", async () => {
 
   const replies = await Promise.all(cluster.ids.map(async (id) => {
     const reply = await fetch(`http://127.0.0.1:${cluster.node(id).adminAddress!.port}/v1/groups/billing`);
-    return { id, status: reply.status, body: await reply.json() as { readonly detail?: string } };
+    return { id, status: reply.status, body: await reply.json() as object };
   }));
-  const coordinator = replies.find(({ status }) => status === 200)!.id;
-  const others = replies.filter(({ id }) => id !== coordinator);
-  const detail = `This node does not coordinate group "billing": node ${coordinator} does`;
-  expect(others.map(({ status, body }) => [status, body.detail])).toEqual([[421, detail], [421, detail]]);
+  expect(replies).toMatchObject(cluster.ids.map(() => ({ status: 200, body: replies[0]!.body })));
+  expect(replies[0]!.body).toMatchObject({ groupId: "billing", totalLag: 0 });
 });
 
 test("the metrics show failed nodes, elections and changes of the in-sync replicas", async () => {

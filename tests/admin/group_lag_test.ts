@@ -1,10 +1,15 @@
 import { expect, test } from "bun:test";
 import { groupLag } from "../../lib/admin/metrics/group_lag.ts";
-import type { Services } from "../../lib/broker/mod.ts";
-import { OFFSETS_TOPIC } from "../../lib/protocol/mod.ts";
+import { committedOffsets, HANDLERS, inProcess, NODE_CALLER, type Services, withLag } from "../../lib/broker/mod.ts";
+import { OFFSETS_TOPIC, ZERO_UUID } from "../../lib/protocol/mod.ts";
 import { PARTITIONS, TestNode } from "../coordinator/setup.ts";
 import { ManualTime } from "../replication/manual_time.ts";
 import { topicImage } from "../replication/metadata.ts";
+
+function servicesOf(parts: object): Services {
+  const services = { nodeId: 1, settings: { metricsGroupLagMax: 1_000 }, ...parts } as Services;
+  return { ...services, execute: inProcess(services, HANDLERS) };
+}
 
 test("groupLag() reads few committed offsets per turn, and omits a group that moves to another node meanwhile", async () => {
   const groupIds = Array.from({ length: 100 }, (_, index) => `group-${index}`);
@@ -32,14 +37,14 @@ test("groupLag() reads few committed offsets per turn, and omits a group that mo
     isLeader: true,
     isHighWatermarkCurrent: true,
     highWatermark: 5,
+    checkEpoch: () => null,
   });
-  const services = {
-    settings: { metricsGroupLagMax: 1_000 },
+  const services = servicesOf({
     io: { clock: time, deadlines: time.deadlines, timers: { soon } },
     controller: { image: { topics: new Map([["orders", { partitions }]]) } },
     groups: { listLoaded: () => groupIds.map((groupId) => ({ groupId })), fetch },
     partitions: { byName },
-  } as unknown as Services;
+  });
 
   const rows = groupIds.slice(0, -1).map((group) => ({ group, topic: "orders", lag: 2_000 }));
   const result = await groupLag(services);
@@ -59,6 +64,23 @@ test("groupLag() reports the other groups if a partition of the offsets topic ca
   await node.settle();
 
   const { io, controller, groups, replicaSet } = node;
-  const services = { settings: { metricsGroupLagMax: 1_000 }, io, controller, groups, partitions: replicaSet } as unknown as Services;
+  const services = servicesOf({ io, controller, groups, partitions: replicaSet });
   expect((await groupLag(services)).rows).toEqual([{ group: "b", topic: "orders", lag: 0 }]);
+});
+
+test("withLag() adds the ends of the partitions to committed offsets", async () => {
+  const node = new TestNode([topicImage(OFFSETS_TOPIC, 900, PARTITIONS), topicImage("orders", 1, 1)]);
+  const topics = ["orders", "gone"].map((topic, offset) => ({
+    topic,
+    topicId: ZERO_UUID,
+    partitions: [{ partition: 0, offset, leaderEpoch: 0, metadata: "" }],
+  }));
+  const commit = { groupId: "g", memberId: "", instanceId: null, generation: -1, knowsGroupIdNotFound: true, retentionMs: -1, topics };
+  await Promise.all([node.groups.commit(commit, node.deadline()), node.settle()]);
+  const services = servicesOf({ io: node.io, controller: node.controller, groups: node.groups, partitions: node.replicaSet });
+  const call = { caller: NODE_CALLER, deadline: node.deadline() };
+  expect(await withLag(services, (await committedOffsets(services, "g", call)).offsets, call)).toMatchObject([
+    { topic: "orders", partition: 0, committed: { offset: 0 }, endOffset: 0, lag: 0 },
+    { topic: "gone", partition: 0, committed: { offset: 1 }, endOffset: null, lag: null },
+  ]);
 });

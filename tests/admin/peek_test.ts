@@ -1,24 +1,20 @@
 /** Tests pages of records from a partition that changes while it is read. */
 import { expect, test } from "bun:test";
 import { peek } from "../../lib/admin/v1/records/peek.ts";
-import { createMemoryIo } from "../../lib/io/memory/mod.ts";
-import { unpooled } from "../../lib/io/mod.ts";
-import { encodeBatch } from "../../lib/protocol/mod.ts";
-import type { Partition, ReadRequest } from "../../lib/replication/types.ts";
-
-const batchAt = (baseOffset: number) => encodeBatch({ baseOffset, records: [{ key: null, value: null, headers: [], timestamp: 1 }] });
+import { NODE_CALLER } from "../../lib/broker/mod.ts";
+import type { RunningNode } from "../../lib/node/mod.ts";
+import { Broker } from "../../mod.ts";
 
 test("peek() starts the next page after the last record if records arrive between its reads", async () => {
-  const io = createMemoryIo({ onFatal: () => {} });
-  const partition = {
-    highWatermark: 2,
-    read: async ({ fetchOffset }: ReadRequest) => {
-      const chunks = fetchOffset === 0 ? [batchAt(0)] : [batchAt(1), batchAt(2)];
-      partition.highWatermark = 3;
-      return { records: { chunks, byteLength: chunks.length * chunks[0]!.length, lease: unpooled }, abortedTransactions: null };
-    },
+  await using broker = await Broker.start({ storage: "memory", topics: ["tea"] });
+  await broker.produce("tea", ["a", "b"]);
+  const { services } = broker.node as RunningNode;
+  const execute: typeof services.execute = async (...request) => {
+    await broker.produce("tea", ["late"]);
+    return await services.execute(...request);
   };
   const request = { from: 0, limit: 10, maxBytes: 1000, isCommittedOnly: false };
-  const { records, nextOffset } = await peek(partition as unknown as Partition, request, io, io.deadlines.in("peek", 60_000));
+  const call = { caller: NODE_CALLER, deadline: services.io.deadlines.in("peek", 60_000) };
+  const { records, nextOffset } = await peek({ ...services, execute }, services.partitions.byName("tea", 0)!, request, call);
   expect([records.map(({ offset }) => offset), nextOffset]).toEqual([[0, 1], 2]);
 });

@@ -231,6 +231,14 @@ describe("barnabas group", () => {
     expect(moved).toEqual([{ topic: "orders", partition: 1, offset: 20 }]);
   });
 
+  test("reset-offsets refuses to shift an offset that was never committed", async () => {
+    const admin = { listGroupOffsets: async () => [], listOffsets, describeTopics };
+    expect(await runWith({ admin }, "group", "reset-offsets", "g", "--topic", "orders:1", "--shift", "7", "--execute")).toMatchObject({
+      code: 1,
+      error: expect.stringContaining("Cannot shift partition orders-1: it has no committed offset"),
+    });
+  });
+
   test("reset-offsets reports the partitions that failed", async () => {
     const admin = {
       listGroupOffsets,

@@ -305,21 +305,6 @@ test("Groups.deleteGroups() deletes groups of several shards and returns results
   expect(node.groups.list().groups.map(({ groupId }) => groupId).sort()).toEqual(["a", "b"]);
 });
 
-test("Groups.lag() returns committed offsets with the ends of their partitions", async () => {
-  const node = new TestNode([OFFSETS, ORDERS]);
-  const commits = [
-    node.groups.commit(committing("g", 0), node.deadline()),
-    node.groups.commit(committing("g", 4, ZERO_UUID, "gone"), node.deadline()),
-  ];
-  await node.settle();
-  await Promise.all(commits);
-  const { partitions } = await node.groups.lag("g", node.deadline());
-  expect(partitions).toMatchObject([
-    { topic: "orders", partition: 0, committed: { offset: 0 }, endOffset: 0, lag: 0 },
-    { topic: "gone", partition: 0, committed: { offset: 4 }, endOffset: null, lag: null },
-  ]);
-});
-
 test("Groups maps a rejected append to a coordinator error", async () => {
   const node = new TestNode([OFFSETS, ORDERS]);
   const { DiskFull } = await import("../../lib/storage/errors.ts");

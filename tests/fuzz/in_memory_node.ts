@@ -66,6 +66,6 @@ export async function startInMemory(): Promise<InMemoryNode> {
       socket.handler = accept!(socket);
       return socket;
     },
-    http: async (path, init) => await serve!(new Request(ADMIN + path, init)),
+    http: async (path, init) => await serve!(new Request(ADMIN + path, init), { host: "127.0.0.1", port: 50_000 }),
   };
 }

@@ -220,13 +220,16 @@ describe("real net", () => {
     await expect(io.net.listenHttp(first.address, () => new Response(), soon())).rejects.toMatchObject({ code: "EADDRINUSE" });
   });
 
-  test("listenHttp() responds, and rejects large bodies", async () => {
-    const listener = await io.net.listenHttp(LOOPBACK, async (request) => {
+  test("listenHttp() responds, passes on the client's address, and rejects large bodies", async () => {
+    const seen: unknown[] = [];
+    const listener = await io.net.listenHttp(LOOPBACK, async (request, remote) => {
+      seen.push(remote?.host);
       return new Response(`${request.method} ${new URL(request.url).pathname} ${(await request.text()).length}`);
     }, soon());
     open.push(listener);
     const url = `http://127.0.0.1:${listener.address.port}/x`;
     expect(await (await fetch(url, { method: "POST", body: "abc" })).text()).toBe("POST /x 3");
+    expect(seen).toEqual(["127.0.0.1"]);
     const large = await fetch(url, { method: "POST", body: "x".repeat(2 * 1024 * 1024) });
     expect(large.status).toBe(413);
   });

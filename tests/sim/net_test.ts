@@ -488,7 +488,7 @@ describe("HTTP", () => {
   const serve = (machines: TwoMachines) =>
     void machines.serverIo.net.listenHttp(
       { host: "node1", port: 8080 },
-      (request) => new Response(new URL(request.url).pathname),
+      async (request, remote) => new Response(`${new URL(request.url).pathname} for ${remote!.host}`),
       machines.serverIo.deadlines.in("listen", 1000),
     );
 
@@ -519,7 +519,7 @@ describe("HTTP", () => {
     ask(machines, answered);
     expect(answered).toEqual(["ECONNREFUSED"]);
     machines.run(100);
-    expect(answered).toEqual(["ECONNREFUSED", "/x"]);
+    expect(answered).toEqual(["ECONNREFUSED", "/x for client1"]);
     machines.server.pause();
     ask(machines, answered);
     machines.run(1000);
@@ -537,6 +537,6 @@ describe("HTTP", () => {
     machines.run(1400);
     expect(answered).toEqual([]);
     machines.run(5000);
-    expect(answered).toEqual(["/x"]);
+    expect(answered).toEqual(["/x for client1"]);
   });
 });

@@ -155,7 +155,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       telemetry: "configures logging",
       version: "shows the version",
       client: "commands for any Kafka cluster",
-      protocol: "names of APIs",
+      protocol: "names of APIs, calculations with offsets",
       sim: "`sim` runs the simulator",
     },
     packages: { "@std/cli/*": "parses flags" },
@@ -191,6 +191,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   embed: {
     imports: {
       node: "runs a broker",
+      broker: "writes and reads records, and computes lag",
       config: "options are settings",
       io: "the real machine, or files in memory",
       telemetry: "logs",
@@ -198,10 +199,9 @@ export const MODULES: Readonly<Record<string, Module>> = {
       client: "chooses the partition for a key",
     },
     types: {
-      broker: "services of the broker",
       controller: "source of events",
       coordinator: "source of events",
-      replication: "appends and reads records for tests",
+      replication: "watches partitions for new records",
       state: "the metadata image",
     },
   },

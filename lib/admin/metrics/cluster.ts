@@ -3,7 +3,7 @@ import { resolveTopicConfig } from "../../config/mod.ts";
 import { effectiveMinInSync } from "../../protocol/mod.ts";
 import { METRICS as M } from "../../telemetry/contract.ts";
 import type { Scrape } from "../../telemetry/metrics.ts";
-import type { AdminContext } from "../mod.ts";
+import type { AdminContext } from "../context.ts";
 
 export function cluster(scrape: Scrape, context: AdminContext): void {
   const { services: { controller, nodeId }, leadershipChanges: { elections, expands, shrinks }, followerLags } = context;

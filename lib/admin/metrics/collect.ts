@@ -9,7 +9,7 @@ import type { Partition } from "../../replication/mod.ts";
 import { METRICS as M } from "../../telemetry/contract.ts";
 import { Scrape } from "../../telemetry/metrics.ts";
 import { VERSION } from "../../version.ts";
-import type { AdminContext } from "../mod.ts";
+import type { AdminContext } from "../context.ts";
 import { cluster } from "./cluster.ts";
 import { groupLag } from "./group_lag.ts";
 

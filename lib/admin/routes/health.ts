@@ -3,7 +3,7 @@
  * the reasons.
  */
 import { Hono } from "hono";
-import type { AdminDependencies } from "../mod.ts";
+import type { AdminDependencies } from "../context.ts";
 
 export function health({ readiness }: Pick<AdminDependencies, "readiness">): Hono {
   return new Hono()

@@ -1,12 +1,12 @@
 /** The API below `/v1`: its operations, the OpenAPI document, the documentation page and responses for unknown paths. */
 import { HTTPException } from "hono/http-exception";
-import { isUnexpected, kafkaErrorOf } from "../../broker/mod.ts";
+import { isUnexpected, kafkaErrorOf, type Services } from "../../broker/mod.ts";
 import { DeadlineExceeded, InvariantBroken, stopIfBroken } from "../../io/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { VERSION } from "../../version.ts";
-import type { AdminContext } from "../mod.ts";
+import type { AdminContext } from "../context.ts";
+import type { App } from "../forwarding.ts";
 import { problem } from "../problem.ts";
-import type { RequestEnv } from "../requests_in_progress.ts";
 import { docsPage } from "./docs_page.ts";
 import { IdempotencyKeys } from "./idempotency.ts";
 import { Missing } from "./missing.ts";
@@ -24,7 +24,7 @@ import { topicRoutes } from "./routes/topics.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
 import { shortWait } from "./short_wait.ts";
 import { verificationRoutes } from "./routes/verification.ts";
-import { kafkaProblem, kafkaProblemReply, Refused, WrongNode } from "./status.ts";
+import { kafkaProblem, kafkaProblemReply, Refused } from "./status.ts";
 
 const ABOUT = {
   openapi: "3.1.0",
@@ -51,32 +51,19 @@ const ABOUT = {
   servers: [{ url: "/", description: "This node" }],
 };
 
-export interface V1App {
-  fetch(request: Request, env: RequestEnv): Response | Promise<Response>;
-}
-
-export function v1App(context: AdminContext): V1App {
-  const { services } = context;
-  const { io } = services;
-  const log = logOf("admin");
-  const api = new Api({
-    deadlines: io.deadlines,
-    defaultTimeoutMs: () => services.settings.requestTimeoutMs,
-    idempotencyKeys: new IdempotencyKeys(io.clock),
-    updateMetadata: (deadline) => services.controller.current(shortWait(io, deadline)),
-    onLateError: (error) => stopIfBroken(io, error),
-  });
+export function v1App(context: AdminContext): App {
+  const api = apiOf(context.services);
   clusterRoutes(api, context);
   diagnosisRoutes(api, context);
   verificationRoutes(api, context);
   leaderRoutes(api, context);
   logRoutes(api, context);
   topicRoutes(api, context);
-  partitionRoutes(api, context);
-  recordRoutes(api, context);
-  groupRoutes(api, context);
-  transactionRoutes(api, context);
-  configRoutes(api, context);
+  partitionRoutes(api, context.services);
+  recordRoutes(api, context.services);
+  groupRoutes(api, context.services);
+  transactionRoutes(api, context.services);
+  configRoutes(api, context.services);
   nodeRoutes(api, context);
 
   const { app } = api;
@@ -91,9 +78,30 @@ export function v1App(context: AdminContext): V1App {
     return html(docsPage(document()));
   });
   app.notFound(({ req }) => missing.answer(req.method, req.path));
-  app.onError((error) => {
+  return app;
+}
+
+/** Returns the operations that other nodes may forward to this one. */
+export function forwardedApp(services: Services): App {
+  const api = apiOf(services);
+  for (const add of [partitionRoutes, recordRoutes, groupRoutes, transactionRoutes, configRoutes]) add(api, services);
+  return api.app;
+}
+
+/** Returns an API without operations, which converts exceptions to problems. */
+function apiOf(services: Services): Api {
+  const { io } = services;
+  const log = logOf("admin");
+  const api = new Api({
+    deadlines: io.deadlines,
+    defaultTimeoutMs: () => services.settings.requestTimeoutMs,
+    idempotencyKeys: new IdempotencyKeys(io.clock),
+    nodeRequests: services.nodeRequests,
+    updateMetadata: (deadline) => services.controller.current(shortWait(io, deadline)),
+    onLateError: (error) => stopIfBroken(io, error),
+  });
+  api.app.onError((error) => {
     if (error instanceof Refused) return kafkaProblemReply(error.problem);
-    if (error instanceof WrongNode) return problem("wrong-node", error.message);
     if (error instanceof HTTPException) return problem("invalid-request", error.message);
     if (error instanceof DeadlineExceeded) return problem("timed-out", `${error.message}; check the current state before you retry`);
     if (error instanceof InvariantBroken) {
@@ -108,5 +116,5 @@ export function v1App(context: AdminContext): V1App {
     log("error", "Cannot handle a request", { error: error.stack ?? error.message });
     return problem("internal-error", `${error.message}: this is a bug in Barnabas, please report it`);
   });
-  return app;
+  return api;
 }

@@ -1,23 +1,27 @@
 /** Looks up a partition for operations that must run on its leader. */
-import { confirmLeadership, leadershipOf, type Services } from "../../broker/mod.ts";
+import { confirmLeadership, leaderOf, leadershipOf, type PartitionName, type Services } from "../../broker/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
 import type { Partition } from "../../replication/types.ts";
-import { ledHere, type PartitionName } from "../leaders.ts";
-import { Refused } from "./status.ts";
+import { OnOtherNode, Refused } from "./status.ts";
 import { topicNamed } from "./topic_schemas.ts";
 
 /**
  * Returns a partition that this node leads.
- * @throws {Refused} with 421 if another node is the leader, and 503 if there is none or the leader is unknown.
+ * @throws {OnOtherNode} if another node is the leader.
+ * @throws {Refused} with 503 if there is no leader, or the leader is unknown.
  */
 export async function led(services: Services, name: PartitionName, deadline: Deadline): Promise<Partition> {
   if (await mayBeReplaced(services, name, deadline)) {
     throw new Refused("LEADER_NOT_AVAILABLE", replacedText(`leader of partition ${name.partition} of "${name.topic}"`));
   }
   topicNamed(name.topic, services);
-  const partition = ledHere(services, name);
-  if (!partition.ok) throw new Refused(partition.error, partition.message);
-  return partition.value;
+  const { topic, partition } = name;
+  const leader = leaderOf(services, name);
+  if (!leader.ok) throw new Refused(leader.error, leader.message);
+  if (leader.value !== services.nodeId) {
+    throw new OnOtherNode(leader.value, "LEADER_NOT_AVAILABLE", `leads partition ${partition} of "${topic}"`);
+  }
+  return services.partitions.byName(topic, partition)!;
 }
 
 /**

@@ -1,11 +1,10 @@
-/** Rejects requests about a group or transactional id that this node does not coordinate. */
-import type { Services } from "../../broker/mod.ts";
+/** Checks that this node coordinates a group or transactional id, and otherwise finds the coordinator. */
+import type { PartitionName, Services } from "../../broker/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
-import type { KafkaErrorName } from "../../protocol/mod.ts";
-import type { PartitionName } from "../leaders.ts";
+import { nodeId as toNodeId } from "../../protocol/mod.ts";
 import { mayBeReplaced, replacedText } from "./led_partition.ts";
 import { shortWait } from "./short_wait.ts";
-import { Refused } from "./status.ts";
+import { OnOtherNode, Refused } from "./status.ts";
 
 /**
  * Prevents stale reads from a coordinator that has been replaced without noticing. Call this before reading the coordinator's state.
@@ -26,21 +25,19 @@ export async function confirmCoordinator(services: Services, what: string, name:
 }
 
 /**
- * Returns the error for a request that reached the wrong coordinator. The message names the right node. If no other node is
- * responsible, the status is 503.
+ * Returns the exception that forwards a request to the right coordinator. If no other node is responsible, the status is 503.
  * @param what subject of the request in the message, for example `group "billing"`.
  * @param topic `__consumer_offsets` or `__transaction_state`.
  * @param partition the partition of `topic` whose leader is the right coordinator.
  */
 export function notCoordinator(
   { controller, nodeId }: Services,
-  error: KafkaErrorName,
   what: string,
   topic: string,
   partition: number,
 ): Refused {
   const leader = controller.image.topics.get(topic)?.partitions[partition]?.leader ?? -1;
-  if (leader !== -1 && leader !== nodeId) return new Refused(error, `This node does not coordinate ${what}: node ${leader} does`);
+  if (leader !== -1 && leader !== nodeId) return new OnOtherNode(toNodeId(leader), "COORDINATOR_NOT_AVAILABLE", `coordinates ${what}`);
   const cause = leader === -1 ? "has no leader: see /v1/under-replicated-partitions" : "is not loaded: retry in a moment, or see /v1/logs";
   return new Refused(
     "COORDINATOR_NOT_AVAILABLE",

@@ -1,10 +1,12 @@
 /**
  * Defines each HTTP operation in one place: its path, request schemas, documentation and handler. Requests are validated before the handler
- * runs, and each handler has a deadline.
+ * runs. Each handler has a caller and a deadline. A handler that throws `OnOtherNode` runs again on that node.
  */
 import { createRoute, OpenAPIHono, type RouteConfig, z } from "@hono/zod-openapi";
 import type { MiddlewareHandler } from "hono";
-import type { Deadline, Deadlines } from "../../io/mod.ts";
+import type { Call, NodeRequests } from "../../broker/mod.ts";
+import { type Deadline, DeadlineExceeded, type Deadlines, InvariantBroken } from "../../io/mod.ts";
+import { forwardHttp, type ValidRequest } from "../forwarding.ts";
 import { problem } from "../problem.ts";
 import type { RequestEnv } from "../requests_in_progress.ts";
 import { jsonBody, noBody } from "./body.ts";
@@ -12,6 +14,7 @@ import type { IdempotencyKeys } from "./idempotency.ts";
 import { KEY_CHARACTERS_MAX } from "./idempotency.ts";
 import { integerParam } from "./params.ts";
 import { ProblemBody } from "./schemas.ts";
+import { OnOtherNode, Refused } from "./status.ts";
 import { fieldErrors, sentence } from "./validation.ts";
 
 type Shape = z.core.$ZodLooseShape;
@@ -37,11 +40,10 @@ export interface Operation<P extends Shape, Q extends Shape, B extends z.ZodType
   readonly skipsMetadataUpdate?: boolean;
 }
 
-export interface OperationRequest<P extends Shape, Q extends Shape, B extends z.ZodType> {
+export interface OperationRequest<P extends Shape, Q extends Shape, B extends z.ZodType> extends Call {
   readonly params: z.output<z.ZodObject<P, z.core.$strict>>;
   readonly query: z.output<z.ZodObject<Q, z.core.$strict>>;
   readonly body: z.output<B>;
-  readonly deadline: Deadline;
 }
 
 export interface Reply<A extends z.ZodType> {
@@ -61,7 +63,6 @@ const PROBLEM_TEXTS: Readonly<Record<number, string>> = {
   409: "Conflicts with the current state, or the idempotency key is in use",
   413: "The body or a record is too large",
   415: "The body is not application/json",
-  421: "Another node is responsible",
   422: "The idempotency key was used with a different request before",
   500: "Unexpected error",
   503: "Temporarily not possible: retry later",
@@ -74,6 +75,8 @@ export interface ApiOptions {
   readonly deadlines: Deadlines;
   readonly defaultTimeoutMs: () => number;
   readonly idempotencyKeys: IdempotencyKeys;
+  /** Null on a single node. */
+  readonly nodeRequests: NodeRequests | null;
   /** Waits briefly until this node has applied the metadata changes that other nodes have confirmed. */
   readonly updateMetadata: (deadline: Deadline) => Promise<unknown>;
   /** Receives the error of a handler that fails after the client has received status 504. */
@@ -114,22 +117,45 @@ export class Api {
     const verbs = this.paths.get(path);
     if (verbs === undefined) this.paths.set(path, [method]);
     else verbs.push(method);
-    this.app.openapi(this.#route(operation), async ({ req }) => {
+    this.app.openapi(this.#route(operation), async ({ req, env }) => {
+      const { caller, forwardedUntil } = env as RequestEnv;
       const { timeoutMs, ...query } = req.valid("query" as never) as { timeoutMs?: number };
-      const deadline = deadlines.in(`admin.${id}`, timeoutMs ?? Math.min(defaultTimeoutMs(), TIMEOUT_MS_MAX));
+      const op = `admin.${id}`;
+      const deadline = forwardedUntil === undefined
+        ? deadlines.in(op, timeoutMs ?? Math.min(defaultTimeoutMs(), TIMEOUT_MS_MAX))
+        : { op, at: forwardedUntil.at };
       const asked = {
         params: req.valid("param" as never),
         query,
         body: operation.body === undefined ? undefined : req.valid("json" as never),
+        caller,
         deadline,
       } as OperationRequest<P, Q, B>;
       const updated = operation.skipsMetadataUpdate ? Promise.resolve() : updateMetadata(deadline);
       const work = updated.then(() => handle(asked));
-      const { status, body } = await deadlines.guard(deadline, req.path, work, (late) => {
-        if ("failed" in late) onLateError(late.failed);
-      });
-      return Response.json(body, { status, headers: { "cache-control": "no-store" } });
+      try {
+        const { status, body } = await deadlines.guard(deadline, req.path, work, (late) => {
+          if ("failed" in late) onLateError(late.failed);
+        });
+        return Response.json(body, { status, headers: { "cache-control": "no-store" } });
+      } catch (error) {
+        if (!(error instanceof OnOtherNode) || forwardedUntil !== undefined) throw error;
+        const body = operation.body === undefined ? "" : await req.text();
+        return await this.#forward(error, { method: method.toUpperCase(), url: req.url, body }, asked);
+      }
     });
+  }
+
+  async #forward(target: OnOtherNode, request: ValidRequest, call: Call): Promise<Response> {
+    const { nodeRequests } = this.#options;
+    if (!nodeRequests?.canReach(target.node)) throw target;
+    try {
+      return await forwardHttp(nodeRequests, target.node, request, call);
+    } catch (error) {
+      if (!(error instanceof Error) || error instanceof InvariantBroken || error instanceof DeadlineExceeded) throw error;
+      // The other node may have executed the request.
+      throw new Refused(request.method === "GET" ? target.error : "REQUEST_TIMED_OUT", error.message);
+    }
   }
 
   #route(operation: Operation<Shape, Shape, z.ZodType, z.ZodType>) {

@@ -1,5 +1,5 @@
 /** Maps Kafka's errors to HTTP statuses and problem bodies. Errors that are not listed become status 500. */
-import type { KafkaErrorName } from "../../protocol/mod.ts";
+import type { KafkaErrorName, NodeId } from "../../protocol/mod.ts";
 import { kafkaError } from "../../protocol/mod.ts";
 import { type FieldError, type Problem, problemReply, problemType } from "../problem.ts";
 
@@ -34,8 +34,7 @@ const STATUS: Readonly<Partial<Record<KafkaErrorName, number>>> = {
   UNKNOWN_MEMBER_ID: 409,
   MESSAGE_TOO_LARGE: 413,
   RECORD_LIST_TOO_LARGE: 413,
-  NOT_COORDINATOR: 421,
-  NOT_LEADER_OR_FOLLOWER: 421,
+  BROKER_NOT_AVAILABLE: 503,
   CONCURRENT_TRANSACTIONS: 503,
   COORDINATOR_LOAD_IN_PROGRESS: 503,
   COORDINATOR_NOT_AVAILABLE: 503,
@@ -43,7 +42,9 @@ const STATUS: Readonly<Partial<Record<KafkaErrorName, number>>> = {
   LEADER_NOT_AVAILABLE: 503,
   // Every node forwards changes to the controller, so this error means that there is none.
   NOT_CONTROLLER: 503,
+  NOT_COORDINATOR: 503,
   NOT_ENOUGH_REPLICAS: 503,
+  NOT_LEADER_OR_FOLLOWER: 503,
   PREFERRED_LEADER_NOT_AVAILABLE: 503,
   REBALANCE_IN_PROGRESS: 503,
   NOT_ENOUGH_REPLICAS_AFTER_APPEND: 504,
@@ -93,7 +94,13 @@ export class Refused extends Error {
   }
 }
 
-/** Thrown if a request must be sent to another node and no Kafka error code fits. The message names the right node. */
-export class WrongNode extends Error {
-  override readonly name = "WrongNode";
+/**
+ * Thrown by a route, before it changes anything, if another node must execute the request. `Api` then forwards the request. The client
+ * sees this error only if that is not possible.
+ */
+export class OnOtherNode extends Refused {
+  /** @param role for example `coordinates group "billing"`. */
+  constructor(readonly node: NodeId, readonly error: KafkaErrorName, role: string) {
+    super(error, `Cannot pass the request to node ${node}, which ${role}: retry in a moment`);
+  }
 }

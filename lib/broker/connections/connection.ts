@@ -7,7 +7,7 @@
 import type { BufferPool, ByteBudget, Io, Piece, Socket, SocketHandler, TimerHandle } from "../../io/mod.ts";
 import { FrameError, Produce, REQUEST_BYTES_MIN } from "../../protocol/mod.ts";
 import { FrameMemoryExceeded, FrameReader, type FrameSink } from "./frame_reader.ts";
-import type { ConnectionInfo } from "../handler.ts";
+import { ANONYMOUS, type ConnectionInfo } from "../call.ts";
 import type { PeerEvent } from "./client_log.ts";
 import { ReplyWriter, type UnsentTotal } from "./reply_writer.ts";
 import type { Origin, Router } from "../router.ts";
@@ -86,7 +86,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
       gateway: shared.gateways.has(listener) ? shared.router.services.nodeId : null,
       remote: socket.remote,
       local: socket.local,
-      principal: "User:ANONYMOUS",
+      principal: ANONYMOUS,
       clientSoftwareName: "",
       clientSoftwareVersion: "",
       clientId: null,

@@ -58,8 +58,8 @@ export class Forwarding {
   /**
    * Returns whether to forward requests of this connection. A request that another node has forwarded to this one is never forwarded again.
    */
-  #isForwarding({ connection: { gateway, isForwarded } }: RequestContext, { isOnlyForGateways }: Split): boolean {
-    return (gateway !== null || this.isForAll && isOnlyForGateways !== true) && !isForwarded;
+  #isForwarding({ connection: { gateway, isForwarded, isInProcess } }: RequestContext, { isOnlyForGateways }: Split): boolean {
+    return (gateway !== null || isInProcess === true || this.isForAll && isOnlyForGateways !== true) && !isForwarded;
   }
 }
 

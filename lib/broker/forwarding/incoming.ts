@@ -5,7 +5,7 @@
 import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../../peers/mod.ts";
 import { type Lease, type Piece, unpooled } from "../../io/mod.ts";
 import { decode, DecodeError, FRAME_PREFIX_BYTES, type Infer, Reader, readRequestPrefix, type RequestPrefix } from "../../protocol/mod.ts";
-import type { ConnectionInfo } from "../handler.ts";
+import { type ConnectionInfo, NO_ADDRESS } from "../call.ts";
 import type { KafkaServer } from "../connections/listener.ts";
 import type { PeerEvent } from "../connections/client_log.ts";
 import type { ReplySlot } from "../connections/reply_writer.ts";
@@ -114,8 +114,6 @@ class Sender implements WaitingProducer {
   }
 }
 
-const NO_ADDRESS = { host: "", port: 0 };
-
 class ForwardedRequest implements Origin {
   readonly info: ConnectionInfo;
   readonly replies = { unanswered: 0, open: (): ReplySlot => this.#open() };
@@ -125,7 +123,8 @@ class ForwardedRequest implements Origin {
   readonly budgetMs: number;
   readonly #sender: Sender;
   readonly #id: number;
-  readonly #connectionId: number;
+  /** Key in `Sender.clients`. */
+  readonly #clientKey: number;
   readonly #correlationId: number;
   readonly #waiting = new Set<() => void>();
   /** Whether the node that forwarded the request needs the response at once. A delayed fetch then no longer waits for records. */
@@ -135,13 +134,15 @@ class ForwardedRequest implements Origin {
   #problem: string | null = null;
   #hasResponded = false;
 
-  constructor(sender: Sender, { id, connection, listener, isGateway, host, port, budgetMs }: ForwardRequest, correlationId: number) {
+  constructor(sender: Sender, request: ForwardRequest, correlationId: number) {
+    const { id, connection, listener, isGateway, host, port, principal, budgetMs } = request;
     this.#sender = sender;
     this.#id = id;
-    this.#connectionId = connection;
+    // Requests without a connection have different callers, so they must not share their `info`.
+    this.#clientKey = connection === OWN_CONNECTION_ID ? -1 - id : connection;
     this.#correlationId = correlationId;
     this.budgetMs = budgetMs;
-    let client = sender.clients.get(connection);
+    let client = sender.clients.get(this.#clientKey);
     if (client === undefined) {
       const info: ConnectionInfo = {
         id: connection,
@@ -150,12 +151,12 @@ class ForwardedRequest implements Origin {
         isForwarded: true,
         remote: { host, port },
         local: NO_ADDRESS,
-        principal: "User:ANONYMOUS",
+        principal,
         clientSoftwareName: "",
         clientSoftwareVersion: "",
         clientId: null,
       };
-      sender.clients.set(connection, client = { info, requests: 0 });
+      sender.clients.set(this.#clientKey, client = { info, requests: 0 });
     }
     client.requests++;
     this.info = client.info;
@@ -186,7 +187,7 @@ class ForwardedRequest implements Origin {
    * Otherwise the request would delay the client's responses from all other nodes.
    */
   refuseClient(why: string): void {
-    if (this.#hasResponded || this.#connectionId === OWN_CONNECTION_ID) return;
+    if (this.#hasResponded || this.info.id === OWN_CONNECTION_ID) return;
     this.#sender.connection.respond(Forward, this.#correlationId, { response: null, isCounted: false, problem: why });
     this.lost();
   }
@@ -203,8 +204,8 @@ class ForwardedRequest implements Origin {
     for (const lease of this.#leases) lease.release();
     this.#leases = [];
     if (!this.#sender.requests.delete(this.#id)) return;
-    const client = this.#sender.clients.get(this.#connectionId)!;
-    if (--client.requests === 0) this.#sender.clients.delete(this.#connectionId);
+    const client = this.#sender.clients.get(this.#clientKey)!;
+    if (--client.requests === 0) this.#sender.clients.delete(this.#clientKey);
   }
 
   onDiskReady(): void {}

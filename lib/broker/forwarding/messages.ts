@@ -10,12 +10,14 @@ import {
   PEER_MESSAGE_VERSIONS as versions,
   records,
   string,
+  tagged,
 } from "../../protocol/mod.ts";
+import { ANONYMOUS } from "../call.ts";
 
 /** Connection type that a node announces in the handshake when it opens a connection for forwarding client requests. */
 export const PURPOSE = "clients";
 
-/** Connection id of the requests that a node itself originates. Real connections never have this id. */
+/** Connection id of the requests that do not come from a Kafka client. Real connections never have this id. */
 export const OWN_CONNECTION_ID = 0;
 
 const FORWARD_KEY = 10_030;
@@ -46,6 +48,8 @@ export const Forward = api(
       budgetMs: int32,
       /** The request in Kafka's protocol, with its length and header. */
       request: records,
+      /** Principal of the caller. Nodes of older versions do not send it. */
+      principal: tagged(0, 1, string, ANONYMOUS),
     },
   }),
   message({

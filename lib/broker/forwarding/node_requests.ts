@@ -5,11 +5,9 @@
 import type { Controller } from "../../controller/types.ts";
 import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
 import type { AnyApi, Api, NodeId } from "../../protocol/mod.ts";
+import { type Caller, NODE_CALLER } from "../call.ts";
 import { OWN_CONNECTION_ID } from "./messages.ts";
 import type { ForwardedBy, OutgoingRequests } from "./outgoing.ts";
-
-/** Dummy client connection for requests that the broker itself originates. */
-const OWN_CONNECTION = { id: OWN_CONNECTION_ID, listener: "", gateway: null, remote: { host: "", port: 0 } };
 
 export class NodeRequests {
   readonly #services: { readonly io: Io; readonly controller: Pick<Controller, "image"> };
@@ -31,13 +29,14 @@ export class NodeRequests {
     apiVersion: number,
     request: Request,
     deadline: Deadline,
+    { principal, remote }: Caller = NODE_CALLER,
   ): Promise<Response> {
     if (!this.#outgoing.canReach(node)) throw new IoFailed(`send ${api.name} to`, `node ${node}`, "ENOTCONN");
     const { promise: problem, reject } = Promise.withResolvers<never>();
     const context: ForwardedBy = {
       apiVersion,
       clientId: null,
-      connection: OWN_CONNECTION,
+      connection: { id: OWN_CONNECTION_ID, listener: "", gateway: null, principal, remote },
       deadline,
       services: this.#services,
       // This node decodes the response at once, so the memory of the response is not needed longer.

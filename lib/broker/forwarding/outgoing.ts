@@ -1,7 +1,7 @@
 /** Forwards client requests to other nodes, using one connection per node. */
 import type { OutgoingConnection, PeerNetwork } from "../../peers/mod.ts";
 import type { Controller } from "../../controller/types.ts";
-import { Closed, type Io, IoFailed, type Lease } from "../../io/mod.ts";
+import { Closed, type Deadline, type Io, IoFailed, type Lease } from "../../io/mod.ts";
 import {
   type AnyApi,
   decodeResponse,
@@ -13,14 +13,19 @@ import {
   SyncGroup,
   Writer,
 } from "../../protocol/mod.ts";
-import { type ConnectionInfo, NO_REPLY, type RequestContext } from "../handler.ts";
+import { type ConnectionInfo, NO_REPLY } from "../call.ts";
 import { Forward, Proceed, PURPOSE, Release, sizeProblem } from "./messages.ts";
 
 /** The fields of `RequestContext` that are needed to forward a request. */
-export type ForwardedBy = Pick<RequestContext, "apiVersion" | "clientId" | "deadline" | "holdUntilSent" | "closeConnection"> & {
-  readonly connection: Pick<ConnectionInfo, "id" | "listener" | "gateway" | "remote">;
+export interface ForwardedBy {
+  readonly connection: Pick<ConnectionInfo, "id" | "listener" | "gateway" | "remote" | "principal">;
+  readonly clientId: string | null;
+  readonly apiVersion: number;
+  readonly deadline: Deadline;
   readonly services: { readonly io: Io; readonly controller: Pick<Controller, "image"> };
-};
+  holdUntilSent(lease: Lease): void;
+  closeConnection(why: string): void;
+}
 
 /** The part of a client request that one node is executing. That node may be local or remote. */
 export interface RunningPart {
@@ -77,6 +82,7 @@ export class OutgoingRequests {
       isGateway: gateway !== null,
       host: remote.host,
       port: remote.port,
+      principal: context.connection.principal,
       metadataIndex: controller.image.index,
       budgetMs: Math.max(0, Math.floor(deadline.at - io.clock.mono())),
       request: encodeRequest(api, { apiVersion, correlationId: 0, clientId }, request, this.#writer),

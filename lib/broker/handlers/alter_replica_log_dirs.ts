@@ -10,7 +10,7 @@ import {
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
 import { handler } from "../handler.ts";
-import { missingPartition } from "../operations/missing_partition.ts";
+import { missingPartition } from "../operations/led_partition.ts";
 
 export const alterReplicaLogDirs = handler<AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse>({
   api: AlterReplicaLogDirs,

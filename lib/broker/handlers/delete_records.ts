@@ -49,8 +49,9 @@ export const deleteRecords = handler<DeleteRecordsRequest, DeleteRecordsResponse
   }),
 });
 
-async function deleteFrom(topic: string, at: PartitionRequest, { services, deadline }: RequestContext): Promise<PartitionResponse> {
-  const row = await deleteRecordsBefore(services, topic, at.partitionIndex, toNumberOrInfinity(at.offset), deadline);
+async function deleteFrom(topic: string, at: PartitionRequest, context: RequestContext): Promise<PartitionResponse> {
+  const call = { caller: context.connection, deadline: context.deadline };
+  const row = await deleteRecordsBefore(context.services, topic, at.partitionIndex, toNumberOrInfinity(at.offset), call);
   return row.ok ? { partitionIndex: at.partitionIndex, lowWatermark: row.value, errorCode: 0 } : errorRow(at, row.error);
 }
 

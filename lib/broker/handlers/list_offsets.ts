@@ -21,7 +21,7 @@ import { mapBounded } from "../bounded.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { confirmLeadership, leadershipOf } from "../operations/leadership.ts";
-import { missingPartition } from "../operations/missing_partition.ts";
+import { missingPartition } from "../operations/led_partition.ts";
 import {
   EARLIEST,
   EARLIEST_LOCAL,

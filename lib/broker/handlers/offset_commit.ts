@@ -39,6 +39,8 @@ export const offsetCommit = handler<OffsetCommitRequest, OffsetCommitResponse>({
       retentionMs: request.retentionTimeMs,
       topics,
     }, deadline);
+    // The HTTP API must be able to tell an unknown outcome from a rejected commit.
+    const reported = (error: KafkaErrorName) => context.connection.isInProcess ? error : groupWriteError(error);
     const outcomes = reply.topics[Symbol.iterator]();
     return {
       topics: resolved.map((topic) => {
@@ -46,7 +48,7 @@ export const offsetCommit = handler<OffsetCommitRequest, OffsetCommitResponse>({
         const partitions = reply.error === "NONE" ? outcomes.next().value?.partitions ?? [] : [];
         const errors = new Map(partitions.map(({ partition, error }) => [partition, error]));
         const known = new Set(topic.known.map(({ partition }) => partition));
-        return row(topic, (partition) => !known.has(partition) ? topic.missing : groupWriteError(errors.get(partition) ?? reply.error));
+        return row(topic, (partition) => !known.has(partition) ? topic.missing : reported(errors.get(partition) ?? reply.error));
       }),
     };
   },

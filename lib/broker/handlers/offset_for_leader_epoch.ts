@@ -14,7 +14,7 @@ import {
 } from "../../protocol/mod.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { confirmLeadership, type Leadership, leadershipOf } from "../operations/leadership.ts";
-import { missingPartition } from "../operations/missing_partition.ts";
+import { missingPartition } from "../operations/led_partition.ts";
 
 type PartitionRequest = OffsetForLeaderEpochRequest["topics"][number]["partitions"][number];
 type PartitionResponse = OffsetForLeaderEpochResponse["topics"][number]["partitions"][number];

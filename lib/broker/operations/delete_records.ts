@@ -1,6 +1,6 @@
 /** Deletes the oldest records of a partition, for the Kafka API and the HTTP API. Source: KIP-107. */
-import type { Deadline } from "../../io/mod.ts";
 import { refused, type Row } from "../../state/mod.ts";
+import type { Call } from "../call.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
 import { ledPartition } from "./led_partition.ts";
 import type { Services } from "../services.ts";
@@ -14,7 +14,7 @@ export async function deleteRecordsBefore(
   topic: string,
   index: number,
   offset: number,
-  deadline: Deadline,
+  { deadline }: Call,
 ): Promise<Row<number>> {
   const hosted = services.partitions.byName(topic, index) !== null;
   if (hosted && services.controller.image.topics.get(topic)?.internal === true) {

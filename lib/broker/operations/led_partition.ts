@@ -1,9 +1,15 @@
-/** Returns a partition that this node leads, or an error that names the partition's leader. */
+/** Finds the leader of a partition, or explains why there is none. */
+import { type KafkaErrorName, type NodeId, nodeId } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import { refused, type Row } from "../../state/mod.ts";
-import { missingPartition } from "./missing_partition.ts";
 import type { Services } from "../services.ts";
 
+export interface PartitionName {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+/** Returns a partition that this node leads, or an error that names the partition's leader. */
 export function ledPartition(services: Services, topic: string, index: number): Row<Partition> {
   const partition = services.partitions.byName(topic, index);
   if (partition?.isLeader) return { ok: true, value: partition };
@@ -21,4 +27,26 @@ export function ledPartition(services: Services, topic: string, index: number): 
     );
   }
   return refused(error, `This node does not lead partition ${index} of "${topic}"${leader === -1 ? "" : `: node ${leader} does`}`);
+}
+
+/** Returns the node that leads a partition. Fails with LEADER_NOT_AVAILABLE if there is no leader that works and is reachable. */
+export function leaderOf(services: Services, { topic, partition }: PartitionName): Row<NodeId> {
+  const led = ledPartition(services, topic, partition);
+  if (led.ok) return { ok: true, value: services.nodeId };
+  const leader = services.controller.image.topics.get(topic)?.partitions[partition]?.leader;
+  if (leader === undefined) return led;
+  if (leader === services.nodeId) return refused("LEADER_NOT_AVAILABLE", led.message);
+  if (leader !== -1 && services.nodeRequests?.canReach(nodeId(leader))) return { ok: true, value: nodeId(leader) };
+  return refused(
+    "LEADER_NOT_AVAILABLE",
+    leader === -1
+      ? `Partition ${partition} of "${topic}" has no leader: see /v1/under-replicated-partitions`
+      : `Cannot reach node ${leader}, which leads partition ${partition} of "${topic}": retry in a moment`,
+  );
+}
+
+/** Returns NOT_LEADER_OR_FOLLOWER if another node hosts the partition, otherwise UNKNOWN_TOPIC_OR_PARTITION. */
+export function missingPartition({ controller }: Services, topic: string, partition: number): KafkaErrorName {
+  const exists = controller.image.topics.get(topic)?.partitions[partition] !== undefined;
+  return exists ? "NOT_LEADER_OR_FOLLOWER" : "UNKNOWN_TOPIC_OR_PARTITION";
 }

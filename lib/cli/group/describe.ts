@@ -1,5 +1,6 @@
 /** `barnabas group describe`: members, their partitions, and the lag of a group. */
 import type { AdminApi, GroupDescription } from "../../client/mod.ts";
+import { lagOf, totalLag } from "../../protocol/mod.ts";
 import { command } from "../framework/declare.ts";
 import { explained } from "../framework/errors.ts";
 import { CommandFailed } from "../framework/exit.ts";
@@ -67,9 +68,9 @@ async function withOffsets(out: Output, admin: AdminApi, group: GroupDescription
     const { start, end } = ends[at]!;
     // Without a committed offset, all existing records count as lag.
     const from = row.committed ?? start;
-    return { ...row, end, lag: end === null || from === null ? null : Math.max(0, end - from), memberId };
+    return { ...row, end, lag: from === null ? null : lagOf(from, end), memberId };
   });
-  return { ...group, offsets, lag: offsets.reduce<number | null>((sum, { lag }) => sum === null || lag === null ? null : sum + lag, 0) };
+  return { ...group, offsets, lag: totalLag(offsets) };
 }
 
 function text(out: Output, { groupId, state, protocol, coordinator, members, offsets, lag }: Described): string {

@@ -1,5 +1,6 @@
 /** `barnabas group reset-offsets`: shows the new offsets, and commits them with --execute. Source of the options: KIP-122. */
 import type { AdminApi, KafkaError, TopicPartition } from "../../client/mod.ts";
+import { resetOffset } from "../../protocol/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";
 import { explained } from "../framework/errors.ts";
@@ -69,11 +70,11 @@ async function planned(
   const next = (partition: TopicPartition, row: number): number => {
     if (!isShift) return offsets[row]!;
     const { start, end } = ends[row]!;
-    const from = at(partition) ?? start;
-    if (start === null || end === null || from === null) {
-      throw new CommandFailed(`Partition ${partition.topic}-${partition.partition} has no leader: try again later`);
-    }
-    return Math.min(Math.max(from + target.shift, start), end);
+    const name = `${partition.topic}-${partition.partition}`;
+    if (start === null || end === null) throw new CommandFailed(`Partition ${name} has no leader: try again later`);
+    const shifted = resetOffset({ start, end, atTime: -1, committed: at(partition) }, { kind: "shift", by: target.shift });
+    if (shifted === null) throw new CommandFailed(`Cannot shift partition ${name}: it has no committed offset. Set one with --to`);
+    return shifted.offset;
   };
   return partitions.map((partition, row) => ({ ...partition, current: at(partition), next: next(partition, row) }))
     .sort((a, b) => a.topic < b.topic ? -1 : a.topic > b.topic ? 1 : a.partition - b.partition);

@@ -25,10 +25,11 @@ function listenWithBun(address: Address, serve: HttpHandler): Listener {
     async fetch(request, server) {
       const complete = withAbsoluteUrl(request);
       if (complete === null) return new Response("The Host header is invalid: send a host name or an IP address\n", { status: 400 });
+      const ip = server.requestIP(request);
       // The idle timeout must not end a request that waits for its handler. Bun suspends the timeout by itself at the end of a body.
       if (!hasBody(request)) server.timeout(request, 0);
       try {
-        return await serve(complete);
+        return await serve(complete, ip === null ? null : { host: ip.address, port: ip.port });
       } finally {
         server.timeout(request, IDLE_TIMEOUT_S);
       }

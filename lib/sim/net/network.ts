@@ -155,9 +155,10 @@ export class Network implements SimNet {
       this.#handshake(caller, to, () => !this.#httpRequests.has(exchange), (open, refused = "ECONNREFUSED") => {
         const serve = open?.serve ?? null;
         if (open === null || serve === null) return this.#send(back, caller.owner, () => fail(refused));
+        const remote = { host: from.host, port: caller.host.ephemeralPort() };
         // The client sends the request only after the server's answer to the TCP handshake has arrived.
         this.#send(there, open.owner, () => {
-          Promise.resolve(serve(request)).then(answer, () => fail("ECONNRESET"));
+          Promise.resolve(serve(request, remote)).then(answer, () => fail("ECONNRESET"));
         }, back.delayMs(back.draws));
         this.#onProcessEnd(open.owner, caller.owner, () => !this.#httpRequests.has(exchange), () => fail("ECONNRESET"));
       });

@@ -43,7 +43,7 @@ export interface HttpOperation {
 
 export interface HttpOptions {
   /**
-   * If true, each operation starts at a random node, and moves to the next one after status 421. The client has no timeout of its own, so a
+   * If true, each operation goes to a random node, which forwards it if necessary. The client has no timeout of its own, so a
    * request that a node never answers is a liveness violation. If false, all requests go to node 1.
    */
   readonly usesAllNodes?: boolean;
@@ -90,7 +90,7 @@ export class HttpClient {
   async get(path: string): Promise<HttpResponse | null> {
     for (const node of this.#chooseNodes()) {
       const response = await this.send({ method: "GET", path }, null, node);
-      if (response === null || (response !== "refused" && response.status !== 421)) return response;
+      if (response === null || response !== "refused") return response;
     }
     return null;
   }
@@ -101,16 +101,15 @@ export class HttpClient {
    */
   async change(operation: HttpOperation, key = this.newKey()): Promise<HttpResult> {
     const takesKey = operation.method === "POST" || operation.method === "PATCH";
-    const nodes = this.#chooseNodes();
+    // The operation stays at its node, because nodes do not share idempotency keys.
+    const [node] = this.#chooseNodes();
     let lostResponses = 0;
     let response: HttpResponse | null = null;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       if (tries > 0) await this.#client.sleep(PAUSE_MS);
-      const result = await this.send(operation, takesKey ? key : null, nodes[0]);
+      const result = await this.send(operation, takesKey ? key : null, node);
       if (result === "refused") continue;
       if (result === null) lostResponses++;
-      // After a lost response, the operation stays at its node, because nodes do not share idempotency keys.
-      else if (result.status === 421 && lostResponses === 0 && nodes.length > 1) nodes.shift();
       else if (result.body?.type !== KEY_IN_USE) {
         response = result;
         break;

@@ -19,7 +19,15 @@ const GROUP = "http-group";
 /** Sum of the pauses of a client, on average. Clients work during most of the faults. */
 const SPAN_MS = 8_000;
 /** Paths whose content is not checked. Like all requests, they must get a response, and not status 500. */
-const VIEWS = ["/v1/cluster", "/v1/quorum", "/v1/under-replicated-partitions", "/v1/groups", `/v1/groups/${GROUP}`];
+const VIEWS = [
+  "/v1/cluster",
+  "/v1/quorum",
+  "/v1/under-replicated-partitions",
+  "/v1/groups",
+  "/v1/transactions",
+  "/v1/brokers/1/configs",
+  `/v1/groups/${GROUP}`,
+];
 
 export const httpCluster: Workload = {
   kind: KIND,

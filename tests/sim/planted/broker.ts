@@ -245,8 +245,8 @@ function refuseCommit(`,
   planted(
     "an offset reset over HTTP is confirmed before it is committed",
     "lib/admin/v1/routes/groups.ts",
-    "await applyReset(services, id, steps, deadline);",
-    "applyReset(services, id, steps, deadline).catch(() => {});",
+    "await applyReset(services, id, steps, { caller, deadline });",
+    "applyReset(services, id, steps, { caller, deadline }).catch(() => {});",
   ),
   planted(
     "a list of topics over HTTP omits the last one",

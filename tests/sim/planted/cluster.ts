@@ -173,7 +173,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "records from HTTP are forwarded to their leader with acks=1",
     tier,
-    file: "lib/admin/v1/records/write_batch.ts",
+    file: "lib/broker/operations/write_batch.ts",
     line: "    acks,\n    timeoutMs:",
     wrong: "    acks: 1,\n    timeoutMs:",
     seedsMax: 300,

@@ -1,14 +1,17 @@
 /** Reads groups and their offsets from this node's coordinator. */
-import type { Services } from "../../../broker/mod.ts";
+import { type Call, type Committed, committedOffsets, type Services } from "../../../broker/mod.ts";
 import type { GroupCoordinator } from "../../../coordinator/types.ts";
-import { assignedPartitions, type AssignedTopic } from "./assignment.ts";
 import type { Deadline } from "../../../io/mod.ts";
-import { type KafkaErrorName, OFFSETS_TOPIC } from "../../../protocol/mod.ts";
-import type { Committed } from "../../lag.ts";
+import { ConsumerProtocolAssignment, decodeVersionedOrNull, type KafkaErrorName, OFFSETS_TOPIC } from "../../../protocol/mod.ts";
 import { confirmCoordinator, notCoordinator } from "../not_coordinator.ts";
 import { Refused } from "../status.ts";
 
 type ListedGroup = ReturnType<GroupCoordinator["list"]>["groups"][number];
+
+interface AssignedTopic {
+  readonly topic: string;
+  readonly partitions: readonly number[];
+}
 
 /** A consumer group of the classic protocol or of the newer consumer protocol (KIP-848). */
 export interface ShownGroup extends Omit<ListedGroup, "type"> {
@@ -35,7 +38,7 @@ function isThere(services: Services, groupId: string, error: KafkaErrorName): bo
   if (error === "COORDINATOR_LOAD_IN_PROGRESS") {
     throw new Refused(error, "The node is still loading its groups: retry in a moment");
   }
-  throw notCoordinator(services, error, `group "${groupId}"`, OFFSETS_TOPIC, services.groups.partitionFor(groupId));
+  throw notCoordinator(services, `group "${groupId}"`, OFFSETS_TOPIC, services.groups.partitionFor(groupId));
 }
 
 /**
@@ -51,6 +54,12 @@ export async function groupOf(services: Services, groupId: string, deadline: Dea
   const { state, protocolType, protocolName: protocol } = group;
   const members = group.members.map((member) => ({ ...member, assignment: assignedPartitions(member.assignment) }));
   return { groupId, state, protocolType, protocol, members };
+}
+
+/** Decodes the assignment of a member of a classic group. */
+export function assignedPartitions(assignment: Uint8Array): readonly AssignedTopic[] | null {
+  if (assignment.length === 0) return [];
+  return decodeVersionedOrNull(ConsumerProtocolAssignment, assignment)?.value.assignedPartitions ?? null;
 }
 
 /** Returns a group of the newer consumer protocol (KIP-848), or null. */
@@ -78,7 +87,7 @@ export async function groupNamed(services: Services, groupId: string, deadline: 
  * Returns the committed offsets of a group. Empty if the group does not exist. Call `groupOf` first, which checks the lease.
  * @throws {Refused} if this node does not coordinate the group, or is still loading it.
  */
-export async function committedOf(services: Services, groupId: string, deadline: Deadline): Promise<readonly Committed[]> {
-  const { error, partitions } = await services.groups.lag(groupId, deadline);
-  return isThere(services, groupId, error) ? partitions : [];
+export async function committedOf(services: Services, groupId: string, call: Call): Promise<readonly Committed[]> {
+  const { error, offsets } = await committedOffsets(services, groupId, call);
+  return isThere(services, groupId, error) ? offsets : [];
 }

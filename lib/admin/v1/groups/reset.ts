@@ -2,25 +2,17 @@
  * Resets the offsets of a group, like `kafka-consumer-groups --reset-offsets`. First plans and checks all changes, then commits them
  * together. A dry run only plans. The group must have no members, because running consumers would overwrite the offsets.
  */
-import { addInt64, type Int64, toNumberOrInfinity } from "../../../protocol/mod.ts";
-import { EARLIEST, LATEST, type Services } from "../../../broker/mod.ts";
-import type { PartitionLag } from "../../../coordinator/types.ts";
-import type { Deadline } from "../../../io/mod.ts";
-import { leaderOffsets, type PartitionName } from "../../leaders.ts";
+import { type Call, EARLIEST, LATEST, leaderOffsets, type PartitionName, type Services } from "../../../broker/mod.ts";
+import { errorName, type Int64, OffsetCommit, resetOffset, type ResetPosition, type ResetTarget } from "../../../protocol/mod.ts";
 import type { FieldError } from "../../problem.ts";
 import { Refused } from "../status.ts";
 import { topicNamed } from "../topic_schemas.ts";
 import { committedOf } from "./committed.ts";
 
-export type Target =
-  | { readonly kind: "earliest" }
-  | { readonly kind: "latest" }
-  | { readonly kind: "timestamp"; readonly timestamp: Int64 }
-  | { readonly kind: "offset"; readonly offset: number }
-  | { readonly kind: "shift"; readonly by: number };
+const OFFSET_COMMIT_VERSION = 10;
 
 export interface ResetRequest {
-  readonly to: Target;
+  readonly to: ResetTarget;
   /** Topics to reset. Null means all partitions with a committed offset. */
   readonly topics: readonly { readonly topic: string; readonly partitions?: readonly number[] | undefined }[] | null;
 }
@@ -35,23 +27,15 @@ export interface ResetStep {
   readonly isClamped: boolean;
 }
 
-interface PartitionOffsets extends PartitionName {
-  readonly start: number;
-  readonly end: number;
-  /** Offset of the first record at or after the requested time. -1 if there is no such record, or the request has no time. */
-  readonly atTime: number;
-  readonly committed: PartitionLag["committed"] | null;
-}
-
 /** Calculates each partition's new offset without committing it. The result is sorted by topic and partition. @throws {Refused} */
 export async function planReset(
   services: Services,
   groupId: string,
   request: ResetRequest,
-  deadline: Deadline,
+  call: Call,
 ): Promise<readonly ResetStep[]> {
   const committed = new Map(
-    (await committedOf(services, groupId, deadline)).map((row) => [`${row.topic}/${row.partition}`, row.committed]),
+    (await committedOf(services, groupId, call)).map((row) => [`${row.topic}/${row.partition}`, row.committed.offset]),
   );
   const asked = request.topics === null ? namesOf(committed) : request.topics.flatMap((row, at) => expanded(services, row, at));
   if (asked.length === 0) {
@@ -62,7 +46,7 @@ export async function planReset(
   const { to } = request;
   const names = asked.map(({ topic, index }) => ({ topic, partition: index }));
   const offsetsAt = async (timestamp: Int64) =>
-    (await leaderOffsets(services, names, timestamp, deadline)).map((row, own) => {
+    (await leaderOffsets(services, names, timestamp, call)).map((row, own) => {
       if (row.ok) return row.value;
       const { at } = asked[own]!;
       throw new Refused(row.error, row.message, at !== null && row.error === "UNKNOWN_TOPIC_OR_PARTITION" ? [at] : undefined);
@@ -84,46 +68,39 @@ export async function planReset(
   return steps.sort((a, b) => a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1);
 }
 
-function step(offsets: PartitionOffsets, to: Target): ResetStep {
-  const { topic, partition, start, end, committed } = offsets;
-  const wanted = offsetOf(offsets, to);
-  const after = Math.min(Math.max(wanted, start), end);
-  return { topic, partition, before: committed?.offset ?? null, after, isClamped: after !== wanted };
-}
-
-function offsetOf({ topic, partition, start, end, atTime, committed }: PartitionOffsets, to: Target): number {
-  switch (to.kind) {
-    case "earliest":
-      return start;
-    case "latest":
-      return end;
-    case "timestamp":
-      return atTime === -1 ? end : atTime;
-    case "offset":
-      return to.offset;
-    case "shift":
-      if (committed !== null) return toNumberOrInfinity(addInt64(committed.offset, to.by));
-      throw new Refused(
-        "INVALID_REQUEST",
-        `Cannot shift partition ${partition} of "${topic}": it has no committed offset`,
-        [
-          { in: "body", path: "/to/kind", accepted: "earliest, latest, timestamp or offset if there is no committed offset", got: "shift" },
-        ],
-      );
-  }
+function step(position: PartitionName & ResetPosition, to: ResetTarget): ResetStep {
+  const { topic, partition, committed } = position;
+  const reset = resetOffset(position, to);
+  if (reset !== null) return { topic, partition, before: committed, after: reset.offset, isClamped: reset.isClamped };
+  throw new Refused("INVALID_REQUEST", `Cannot shift partition ${partition} of "${topic}": it has no committed offset`, [
+    { in: "body", path: "/to/kind", accepted: "earliest, latest, timestamp or offset if there is no committed offset", got: "shift" },
+  ]);
 }
 
 /** Commits the planned offsets. @throws {Refused} if the group has members, before anything is changed. */
-export async function applyReset(services: Services, groupId: string, steps: readonly ResetStep[], deadline: Deadline): Promise<void> {
+export async function applyReset(services: Services, groupId: string, steps: readonly ResetStep[], call: Call): Promise<void> {
   const topics = [...Map.groupBy(steps, ({ topic }) => topic)].map(([topic, own]) => ({
-    topic,
+    name: topic,
     topicId: topicNamed(topic, services).topicId,
-    partitions: own.map(({ partition, after }) => ({ partition, offset: after, leaderEpoch: -1, metadata: "" })),
+    partitions: own.map(({ partition, after }) => ({
+      partitionIndex: partition,
+      committedOffset: after,
+      committedLeaderEpoch: -1,
+      committedMetadata: "",
+    })),
   }));
-  const fence = { groupId, memberId: "", instanceId: null, generation: -1 };
-  const reply = await services.groups.commit({ ...fence, knowsGroupIdNotFound: true, retentionMs: -1, topics }, deadline);
-  const inside = reply.topics.flatMap(({ partitions }) => partitions).find(({ error }) => error !== "NONE");
-  const error = reply.error !== "NONE" ? reply.error : inside?.error ?? "NONE";
+  // Only a commit on this node can tell an unknown outcome from a rejection.
+  const coordinatorError = services.groups.describe(groupId).error;
+  if (coordinatorError !== "NONE") throw new Refused(coordinatorError);
+  const request = { groupId, memberId: "", groupInstanceId: null, generationIdOrMemberEpoch: -1, retentionTimeMs: -1, topics };
+  const rows = await services.execute(
+    OffsetCommit,
+    OFFSET_COMMIT_VERSION,
+    request,
+    call,
+    ({ topics }) => topics.flatMap((row) => row.partitions),
+  );
+  const error = errorName(rows.find(({ errorCode }) => errorCode !== 0)?.errorCode ?? 0);
   if (error === "UNKNOWN_MEMBER_ID") throw new Refused("NON_EMPTY_GROUP", hasMembers(groupId));
   if (error !== "NONE") throw new Refused(error);
 }

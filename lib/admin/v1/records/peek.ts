@@ -1,15 +1,12 @@
 /** Reads one page of records from a partition, limited by count and size. Commits no offsets and does not wait for new records. */
+import { type Call, readBatches, type Services } from "../../../broker/mod.ts";
 import { type Deadline, type Io, narrow } from "../../../io/mod.ts";
 import {
-  AbortedTransactions,
   addInt64,
   BATCH_HEADER_BYTES,
-  type BatchHeader,
-  batchSize,
   compressionOf,
   decompressAsync,
   DecompressionLimitExceeded,
-  forEachBatch,
   forEachRecord,
   hasLogAppendTime,
   type Int64,
@@ -59,60 +56,45 @@ const DECOMPRESSED_BYTES_MAX = 16 * 1024 * 1024;
 export const readableEnd = (partition: Partition, isCommittedOnly: boolean): number =>
   isCommittedOnly ? partition.lastStableOffset : partition.highWatermark;
 
-export async function peek(
-  partition: Partition,
-  { from, limit, maxBytes, isCommittedOnly }: PeekRequest,
-  io: Io,
-  deadline: Deadline,
-): Promise<Peeked> {
+export async function peek(services: Services, partition: Partition, request: PeekRequest, call: Call): Promise<Peeked> {
+  const { from, limit, maxBytes, isCommittedOnly } = request;
   const end = readableEnd(partition, isCommittedOnly);
+  const range = { topic: partition.topic, partition: partition.partition, maxBytes: READ_BYTES, isCommittedOnly };
   const records: PeekedRecord[] = [];
   let offset = from;
   let bytes = 0;
-  for (let reads = 0; reads < READS_MAX && offset < end; reads++) {
-    const { records: read, abortedTransactions } = await partition.read(
-      { fetchOffset: offset, maxBytes: READ_BYTES, atLeastOne: true, reader: isCommittedOnly ? "committed" : "consumer" },
-      deadline,
-    );
-    try {
-      const whole = joined(read.chunks, read.byteLength);
-      const aborted = new AbortedTransactions(abortedTransactions ?? []);
-      const places: number[] = [];
-      forEachBatch(whole, (at) => void places.push(at));
-      if (places.length === 0) break;
-      for (const at of places) {
-        const header = readBatchHeader(whole, at);
-        // A later read can return batches that were not yet readable when the page began.
-        if (header.baseOffset >= end) return { records, nextOffset: end };
-        const after = header.baseOffset + header.lastOffsetDelta + 1;
-        if (aborted.isVisible(whole, at)) {
-          const batch = await opened(whole, at, header, io, deadline).catch((error: unknown) => {
-            if (error instanceof Refused && records.length > 0) return null;
-            throw error;
-          });
-          // End the page before an unreadable batch. The request for the next page gets the error.
-          if (batch === null) return { records, nextOffset: header.baseOffset };
-          for (const record of batch) {
-            if (record.offset < offset) continue;
-            const size = sizeOf(record);
-            if (records.length === limit || (records.length > 0 && bytes + size > maxBytes)) return { records, nextOffset: record.offset };
-            records.push(record);
-            bytes += size;
-          }
-        }
-        offset = Math.max(offset, after);
+  // An empty page also needs a read, because the caller sees the offsets of the partition only if the Fetch handler accepts the request.
+  for (let reads = 0; reads === 0 || reads < READS_MAX && offset < end; reads++) {
+    const read = await readBatches(services, { ...range, from: offset }, call);
+    if (!read.ok) throw new Refused(read.error, read.message);
+    if (read.value.length === 0) break;
+    for (const { baseOffset, nextOffset, bytes: visible } of read.value) {
+      // A read can return batches that were not yet readable when the page began.
+      if (baseOffset >= end) return { records, nextOffset: Math.max(from, end) };
+      const batch = visible === null ? [] : await opened(visible, services.io, call.deadline).catch((error: unknown) => {
+        if (error instanceof Refused && records.length > 0) return null;
+        throw error;
+      });
+      // End the page before an unreadable batch. The request for the next page gets the error.
+      if (batch === null) return { records, nextOffset: baseOffset };
+      for (const record of batch) {
+        if (record.offset < offset) continue;
+        const size = sizeOf(record);
+        if (records.length === limit || (records.length > 0 && bytes + size > maxBytes)) return { records, nextOffset: record.offset };
+        records.push(record);
+        bytes += size;
       }
-    } finally {
-      read.lease.release();
+      offset = Math.max(offset, nextOffset);
     }
   }
   return { records, nextOffset: Math.max(from, Math.min(offset, end)) };
 }
 
-async function opened(bytes: Uint8Array, at: number, header: BatchHeader, io: Io, deadline: Deadline): Promise<PeekedRecord[]> {
+async function opened(bytes: Uint8Array, io: Io, deadline: Deadline): Promise<PeekedRecord[]> {
+  const header = readBatchHeader(bytes);
   const codec = compressionOf(header);
   if (codec === null) throw new Refused("UNSUPPORTED_COMPRESSION_TYPE", `The batch at offset ${header.baseOffset} has an unknown codec`);
-  const packed = bytes.subarray(at + BATCH_HEADER_BYTES, at + batchSize(bytes, at));
+  const packed = bytes.subarray(BATCH_HEADER_BYTES);
   const inner = narrow(deadline, "admin.decompress", io.clock.mono(), Infinity);
   const payload = codec === "none"
     ? packed
@@ -137,17 +119,6 @@ async function opened(bytes: Uint8Array, at: number, header: BatchHeader, io: Io
     });
   });
   return records;
-}
-
-/** Joins the chunks in a new buffer, because the log may reuse its own buffers while the response is built. */
-function joined(chunks: readonly Uint8Array[], byteLength: number): Uint8Array {
-  const whole = new Uint8Array(byteLength);
-  let at = 0;
-  for (const chunk of chunks) {
-    whole.set(chunk, at);
-    at += chunk.length;
-  }
-  return whole;
 }
 
 /** Returns the size that counts for `maxBytes`. An empty header counts one byte, because a record can have millions of them. */

@@ -2,15 +2,12 @@
  * Writes the records of an HTTP request to a topic. Chooses partitions like a Kafka producer, writes one batch per partition and waits for
  * the acknowledgement. Not meant for bulk loads.
  */
-import type { Services } from "../../../broker/mod.ts";
+import { type Call, leaderOf, type Services, writeBatch } from "../../../broker/mod.ts";
 import { murmur2, partitionOfHash } from "../../../client/mod.ts";
-import type { Deadline } from "../../../io/mod.ts";
 import { type CompressionType, encodeBatch, type Int64, type KafkaErrorName, type RecordHeader } from "../../../protocol/mod.ts";
 import type { TopicImage } from "../../../state/mod.ts";
-import { leaderOf } from "../../leaders.ts";
 import type { FieldError } from "../../problem.ts";
 import { Refused } from "../status.ts";
-import { writeBatch } from "./write_batch.ts";
 
 export interface RecordToProduce {
   readonly partition: number | null;
@@ -44,7 +41,7 @@ export async function produceRecords(
   topic: TopicImage,
   records: readonly RecordToProduce[],
   { acks, compression }: ProduceOptions,
-  deadline: Deadline,
+  call: Call,
 ): Promise<readonly Produced[]> {
   if (topic.internal) throw new Refused("INVALID_TOPIC_EXCEPTION", `Cannot produce to "${topic.name}": it is an internal topic`);
   const nowMs = services.io.clock.wall();
@@ -62,7 +59,7 @@ export async function produceRecords(
   for (const [partition, own] of groups) checkExists(services, topic, partition, own[0]!.index);
   const rows = new Array<Produced>(records.length);
   await Promise.all(groups.map(async ([partition, own]) => {
-    const result = await writeBatch(services, { topic, partition, bytes: encodeBatch({ records: own, compression }), acks }, deadline);
+    const result = await writeBatch(services, { topic, partition, bytes: encodeBatch({ records: own, compression }), acks }, call);
     for (const [at, { index, timestamp }] of own.entries()) {
       rows[index] = {
         partition,

@@ -4,7 +4,7 @@ import { isUnexpected } from "../../../broker/mod.ts";
 import type { FollowerLag } from "../../../replication/mod.ts";
 import type { BrokerImage, MetadataImage } from "../../../state/mod.ts";
 import { VERSION } from "../../../version.ts";
-import type { AdminContext } from "../../mod.ts";
+import type { AdminContext } from "../../context.ts";
 import type { Api } from "../operation.ts";
 import { brokerParam, count, field, flag, text } from "../params.ts";
 import { shortWait } from "../short_wait.ts";

@@ -1,14 +1,13 @@
 /** Operations that list and change the settings of topics and brokers. The `config` module defines the settings. */
 import { z } from "@hono/zod-openapi";
-import { settingsOf } from "../../../broker/mod.ts";
+import { type Services, settingsOf } from "../../../broker/mod.ts";
 import { CONFIG_SOURCE_CODES, CONFIG_TYPE_CODES, type ConfigRow, isDefault } from "../../../config/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import type { ConfigOperation, ConfigResourceType } from "../../../state/mod.ts";
-import type { AdminContext } from "../../mod.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
 import { booleanParam, brokerParam, field, flag, text, topicName, validateOnly } from "../params.ts";
-import { Refused, WrongNode } from "../status.ts";
+import { OnOtherNode, Refused } from "../status.ts";
 import { brokerWithId, givenConfigs, topicNamed } from "../topic_schemas.ts";
 
 const tag = "configs";
@@ -70,7 +69,7 @@ interface Resource {
   readonly name: string;
 }
 
-export function configRoutes(api: Api, { services }: AdminContext): void {
+export function configRoutes(api: Api, services: Services): void {
   const changes =
     "Checks all changes before it applies any. They are in effect when the response arrives, which contains the changed settings.";
   const topicParams = { topic: topicName };
@@ -78,7 +77,7 @@ export function configRoutes(api: Api, { services }: AdminContext): void {
   const brokerParams = { broker: brokerParam };
   const ofBroker = ({ broker }: { readonly broker: number }): Resource => {
     const { id } = brokerWithId(broker, services);
-    if (id !== services.nodeId) throw new WrongNode(`This node does not have the settings of broker ${id}: send the request to node ${id}`);
+    if (id !== services.nodeId) throw new OnOtherNode(id, "BROKER_NOT_AVAILABLE", "has these settings");
     return { type: "broker", name: String(id) };
   };
 
@@ -116,13 +115,12 @@ export function configRoutes(api: Api, { services }: AdminContext): void {
     id: "listBrokerConfigs",
     tag,
     summary: "List settings of a broker",
-    description:
-      "All settings with their value, its source, lower-priority values, and a description. Ask each broker for its own settings.",
+    description: "All settings with their value, its source, lower-priority values, and a description. The broker must be running.",
     params: brokerParams,
     query,
     answer: ConfigPage,
     answers: { 200: "A page of settings" },
-    problems: [404, 421],
+    problems: [404],
   }, ({ params, query }) => ({ status: 200, body: listed(ofBroker(params), query) }));
 
   api.add({
@@ -131,12 +129,12 @@ export function configRoutes(api: Api, { services }: AdminContext): void {
     id: "changeBrokerConfigs",
     tag,
     summary: "Set and remove settings of a broker",
-    description: `Only settings that are not \`readOnly\`; the others need a restart. Send the request to the broker itself. ${changes}`,
+    description: `Only settings that are not \`readOnly\`; the others need a restart. The broker must be running. ${changes}`,
     params: brokerParams,
     body: ConfigChange,
     answer: ConfigPage,
     answers: { 200: "The changed settings" },
-    problems: [404, 421, 507],
+    problems: [404, 507],
   }, async ({ params, body, deadline }) => ({ status: 200, body: await changed(ofBroker(params), body, deadline) }));
 
   api.add({

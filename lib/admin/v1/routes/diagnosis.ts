@@ -3,7 +3,7 @@ import { z } from "@hono/zod-openapi";
 import { OUTCOMES } from "../../diagnosis/addresses.ts";
 import { FINDING_IDS, SEVERITIES } from "../../diagnosis/finding.ts";
 import { diagnoser } from "../../diagnosis/mod.ts";
-import type { AdminContext } from "../../mod.ts";
+import type { AdminContext } from "../../context.ts";
 import type { Api } from "../operation.ts";
 import { field, flag, text } from "../params.ts";
 

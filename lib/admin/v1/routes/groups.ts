@@ -1,8 +1,7 @@
 /** Operations on consumer groups: list, show, delete, and reset offsets. */
-import { int64ToJson } from "../../../protocol/mod.ts";
+import { errorName, int64ToJson, ListGroups, totalLag } from "../../../protocol/mod.ts";
 import { z } from "@hono/zod-openapi";
-import { totalLag, withLag } from "../../lag.ts";
-import type { AdminContext } from "../../mod.ts";
+import { type Services, withLag } from "../../../broker/mod.ts";
 import { committedOf, groupNamed, groupOf } from "../groups/committed.ts";
 import { applyReset, hasMembers, planReset } from "../groups/reset.ts";
 import type { Api } from "../operation.ts";
@@ -27,6 +26,7 @@ import { Refused } from "../status.ts";
 import { topicNamed } from "../topic_schemas.ts";
 
 const tag = "groups";
+const LIST_GROUPS_VERSION = 5;
 const STATES = ["Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Stable", "Dead"] as const;
 
 const state = field(z.enum(STATES), "State of the group. Its members consume records only in `Stable`", "Stable");
@@ -141,16 +141,14 @@ const ResetResult = z.object({
 const DeletedOffsets = z.object({ groupId, topic: topicName, partitions }).openapi("DeletedOffsets");
 const DeletedGroup = z.object({ groupId }).openapi("DeletedGroup");
 
-export function groupRoutes(api: Api, { services }: AdminContext): void {
-  const { groups } = services;
-
+export function groupRoutes(api: Api, services: Services): void {
   api.add({
     method: "get",
     path: "/v1/groups",
     id: "listGroups",
     tag,
     summary: "List groups",
-    description: "Groups that this node coordinates.",
+    description: "Groups of all nodes.",
     query: {
       state: z.enum(STATES).optional().openapi({ description: "Only groups in this state", example: "Stable" }),
       prefix: idPrefix,
@@ -158,15 +156,21 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     },
     answer: GroupPage,
     answers: { 200: "A page of groups" },
-  }, ({ query: { state, prefix = "", ...page } }) => {
-    const { error, groups: all } = groups.list();
-    if (error !== "NONE") throw new Refused(error, "The node has not loaded all its groups: retry in a moment, or see /v1/logs");
-    const wanted = all.filter((group) => (state === undefined || group.state === state) && group.groupId.startsWith(prefix));
-    const { rows, nextCursor } = pageByText(wanted, ({ groupId }) => groupId, page);
-    return {
-      status: 200,
-      body: { groups: rows.map(({ groupId, state, protocolType }) => ({ groupId, state, protocolType })), nextCursor },
-    };
+  }, async ({ query: { state, prefix = "", ...page }, ...call }) => {
+    const request = { statesFilter: state === undefined ? [] : [state], typesFilter: [] };
+    const { errorCode, groups } = await services.execute(ListGroups, LIST_GROUPS_VERSION, request, call, (response) => response);
+    if (errorCode !== 0) {
+      throw new Refused(errorName(errorCode), "Cannot list the groups of all nodes: retry in a moment, or see /v1/diagnosis");
+    }
+    // Two nodes may list a group while its coordinator changes.
+    const wanted = new Map(groups.filter(({ groupId }) => groupId.startsWith(prefix)).map((group) => [group.groupId, group]));
+    const { rows, nextCursor } = pageByText(wanted.values(), ({ groupId }) => groupId, page);
+    const listed = rows.map(({ groupId, groupState, protocolType }) => ({
+      groupId,
+      state: groupState as typeof STATES[number],
+      protocolType,
+    }));
+    return { status: 200, body: { groups: listed, nextCursor } };
   });
 
   api.add({
@@ -179,11 +183,12 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     params: { group: groupId },
     answer: GroupDetail,
     answers: { 200: "The group" },
-    problems: [404, 421],
-  }, async ({ params, deadline }) => {
+    problems: [404],
+  }, async ({ params, caller, deadline }) => {
     const { groupId, state, protocolType, protocol, members } = await groupNamed(services, params.group, deadline);
-    const lags = await withLag(services, await committedOf(services, groupId, deadline), shortWait(services.io, deadline));
-    const { nodeId } = await groups.locate(groupId, deadline);
+    const committed = await committedOf(services, groupId, { caller, deadline });
+    const lags = await withLag(services, committed, { caller, deadline: shortWait(services.io, deadline) });
+    const { nodeId } = await services.groups.locate(groupId, deadline);
     return {
       status: 200,
       body: {
@@ -214,10 +219,10 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     params: { group: groupId },
     answer: DeletedGroup,
     answers: { 200: "The deleted group" },
-    problems: [404, 409, 421, 507],
+    problems: [404, 409, 507],
   }, async ({ params, deadline }) => {
     const { groupId } = await groupNamed(services, params.group, deadline);
-    const [row] = await groups.deleteGroups([groupId], deadline);
+    const [row] = await services.groups.deleteGroups([groupId], deadline);
     if (row!.error === "NON_EMPTY_GROUP") throw new Refused(row!.error, hasMembers(groupId));
     if (row!.error !== "NONE") throw new Refused(row!.error);
     return { status: 200, body: { groupId } };
@@ -237,12 +242,12 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     },
     answer: GroupOffsets,
     answers: { 200: "A page of offsets" },
-    problems: [404, 421],
-  }, async ({ params, query: { topic, ...page }, deadline }) => {
+    problems: [404],
+  }, async ({ params, query: { topic, ...page }, caller, deadline }) => {
     const { groupId } = await groupNamed(services, params.group, deadline);
-    const all = (await committedOf(services, groupId, deadline)).filter((row) => topic === undefined || row.topic === topic);
+    const all = (await committedOf(services, groupId, { caller, deadline })).filter((row) => topic === undefined || row.topic === topic);
     const { rows, nextCursor } = pageByText(all, (row) => partitionSortKey(row.topic, row.partition), page);
-    const lags = await withLag(services, rows, shortWait(services.io, deadline));
+    const lags = await withLag(services, rows, { caller, deadline: shortWait(services.io, deadline) });
     const offsets = lags.map(({ topic, partition, committed, endOffset, lag }) => ({
       topic,
       partition,
@@ -267,7 +272,7 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     query: { topic: topicName, partition: partitionParam.optional() },
     answer: DeletedOffsets,
     answers: { 200: "The deleted offsets. Missing ones are ignored" },
-    problems: [404, 409, 421, 507],
+    problems: [404, 409, 507],
   }, async ({ params, query, deadline }) => {
     const { groupId } = await groupNamed(services, params.group, deadline);
     const topic = topicNamed(query.topic, services);
@@ -279,7 +284,7 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
       );
     }
     const partitions = query.partition === undefined ? all : [query.partition];
-    const reply = await groups.deleteOffsets({ groupId, topics: [{ topic: topic.name, partitions }] }, deadline);
+    const reply = await services.groups.deleteOffsets({ groupId, topics: [{ topic: topic.name, partitions }] }, deadline);
     const inside = reply.topics.flatMap(({ partitions }) => partitions).find(({ error }) => error !== "NONE");
     const error = reply.error !== "NONE" ? reply.error : inside?.error ?? "NONE";
     if (error !== "NONE") throw new Refused(error, error === "NON_EMPTY_GROUP" ? hasMembers(groupId) : null);
@@ -299,21 +304,21 @@ export function groupRoutes(api: Api, { services }: AdminContext): void {
     body: Reset,
     answer: ResetResult,
     answers: { 200: "The changes, or the planned ones" },
-    problems: [404, 409, 421, 507],
-  }, async ({ params, body, deadline }) => {
+    problems: [404, 409, 507],
+  }, async ({ params, body, caller, deadline }) => {
     const id = params.group;
     const group = await groupOf(services, id, deadline);
     if (group !== null && group.members.length > 0) throw new Refused("NON_EMPTY_GROUP", hasMembers(id));
     if (group === null && body.topics === undefined) {
       throw new Refused("GROUP_ID_NOT_FOUND", `There is no group "${id}": set "topics" to create offsets for it`);
     }
-    const steps = await planReset(services, id, { to: body.to, topics: body.topics ?? null }, deadline);
+    const steps = await planReset(services, id, { to: body.to, topics: body.topics ?? null }, { caller, deadline });
     if (!body.dryRun) {
-      const { error } = await groups.locate(id, deadline);
+      const { error } = await services.groups.locate(id, deadline);
       if (error !== "NONE") throw new Refused(error, "There is no coordinator yet: retry in a moment");
-      // The first group has no coordinator until `locate` creates the offsets topic. Throws if the coordinator is another node.
+      // The first group has no coordinator until `locate` creates the offsets topic. Forwards the request if the coordinator is another node.
       await groupOf(services, id, deadline);
-      await applyReset(services, id, steps, deadline);
+      await applyReset(services, id, steps, { caller, deadline });
     }
     const offsets = steps.map(({ topic, partition, before, after, isClamped }) => ({
       topic,

@@ -1,6 +1,6 @@
 /** Operations on the leaders and in-sync replicas of all partitions: find partitions with missing replicas, and hold elections. */
 import { z } from "@hono/zod-openapi";
-import type { AdminContext } from "../../mod.ts";
+import type { AdminContext } from "../../context.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery, partitionSortKey } from "../paging.ts";
 import { field, flag, orNull, partitionIndex, topicName } from "../params.ts";

@@ -1,6 +1,6 @@
 /** Returns the latest log lines of the node, for users who cannot read its standard error. */
 import { z } from "@hono/zod-openapi";
-import type { AdminContext } from "../../mod.ts";
+import type { AdminContext } from "../../context.ts";
 import type { Api } from "../operation.ts";
 import { field, text } from "../params.ts";
 

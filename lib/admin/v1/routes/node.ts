@@ -2,7 +2,7 @@
 import { z } from "@hono/zod-openapi";
 import type { ConnectionState } from "../../../broker/mod.ts";
 import { formatAddress } from "../../../config/mod.ts";
-import type { AdminContext } from "../../mod.ts";
+import type { AdminContext } from "../../context.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByNumber, pageByText, pageQuery, partitionSortKey } from "../paging.ts";
 import { count, field, partitionIndex, text, topicName } from "../params.ts";

@@ -1,8 +1,7 @@
 /** Operations on a partition: list its producers, and delete old records. */
 import { int64ToJson } from "../../../protocol/mod.ts";
 import { z } from "@hono/zod-openapi";
-import { deleteRecordsBefore, LATEST } from "../../../broker/mod.ts";
-import type { AdminContext } from "../../mod.ts";
+import { deleteRecordsBefore, LATEST, type Services } from "../../../broker/mod.ts";
 import { checkEndIsKnown, led } from "../led_partition.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByNumber, pageQuery } from "../paging.ts";
@@ -33,7 +32,7 @@ const DeletedRecords = z.object({
   startOffset: offset("New first offset"),
 }).openapi("DeletedRecords");
 
-export function partitionRoutes(api: Api, { services }: AdminContext): void {
+export function partitionRoutes(api: Api, services: Services): void {
   api.add({
     method: "get",
     path: "/v1/topics/{topic}/partitions/{partition}/producers",
@@ -45,7 +44,7 @@ export function partitionRoutes(api: Api, { services }: AdminContext): void {
     query: pageQuery,
     answer: ProducerPage,
     answers: { 200: "A page of producers" },
-    problems: [404, 421],
+    problems: [404],
   }, async ({ params, query, deadline }) => {
     const partition = await led(services, params, deadline);
     const { rows, nextCursor } = pageByNumber(partition.producers(), ({ producerId }) => producerId, query);
@@ -76,11 +75,14 @@ export function partitionRoutes(api: Api, { services }: AdminContext): void {
     },
     answer: DeletedRecords,
     answers: { 200: "The new first offset" },
-    problems: [404, 421, 507],
-  }, async ({ params: { topic, partition }, query, deadline }) => {
+    problems: [404, 507],
+  }, async ({ params: { topic, partition }, query, caller, deadline }) => {
     const local = await led(services, { topic, partition }, deadline);
     if (query.before === "latest" || query.before > local.highWatermark) checkEndIsKnown(local);
-    const row = await deleteRecordsBefore(services, topic, partition, query.before === "latest" ? LATEST : query.before, deadline);
+    const row = await deleteRecordsBefore(services, topic, partition, query.before === "latest" ? LATEST : query.before, {
+      caller,
+      deadline,
+    });
     if (!row.ok) throw new Refused(row.error, row.message);
     return { status: 200, body: { topic, partition, startOffset: row.value } };
   });

@@ -1,10 +1,9 @@
 /** Operations that read and write a few records. `records/payload.ts` converts keys and values to and from JSON. */
 import { z } from "@hono/zod-openapi";
-import { offsetAt } from "../../../broker/mod.ts";
+import { offsetAt, type Services } from "../../../broker/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { COMPRESSION_TYPES, type CompressionType, type Int64, int64ToJson } from "../../../protocol/mod.ts";
 import type { Partition } from "../../../replication/types.ts";
-import type { AdminContext } from "../../mod.ts";
 import { checkEndIsKnown, led } from "../led_partition.ts";
 import type { Api } from "../operation.ts";
 import {
@@ -119,7 +118,7 @@ const ProducedRecords = z.object({
   ),
 }).openapi("ProducedRecords");
 
-export function recordRoutes(api: Api, { services }: AdminContext): void {
+export function recordRoutes(api: Api, services: Services): void {
   api.add({
     method: "get",
     path: "/v1/topics/{topic}/partitions/{partition}/records",
@@ -152,13 +151,13 @@ export function recordRoutes(api: Api, { services }: AdminContext): void {
     },
     answer: RecordPage,
     answers: { 200: "A page of records" },
-    problems: [404, 413, 421, 507],
-  }, async ({ params, query, deadline }) => {
+    problems: [404, 413, 507],
+  }, async ({ params, query, caller, deadline }) => {
     const { limit = LIMIT, maxBytes = BYTES, keyFormat = "auto", valueFormat = "auto" } = query;
     const partition = await led(services, params, deadline);
     const isCommittedOnly = query.isolation === "read_committed";
     const from = await begin(partition, { ...query, limit, isCommittedOnly }, deadline);
-    const { records, nextOffset } = await peek(partition, { from, limit, maxBytes, isCommittedOnly }, services.io, deadline);
+    const { records, nextOffset } = await peek(services, partition, { from, limit, maxBytes, isCommittedOnly }, { caller, deadline });
     return {
       status: 200,
       body: {
@@ -193,7 +192,7 @@ export function recordRoutes(api: Api, { services }: AdminContext): void {
     answer: ProducedRecords,
     answers: { 200: "All records were written", 207: "Some records were rejected or have an unknown outcome; see their rows" },
     problems: [404, 413, 507],
-  }, async ({ params, body, deadline }) => {
+  }, async ({ params, body, caller, deadline }) => {
     const topic = topicNamed(params.topic, services);
     const records = body.records.map(({ partition, key, value, headers = [], timestamp }) => ({
       partition: partition ?? null,
@@ -203,7 +202,7 @@ export function recordRoutes(api: Api, { services }: AdminContext): void {
       timestamp: timestamp ?? null,
     }));
     const options = { acks: body.acks === "all" ? -1 : 1, compression: body.compression } as const;
-    const rows = await produceRecords(services, topic, records, options, deadline);
+    const rows = await produceRecords(services, topic, records, options, { caller, deadline });
     if (rows.every(({ error }) => error !== null)) {
       // An unknown outcome takes precedence, because all other errors mean that nothing was written.
       const { error, message } = rows.find(({ error }) => statusOf(error!) === 504) ?? rows[0]!;

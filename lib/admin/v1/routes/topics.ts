@@ -2,7 +2,7 @@
 import { z } from "@hono/zod-openapi";
 import { invariant } from "../../../io/mod.ts";
 import type { TopicImage } from "../../../state/mod.ts";
-import type { AdminContext } from "../../mod.ts";
+import type { AdminContext } from "../../context.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByNumber, pageByText, pageQuery } from "../paging.ts";
 import { booleanParam, field, orNull, topicName, validateOnly } from "../params.ts";

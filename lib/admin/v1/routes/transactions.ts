@@ -1,9 +1,9 @@
 /** Operations on transactions: list, show, and abort them. */
 import { z } from "@hono/zod-openapi";
+import type { Services } from "../../../broker/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
-import { TRANSACTION_STATES, TRANSACTIONS_TOPIC } from "../../../protocol/mod.ts";
+import { DescribeTransactions, errorName, ListTransactions, TRANSACTION_STATES, TRANSACTIONS_TOPIC } from "../../../protocol/mod.ts";
 import type { StoredTransaction } from "../../../state/transactions/mod.ts";
-import type { AdminContext } from "../../mod.ts";
 import { confirmCoordinator, notCoordinator } from "../not_coordinator.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
@@ -11,6 +11,7 @@ import { field, idPrefix, partitionIndex, text, topicName, transactionalId } fro
 import { Refused } from "../status.ts";
 
 const tag = "transactions";
+const LIST_TRANSACTIONS_VERSION = 2;
 
 const state = field(z.enum(TRANSACTION_STATES), "State of the latest transaction", "Ongoing");
 
@@ -34,28 +35,14 @@ const TransactionDetail = Transaction.extend({
 const TransactionPage = z.object({ transactions: field(z.array(Transaction), "Ordered by id", []), nextCursor }).openapi("TransactionPage");
 const Aborted = z.object({ transactionalId, result: text("What was done", "aborted") }).openapi("AbortedTransaction");
 
-export function transactionRoutes(api: Api, { services }: AdminContext): void {
-  const { transactions, controller } = services;
-
-  /** Returns the state of a transactional id. @throws {Refused} if the id is unknown or another node coordinates it. */
-  const stored = async (id: string, deadline: Deadline): Promise<StoredTransaction> => {
-    const what = `transactional id "${id}"`;
-    await confirmCoordinator(services, what, { topic: TRANSACTIONS_TOPIC, partition: transactions.partitionFor(id) }, deadline);
-    const { error, stored } = transactions.describe(id);
-    if (stored !== null) return stored;
-    const isUnknown = error === "TRANSACTIONAL_ID_NOT_FOUND" || !controller.image.topics.has(TRANSACTIONS_TOPIC);
-    if (isUnknown) throw new Refused("TRANSACTIONAL_ID_NOT_FOUND", `There is no transactional id "${id}": list them at /v1/transactions`);
-    if (error === "COORDINATOR_LOAD_IN_PROGRESS") throw new Refused(error, "The node is still loading its transactions: retry in a moment");
-    throw notCoordinator(services, error, what, TRANSACTIONS_TOPIC, transactions.partitionFor(id));
-  };
-
+export function transactionRoutes(api: Api, services: Services): void {
   api.add({
     method: "get",
     path: "/v1/transactions",
     id: "listTransactions",
     tag,
     summary: "List transactions",
-    description: "Transactional ids that this node coordinates, with the state of their latest transaction.",
+    description: "Transactional ids of all nodes, with the state of their latest transaction.",
     query: {
       state: z.enum(TRANSACTION_STATES).optional().openapi({ description: "Only transactions in this state", example: "Ongoing" }),
       prefix: idPrefix,
@@ -63,12 +50,30 @@ export function transactionRoutes(api: Api, { services }: AdminContext): void {
     },
     answer: TransactionPage,
     answers: { 200: "A page of transactions" },
-  }, ({ query: { state, prefix = "", ...page } }) => {
-    const { error, transactions: all } = transactions.list();
-    if (error !== "NONE") throw new Refused(error, "The node has not loaded all its transactions: retry in a moment, or see /v1/logs");
-    const wanted = all.filter((each) => (state === undefined || each.stored.state === state) && each.transactionalId.startsWith(prefix));
-    const { rows, nextCursor } = pageByText(wanted, ({ transactionalId }) => transactionalId, page);
-    return { status: 200, body: { transactions: rows.map((row) => viewOf(row.transactionalId, row.stored)), nextCursor } };
+  }, async ({ query: { state, prefix = "", ...page }, ...call }) => {
+    const filters = {
+      stateFilters: state === undefined ? [] : [state],
+      producerIdFilters: [],
+      durationFilter: -1,
+      transactionalIdPattern: null,
+    };
+    const all = await services.execute(ListTransactions, LIST_TRANSACTIONS_VERSION, filters, call, (response) => response);
+    checkListed(all.errorCode);
+    const ids = new Set(all.transactionStates.map(({ transactionalId }) => transactionalId).filter((id) => id.startsWith(prefix)));
+    const { rows: transactionalIds, nextCursor } = pageByText(ids, (id) => id, page);
+    const rows = await services.execute(DescribeTransactions, 0, { transactionalIds }, call, (response) => response.transactionStates);
+    // A transaction may have expired or changed its state since it was listed.
+    const transactions = rows.filter(({ errorCode }) => errorName(errorCode) !== "TRANSACTIONAL_ID_NOT_FOUND").map((row) => {
+      checkListed(row.errorCode);
+      return viewOf(row.transactionalId, {
+        state: row.transactionState as StoredTransaction["state"],
+        producerId: Number(row.producerId),
+        producerEpoch: row.producerEpoch,
+        startedMs: Number(row.transactionStartTimeMs),
+        timeoutMs: row.transactionTimeoutMs,
+      });
+    }).filter((row) => state === undefined || row.state === state).sort((a, b) => a.transactionalId < b.transactionalId ? -1 : 1);
+    return { status: 200, body: { transactions, nextCursor } };
   });
 
   api.add({
@@ -81,9 +86,9 @@ export function transactionRoutes(api: Api, { services }: AdminContext): void {
     params: { transactionalId },
     answer: TransactionDetail,
     answers: { 200: "The transaction" },
-    problems: [404, 421],
+    problems: [404],
   }, async ({ params, deadline }) => {
-    const found = await stored(params.transactionalId, deadline);
+    const found = await stored(services, params.transactionalId, deadline);
     const partitions = Array.from(found.partitions, ([topic, partitions]) => ({ topic, partitions: [...partitions] }));
     return { status: 200, body: { ...viewOf(params.transactionalId, found), partitions } };
   });
@@ -98,17 +103,37 @@ export function transactionRoutes(api: Api, { services }: AdminContext): void {
     params: { transactionalId },
     answer: Aborted,
     answers: { 200: "The transaction is aborted, or there was none" },
-    problems: [404, 421, 507],
+    problems: [404, 507],
   }, async ({ params, deadline }) => {
     const { transactionalId } = params;
-    const { state } = await stored(transactionalId, deadline);
-    const error = state === "Ongoing" ? await transactions.abort(transactionalId, deadline) : "INVALID_TXN_STATE";
+    const { state } = await stored(services, transactionalId, deadline);
+    const error = state === "Ongoing" ? await services.transactions.abort(transactionalId, deadline) : "INVALID_TXN_STATE";
     if (error === "INVALID_TXN_STATE") return { status: 200, body: { transactionalId, result: "no open transaction" } };
     if (error === "NONE") return { status: 200, body: { transactionalId, result: "aborted" } };
     throw new Refused(error, error === "REQUEST_TIMED_OUT" ? "The abort is not confirmed, and its outcome is unknown" : null);
   });
 }
 
-function viewOf(transactionalId: string, { state, producerId, producerEpoch, startedMs, timeoutMs }: StoredTransaction) {
+/** Returns the state of a transactional id. @throws {Refused} if the id is unknown. @throws {OnOtherNode} */
+async function stored(services: Services, id: string, deadline: Deadline): Promise<StoredTransaction> {
+  const { transactions, controller } = services;
+  const what = `transactional id "${id}"`;
+  await confirmCoordinator(services, what, { topic: TRANSACTIONS_TOPIC, partition: transactions.partitionFor(id) }, deadline);
+  const { error, stored } = transactions.describe(id);
+  if (stored !== null) return stored;
+  const isUnknown = error === "TRANSACTIONAL_ID_NOT_FOUND" || !controller.image.topics.has(TRANSACTIONS_TOPIC);
+  if (isUnknown) throw new Refused("TRANSACTIONAL_ID_NOT_FOUND", `There is no transactional id "${id}": list them at /v1/transactions`);
+  if (error === "COORDINATOR_LOAD_IN_PROGRESS") throw new Refused(error, "The node is still loading its transactions: retry in a moment");
+  throw notCoordinator(services, what, TRANSACTIONS_TOPIC, transactions.partitionFor(id));
+}
+
+function checkListed(errorCode: number): void {
+  if (errorCode === 0) return;
+  throw new Refused(errorName(errorCode), "Cannot list the transactions of all nodes: retry in a moment, or see /v1/diagnosis");
+}
+
+type Shown = Pick<StoredTransaction, "state" | "producerId" | "producerEpoch" | "startedMs" | "timeoutMs">;
+
+function viewOf(transactionalId: string, { state, producerId, producerEpoch, startedMs, timeoutMs }: Shown) {
   return { transactionalId, state, producerId, producerEpoch, startedAtMs: startedMs < 0 ? null : startedMs, timeoutMs };
 }

@@ -1,7 +1,7 @@
 /** Compares the replicas of partitions. One request does a limited amount of work, and returns a cursor for the rest. */
 import { z } from "@hono/zod-openapi";
 import type { TopicImage } from "../../../state/mod.ts";
-import type { AdminContext } from "../../mod.ts";
+import type { AdminContext } from "../../context.ts";
 import type { Api } from "../operation.ts";
 import { decodeCursor, encodeCursor, nextCursor, pageQuery, unreadable } from "../paging.ts";
 import { count, field, partitionIndex, text, topicName } from "../params.ts";

@@ -1,0 +1,31 @@
+/** The dependencies of the HTTP routes. */
+import type { KafkaServer, Readiness, Services } from "../broker/mod.ts";
+import type { ProcessMeter } from "../io/real/process.ts";
+import type { FollowerLag, VerifyPart } from "../replication/mod.ts";
+import type { LogRing } from "../telemetry/mod.ts";
+import type { FactCollector } from "./diagnosis/fact_collector.ts";
+import type { DiskSpace } from "./metrics/disk_space.ts";
+import type { LeadershipChanges } from "./metrics/leadership_changes.ts";
+
+export interface AdminDependencies {
+  readonly services: Services;
+  readonly server: KafkaServer;
+  readonly readiness: Readiness;
+  /** Buffer with the latest log lines, or null if log lines are not kept. */
+  readonly logs: LogRing | null;
+  /** Returns how many connections this node has opened to other nodes. */
+  readonly peerConnectionsCreated: () => number;
+  /** Returns the replication lag of each follower of this node. */
+  readonly followerLags: () => readonly FollowerLag[];
+  readonly verifyPart: VerifyPart;
+}
+
+/** Dependencies of the routes. */
+export interface AdminContext extends AdminDependencies {
+  /** Host that the HTTP server listens on. */
+  readonly boundTo: string;
+  readonly facts: FactCollector;
+  readonly meter: ProcessMeter;
+  readonly disk: DiskSpace;
+  readonly leadershipChanges: LeadershipChanges;
+}

@@ -1,0 +1,78 @@
+/**
+ * Forwards an HTTP request to the node that has the state for it: a leader, a coordinator, or the broker whose settings it concerns. The
+ * request travels like a forwarded Kafka request, with its caller and deadline (docs/decisions/41_one_set_of_operations.md).
+ */
+import { type AnyHandler, type Call, handler, NO_REPLY, type NodeRequests, type Services } from "../broker/mod.ts";
+import { api, array, bytes, int16, message, type NodeId, string } from "../protocol/mod.ts";
+import { problemOf } from "./problem.ts";
+import type { RequestEnv } from "./requests_in_progress.ts";
+
+const HEAD = { apiKey: 10_033, versions: [0, 0], flexible: 0 } as const;
+
+const PeerHttp = api(
+  "PeerHttp",
+  message({ ...HEAD, name: "PeerHttpRequest", fields: { method: string, pathAndQuery: bytes, body: bytes } }),
+  message({ ...HEAD, name: "PeerHttpResponse", fields: { status: int16, headers: array({ name: string, value: string }), body: bytes } }),
+);
+
+export interface App {
+  fetch(request: Request, env: RequestEnv): Response | Promise<Response>;
+}
+
+/** A request that has passed the validation. Its headers, including the idempotency key, stay on the node that has received it. */
+export interface ValidRequest {
+  readonly method: string;
+  readonly url: string;
+  /** JSON, or empty. */
+  readonly body: string;
+}
+
+const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
+const decode = (data: Uint8Array): string => new TextDecoder().decode(data);
+
+/** Returns the response of `node`. After an exception, the request may or may not have been executed. */
+export async function forwardHttp(
+  requests: NodeRequests,
+  node: NodeId,
+  { method, url, body }: ValidRequest,
+  call: Call,
+): Promise<Response> {
+  const { pathname, search } = new URL(url);
+  const request = { method, pathAndQuery: encode(pathname + search), body: encode(body) };
+  const response = await requests.send(node, PeerHttp, 0, request, call.deadline, call.caller);
+  return new Response(decode(response.body), {
+    status: response.status,
+    headers: response.headers.map(({ name, value }) => [name, value]),
+  });
+}
+
+/** Returns the handler that executes forwarded requests. @param load creates the routes. Called for the first request. */
+export function forwardedHttp(load: (services: Services) => Promise<App>): AnyHandler {
+  let app: Promise<App> | null = null;
+  return handler({
+    api: PeerHttp,
+    // The deadline of the sender is the limit.
+    budgetMs: () => Infinity,
+    async handle({ method, pathAndQuery, body }, context) {
+      const { connection, services, deadline } = context;
+      if (!connection.isForwarded) {
+        context.closeConnection("only other nodes may send this request");
+        return NO_REPLY;
+      }
+      const content = body.length === 0 ? {} : { body: decode(body), headers: { "content-type": "application/json" } };
+      const request = new Request(`http://localhost${decode(pathAndQuery)}`, { method, ...content });
+      app ??= load(services);
+      return await encoded(await (await app).fetch(request, { isLate: false, caller: connection, forwardedUntil: deadline }));
+    },
+    refuse: (_request, _error, detail) => ({
+      status: 504,
+      headers: [{ name: "content-type", value: "application/problem+json" }],
+      body: encode(JSON.stringify(problemOf("timed-out", `${detail}; check the current state before you retry`))),
+    }),
+  });
+}
+
+async function encoded(response: Response) {
+  const headers = Array.from(response.headers, ([name, value]) => ({ name, value }));
+  return { status: response.status, headers, body: encode(await response.text()) };
+}

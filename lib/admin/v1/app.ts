@@ -58,7 +58,7 @@ export function v1App(context: AdminContext): App {
   verificationRoutes(api, context);
   leaderRoutes(api, context);
   logRoutes(api, context);
-  topicRoutes(api, context);
+  topicRoutes(api, context.services);
   partitionRoutes(api, context.services);
   recordRoutes(api, context.services);
   groupRoutes(api, context.services);

@@ -69,18 +69,27 @@ interface Resource {
   readonly name: string;
 }
 
-export function configRoutes(api: Api, services: Services): void {
-  const changes =
-    "Checks all changes before it applies any. They are in effect when the response arrives, which contains the changed settings.";
-  const topicParams = { topic: topicName };
-  const ofTopic = ({ topic }: { readonly topic: string }): Resource => ({ type: "topic", name: topicNamed(topic, services).name });
-  const brokerParams = { broker: brokerParam };
-  const ofBroker = ({ broker }: { readonly broker: number }): Resource => {
-    const { id } = brokerWithId(broker, services);
-    if (id !== services.nodeId) throw new OnOtherNode(id, "BROKER_NOT_AVAILABLE", "has these settings");
-    return { type: "broker", name: String(id) };
-  };
+const changes =
+  "Checks all changes before it applies any. They are in effect when the response arrives, which contains the changed settings.";
+const topicParams = { topic: topicName };
+const ofTopic = (services: Services, { topic }: { readonly topic: string }): Resource => ({
+  type: "topic",
+  name: topicNamed(topic, services).name,
+});
+const brokerParams = { broker: brokerParam };
+const ofBroker = (services: Services, { broker }: { readonly broker: number }): Resource => {
+  const { id } = brokerWithId(broker, services);
+  if (id !== services.nodeId) throw new OnOtherNode(id, "BROKER_NOT_AVAILABLE", "has these settings");
+  return { type: "broker", name: String(id) };
+};
 
+export function configRoutes(api: Api, services: Services): void {
+  topicConfigRoutes(api, services);
+  brokerConfigRoutes(api, services);
+  clusterConfigRoutes(api, services);
+}
+
+function topicConfigRoutes(api: Api, services: Services): void {
   api.add({
     method: "get",
     path: "/v1/topics/{topic}/configs",
@@ -93,7 +102,7 @@ export function configRoutes(api: Api, services: Services): void {
     answer: ConfigPage,
     answers: { 200: "A page of settings" },
     problems: [404],
-  }, ({ params, query }) => ({ status: 200, body: listed(ofTopic(params), query) }));
+  }, ({ params, query }) => ({ status: 200, body: listed(services, ofTopic(services, params), query) }));
 
   api.add({
     method: "patch",
@@ -107,8 +116,10 @@ export function configRoutes(api: Api, services: Services): void {
     answer: ConfigPage,
     answers: { 200: "The changed settings" },
     problems: [404, 507],
-  }, async ({ params, body, deadline }) => ({ status: 200, body: await changed(ofTopic(params), body, deadline) }));
+  }, async ({ params, body, deadline }) => ({ status: 200, body: await changed(services, ofTopic(services, params), body, deadline) }));
+}
 
+function brokerConfigRoutes(api: Api, services: Services): void {
   api.add({
     method: "get",
     path: "/v1/brokers/{broker}/configs",
@@ -121,7 +132,7 @@ export function configRoutes(api: Api, services: Services): void {
     answer: ConfigPage,
     answers: { 200: "A page of settings" },
     problems: [404],
-  }, ({ params, query }) => ({ status: 200, body: listed(ofBroker(params), query) }));
+  }, ({ params, query }) => ({ status: 200, body: listed(services, ofBroker(services, params), query) }));
 
   api.add({
     method: "patch",
@@ -135,8 +146,10 @@ export function configRoutes(api: Api, services: Services): void {
     answer: ConfigPage,
     answers: { 200: "The changed settings" },
     problems: [404, 507],
-  }, async ({ params, body, deadline }) => ({ status: 200, body: await changed(ofBroker(params), body, deadline) }));
+  }, async ({ params, body, deadline }) => ({ status: 200, body: await changed(services, ofBroker(services, params), body, deadline) }));
+}
 
+function clusterConfigRoutes(api: Api, services: Services): void {
   api.add({
     method: "get",
     path: "/v1/cluster/configs",
@@ -147,7 +160,7 @@ export function configRoutes(api: Api, services: Services): void {
     query,
     answer: ConfigPage,
     answers: { 200: "A page of settings" },
-  }, ({ query }) => ({ status: 200, body: listed({ type: "broker", name: "" }, query) }));
+  }, ({ query }) => ({ status: 200, body: listed(services, { type: "broker", name: "" }, query) }));
 
   api.add({
     method: "patch",
@@ -160,35 +173,40 @@ export function configRoutes(api: Api, services: Services): void {
     answer: ConfigPage,
     answers: { 200: "The changed settings" },
     problems: [507],
-  }, async ({ body, deadline }) => ({ status: 200, body: await changed({ type: "broker", name: "" }, body, deadline) }));
+  }, async ({ body, deadline }) => ({ status: 200, body: await changed(services, { type: "broker", name: "" }, body, deadline) }));
+}
 
-  function rowsOf({ type, name }: Resource, planned: readonly ConfigOperation[] = []): readonly ConfigRow[] {
-    const rows = settingsOf(type, name, services, planned);
-    if (!rows.ok) throw new Refused(rows.error, rows.message);
-    return rows.value;
-  }
+function rowsOf(services: Services, { type, name }: Resource, planned: readonly ConfigOperation[] = []): readonly ConfigRow[] {
+  const rows = settingsOf(type, name, services, planned);
+  if (!rows.ok) throw new Refused(rows.error, rows.message);
+  return rows.value;
+}
 
-  function listed(resource: Resource, { prefix = "", changed, ...page }: z.output<z.ZodObject<typeof query>>): z.output<typeof ConfigPage> {
-    const wanted = rowsOf(resource).filter((row) => row.name.startsWith(prefix) && (!changed || !isDefault(row)));
-    const { rows, nextCursor } = pageByText(wanted, ({ name }) => name, page);
-    return { configs: rows.map(view), nextCursor };
-  }
+function listed(
+  services: Services,
+  resource: Resource,
+  { prefix = "", changed, ...page }: z.output<z.ZodObject<typeof query>>,
+): z.output<typeof ConfigPage> {
+  const wanted = rowsOf(services, resource).filter((row) => row.name.startsWith(prefix) && (!changed || !isDefault(row)));
+  const { rows, nextCursor } = pageByText(wanted, ({ name }) => name, page);
+  return { configs: rows.map(view), nextCursor };
+}
 
-  async function changed(
-    resource: Resource,
-    body: z.output<typeof ConfigChange>,
-    deadline: Deadline,
-  ): Promise<z.output<typeof ConfigPage>> {
-    const operations = [
-      ...Object.entries(body.set ?? {}).map(([name, value]) => ({ name, operation: "set" as const, value })),
-      ...(body.remove ?? []).map((name) => ({ name, operation: "delete" as const, value: null })),
-    ];
-    const rows = await services.controller.changeConfigs([{ ...resource, operations, replaceAll: false }], body.validateOnly, deadline);
-    for (const row of rows) if (!row.ok) throw new Refused(row.error, row.message);
-    const named = new Set(operations.map(({ name }) => name));
-    const after = rowsOf(resource, body.validateOnly ? operations : []);
-    return { configs: after.filter(({ name }) => named.has(name)).map(view), nextCursor: null };
-  }
+async function changed(
+  services: Services,
+  resource: Resource,
+  body: z.output<typeof ConfigChange>,
+  deadline: Deadline,
+): Promise<z.output<typeof ConfigPage>> {
+  const operations = [
+    ...Object.entries(body.set ?? {}).map(([name, value]) => ({ name, operation: "set" as const, value })),
+    ...(body.remove ?? []).map((name) => ({ name, operation: "delete" as const, value: null })),
+  ];
+  const rows = await services.controller.changeConfigs([{ ...resource, operations, replaceAll: false }], body.validateOnly, deadline);
+  for (const row of rows) if (!row.ok) throw new Refused(row.error, row.message);
+  const named = new Set(operations.map(({ name }) => name));
+  const after = rowsOf(services, resource, body.validateOnly ? operations : []);
+  return { configs: after.filter(({ name }) => named.has(name)).map(view), nextCursor: null };
 }
 
 const view = (

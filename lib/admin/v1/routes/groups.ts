@@ -142,6 +142,15 @@ const DeletedOffsets = z.object({ groupId, topic: topicName, partitions }).opena
 const DeletedGroup = z.object({ groupId }).openapi("DeletedGroup");
 
 export function groupRoutes(api: Api, services: Services): void {
+  listGroupsRoute(api, services);
+  getGroupRoute(api, services);
+  deleteGroupRoute(api, services);
+  listGroupOffsetsRoute(api, services);
+  deleteGroupOffsetsRoute(api, services);
+  resetGroupOffsetsRoute(api, services);
+}
+
+function listGroupsRoute(api: Api, services: Services): void {
   api.add({
     method: "get",
     path: "/v1/groups",
@@ -172,7 +181,9 @@ export function groupRoutes(api: Api, services: Services): void {
     }));
     return { status: 200, body: { groups: listed, nextCursor } };
   });
+}
 
+function getGroupRoute(api: Api, services: Services): void {
   api.add({
     method: "get",
     path: "/v1/groups/{group}",
@@ -208,7 +219,9 @@ export function groupRoutes(api: Api, services: Services): void {
       },
     };
   });
+}
 
+function deleteGroupRoute(api: Api, services: Services): void {
   api.add({
     method: "delete",
     path: "/v1/groups/{group}",
@@ -227,7 +240,9 @@ export function groupRoutes(api: Api, services: Services): void {
     if (row!.error !== "NONE") throw new Refused(row!.error);
     return { status: 200, body: { groupId } };
   });
+}
 
+function listGroupOffsetsRoute(api: Api, services: Services): void {
   api.add({
     method: "get",
     path: "/v1/groups/{group}/offsets",
@@ -260,7 +275,9 @@ export function groupRoutes(api: Api, services: Services): void {
     }));
     return { status: 200, body: { offsets, nextCursor } };
   });
+}
 
+function deleteGroupOffsetsRoute(api: Api, services: Services): void {
   api.add({
     method: "delete",
     path: "/v1/groups/{group}/offsets",
@@ -290,7 +307,9 @@ export function groupRoutes(api: Api, services: Services): void {
     if (error !== "NONE") throw new Refused(error, error === "NON_EMPTY_GROUP" ? hasMembers(groupId) : null);
     return { status: 200, body: { groupId, topic: topic.name, partitions } };
   });
+}
 
+function resetGroupOffsetsRoute(api: Api, services: Services): void {
   api.add({
     method: "post",
     path: "/v1/groups/{group}/offsets/reset",

@@ -119,6 +119,11 @@ const ProducedRecords = z.object({
 }).openapi("ProducedRecords");
 
 export function recordRoutes(api: Api, services: Services): void {
+  listRecordsRoute(api, services);
+  produceRecordsRoute(api, services);
+}
+
+function listRecordsRoute(api: Api, services: Services): void {
   api.add({
     method: "get",
     path: "/v1/topics/{topic}/partitions/{partition}/records",
@@ -176,7 +181,9 @@ export function recordRoutes(api: Api, services: Services): void {
       },
     };
   });
+}
 
+function produceRecordsRoute(api: Api, services: Services): void {
   api.add({
     method: "post",
     path: "/v1/topics/{topic}/records",

@@ -2,7 +2,7 @@
 import { z } from "@hono/zod-openapi";
 import { invariant } from "../../../io/mod.ts";
 import type { TopicImage } from "../../../state/mod.ts";
-import type { AdminContext } from "../../context.ts";
+import type { Services } from "../../../broker/mod.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByNumber, pageByText, pageQuery } from "../paging.ts";
 import { booleanParam, field, orNull, topicName, validateOnly } from "../params.ts";
@@ -60,9 +60,16 @@ const Topic = TopicSummary.extend({
   nextCursor,
 }).openapi("Topic");
 
-export function topicRoutes(api: Api, { services }: AdminContext): void {
-  const { controller } = services;
+export function topicRoutes(api: Api, services: Services): void {
+  listTopicsRoute(api, services);
+  createTopicsRoute(api, services);
+  getTopicRoute(api, services);
+  ensureTopicRoute(api, services);
+  setPartitionCountRoute(api, services);
+  deleteTopicRoute(api, services);
+}
 
+function listTopicsRoute(api: Api, services: Services): void {
   api.add({
     method: "get",
     path: "/v1/topics",
@@ -78,11 +85,13 @@ export function topicRoutes(api: Api, { services }: AdminContext): void {
     answer: TopicPage,
     answers: { 200: "A page of topics" },
   }, ({ query: { prefix = "", internal, ...page } }) => {
-    const wanted = [...controller.image.topics.values()].filter((topic) => topic.name.startsWith(prefix) && (internal || !topic.internal));
+    const wanted = [...services.controller.image.topics.values()].filter((topic) => topic.name.startsWith(prefix) && (internal || !topic.internal));
     const { rows, nextCursor } = pageByText(wanted, ({ name }) => name, page);
     return { status: 200, body: { topics: rows.map((topic) => topicSummary(topic, services)), nextCursor } };
   });
+}
 
+function createTopicsRoute(api: Api, services: Services): void {
   api.add({
     method: "post",
     path: "/v1/topics",
@@ -101,7 +110,7 @@ export function topicRoutes(api: Api, { services }: AdminContext): void {
     },
     problems: [507],
   }, async ({ body, deadline }) => {
-    const rows = await controller.createTopics(body.topics.map(toNewTopic), body.validateOnly, deadline);
+    const rows = await services.controller.createTopics(body.topics.map(toNewTopic), body.validateOnly, deadline);
     const only = rows.length === 1 ? rows[0]! : null;
     if (only?.ok === false) throw new Refused(only.error, only.message);
     const results = rows.map((row, at) => ({
@@ -112,7 +121,9 @@ export function topicRoutes(api: Api, { services }: AdminContext): void {
     const status = rows.some((row) => !row.ok) ? 207 : body.validateOnly ? 200 : 201;
     return { status, body: { results } };
   });
+}
 
+function getTopicRoute(api: Api, services: Services): void {
   api.add({
     method: "get",
     path: "/v1/topics/{topic}",
@@ -125,8 +136,10 @@ export function topicRoutes(api: Api, { services }: AdminContext): void {
     answer: Topic,
     answers: { 200: "The topic" },
     problems: [404],
-  }, ({ params, query }) => ({ status: 200, body: shown(topicNamed(params.topic, services), query) }));
+  }, ({ params, query }) => ({ status: 200, body: shown(services, topicNamed(params.topic, services), query) }));
+}
 
+function ensureTopicRoute(api: Api, services: Services): void {
   api.add({
     method: "put",
     path: "/v1/topics/{topic}",
@@ -145,18 +158,20 @@ export function topicRoutes(api: Api, { services }: AdminContext): void {
     },
     problems: [409, 507],
   }, async ({ params, body, deadline }) => {
-    const existing = controller.image.topics.get(params.topic);
+    const existing = services.controller.image.topics.get(params.topic);
     if (existing === undefined) {
-      const row = first(await controller.createTopics([toNewTopic({ ...body, name: params.topic })], false, deadline));
-      if (row.ok) return { status: 201, body: shown(row.value, {}) };
+      const row = first(await services.controller.createTopics([toNewTopic({ ...body, name: params.topic })], false, deadline));
+      if (row.ok) return { status: 201, body: shown(services, row.value, {}) };
       if (row.error !== "TOPIC_ALREADY_EXISTS") throw new Refused(row.error, row.message);
     }
     const topic = topicNamed(params.topic, services);
     const differences = differing(topic, toNewTopic({ ...body, name: params.topic }));
     if (differences.length > 0) throw new Refused("TOPIC_ALREADY_EXISTS", `Topic "${topic.name}" exists with ${differences.join(" and ")}`);
-    return { status: 200, body: shown(topic, {}) };
+    return { status: 200, body: shown(services, topic, {}) };
   });
+}
 
+function setPartitionCountRoute(api: Api, services: Services): void {
   api.add({
     method: "put",
     path: "/v1/topics/{topic}/partitions",
@@ -181,13 +196,17 @@ export function topicRoutes(api: Api, { services }: AdminContext): void {
     problems: [404, 507],
   }, async ({ params, body, deadline }) => {
     const topic = topicNamed(params.topic, services);
-    if (topic.partitions.length === body.count && endsWith(topic, body.replicas ?? [])) return { status: 200, body: shown(topic, {}) };
+    if (topic.partitions.length === body.count && endsWith(topic, body.replicas ?? [])) {
+      return { status: 200, body: shown(services, topic, {}) };
+    }
     const request = { topic: topic.name, totalCount: body.count, assignments: body.replicas ?? null };
-    const row = first(await controller.createPartitions([request], body.validateOnly, deadline));
+    const row = first(await services.controller.createPartitions([request], body.validateOnly, deadline));
     if (!row.ok) throw new Refused(row.error, row.message);
-    return { status: 200, body: shown(row.value, {}) };
+    return { status: 200, body: shown(services, row.value, {}) };
   });
+}
 
+function deleteTopicRoute(api: Api, services: Services): void {
   api.add({
     method: "delete",
     path: "/v1/topics/{topic}",
@@ -204,20 +223,20 @@ export function topicRoutes(api: Api, { services }: AdminContext): void {
     if (!services.settings.deleteTopicEnable) {
       throw new Refused("TOPIC_DELETION_DISABLED", 'Cannot delete topics: "delete.topic.enable" is false');
     }
-    const row = first(await controller.deleteTopics([{ name }], deadline));
+    const row = first(await services.controller.deleteTopics([{ name }], deadline));
     if (!row.ok) throw new Refused(row.error, row.message);
     return { status: 200, body: { name, topicId: row.value.topicId } };
   });
+}
 
-  function shown(topic: TopicImage, page: { readonly limit?: number | undefined; readonly cursor?: string | undefined }) {
-    const { rows, nextCursor } = pageByNumber(topic.partitions, ({ partition }) => partition, page);
-    return {
-      ...topicSummary(topic, services),
-      configs: Object.fromEntries(topic.configs),
-      partitions: rows.map((partition) => partitionView(topic.name, partition, services)),
-      nextCursor,
-    };
-  }
+function shown(services: Services, topic: TopicImage, page: { readonly limit?: number | undefined; readonly cursor?: string | undefined }) {
+  const { rows, nextCursor } = pageByNumber(topic.partitions, ({ partition }) => partition, page);
+  return {
+    ...topicSummary(topic, services),
+    configs: Object.fromEntries(topic.configs),
+    partitions: rows.map((partition) => partitionView(topic.name, partition, services)),
+    nextCursor,
+  };
 }
 
 /** Returns the single result of a controller request for one topic. */

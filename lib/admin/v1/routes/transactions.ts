@@ -36,6 +36,12 @@ const TransactionPage = z.object({ transactions: field(z.array(Transaction), "Or
 const Aborted = z.object({ transactionalId, result: text("What was done", "aborted") }).openapi("AbortedTransaction");
 
 export function transactionRoutes(api: Api, services: Services): void {
+  listTransactionsRoute(api, services);
+  getTransactionRoute(api, services);
+  abortTransactionRoute(api, services);
+}
+
+function listTransactionsRoute(api: Api, services: Services): void {
   api.add({
     method: "get",
     path: "/v1/transactions",
@@ -75,7 +81,9 @@ export function transactionRoutes(api: Api, services: Services): void {
     }).filter((row) => state === undefined || row.state === state).sort((a, b) => a.transactionalId < b.transactionalId ? -1 : 1);
     return { status: 200, body: { transactions, nextCursor } };
   });
+}
 
+function getTransactionRoute(api: Api, services: Services): void {
   api.add({
     method: "get",
     path: "/v1/transactions/{transactionalId}",
@@ -92,7 +100,9 @@ export function transactionRoutes(api: Api, services: Services): void {
     const partitions = Array.from(found.partitions, ([topic, partitions]) => ({ topic, partitions: [...partitions] }));
     return { status: 200, body: { ...viewOf(params.transactionalId, found), partitions } };
   });
+}
 
+function abortTransactionRoute(api: Api, services: Services): void {
   api.add({
     method: "post",
     path: "/v1/transactions/{transactionalId}/abort",

@@ -4,15 +4,14 @@
  */
 import { Hono } from "hono";
 import { stopIfBroken } from "../io/mod.ts";
+import { VERSION } from "../version.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
 import type { App } from "./forwarding.ts";
 import { browserGuard } from "./guard.ts";
 import type { AdminContext } from "./context.ts";
+import { collect } from "./metrics/collect.ts";
 import { problem } from "./problem.ts";
 import type { RequestEnv } from "./requests_in_progress.ts";
-import { health } from "./routes/health.ts";
-import { metrics } from "./routes/metrics.ts";
-import { version } from "./routes/version.ts";
 
 const DOCS = "/v1/docs";
 
@@ -22,9 +21,16 @@ export function adminApp(needs: AdminContext): Hono {
   app.use(browserGuard(needs.boundTo, function* () {
     for (const { endpoints } of controller.image.brokers.values()) for (const { host } of endpoints) yield host;
   }));
-  app.route("/", health(needs));
-  app.route("/", metrics(needs));
-  app.route("/", version());
+  app.get("/livez", (context) => context.json({ status: "ok" }));
+  app.get("/readyz", (context) => {
+    const reasons = needs.readiness.reasons().map(({ message }) => message);
+    return reasons.length === 0 ? context.json({ status: "ok" }) : context.json({ status: "unavailable", reasons }, 503);
+  });
+  app.get("/metrics", async () => {
+    const { contentType, body } = await (await collect(needs)).render();
+    return new Response(body, { headers: { "content-type": contentType } });
+  });
+  app.get("/version", (context) => context.json({ name: "barnabas", version: VERSION }));
   for (const path of ["/", "/v1", "/v1/"]) app.get(path, (context) => context.redirect(DOCS));
   const paths = [...new Set(app.routes.filter(({ method }) => method === "GET").map(({ path }) => path)), DOCS].filter((path) =>
     !/^\/(?:v1\/?)?$/.test(path)

@@ -71,6 +71,10 @@ export function apiFamilyOf(apiKey: number): ApiFamily {
 export const groupWriteError = (error: KafkaErrorName): KafkaErrorName =>
   error === "REQUEST_TIMED_OUT" ? CODES.unknownOutcome.coordinator : error;
 
+/** Replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH for clients that predate KIP-588. Leaves other errors unchanged. */
+export const fencedError = (error: KafkaErrorName, knowsFenced: boolean): KafkaErrorName =>
+  error === "PRODUCER_FENCED" && !knowsFenced ? "INVALID_PRODUCER_EPOCH" : error;
+
 /** Replaces the errors of an unavailable coordinator with the only error after which Java clients repeat ListTransactions. */
 export const listTransactionsError = (error: KafkaErrorName): KafkaErrorName =>
   error === "COORDINATOR_NOT_AVAILABLE" || error === "NOT_COORDINATOR" ? "COORDINATOR_LOAD_IN_PROGRESS" : error;

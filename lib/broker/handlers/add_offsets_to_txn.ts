@@ -7,7 +7,7 @@ import {
   OFFSETS_TOPIC,
 } from "../../protocol/mod.ts";
 import { handler } from "../handler.ts";
-import { fencedError } from "../produce/transaction_errors.ts";
+import { fencedError } from "../error_mapping.ts";
 
 export const addOffsetsToTxn = handler<AddOffsetsToTxnRequest, AddOffsetsToTxnResponse>({
   api: AddOffsetsToTxn,

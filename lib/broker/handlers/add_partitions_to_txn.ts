@@ -13,7 +13,7 @@ import {
 } from "../../protocol/mod.ts";
 import type { TransactionPartitions } from "../../state/transactions/mod.ts";
 import { handler, type RequestContext } from "../handler.ts";
-import { fencedError } from "../produce/transaction_errors.ts";
+import { fencedError } from "../error_mapping.ts";
 
 const MANY_SINCE = 4;
 const NEW_EPOCHS_SINCE = 5;

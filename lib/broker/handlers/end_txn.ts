@@ -5,7 +5,7 @@
  */
 import { EndTxn, type EndTxnRequest, type EndTxnResponse, errorCode } from "../../protocol/mod.ts";
 import { handler } from "../handler.ts";
-import { fencedError } from "../produce/transaction_errors.ts";
+import { fencedError } from "../error_mapping.ts";
 
 const NEW_EPOCHS_SINCE = 5;
 

@@ -12,9 +12,8 @@ import {
   type InitProducerIdResponse,
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
-import { producerIdError } from "../error_mapping.ts";
+import { fencedError, producerIdError } from "../error_mapping.ts";
 import { handler } from "../handler.ts";
-import { fencedError } from "../produce/transaction_errors.ts";
 
 const FENCED_SINCE = 4;
 

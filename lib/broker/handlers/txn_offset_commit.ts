@@ -14,9 +14,8 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
-import { groupWriteError } from "../error_mapping.ts";
+import { fencedError, groupWriteError } from "../error_mapping.ts";
 import { handler, type RequestContext } from "../handler.ts";
-import { fencedError } from "../produce/transaction_errors.ts";
 
 const NEW_EPOCHS_SINCE = 5;
 

@@ -3,7 +3,7 @@ import { type Call, type Committed, committedOffsets, type Services } from "../.
 import type { GroupCoordinator } from "../../../coordinator/types.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { ConsumerProtocolAssignment, decodeVersionedOrNull, type KafkaErrorName, OFFSETS_TOPIC } from "../../../protocol/mod.ts";
-import { confirmCoordinator, notCoordinator } from "../not_coordinator.ts";
+import { confirmCoordinator, notCoordinator } from "../responsible_node.ts";
 import { Refused } from "../status.ts";
 
 type ListedGroup = ReturnType<GroupCoordinator["list"]>["groups"][number];

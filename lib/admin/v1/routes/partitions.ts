@@ -2,7 +2,7 @@
 import { int64ToJson } from "../../../protocol/mod.ts";
 import { z } from "@hono/zod-openapi";
 import { deleteRecordsBefore, LATEST, type Services } from "../../../broker/mod.ts";
-import { checkEndIsKnown, led } from "../led_partition.ts";
+import { checkEndIsKnown, led } from "../responsible_node.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByNumber, pageQuery } from "../paging.ts";
 import { count, field, int64, offset, OFFSET_MAX, partitionIndex, partitionParam, topicName } from "../params.ts";

@@ -4,7 +4,7 @@ import { offsetAt, type Services } from "../../../broker/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { COMPRESSION_TYPES, type CompressionType, type Int64, int64ToJson } from "../../../protocol/mod.ts";
 import type { Partition } from "../../../replication/types.ts";
-import { checkEndIsKnown, led } from "../led_partition.ts";
+import { checkEndIsKnown, led } from "../responsible_node.ts";
 import type { Api } from "../operation.ts";
 import {
   field,

@@ -85,7 +85,9 @@ function listTopicsRoute(api: Api, services: Services): void {
     answer: TopicPage,
     answers: { 200: "A page of topics" },
   }, ({ query: { prefix = "", internal, ...page } }) => {
-    const wanted = [...services.controller.image.topics.values()].filter((topic) => topic.name.startsWith(prefix) && (internal || !topic.internal));
+    const wanted = [...services.controller.image.topics.values()].filter((topic) =>
+      topic.name.startsWith(prefix) && (internal || !topic.internal)
+    );
     const { rows, nextCursor } = pageByText(wanted, ({ name }) => name, page);
     return { status: 200, body: { topics: rows.map((topic) => topicSummary(topic, services)), nextCursor } };
   });

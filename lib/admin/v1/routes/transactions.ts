@@ -4,7 +4,7 @@ import type { Services } from "../../../broker/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { DescribeTransactions, errorName, ListTransactions, TRANSACTION_STATES, TRANSACTIONS_TOPIC } from "../../../protocol/mod.ts";
 import type { StoredTransaction } from "../../../state/transactions/mod.ts";
-import { confirmCoordinator, notCoordinator } from "../not_coordinator.ts";
+import { confirmCoordinator, notCoordinator } from "../responsible_node.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
 import { field, idPrefix, partitionIndex, text, topicName, transactionalId } from "../params.ts";

@@ -11,7 +11,7 @@ import { OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "../framework
 export const resetOffsets = command({
   name: "reset-offsets",
   summary: "change the committed offsets of a group; shows a plan unless --execute is given",
-  details: "The group must have no active members. Offsets are limited to existing records.",
+  details: "The group must have no active members. Offsets are limited to existing records. --shift needs a committed offset.",
   connects: true,
   json: "groupId, executed, and offsets: topic, partition, current, next, and error and message where it failed",
   flags: {

@@ -5,13 +5,14 @@ import { MANIFEST_FILE, readManifest } from "./checkpoint/manifest.ts";
 import { NodeStorage } from "./node_storage.ts";
 import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "./settings.ts";
 
-export { DAMAGED_FOLDER, type DirectoryRepair, readIdentity } from "./directory/data_directory.ts";
+export { DAMAGED_FOLDER, readIdentity } from "./directory/data_directory.ts";
 export * from "./errors.ts";
 export type * from "./types.ts";
 export { type StartupRollback, startupRollback } from "./directory/startup_rollback.ts";
 export {
   DEFAULT_LOG_SETTINGS,
   DEFAULT_STORAGE_SETTINGS,
+  type DirectoryRepair,
   MEMORY_STORAGE_SETTINGS,
   type StorageLog,
   type StorageSettings,

@@ -8,7 +8,7 @@
  */
 import { type Io, IoFailed } from "../../io/mod.ts";
 import { syncFreshDirectories } from "./fresh_directories.ts";
-import type { SegmentSyncs } from "../log/segments/segment_syncs.ts";
+import type { SegmentSyncs } from "../log/log_syncs.ts";
 import { StorageFenced } from "../errors.ts";
 import type { GroupCommit } from "../wal/group_commit.ts";
 

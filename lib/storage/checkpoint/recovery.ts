@@ -5,13 +5,12 @@
  */
 import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
 import type { Uuid } from "../../protocol/ids.ts";
-import { readAll } from "../log/segments/read_all.ts";
-import type { LogChange } from "../log/log_state.ts";
+import { readAll } from "../directory/file_cache.ts";
 import type { StoredLog } from "../log/partition_log.ts";
 import type { SerializedLog } from "../log/serialized_log.ts";
 import type { Manifest } from "./manifest.ts";
 import type { StoredRaft } from "../raft/raft_store.ts";
-import { forEachEntry, type LogStateEntry, type LogWalEntry } from "../wal/entry.ts";
+import { forEachEntry, type LogChange, type LogStateEntry, type LogWalEntry } from "../wal/entry.ts";
 import { FRAME_HEADER_BYTES, type FrameHeader, readFrameHeader, type WalPosition } from "../wal/frame.ts";
 import type { WalFile, WalFiles } from "../wal/file.ts";
 import { endsTooEarly, rescanWal, type ScannedFrame, scanWal } from "../wal/scan.ts";

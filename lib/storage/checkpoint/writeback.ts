@@ -3,8 +3,7 @@
  * Small batches were copied out of those buffers, so they can wait and be written together.
  */
 import { Closed, type Io, IoFailed, type Timer } from "../../io/mod.ts";
-import type { StoredLog } from "../log/partition_log.ts";
-import { WRITE_BYTES_MAX } from "../log/tail_writer.ts";
+import { type StoredLog, WRITE_BYTES_MAX } from "../log/partition_log.ts";
 
 export interface WritebackSettings {
   readonly tailBytesMax: number;

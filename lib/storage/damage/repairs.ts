@@ -4,9 +4,8 @@
  */
 import { Closed, DeadlineExceeded, type Io, IoFailed, type Timer } from "../../io/mod.ts";
 import { isFileDamage } from "../errors.ts";
-import type { Hole } from "../log/log_damage.ts";
 import type { StoredLog } from "../log/partition_log.ts";
-import type { Segment } from "../log/segments/segment.ts";
+import type { Hole, Segment } from "../log/segments/segment.ts";
 import type { Damage, OtherReplicas } from "../types.ts";
 import { NotRestored, Restore, type RestoreDependencies } from "./restore.ts";
 

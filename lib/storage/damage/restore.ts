@@ -8,9 +8,8 @@ import { type Io, IoFailed } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import { baseOffsetOf, forEachBatch, lastOffsetOf } from "../../protocol/records/mod.ts";
 import { emptyBatch } from "../cleanup/compacted_batch.ts";
-import type { Hole } from "../log/log_damage.ts";
 import type { StoredLog } from "../log/partition_log.ts";
-import type { Segment } from "../log/segments/segment.ts";
+import type { Hole, Segment } from "../log/segments/segment.ts";
 import { SwapWriter } from "../cleanup/swap_writer.ts";
 import type { OtherReplicas, ReplicaCopy } from "../types.ts";
 import { acceptCopy, type Accepted, combineProgress, type CompactionProgress, progressFrom } from "./copy_check.ts";
@@ -128,7 +127,7 @@ export class Restore {
       throw error;
     });
     // If the swap fails, the WAL may have its entry. The next start then needs the file.
-    if (!await log.swapRestored(group, writer.segment, this.#truncations)) {
+    if (!await log.swap(group, writer.segment, null, this.#truncations)) {
       await log.store.dropSwap(writer.segment);
       throw new NotRestored(LOG_CHANGED);
     }
@@ -186,7 +185,7 @@ export class Restore {
     };
     await copy(0, ownFrom);
     for (const segment of group.filter((segment) => log.boundsOf(segment).end > ownFrom)) {
-      for await (const { bytes, offset, nextOffset } of log.walk(segment).from(ownFrom)) {
+      for await (const { bytes, offset, nextOffset } of log.damage.walk(segment).from(ownFrom)) {
         this.#checkUnchanged();
         if (bytes === null) await copy(Math.max(offset, ownFrom), nextOffset);
         else {forEachBatch(bytes, (at, size) =>

@@ -4,7 +4,7 @@ import { type Uuid, uuidFromBytes } from "../../protocol/mod.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
 import { DataDirectoryRefused, RESTORE_ADVICE } from "../errors.ts";
 import { MANIFEST_FILE } from "../checkpoint/manifest.ts";
-import type { StorageSettings } from "../settings.ts";
+import type { DirectoryRepair, StorageSettings } from "../settings.ts";
 
 /** Version of the directory's format. Increased with each change that older versions of Barnabas would misread. */
 export const FORMAT_VERSION = 2;
@@ -12,15 +12,6 @@ const META_FILE = "meta.json";
 export const LOCK_FILE = "lock";
 /** Folder for the files that the latest repair has set aside. The node never reads them. */
 export const DAMAGED_FOLDER = "damaged";
-
-/**
- * What a node of a cluster gives up before it recovers from the other nodes (decision 35). After each of these, the node may not vote
- * until it has caught up.
- * - `outdated`: the directory is an old copy. It keeps all files, but gets a new id, so that its replicas count as out of sync.
- * - `wal`: the WAL is damaged. The directory gets a new id, and the logs are rebuilt from their segments.
- * - `raft`: Raft's files are damaged. The node copies the metadata again, and its replicas are not affected.
- */
-export type DirectoryRepair = "outdated" | "wal" | "raft";
 
 const SET_ASIDE: Readonly<Record<DirectoryRepair, readonly string[]>> = { outdated: [], wal: ["wal", MANIFEST_FILE], raft: ["raft"] };
 

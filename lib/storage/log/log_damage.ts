@@ -2,26 +2,22 @@
  * Finds, remembers and reports the damaged parts of one log (decision 37). Every sign of damage leads to `check`, which reads the file
  * again and determines the exact holes. `damage/repairs.ts` fills them with records from other replicas.
  */
-import { type Deadline, DeadlineExceeded } from "../../io/mod.ts";
+import { type Deadline, DeadlineExceeded, type Io } from "../../io/mod.ts";
 import { CorruptLog, RecordsUnavailable } from "../errors.ts";
-import type { DamageState } from "../types.ts";
+import type { StorageLog } from "../settings.ts";
 import type { LogState } from "./log_state.ts";
-import type { Segment } from "./segments/segment.ts";
-import { SegmentWalk, type Span } from "./segments/segment_walk.ts";
-
-/** A part of a segment's file that cannot be read. */
-export interface Hole extends Span {
-  readonly cause: string;
-  state: DamageState;
-}
-
-/** First offset and exclusive end. */
-export type OffsetRange = readonly [number, number];
+import type { Hole, Segment, Span } from "./segments/segment.ts";
+import type { SegmentStore } from "./segments/segment_store.ts";
+import { SegmentWalk } from "./segments/segment_walk.ts";
+import type { OffsetRange } from "./serialized_log.ts";
 
 export interface DamageEvents {
   /** Called when the log has a new hole or a new suspect range. */
   changed(): void;
   count(what: "found" | "repaired"): void;
+  readonly report: StorageLog;
+  /** Waits until the running change of the files has ended. */
+  whenFilesChanged(): Promise<void>;
 }
 
 export interface CheckOptions {
@@ -43,7 +39,9 @@ export class LogDamage {
   repairedCount = 0;
   /** False until the log has its first hole. Saves the search through all segments. */
   #mayHaveHoles = false;
+  readonly #io: Io;
   readonly #log: LogState;
+  readonly #store: SegmentStore;
   readonly #events: DamageEvents;
   /** The offsets that `checkSuspects` has to read, as a single range. Null if there are none. */
   #suspects: OffsetRange | null = null;
@@ -52,8 +50,10 @@ export class LogDamage {
   /** Resolves when a hole is repaired or changes its state. Null while no read waits. */
   #progress: PromiseWithResolvers<void> | null = null;
 
-  constructor(log: LogState, isRepairable: boolean, events: DamageEvents) {
+  constructor(io: Io, log: LogState, store: SegmentStore, isRepairable: boolean, events: DamageEvents) {
+    this.#io = io;
     this.#log = log;
+    this.#store = store;
     this.isRepairable = isRepairable;
     this.#events = events;
   }
@@ -76,6 +76,10 @@ export class LogDamage {
 
   holeAt(offset: number): Hole | undefined {
     return this.holes.find((hole) => hole.offset <= offset && offset < hole.nextOffset);
+  }
+
+  walk(segment: Segment): SegmentWalk {
+    return new SegmentWalk(this.#io, this.#store, segment, this.#log.boundsOf(segment), this.#log.fileEndOf(segment));
   }
 
   /** Schedules a check of these offsets. For callers that cannot wait, such as recovery. */
@@ -103,7 +107,7 @@ export class LogDamage {
     const log = this.#log;
     // Begin one offset earlier, because a hole without offsets may lie at the end of the previous segment.
     for (let next = from === end ? from - 1 : from; next < Math.min(end, log.end);) {
-      while (log.isChangingFiles) await log.whenFilesChanged();
+      while (log.isChangingFiles) await this.#events.whenFilesChanged();
       if (!log.phase.isUsable || log.segments.length === 0) return;
       next = await this.#checkSegment(log.segmentOf(next), next, end, options);
     }
@@ -118,7 +122,7 @@ export class LogDamage {
     /** File position at which the intact batches before the current piece begin. */
     let intactFrom = Infinity;
     try {
-      for await (const piece of new SegmentWalk(log, segment).from(from)) {
+      for await (const piece of this.walk(segment).from(from)) {
         if (!isCurrent()) return next;
         next = Math.max(next, Math.min(piece.nextOffset, segmentEnd - 1));
         intactFrom = piece.bytes === null ? Infinity : Math.min(intactFrom, piece.position);
@@ -149,19 +153,18 @@ export class LogDamage {
    * @throws {RecordsUnavailable} if the records are not repaired yet. @throws {CorruptLog} if no replica has them.
    */
   async readFailed(segment: Segment, offset: number, error: Error, holesBefore: readonly Hole[], deadline: Deadline | null): Promise<void> {
-    const { io, store } = this.#log;
     const isCurrent = this.#log.watch(segment);
     const holeAt = () => segment.holes.find((hole) => hole.offset <= offset && offset < hole.nextOffset);
     if (holeAt() === undefined) await this.check(offset, this.#log.endOf(segment), { stopsAtHole: true });
     if (deadline !== null) {
-      const limit = io.deadlines.in("repair.wait", Math.min(WAIT_MS, (deadline.at - io.clock.mono()) / 2));
+      const limit = this.#io.deadlines.in("repair.wait", Math.min(WAIT_MS, (deadline.at - this.#io.clock.mono()) / 2));
       while (isCurrent() && holeAt()?.state === "repairing" && await this.#whenProgressed(limit));
     }
     const hole = holeAt();
     // If the read has only failed because of an earlier or later hole, it now knows how to avoid that hole.
     if (!isCurrent() || hole === undefined && segment.holes !== holesBefore) return;
     if (!this.isRepairable) throw error;
-    const what = `Cannot read "${store.path(segment, ".log")}" at offset ${offset}: ${hole?.cause ?? error.message}`;
+    const what = `Cannot read "${this.#store.path(segment, ".log")}" at offset ${offset}: ${hole?.cause ?? error.message}`;
     if (hole?.state === "lost") throw new CorruptLog(`${what}. No other replica has these records. ${ADVICE}`);
     throw new RecordsUnavailable(`${what}. The records are being restored from another replica: try again`);
   }
@@ -172,8 +175,8 @@ export class LogDamage {
       if (hole.state === state) continue;
       hole.state = state;
       const line = { ...this.#describe(hole), reason, advice: ADVICE };
-      if (state === "lost") this.#log.report("error", "Cannot serve damaged records", line);
-      else this.#log.report("warn", "Cannot repair damaged records yet. The node keeps trying", line);
+      if (state === "lost") this.#events.report("error", "Cannot serve damaged records", line);
+      else this.#events.report("warn", "Cannot repair damaged records yet. The node keeps trying", line);
     }
     this.#progressed();
   }
@@ -185,11 +188,11 @@ export class LogDamage {
 
   /** Call this when the index files of a segment were damaged and the index has been rebuilt from the log. */
   indexRebuilt(segment: Segment): void {
-    const { topicId, partition, store } = this.#log;
+    const { topicId, partition } = this.#log;
     this.#events.count("found");
     this.#events.count("repaired");
     this.repairedCount++;
-    this.#log.report("warn", "Rebuilt a damaged index", { partition, topicId, path: store.path(segment, ".index") });
+    this.#events.report("warn", "Rebuilt a damaged index", { partition, topicId, path: this.#store.path(segment, ".index") });
   }
 
   #add(segment: Segment, found: Hole): void {
@@ -206,10 +209,10 @@ export class LogDamage {
     this.#events.count("found");
     const line = {
       ...this.#describe(found),
-      cause: `"${this.#log.store.path(segment, ".log")}" at byte ${found.position}: ${found.cause}`,
+      cause: `"${this.#store.path(segment, ".log")}" at byte ${found.position}: ${found.cause}`,
     };
-    if (this.isRepairable) this.#log.report("warn", "Found damaged records. They are restored from another replica", line);
-    else this.#log.report("error", "Cannot serve damaged records", { ...line, advice: ADVICE });
+    if (this.isRepairable) this.#events.report("warn", "Found damaged records. They are restored from another replica", line);
+    else this.#events.report("error", "Cannot serve damaged records", { ...line, advice: ADVICE });
     this.#events.changed();
   }
 
@@ -220,7 +223,7 @@ export class LogDamage {
     for (const hole of repaired) {
       this.#events.count("repaired");
       this.repairedCount++;
-      this.#log.report("info", "Repaired damaged records", this.#describe(hole));
+      this.#events.report("info", "Repaired damaged records", this.#describe(hole));
     }
     this.#progressed();
   }
@@ -237,7 +240,7 @@ export class LogDamage {
   /** Waits until a hole is repaired or changes its state. Returns false if the deadline passes first. */
   async #whenProgressed(deadline: Deadline): Promise<boolean> {
     try {
-      await this.#log.io.deadlines.guard(deadline, "repair", (this.#progress ??= Promise.withResolvers()).promise);
+      await this.#io.deadlines.guard(deadline, "repair", (this.#progress ??= Promise.withResolvers()).promise);
       return true;
     } catch (error) {
       if (error instanceof DeadlineExceeded) return false;

@@ -1,26 +1,39 @@
 /**
  * Reads a log and searches it by timestamp (KIP-734). New batches come from memory, older ones from the segment files.
+ * Also serves the other replicas: copies for their repair, and checksums for a comparison. Changes no offset.
  * A read that finds damage waits for its repair. On a single node, a missing file takes the log offline.
  */
 import { type Deadline, IoFailed } from "../../io/mod.ts";
 import type { Int64 } from "../../protocol/mod.ts";
-import { forEachBatch, lastOffsetOf } from "../../protocol/records/mod.ts";
+import { crc32c, forEachBatch, lastOffsetOf } from "../../protocol/records/mod.ts";
 import { CorruptLog, isFileDamage, OffsetOutOfRange, RecordsUnavailable } from "../errors.ts";
-import type { LogRead, TimestampOffset } from "../types.ts";
+import type { LogDigest, LogRead, ReplicaCopy, TimestampOffset } from "../types.ts";
 import type { AbortedEntry } from "./segments/aborted_transactions.ts";
+import type { LogDamage } from "./log_damage.ts";
 import type { LogState } from "./log_state.ts";
 import type { Segment } from "./segments/segment.ts";
 import { EMPTY_READ } from "./segments/segment_reader.ts";
+import type { SegmentStore } from "./segments/segment_store.ts";
 import { firstAtOrAfter, largestTimestamp, type SearchRange } from "./timestamp_search.ts";
 
 const SCAN_BYTES = 1024 * 1024;
+/** Size of a copy, unless its first batch is larger. */
+const COPY_BYTES = 1024 * 1024;
+/** A digest ends with the batch that reaches this size. */
+const DIGEST_BYTES = 16 * 1024 * 1024;
+
+const isDamage = (error: unknown): boolean => error instanceof CorruptLog || error instanceof RecordsUnavailable;
 
 export class LogReads {
   readonly #log: LogState;
+  readonly #store: SegmentStore;
+  readonly #damage: LogDamage;
   readonly #decompressedBytesMax: number;
 
-  constructor(log: LogState, decompressedBytesMax: number) {
+  constructor(log: LogState, store: SegmentStore, damage: LogDamage, decompressedBytesMax: number) {
     this.#log = log;
+    this.#store = store;
+    this.#damage = damage;
     this.#decompressedBytesMax = decompressedBytesMax;
   }
 
@@ -59,6 +72,64 @@ export class LogReads {
     if (fromOffset === end) return EMPTY_READ;
     if (tail.start > fromOffset) return null;
     return tail.read(fromOffset, end, maxBytes, true);
+  }
+
+  async readCopy(from: number, end: number, deadline: Deadline): Promise<ReplicaCopy | null> {
+    const log = this.#log;
+    // Compaction may run during the read. So take `cleanedTo` before the read, and `purgeOffset` after it.
+    const { highWatermark, uncleanEpoch, truncations } = log;
+    const cleanedTo = Math.max(log.cleanedTo, log.purgeOffset);
+    try {
+      const { chunks, lease } = await this.read(from, end, COPY_BYTES, true, deadline, false);
+      const records = Buffer.concat(chunks);
+      lease.release();
+      if (log.truncations !== truncations) throw new RecordsUnavailable("Cannot copy records: the log has changed during the read");
+      return { records, highWatermark, uncleanEpoch, isCompacted: log.isCompacted, cleanedTo, purgeOffset: log.purgeOffset };
+    } catch (error) {
+      if (error instanceof OffsetOutOfRange || isDamage(error) && this.#damage.holeAt(from) !== undefined) return null;
+      throw error;
+    }
+  }
+
+  /** @param checkFiles called before the first records of each segment are read. */
+  async digest(from: number, end: number, deadline: Deadline, checkFiles: (segment: Segment) => Promise<void>): Promise<LogDigest> {
+    const log = this.#log;
+    const { repairedCount } = this.#damage;
+    let nextOffset = from, checksum = 0, byteLength = 0;
+    let damage: string | null = null;
+    try {
+      while (nextOffset < end && byteLength < DIGEST_BYTES) {
+        const first = nextOffset;
+        const segment = log.segments.findLast(({ base }) => base <= first);
+        const segmentEnd = segment === undefined ? end : log.endOf(segment);
+        if (segment !== undefined && (first === segment.base || first === log.start)) await checkFiles(segment);
+        await this.scan(first, end, deadline, (bytes, at, size) => {
+          checksum = crc32c(bytes, at, at + size, checksum);
+          byteLength += size;
+          nextOffset = lastOffsetOf(bytes, at) + 1;
+          return byteLength < DIGEST_BYTES && nextOffset < segmentEnd;
+        });
+        if (nextOffset === first) nextOffset = end; // Compaction has removed the remaining records.
+      }
+    } catch (error) {
+      const hole = isDamage(error) ? this.#damage.holeAt(nextOffset) : undefined;
+      if (error instanceof OffsetOutOfRange && log.start > nextOffset) nextOffset = log.start;
+      else if (hole === undefined) throw error;
+      else {
+        damage = `it cannot read the offsets ${hole.offset} to ${hole.nextOffset - 1}: ${hole.cause}`;
+        nextOffset = hole.nextOffset;
+      }
+    }
+    const { start: logStartOffset, highWatermark, isCompacted } = log;
+    return {
+      logStartOffset,
+      highWatermark,
+      isCompacted,
+      nextOffset,
+      checksum,
+      repaired: this.#damage.repairedCount - repairedCount,
+      damage,
+    };
   }
 
   findTimestamp(target: Int64, endOffset: number, deadline: Deadline): Promise<TimestampOffset | null> {
@@ -129,9 +200,9 @@ export class LogReads {
     try {
       // Load the index again if the cache has already dropped it.
       while (isCurrent()) {
-        if (segment.isIndexLost) throw new CorruptLog(`Cannot use the index of "${this.#log.store.path(segment, ".log")}": it is damaged`);
+        if (segment.isIndexLost) throw new CorruptLog(`Cannot use the index of "${this.#store.path(segment, ".log")}": it is damaged`);
         if (segment.index.isComplete) return true;
-        await this.#log.store.index.load(segment, this.#log.boundsOf(segment).isDense);
+        await this.#store.index.load(segment, this.#log.boundsOf(segment).isDense);
       }
     } catch (error) {
       // The files of a closed log may already be deleted.
@@ -144,9 +215,8 @@ export class LogReads {
 
   /** Returns the error for a read that needs an index which cannot be loaded. Starts the repair of the segment, if that is possible. */
   #withoutIndex(segment: Segment, error: unknown): unknown {
-    const { damage } = this.#log;
-    if (!damage.isRepairable || !isFileDamage(error)) return error;
-    if (segment.holes.length === 0) damage.suspectSegment(segment);
+    if (!this.#damage.isRepairable || !isFileDamage(error)) return error;
+    if (segment.holes.length === 0) this.#damage.suspectSegment(segment);
     return segment.holes.some(({ state }) => state === "lost") ? new CorruptLog(error.message) : new RecordsUnavailable(error.message);
   }
 
@@ -204,14 +274,14 @@ export class LogReads {
     const bounds = log.boundsOf(segment);
     const fileEnd = Math.min(bounds.end, log.tail.start);
     try {
-      const read = written === 0 ? null : await log.store.reader.read(segment, bounds, from, end, maxBytes, atLeastOne, deadline);
+      const read = written === 0 ? null : await this.#store.reader.read(segment, bounds, from, end, maxBytes, atLeastOne, deadline);
       if (read === null && bounds.isDense && from < fileEnd && segment !== log.segments.at(-1)) throw this.#gap(segment, from, fileEnd);
       if (log.filesReplaced === null && log.segments.includes(segment)) return read;
       read?.lease.release();
     } catch (error) {
       if (log.filesReplaced === null && log.segments.includes(segment) && segment.truncations === truncations) {
-        if (error instanceof CorruptLog || log.damage.isRepairable && isFileDamage(error)) {
-          await log.damage.readFailed(segment, from, error, holes, waitsForRepair ? deadline : null);
+        if (error instanceof CorruptLog || this.#damage.isRepairable && isFileDamage(error)) {
+          await this.#damage.readFailed(segment, from, error, holes, waitsForRepair ? deadline : null);
         } else if (error instanceof IoFailed && error.code === "ENOENT") log.phase.takeOffline(`segment ${segment.base} is missing`);
         else throw error;
       }
@@ -225,7 +295,7 @@ export class LogReads {
 
   /** Returns the error for an offset gap that compaction cannot explain, which means that the disk has lost records. */
   #gap(segment: Segment, from: number, next: number): CorruptLog {
-    const path = this.#log.store.path(segment, ".log");
+    const path = this.#store.path(segment, ".log");
     return new CorruptLog(
       `Cannot read "${path}": the records from offset ${from} to ${next - 1} are missing. The log continues at offset ${next}`,
     );

@@ -2,11 +2,15 @@
  * Makes the files of a log and its state in memory consistent after a restart, a truncation or an interrupted compaction. Never removes
  * records because of damage (HAZARDS W4, W8): a single node takes the log offline, and a cluster restores them (`log_damage.ts`). Runs during recovery, or within `StoredLog.inTurn`.
  */
-import { IoFailed } from "../../io/mod.ts";
+import { type Io, IoFailed } from "../../io/mod.ts";
 import { hasValidCrc, lastOffsetOf, maxTimestampOf } from "../../protocol/records/mod.ts";
 import { CorruptLog, isFileDamage, RESTORE_ADVICE } from "../errors.ts";
 import { misplaced } from "./segments/batch_place.ts";
-import type { LogState, SwappedSegment } from "./log_state.ts";
+import type { StorageLog } from "../settings.ts";
+import type { LogDamage } from "./log_damage.ts";
+import type { LogState } from "./log_state.ts";
+import type { SegmentStore } from "./segments/segment_store.ts";
+import type { SwappedSegment } from "./serialized_log.ts";
 import { Segment, type SerializedSegment } from "./segments/segment.ts";
 
 /** Error codes that concern a single file. The log with this file goes offline, and the node continues. */
@@ -14,14 +18,22 @@ const UNUSABLE = new Set(["EISDIR", "ENOTDIR", "EACCES", "EPERM", "EIO", "ELOOP"
 const CANNOT_BE_USED = "cannot be used";
 
 export class LogRepair {
+  readonly #io: Io;
+  readonly #report: StorageLog;
   readonly #log: LogState;
+  readonly #store: SegmentStore;
+  readonly #damage: LogDamage;
   /** Includes the log in the next checkpoint. */
   readonly #changed: () => void;
   /** The segment that `trimToCheckpoint` still has to truncate, with the state that the checkpoint recorded for it. Null if none. */
   #unchecked: { readonly segment: Segment; readonly saved: SerializedSegment } | null = null;
 
-  constructor(log: LogState, changed: () => void) {
+  constructor(io: Io, report: StorageLog, log: LogState, store: SegmentStore, damage: LogDamage, changed: () => void) {
+    this.#io = io;
+    this.#report = report;
     this.#log = log;
+    this.#store = store;
+    this.#damage = damage;
     this.#changed = changed;
   }
 
@@ -30,7 +42,7 @@ export class LogRepair {
     this.#log.phase.beginRecovery();
     const last = this.#log.segments.at(-1);
     if (last?.made === true) this.#unchecked = { segment: last, saved: last.serialize() };
-    else this.#log.store.expectNoDirectory();
+    else this.#store.expectNoDirectory();
   }
 
   /**
@@ -41,29 +53,29 @@ export class LogRepair {
     // If the log was emptied and continued at a later offset, the file is no longer needed.
     if (this.#unchecked === null || !this.#log.segments.includes(this.#unchecked.segment)) return;
     const { segment, saved } = this.#unchecked;
-    const problem = await this.#problemOf(segment, this.#log.store.restoreSize(segment));
+    const problem = await this.#problemOf(segment, this.#store.restoreSize(segment));
     this.#unchecked = null;
     if (problem === null) return;
     // Leave the damaged file unchanged and put the records from the WAL into a new segment. If an operator restores the file later, the log
     // is complete again.
     const rest = this.#log.splitSegment(segment, saved);
-    this.#log.store.expectNoDirectory();
+    this.#store.expectNoDirectory();
     this.#reportMissing(rest, problem);
   }
 
   #reportMissing(segment: Segment, problem: string): void {
-    if (this.#isRestorable(problem)) this.#log.damage.suspectSegment(segment);
+    if (this.#isRestorable(problem)) this.#damage.suspectSegment(segment);
     else this.#log.phase.reportMissing(problem, this.#log.endOf(segment));
   }
 
   /** Returns whether records from another replica can solve the problem of a file. They cannot if the node may not use the file. */
   #isRestorable(problem: string): boolean {
-    return this.#log.damage.isRepairable && (!problem.includes(CANNOT_BE_USED) || problem.endsWith("EIO"));
+    return this.#damage.isRepairable && (!problem.includes(CANNOT_BE_USED) || problem.endsWith("EIO"));
   }
 
   /** Ends recovery. Takes the log offline if it has lost records that it should still contain. */
   endRecovery(): void {
-    if (this.#log.phase.endRecovery(this.#log.start).hasIgnoredMissing) this.#log.io.coveragePoint("storage.recovery.retired");
+    if (this.#log.phase.endRecovery(this.#log.start).hasIgnoredMissing) this.#io.coveragePoint("storage.recovery.retired");
   }
 
   /**
@@ -73,50 +85,48 @@ export class LogRepair {
     const log = this.#log;
     if (!log.phase.isUsable) return;
     // Remove unused files even if the log has no segments, because deleted segments may have left some.
-    await log.store.removeOthers(log.segments, false);
+    await this.#store.removeOthers(log.segments, false);
     for (const segment of log.segments) {
-      const problem = segment.made ? await this.#problemOf(segment, log.store.sizeOf(segment)) : null;
+      const problem = segment.made ? await this.#problemOf(segment, this.#store.sizeOf(segment)) : null;
       if (problem !== null) this.#reportMissing(segment, problem);
     }
   }
 
   /** Rebuilds the state of the log from its segment files, when the checkpoint is missing. */
   async rebuild(bases: readonly number[]): Promise<void> {
-    this.#log.store.foundWithoutCheckpoint();
-    this.#log.segments = bases.map((base) => new Segment(base));
-    this.#log.start = this.#log.end = bases[0] ?? 0;
-    if (this.#log.start > 0) this.#log.unverified = "start";
+    this.#store.foundWithoutCheckpoint();
+    this.#log.beginRebuild(bases);
     const gap = () => void (this.#log.unverified = "records");
     for (const [index, segment] of this.#log.segments.entries()) {
       if (segment.base > this.#log.end) gap();
       segment.made = true;
-      segment.written = await this.#log.store.sizeOf(segment);
+      segment.written = await this.#store.sizeOf(segment);
       if (segment.base < this.#log.end) {
-        const path = this.#log.store.path(segment, ".log");
+        const path = this.#store.path(segment, ".log");
         throw new CorruptLog(`Cannot recover: "${path}" overlaps the file before it. Nothing was changed. ${RESTORE_ADVICE}`);
       }
       const size = segment.written;
       const next = this.#log.segments[index + 1];
       const end = await this.#refill(segment, next?.base, gap);
       if (end === size) continue;
-      const resumeAt = next === undefined ? await this.#log.store.endAfterDamage(segment, end, size) : next.base;
+      const resumeAt = next === undefined ? await this.#store.endAfterDamage(segment, end, size) : next.base;
       if (resumeAt < 0) {
-        await this.#log.store.truncate(segment, end);
+        await this.#store.truncate(segment, end);
         continue;
       }
       // Valid batches follow, so this is damage and not an incomplete write. Keep the damaged part, and continue the log after it.
-      this.#log.report("error", "A segment is damaged, and some of its records cannot be read", {
-        path: this.#log.store.path(segment, ".log"),
+      this.#report("error", "A segment is damaged, and some of its records cannot be read", {
+        path: this.#store.path(segment, ".log"),
         position: end,
       });
       gap();
       segment.size = size;
-      this.#log.end = Math.max(this.#log.end, resumeAt);
+      this.#log.moveEnd(Math.max(this.#log.end, resumeAt));
       if (next !== undefined) continue;
-      this.#log.segments.push(new Segment(this.#log.end));
+      this.#log.startSegment();
       break;
     }
-    this.#log.durableEnd = this.#log.rebuiltTo = this.#log.end;
+    this.#log.endRebuild();
     await this.#rebuildProducers();
     this.#changed();
   }
@@ -124,19 +134,18 @@ export class LogRepair {
   /** Replays the last step of a compaction or a repair, in case a crash interrupted it: replaces the old segments with the new one. */
   async replaySwap(replaced: readonly number[], saved: SwappedSegment): Promise<void> {
     const isRestored = "restored" in saved;
-    const segment = Segment.restore(isRestored ? saved.restored : saved, this.#log.io.clock.wall());
+    const segment = Segment.restore(isRestored ? saved.restored : saved, this.#io.clock.wall());
     const at = this.#log.segments.findIndex(({ base }) => base === replaced[0]);
     if (at < 0) return;
     const old = this.#log.segments.filter(({ base }) => replaced.includes(base));
-    await this.#log.store.finishSwap(old, segment);
+    await this.#store.finishSwap(old, segment);
     // If the file is missing, the segment was deleted later, and needs no index. The WAL entry of that deletion follows.
     if (!(await this.#isMissing(segment))) {
       // A start that has no WAL entries to replay writes a checkpoint without syncing any log.
-      await this.#log.store.syncNames();
-      await this.#log.store.index.rebuild(segment, false);
+      await this.#store.syncNames();
+      await this.#store.index.rebuild(segment, false);
     }
-    this.#log.segments.splice(at, old.length, segment);
-    if (!isRestored) this.#log.sparseTo = Math.max(this.#log.sparseTo, this.#log.endOf(segment));
+    this.#log.replaceSegments(at, old.length, segment, !isRestored);
     this.#changed();
   }
 
@@ -153,7 +162,7 @@ export class LogRepair {
     if (offset >= log.tail.start) return Math.max(log.start, log.tail.endBefore(offset));
     const segment = log.segmentOf(offset);
     try {
-      const problem = await this.#problemOf(segment, log.store.sizeOf(segment));
+      const problem = await this.#problemOf(segment, this.#store.sizeOf(segment));
       if (problem !== null && !this.#isRestorable(problem)) log.phase.takeOffline(problem);
       log.phase.check();
       const { end } = await this.#scanTo(segment, await this.#indexedBefore(segment, offset), offset);
@@ -167,8 +176,8 @@ export class LogRepair {
 
   /** Returns if the error means damage that other replicas can repair. Otherwise throws it, and takes a corrupt log offline. */
   #rethrowUnlessRestorable(error: unknown): void {
-    const { damage, phase } = this.#log;
-    if (damage.isRepairable && phase.isUsable && isFileDamage(error)) return;
+    const { phase } = this.#log;
+    if (this.#damage.isRepairable && phase.isUsable && isFileDamage(error)) return;
     if (error instanceof CorruptLog) phase.takeOffline(error.message);
     throw error;
   }
@@ -180,18 +189,15 @@ export class LogRepair {
   async truncate(offset: number): Promise<void> {
     const log = this.#log;
     const { isRecovering } = log.phase;
-    log.phase.truncated(offset);
-    if (offset <= log.start) log.purgeOffset = 0;
+    log.beginTruncation(offset);
     const isBelowStart = offset < log.start;
     while (log.segments.length > 0 && (isBelowStart || log.segments.at(-1)!.base >= offset && log.segments.length > 1)) {
-      const segment = log.segments.pop()!;
-      if (segment.made) await log.store.remove(segment, false);
+      const segment = log.removeLastSegment();
+      if (segment.made) await this.#store.remove(segment, false);
     }
     const last = log.segments.at(-1);
-    if (isBelowStart) {
-      log.start = log.end = log.durableEnd = offset;
-      log.producers.clear();
-    } else if (last?.made === true) {
+    if (isBelowStart) log.moveStartBack(offset);
+    else if (last?.made === true) {
       try {
         if (!isRecovering) await this.#shorten(last, offset);
         else if (await this.#isMissing(last)) this.#continueWithout(last, offset);
@@ -202,13 +208,9 @@ export class LogRepair {
       }
       if (!log.phase.isUsable) return;
     }
-    log.epochs.truncate(log.end);
-    // The truncation has removed the batch that contained the log start, so the log is empty now.
-    if (log.end < log.start) log.end = log.durableEnd = log.sparseTo = log.start;
-    log.cleanedTo = Math.min(log.cleanedTo, log.end);
-    log.committedEnd = Math.min(log.committedEnd, log.end);
+    log.endTruncation();
     await this.#rebuildProducers();
-    log.producers.committed(log.highWatermark, log.end);
+    log.commitProducers();
     this.#changed();
   }
 
@@ -216,16 +218,16 @@ export class LogRepair {
   async #shorten(segment: Segment, offset: number): Promise<void> {
     const log = this.#log;
     // Load the index again if the cache has already dropped it.
-    do await log.store.index.load(segment, log.boundsOf(segment).isDense); while (!segment.index.isComplete);
+    do await this.#store.index.load(segment, log.boundsOf(segment).isDense); while (!segment.index.isComplete);
     const from = segment.rewind(offset);
-    const nowMs = log.io.clock.wall();
+    const nowMs = this.#io.clock.wall();
     const { position, end } = await this.#scanTo(segment, from, offset, (bytes, at, size) => {
       segment.add(lastOffsetOf(bytes, at), maxTimestampOf(bytes, at), size, log.settings.indexIntervalBytes, nowMs);
       segment.addAborted(bytes, at);
     });
     if (!log.phase.isUsable) return;
-    await log.store.truncate(segment, position);
-    log.end = log.durableEnd = end;
+    await this.#store.truncate(segment, position);
+    log.moveEnd(end);
   }
 
   /**
@@ -233,20 +235,21 @@ export class LogRepair {
    * partly rewritten.
    */
   async #shortenAndVerify(segment: Segment, offset: number): Promise<void> {
-    const { store } = this.#log;
     // Do not cut the file at damaged records that other replicas can restore.
-    if (this.#log.damage.isRepairable) await this.#scanTo(segment, 0, offset);
-    await store.truncate(segment, await store.scan(segment, 0, segment.written, (bytes, at) => lastOffsetOf(bytes, at) < offset));
+    if (this.#damage.isRepairable) await this.#scanTo(segment, 0, offset);
+    await this.#store.truncate(
+      segment,
+      await this.#store.scan(segment, 0, segment.written, (bytes, at) => lastOffsetOf(bytes, at) < offset),
+    );
     // The file may have been truncated and written again after the checkpoint, so its synced size is unknown.
     segment.synced = 0;
     const end = await this.#refill(segment);
-    if (end < segment.written) await store.truncate(segment, end);
+    if (end < segment.written) await this.#store.truncate(segment, end);
   }
 
   /** Returns the position of the last indexed batch that ends before `offset`, or 0. */
   async #indexedBefore(segment: Segment, offset: number): Promise<number> {
-    const { store } = this.#log;
-    await store.index.load(segment, this.#log.boundsOf(segment).isDense);
+    await this.#store.index.load(segment, this.#log.boundsOf(segment).isDense);
     return segment.index.entryAt(offset - segment.base - 1).position;
   }
 
@@ -263,7 +266,7 @@ export class LogRepair {
     const bounds = this.#log.boundsOf(segment);
     let end = from === 0 ? segment.base : -1;
     let isFound = false;
-    const position = await this.#log.store.scan(segment, from, segment.written, (bytes, at, size, position) => {
+    const position = await this.#store.scan(segment, from, segment.written, (bytes, at, size, position) => {
       if (!hasValidCrc(bytes, at) || misplaced(bounds, bytes, at, segment.written - position, end) !== null) return false;
       isFound = lastOffsetOf(bytes, at) >= offset;
       if (isFound) return false;
@@ -281,13 +284,13 @@ export class LogRepair {
    */
   async #continueAfterDamage(segment: Segment, offset: number): Promise<void> {
     const log = this.#log;
-    log.io.coveragePoint("storage.repair.truncated");
+    this.#io.coveragePoint("storage.repair.truncated");
     segment.size = segment.written;
     segment.isIndexLost = true;
-    if (segment.base >= offset) await log.store.remove(log.segments.pop()!, false);
-    else log.damage.suspect([segment.base, offset]);
-    log.end = log.durableEnd = offset;
-    log.segments.push(new Segment(offset));
+    if (segment.base >= offset) await this.#store.remove(log.removeLastSegment(), false);
+    else this.#damage.suspect([segment.base, offset]);
+    log.moveEnd(offset);
+    log.startSegment();
   }
 
   /**
@@ -296,13 +299,13 @@ export class LogRepair {
    */
   #continueWithout(segment: Segment, offset: number): void {
     const log = this.#log;
-    log.io.coveragePoint("storage.recovery.cutRemoved");
+    this.#io.coveragePoint("storage.recovery.cutRemoved");
     // If all its records are truncated, the new segment has the same file name. Then only the new one may remain.
-    log.end = log.durableEnd = offset;
-    if (segment.base === offset) log.segments.pop();
+    log.moveEnd(offset);
+    if (segment.base === offset) log.removeLastSegment();
     else this.#reportMissing(segment, `segment ${segment.base} is missing`);
-    log.segments.push(new Segment(offset));
-    log.store.expectNoDirectory();
+    log.startSegment();
+    this.#store.expectNoDirectory();
   }
 
   /**
@@ -312,9 +315,9 @@ export class LogRepair {
    */
   async #refill(segment: Segment, limit = Infinity, onGap = () => {}): Promise<number> {
     segment.reset();
-    const nowMs = this.#log.io.clock.wall();
+    const nowMs = this.#io.clock.wall();
     let end = segment.base;
-    const stop = await this.#log.store.scanValid(segment, segment.written, (header, size, bytes, at) => {
+    const stop = await this.#store.scanValid(segment, segment.written, (header, size, bytes, at) => {
       if (header.baseOffset < end || header.baseOffset + header.lastOffsetDelta >= limit) return false;
       if (header.baseOffset > end) onGap();
       segment.add(
@@ -325,11 +328,11 @@ export class LogRepair {
         nowMs,
       );
       segment.addAborted(bytes, at);
-      this.#log.epochs.assign(header.partitionLeaderEpoch, header.baseOffset);
+      this.#log.foundBatch(header.partitionLeaderEpoch, header.baseOffset);
       end = header.baseOffset + header.lastOffsetDelta + 1;
       return true;
     });
-    this.#log.end = this.#log.durableEnd = end;
+    this.#log.moveEnd(end);
     return stop;
   }
 
@@ -351,7 +354,7 @@ export class LogRepair {
 
   async #isMissing(segment: Segment): Promise<boolean> {
     try {
-      await this.#log.store.sizeOf(segment);
+      await this.#store.sizeOf(segment);
       return false;
     } catch (error) {
       if (error instanceof IoFailed && error.code === "ENOENT") return true;
@@ -390,7 +393,7 @@ export class LogRepair {
     const log = this.#log;
     const bounds = log.boundsOf(segment);
     let isIntact = true;
-    const stop = await log.store.scan(segment, position, segment.written, (bytes, at, size) => {
+    const stop = await this.#store.scan(segment, position, segment.written, (bytes, at, size) => {
       if (!hasValidCrc(bytes, at) || misplaced(bounds, bytes, at, size, -1) !== null) isIntact = false;
       // Compare the last offset of the batch: the first batch of a log may begin before the log start.
       else if (lastOffsetOf(bytes, at) >= from) log.applyToProducers(bytes, at, Infinity);

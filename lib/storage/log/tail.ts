@@ -9,14 +9,18 @@ import { baseOffsetOf, batchSize, lastOffsetOf } from "../../protocol/records/mo
 import type { LogRead } from "../types.ts";
 import type { Segment } from "./segments/segment.ts";
 
-export interface TailEntry {
-  readonly baseOffset: number;
-  readonly lastOffset: number;
+/** Batches in a buffer that stays valid until `lease` is released. */
+export interface BufferedBatches {
   /** Consecutive whole batches. */
   readonly bytes: Uint8Array;
   readonly lease: Lease;
   /** Whether `bytes` points into a network buffer. That buffer cannot be reused until the bytes are written to their segment. */
   readonly isInNetworkBuffer: boolean;
+}
+
+export interface TailEntry extends BufferedBatches {
+  readonly baseOffset: number;
+  readonly lastOffset: number;
   /** Segment file and position to which the bytes will be written. */
   readonly segment: Segment;
   readonly position: number;

@@ -13,7 +13,6 @@ import {
 } from "../../protocol/records/mod.ts";
 import type { NodeId, Uuid } from "../../protocol/ids.ts";
 import { UUID_BYTES, uuidFromBytes } from "../../protocol/wire/mod.ts";
-import type { LogChange } from "../log/log_state.ts";
 import type { Entry, HardState } from "../../raft/types.ts";
 
 const APPEND = 1, LOG_START = 2, TRUNCATE = 3, DELETE = 4, SWAP = 5, HARD_STATE = 6, RAFT_ENTRY = 7, LEARNER_STATE = 8, LOG_STATE = 9;
@@ -21,6 +20,12 @@ const RAFT_KINDS = ["noop", "command", "membership"] as const;
 /** Size of the fields at the start of a batch that its CRC does not cover: base offset, length, leader epoch, magic and the CRC itself. */
 const BATCH_PREFIX_BYTES = LOG_OVERHEAD_BYTES + 9;
 const LOG_ID_BYTES = UUID_BYTES + 4;
+
+/** A change to the files of a log. The change is written to the WAL before the files are changed. */
+export type LogChange =
+  | { readonly kind: "logStart" | "truncate"; readonly offset: number }
+  /** Base offsets of the replaced segments, and the `SwappedSegment` as JSON. */
+  | { readonly kind: "swap"; readonly replaced: readonly number[]; readonly segment: string };
 
 export type WalEntry =
   | { readonly kind: "append"; readonly topicId: Uuid; readonly partition: number; readonly baseOffset: number; readonly bytes: Uint8Array }

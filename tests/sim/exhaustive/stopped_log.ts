@@ -6,9 +6,8 @@ import { baseOffsetOf, batchSize, lastOffsetOf, maxTimestampOf } from "../../../
 import { CorruptLog, openStorage } from "../../../lib/storage/mod.ts";
 import { FileCache } from "../../../lib/storage/directory/file_cache.ts";
 import { IndexCache } from "../../../lib/storage/log/segments/index_cache.ts";
-import { SegmentSyncs } from "../../../lib/storage/log/segments/segment_syncs.ts";
-import type { LogDependencies } from "../../../lib/storage/log/log_dependencies.ts";
-import { StoredLog } from "../../../lib/storage/log/partition_log.ts";
+import { SegmentSyncs } from "../../../lib/storage/log/log_syncs.ts";
+import { type LogDependencies, StoredLog } from "../../../lib/storage/log/partition_log.ts";
 import type { SerializedLog } from "../../../lib/storage/log/serialized_log.ts";
 import { readManifest } from "../../../lib/storage/checkpoint/manifest.ts";
 import { DEFAULT_STORAGE_SETTINGS } from "../../../lib/storage/settings.ts";

@@ -153,14 +153,14 @@ function refuseCommit(`,
   planted(
     "DeleteRecords deletes one record too many",
     "lib/storage/log/partition_log.ts",
-    "await this.#changes.advanceStart(offset);",
-    "await this.#changes.advanceStart(Math.min(offset + 1, this.#state.end));",
+    "Math.min(offset, this.#state.highWatermark)",
+    "Math.min(offset + 1, this.#state.highWatermark)",
   ),
   {
     // Found once in ten thousand seeds.
     ...planted(
       "DeleteRecords fails after it has taken effect, because the disk is full",
-      "lib/storage/log/log_changes.ts",
+      "lib/storage/log/partition_log.ts",
       "if (!isMoved || error instanceof Closed) throw error;",
       "throw error;",
     ),
@@ -175,8 +175,8 @@ function refuseCommit(`,
   planted(
     "DeleteRecords is confirmed before it is durable",
     "lib/storage/log/partition_log.ts",
-    "await this.#changes.advanceStart(offset);",
-    "void this.#changes.advanceStart(offset);",
+    "start, highWatermark);\n    await this.#queueChange(",
+    "start, highWatermark);\n    void this.#queueChange(",
   ),
   planted(
     "responses are sent in the order in which handlers finish",

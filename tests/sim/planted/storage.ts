@@ -40,7 +40,7 @@ export const PLANTED: readonly PlantedBug[] = [
   ),
   bug(
     "a large commit to a new segment forgets the records of the previous one",
-    "log/tail_writer.ts",
+    "log/partition_log.ts",
     "first !== undefined && first.position > 0 && ",
     "first !== undefined && ",
   ),
@@ -59,15 +59,15 @@ export const PLANTED: readonly PlantedBug[] = [
   ),
   bug(
     "a checkpoint forgets a durable change that is not yet applied",
-    "log/log_changes.ts",
-    "      this.#state.begin(change);\n",
+    "log/partition_log.ts",
+    "      this.#state.beginChange(change, this.damage.range);\n",
     "",
     2_000,
   ),
   bug(
     "recovery does not restore the log start",
-    "log/log_changes.ts",
-    "      this.#state.moveStart(offset);\n      this.#dependencies.changed(this.#log);\n",
+    "log/partition_log.ts",
+    "      this.#state.moveStart(offset);\n      this.#dependencies.changed(this);\n",
     "",
   ),
   bug(
@@ -94,11 +94,11 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   bug(
     "producers are forgotten by a restart",
-    "log/serialized_log.ts",
-    "  log.producers.restore(producers, end, saved.committedProducers, saved.endedTransactions);\n",
+    "log/log_state.ts",
+    "    this.producers.restore(producers, end, saved.committedProducers, saved.endedTransactions);\n",
     "",
   ),
-  bug("a borrowed buffer is used without retaining it", "log/log_appends.ts", "      lease.retain();\n", ""),
+  bug("a borrowed buffer is used without retaining it", "log/partition_log.ts", "      lease.retain();\n", ""),
   bug(
     "Raft's term is not stored",
     "raft/raft_store.ts",
@@ -117,29 +117,29 @@ export const PLANTED: readonly PlantedBug[] = [
   // ── followers ──
   bug(
     "recovery ignores that a follower's log has restarted at a later offset",
-    "log/log_changes.ts",
+    "log/partition_log.ts",
     "      if (offset > this.#state.end) return await this.#reset(offset);\n",
     "",
   ),
-  bug("a log that restarts keeps its leader epochs", "log/log_state.ts", "    this.epochs.truncate(0);\n", ""),
-  bug("a truncated log keeps its leader epochs", "log/log_repair.ts", "    log.epochs.truncate(log.end);\n", ""),
+  bug("a log that restarts keeps its leader epochs", "log/log_state.ts", "    this.#epochs.truncate(0);\n", ""),
+  bug("a truncated log keeps its leader epochs", "log/log_state.ts", "    this.#epochs.truncate(this.#end);\n", ""),
   bug(
     "the gap before a copied batch is not in the WAL",
-    "log/log_appends.ts",
-    "this.#dependencies.commit(this.#log, logEnd, end, stored);",
-    "this.#dependencies.commit(this.#log, baseOffsetOf(bytes), end, stored);",
+    "log/partition_log.ts",
+    "this.#dependencies.commit(this, logEnd, this.#state.end, buffered.bytes);",
+    "this.#dependencies.commit(this, readBatchHeader(bytes).baseOffset, this.#state.end, buffered.bytes);",
   ),
   bug(
     "gaps between copied batches count as damage",
-    "log/log_appends.ts",
-    "    if (hasGaps) this.#state.sparseTo = Math.max(this.#state.sparseTo, end);\n",
+    "log/log_state.ts",
+    "    if (hasGaps) this.#sparseTo = Math.max(this.#sparseTo, end);\n",
     "",
   ),
   bug(
     "a follower's high watermark includes records that are not synced",
     "log/log_state.ts",
-    "Math.min(this.committedEnd, this.durableEnd)",
-    "this.committedEnd",
+    "Math.min(this.#committedEnd, this.#durableEnd)",
+    "this.#committedEnd",
   ),
   bug("a truncation keeps the latest states of producers", "log/producers/producers.ts", "    this.#return(this.#next);\n", ""),
   bug(
@@ -232,8 +232,8 @@ export const PLANTED: readonly PlantedBug[] = [
   ),
   bug(
     "a restart forgets which transactions have an uncommitted marker",
-    "log/serialized_log.ts",
-    "    endedTransactions: log.producers.serializeEnded(end),\n",
+    "log/log_state.ts",
+    "      endedTransactions: this.producers.serializeEnded(end),\n",
     "",
   ),
   bug(
@@ -317,7 +317,7 @@ export const PLANTED: readonly PlantedBug[] = [
   bug(
     "a large commit writes to a file whose name is not durable",
     "log/log_syncs.ts",
-    "    await this.#state.store.syncNames().catch((error: unknown) => this.#failed(error, this.#state.segments));\n",
+    "    await this.#store.syncNames().catch((error: unknown) => this.#failed(error, this.#state.segments));\n",
     "",
   ),
   bug(
@@ -329,8 +329,8 @@ export const PLANTED: readonly PlantedBug[] = [
   bug(
     "a large commit syncs only the last segment, although older ones have records of the WAL",
     "log/log_syncs.ts",
-    "    await this.#eachSegment((segment) => this.#state.store.sync(segment));\n",
-    "    await this.#state.store.sync(this.#state.segments.at(-1)!);\n",
+    "    await this.#eachSegment((segment) => this.#store.sync(segment));\n",
+    "    await this.#store.sync(this.#state.segments.at(-1)!);\n",
   ),
   bug("overlap: a log rolls during its truncation", "log/partition_log.ts", " || this.#state.phase.isTruncating", "", 2_000),
   bug("overlap: a read during a truncation reports damage", "log/log_reads.ts", " && segment.truncations === truncations", ""),
@@ -343,7 +343,7 @@ export const PLANTED: readonly PlantedBug[] = [
   ),
   bug(
     "overlap: a checkpoint has the timestamp of a batch that is not durable",
-    "log/serialized_log.ts",
+    "log/log_state.ts",
     "int64ToJson(later.maxBefore), later.maxOffsetBefore",
     "saved[2], saved[3]",
     2_000,

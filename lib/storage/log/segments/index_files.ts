@@ -6,18 +6,28 @@ import { type Deadline, type Io, IoFailed } from "../../../io/mod.ts";
 import type { Int64 } from "../../../protocol/mod.ts";
 import { hasValidCrc, readBatchHeader } from "../../../protocol/records/mod.ts";
 import { CorruptLog, isFileDamage } from "../../errors.ts";
-import type { FileCache } from "../../directory/file_cache.ts";
+import { type FileCache, readAll } from "../../directory/file_cache.ts";
 import type { IndexCache } from "./index_cache.ts";
 import { ABORTED_ENTRY_BYTES, abortedBy, type AbortedEntry } from "./aborted_transactions.ts";
 import { hasMatchingChecksums, isPlausibleIndex, OFFSET_ENTRY_BYTES, TIME_ENTRY_BYTES } from "./index_entries.ts";
-import { readAll } from "./read_all.ts";
 import type { Segment } from "./segment.ts";
-import type { SegmentStore } from "./segment_store.ts";
 
 export interface IndexDependencies {
   readonly io: Io;
   readonly files: FileCache;
   readonly indexes: IndexCache;
+}
+
+/** The segment files from which an index is rebuilt. See `SegmentStore`. */
+interface IndexedFiles {
+  path(segment: Segment, suffix: string): string;
+  scan(
+    segment: Segment,
+    from: number,
+    to: number,
+    visit: (bytes: Uint8Array, at: number, size: number, position: number) => boolean | void,
+    pause?: () => Promise<void> | null,
+  ): Promise<number>;
 }
 
 const FILE_MS = 30_000;
@@ -29,9 +39,9 @@ const INDEX_ENTRIES_MIN = 128;
 
 export class IndexFiles {
   readonly #dependencies: IndexDependencies;
-  readonly #store: Pick<SegmentStore, "path" | "scan">;
+  readonly #store: IndexedFiles;
 
-  constructor(dependencies: IndexDependencies, store: Pick<SegmentStore, "path" | "scan">) {
+  constructor(dependencies: IndexDependencies, store: IndexedFiles) {
     this.#dependencies = dependencies;
     this.#store = store;
   }

@@ -1,9 +1,8 @@
 /** In-memory state of one log segment: offsets, sizes, timestamps and index. Its files are read and written by `segment_store.ts`. */
 import { type Int64, int64FromJson, int64ToJson, type JsonInt64, subtractInt64 } from "../../../protocol/mod.ts";
-import type { LogSettings } from "../../types.ts";
+import type { DamageState, LogSettings } from "../../types.ts";
 import { abortedBy } from "./aborted_transactions.ts";
 import { OFFSET_ENTRY_BYTES, RELATIVE_OFFSET_MAX, SegmentIndex, type SerializedAborted } from "./index_entries.ts";
-import type { Hole } from "../log_damage.ts";
 
 /** Maximum size of an index file. Kafka's default for `segment.index.bytes`. */
 const INDEX_BYTES_MAX = 10 * 1024 * 1024;
@@ -30,6 +29,24 @@ export type SerializedSegment = readonly [
   number?,
   ...SerializedAborted,
 ];
+
+/** A place between two batches: the position in the file, and the offset after the previous batch. */
+export interface Place {
+  readonly position: number;
+  readonly offset: number;
+}
+
+/** A part of a segment. Both ends are exclusive. */
+export interface Span extends Place {
+  readonly endPosition: number;
+  readonly nextOffset: number;
+}
+
+/** A part of a segment's file that cannot be read. */
+export interface Hole extends Span {
+  readonly cause: string;
+  state: DamageState;
+}
 
 export class Segment {
   readonly base: number;

@@ -8,7 +8,14 @@ import { CorruptLog } from "../../errors.ts";
 import type { LogRead } from "../../types.ts";
 import { misplaced, overlapsNext, type SegmentBounds } from "./batch_place.ts";
 import type { Segment } from "./segment.ts";
-import type { SegmentStore } from "./segment_store.ts";
+import type { IndexFiles } from "./index_files.ts";
+
+/** The files of a log. See `SegmentStore`. */
+interface ReadableFiles {
+  readonly index: IndexFiles;
+  path(segment: { readonly base: number }, suffix: string): string;
+  readSome(segment: Segment, into: Uint8Array, position: number, deadline: Deadline): Promise<number>;
+}
 
 /** Minimum size of a read. Small batches are read together, because the reader will probably need the next ones too. */
 const READ_BYTES_MIN = 16 * 1024;
@@ -16,9 +23,9 @@ export const EMPTY_READ: LogRead = { chunks: [], byteLength: 0, lease: unpooled 
 
 export class SegmentReader {
   readonly #pool: BufferPool;
-  readonly #store: Pick<SegmentStore, "path" | "index" | "readSome">;
+  readonly #store: ReadableFiles;
 
-  constructor(pool: BufferPool, store: Pick<SegmentStore, "path" | "index" | "readSome">) {
+  constructor(pool: BufferPool, store: ReadableFiles) {
     this.#pool = pool;
     this.#store = store;
   }

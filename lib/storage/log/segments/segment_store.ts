@@ -14,7 +14,7 @@ import {
   wholeBatchAt,
 } from "../../../protocol/records/mod.ts";
 import { type IndexDependencies, IndexFiles } from "./index_files.ts";
-import { readAll } from "./read_all.ts";
+import { readAll } from "../../directory/file_cache.ts";
 import { SegmentReader } from "./segment_reader.ts";
 import { type Segment, segmentName } from "./segment.ts";
 

@@ -4,24 +4,12 @@
  * After a hole, the walk continues only where a batch header or the index says that a batch begins. A search for valid bytes could find a
  * batch that a producer has stored inside a record.
  */
-import { type Deadline, IoFailed } from "../../../io/mod.ts";
+import { type Deadline, type Io, IoFailed } from "../../../io/mod.ts";
 import { baseOffsetOf, BATCH_HEADER_BYTES, batchSize, hasValidCrc, lastOffsetOf } from "../../../protocol/records/mod.ts";
 import { isFileDamage } from "../../errors.ts";
 import { misplaced, overlapsNext, type SegmentBounds } from "./batch_place.ts";
-import type { LogState } from "../log_state.ts";
-import type { Segment } from "./segment.ts";
-
-/** A place between two batches: the position in the file, and the offset after the previous batch. */
-interface Place {
-  readonly position: number;
-  readonly offset: number;
-}
-
-/** A part of a segment. Both ends are exclusive. */
-export interface Span extends Place {
-  readonly endPosition: number;
-  readonly nextOffset: number;
-}
+import type { Place, Segment, Span } from "./segment.ts";
+import type { SegmentStore } from "./segment_store.ts";
 
 /** Intact batches, whose `bytes` are valid until the walk continues, or a hole with its `cause`. */
 export type Piece = Span & ({ readonly bytes: Uint8Array } | { readonly bytes: null; readonly cause: string });
@@ -34,7 +22,8 @@ const UNREADABLE = 0xa5;
 const OVERLAP = "the offsets of two batches overlap";
 
 export class SegmentWalk {
-  readonly #log: LogState;
+  readonly #io: Io;
+  readonly #store: SegmentStore;
   readonly #segment: Segment;
   readonly #bounds: SegmentBounds;
   /** Expected end of the file when the walk was created. The walk ignores later appends. */
@@ -47,11 +36,13 @@ export class SegmentWalk {
   #windowAt = 0;
   #readError: string | null = null;
 
-  constructor(log: LogState, segment: Segment) {
-    this.#log = log;
+  /** @param fileEnd end offset of the records that are in the file. */
+  constructor(io: Io, store: SegmentStore, segment: Segment, bounds: SegmentBounds, fileEnd: number) {
+    this.#io = io;
+    this.#store = store;
     this.#segment = segment;
-    this.#bounds = log.boundsOf(segment);
-    this.#end = { position: segment.written, offset: Math.min(this.#bounds.end, log.tail.start) };
+    this.#bounds = bounds;
+    this.#end = { position: segment.written, offset: fileEnd };
   }
 
   /** Yields the pieces up to the end of the file. Begins at or before the batch that contains `from`. */
@@ -68,15 +59,14 @@ export class SegmentWalk {
   }
 
   async #open(): Promise<void> {
-    const { store } = this.#log;
     try {
-      this.#fileBytes = await store.sizeOf(this.#segment);
+      this.#fileBytes = await this.#store.sizeOf(this.#segment);
     } catch (error) {
       if (!isFileDamage(error)) throw error;
       this.#isMissing = true;
       return;
     }
-    await store.index.loadIfPossible(this.#segment, this.#bounds.isDense);
+    await this.#store.index.loadIfPossible(this.#segment, this.#bounds.isDense);
   }
 
   /** Returns the place of an intact, indexed batch before `from`, or the start of the segment. */
@@ -167,14 +157,14 @@ export class SegmentWalk {
     this.#window = this.#buffer.subarray(0, length);
     this.#windowAt = position;
     this.#readError = null;
-    await this.#fill(this.#window, position, this.#log.io.deadlines.in("segment.check", READ_MS));
+    await this.#fill(this.#window, position, this.#io.deadlines.in("segment.check", READ_MS));
     return this.#window;
   }
 
   /** Reads from the file. After an I/O error, reads each page alone, so that the hole has only the unreadable batches. */
   async #fill(into: Uint8Array, position: number, deadline: Deadline): Promise<void> {
     try {
-      into.fill(UNREADABLE, await this.#log.store.readSome(this.#segment, into, position, deadline));
+      into.fill(UNREADABLE, await this.#store.readSome(this.#segment, into, position, deadline));
     } catch (error) {
       if (!(error instanceof IoFailed && isFileDamage(error))) throw error;
       const firstBytes = PAGE_BYTES - position % PAGE_BYTES;
@@ -183,7 +173,7 @@ export class SegmentWalk {
         return void into.fill(UNREADABLE);
       }
       for (let at = 0, end = firstBytes; at < into.length; at = end, end += PAGE_BYTES) {
-        await this.#fill(into.subarray(at, end), position + at, this.#log.io.deadlines.in("segment.check", READ_MS));
+        await this.#fill(into.subarray(at, end), position + at, this.#io.deadlines.in("segment.check", READ_MS));
       }
     }
   }

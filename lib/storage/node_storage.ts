@@ -4,17 +4,15 @@ import type { TopicIdPartition, Uuid } from "../protocol/ids.ts";
 import { Checkpoint } from "./checkpoint/checkpoint.ts";
 import { Repairs } from "./damage/repairs.ts";
 import { Scrubber } from "./damage/scrubber.ts";
-import type { DataDirectory, DirectoryMeta } from "./directory/data_directory.ts";
+import { type DataDirectory, type DirectoryMeta, topicDirectoryName } from "./directory/data_directory.ts";
 import { DiskFull } from "./errors.ts";
 import { syncFreshDirectories } from "./checkpoint/fresh_directories.ts";
 import { FileCache } from "./directory/file_cache.ts";
 import { healthLog, reasonOf } from "./health_log.ts";
-import { inspectLogs } from "./damage/inspection.ts";
 import { LargeCommits } from "./checkpoint/large_commits.ts";
 import { IndexCache } from "./log/segments/index_cache.ts";
 import { type LogDependencies, StoredLog } from "./log/partition_log.ts";
 import { SegmentSyncs } from "./log/log_syncs.ts";
-import { topicDirectoryName } from "./directory/log_directory.ts";
 import { LogTable } from "./log_table.ts";
 import { Maintenance } from "./cleanup/maintenance.ts";
 import type { Manifest } from "./checkpoint/manifest.ts";
@@ -60,7 +58,7 @@ export class NodeStorage implements Storage {
   readonly #repairs: Repairs;
   readonly #scrubber: Scrubber;
   readonly #pendingDeletions: PendingDeletions;
-  readonly #logDependencies: LogDependencies & { readonly pool: BufferPool };
+  readonly #logDependencies: LogDependencies;
   readonly #healthListeners: ((health: StorageHealth) => void)[];
   #wal: Wal | null = null;
   /** Numbers of the WAL files in use, oldest first. Files created since the last checkpoint may be missing from this list. */
@@ -112,28 +110,7 @@ export class NodeStorage implements Storage {
       failed: (error) => this.#backgroundFailed("checkpoint", error),
     });
     this.#pendingDeletions = new PendingDeletions(io, settings.log, `${directory}/topics`, this.#logs);
-    this.#logDependencies = {
-      io,
-      settings,
-      syncs: new SegmentSyncs(),
-      files: this.#files,
-      pool: new BufferPool({ idleBytesMax: settings.idleBufferBytes }, io),
-      indexes: new IndexCache(settings.indexCacheBytes),
-      admit: (byteLength, internal) => this.#admit(byteLength, internal),
-      commit: (log, baseOffset, end, bytes) => this.#wal!.append(log, baseOffset, end, bytes),
-      record: (write, becameDurable) => this.#record(write, becameDurable),
-      unwritten: (log, byteLength, isInNetworkBuffer) => this.#writeback.unwritten(log, byteLength, isInNetworkBuffer),
-      written: (byteLength, isInNetworkBuffer) => this.#writeback.written(byteLength, isInNetworkBuffer),
-      changed: (log) => this.#checkpoint.changed(log),
-      damaged: (log) => {
-        this.#checkpoint.changed(log);
-        this.#repairs.add(log);
-      },
-      countDamage: (what) => void this.#repairs.counts[what]++,
-      wentOffline: () => void (this.mayHaveOfflineLogs = true),
-      removeLater: (delayMs, what, remove) => this.#pendingDeletions.later(delayMs, what, remove),
-      whenFree: (directory) => this.#pendingDeletions.whenFree(directory),
-    };
+    this.#logDependencies = this.#connectLogs();
     this.#maintenance = new Maintenance({
       io,
       settings,
@@ -366,9 +343,25 @@ export class NodeStorage implements Storage {
     return this.#checkpoint.runAnew();
   }
 
+  /**
+   * Reports missing or short segments, and removes files that no log needs. Runs in the background, so that the start does not wait for
+   * thousands of files.
+   */
   async #inspect(): Promise<void> {
     await this.#checkpoint.confirm();
-    await inspectLogs(this.#logs.values(), this.#pendingDeletions, this.#settings.log, () => this.#closing);
+    for (const log of [...this.#logs.values()]) {
+      if (this.#closing) return;
+      try {
+        await log.inspect();
+      } catch (error) {
+        log.takeOffline(error instanceof Error ? error.message : String(error));
+      }
+    }
+    await this.#pendingDeletions.sweep().catch((cause: unknown) => {
+      this.#settings.log("warn", "Cannot remove files that were deleted before the start: the next start tries again", {
+        cause: String(cause),
+      });
+    });
   }
 
   async #close(): Promise<void> {
@@ -395,6 +388,33 @@ export class NodeStorage implements Storage {
       await this.#files.close();
       this.#claim.release();
     }
+  }
+
+  /** Returns the functions through which the logs use the WAL and the background tasks. */
+  #connectLogs(): LogDependencies {
+    const [io, settings] = [this.#io, this.#settings];
+    return {
+      io,
+      settings,
+      syncs: new SegmentSyncs(),
+      files: this.#files,
+      pool: new BufferPool({ idleBytesMax: settings.idleBufferBytes }, io),
+      indexes: new IndexCache(settings.indexCacheBytes),
+      admit: (byteLength, internal) => this.#admit(byteLength, internal),
+      commit: (log, baseOffset, end, bytes) => this.#wal!.append(log, baseOffset, end, bytes),
+      record: (write, becameDurable) => this.#record(write, becameDurable),
+      unwritten: (log, byteLength, isInNetworkBuffer) => this.#writeback.unwritten(log, byteLength, isInNetworkBuffer),
+      written: (byteLength, isInNetworkBuffer) => this.#writeback.written(byteLength, isInNetworkBuffer),
+      changed: (log) => this.#checkpoint.changed(log),
+      damaged: (log) => {
+        this.#checkpoint.changed(log);
+        this.#repairs.add(log);
+      },
+      countDamage: (what) => void this.#repairs.counts[what]++,
+      wentOffline: () => void (this.mayHaveOfflineLogs = true),
+      removeLater: (delayMs, what, remove) => this.#pendingDeletions.later(delayMs, what, remove),
+      whenFree: (directory) => this.#pendingDeletions.whenFree(directory),
+    };
   }
 
   #openLog(topicId: Uuid, partition: number, settings: LogSettings, exists: boolean): StoredLog {

@@ -1,7 +1,7 @@
 /** Logs that are deleted while the disk has no space left. */
 import { expect, test } from "bun:test";
 import { type Disk, type Io, IoFailed, nextTurn } from "../../lib/io/mod.ts";
-import { topicDirectoryName } from "../../lib/storage/directory/log_directory.ts";
+import { topicDirectoryName } from "../../lib/storage/directory/data_directory.ts";
 import { type NodeStorage, openStorage } from "../../lib/storage/mod.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";
 import { faultyDisk } from "./faulty_disk.ts";

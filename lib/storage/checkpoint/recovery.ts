@@ -14,7 +14,7 @@ import { forEachEntry, type LogChange, type LogStateEntry, type LogWalEntry } fr
 import { FRAME_HEADER_BYTES, type FrameHeader, readFrameHeader, type WalPosition } from "../wal/frame.ts";
 import type { WalFile, WalFiles } from "../wal/file.ts";
 import { endsTooEarly, rescanWal, type ScannedFrame, scanWal } from "../wal/scan.ts";
-import { isUuidDirectory, uuidOfDirectory } from "../directory/log_directory.ts";
+import { isUuidDirectory, uuidOfDirectory } from "../directory/data_directory.ts";
 
 export interface RecoveryDependencies {
   readonly io: Io;

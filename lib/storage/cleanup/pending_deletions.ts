@@ -7,7 +7,7 @@
 import { Closed, type Io, IoFailed, type Timer } from "../../io/mod.ts";
 import { StorageFenced } from "../errors.ts";
 import type { StoredLog } from "../log/partition_log.ts";
-import { isUuidDirectory, uuidOfDirectory } from "../directory/log_directory.ts";
+import { isUuidDirectory, uuidOfDirectory } from "../directory/data_directory.ts";
 import type { LogTable } from "../log_table.ts";
 import type { StorageLog } from "../settings.ts";
 

@@ -1,6 +1,6 @@
 /** Locks the data directory and checks its format version, node id and cluster id. Error messages include advice for the operator. */
 import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
-import { type Uuid, uuidFromBytes } from "../../protocol/mod.ts";
+import { type Uuid, uuidFromBytes, uuidToBytes } from "../../protocol/mod.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
 import { DataDirectoryRefused, RESTORE_ADVICE } from "../errors.ts";
 import { MANIFEST_FILE } from "../checkpoint/manifest.ts";
@@ -248,3 +248,10 @@ export function refusedBySystem(directory: string, error: IoFailed): DataDirecto
 function refused(directory: string, why: string, advice: string, cause?: unknown): DataDirectoryRefused {
   return new DataDirectoryRefused(`Cannot use data directory "${directory}": ${why}. ${advice}`, { cause });
 }
+
+/** A log is in `topics/<topic id in hex>/<partition>`. The id is in hex because base64 needs a case-sensitive file system. */
+export const topicDirectoryName = (topicId: Uuid): string => uuidToBytes(topicId).toHex();
+
+export const isUuidDirectory = (name: string): boolean => /^[0-9a-f]{32}$/.test(name);
+
+export const uuidOfDirectory = (name: string): Uuid => uuidFromBytes(Uint8Array.fromHex(name));

@@ -198,28 +198,9 @@ function walk(entries: Uint8Array, batches: Uint8Array, check: boolean, { raft, 
   const left = (count: number): boolean => at + count <= entries.length;
   while (at < entries.length) {
     const kind = entries[at++]!;
-    if (kind === HARD_STATE || kind === LEARNER_STATE) {
-      const length = kind === HARD_STATE ? 20 : 28;
-      if (!left(length)) return false;
-      const votedFor = readInt32(entries, at + 8);
-      const hardState = {
-        term: readOffset(entries, at),
-        votedFor: votedFor < 0 ? null : votedFor as NodeId,
-        commit: readOffset(entries, at + 12),
-        ...(kind === HARD_STATE ? {} : { learnerId: readOffset(entries, at + 20) }),
-      };
-      raft?.({ kind: "hardState", hardState });
-      at += length;
-      continue;
-    }
-    if (kind === RAFT_ENTRY) {
-      if (!left(21)) return false;
-      const length = readInt32(entries, at + 17);
-      const raftKind = RAFT_KINDS[entries[at + 16]!];
-      if (length < 0 || !left(21 + length) || raftKind === undefined) return false;
-      const data = entries.slice(at + 21, at + 21 + length);
-      raft?.({ kind: "raftEntry", entry: { index: readOffset(entries, at), term: readOffset(entries, at + 8), kind: raftKind, data } });
-      at += 21 + length;
+    if (kind === HARD_STATE || kind === LEARNER_STATE || kind === RAFT_ENTRY) {
+      at = kind === RAFT_ENTRY ? visitRaftEntry(entries, at, raft) : visitHardState(entries, at, kind === LEARNER_STATE, raft);
+      if (at < 0) return false;
       continue;
     }
     if (!left(LOG_ID_BYTES)) return false;
@@ -269,6 +250,33 @@ function walk(entries: Uint8Array, batches: Uint8Array, check: boolean, { raft, 
     } else return false;
   }
   return batchesAt === batches.length;
+}
+
+/** Decodes the hard state at `at`. Returns the position after it, or -1 if it is malformed. */
+function visitHardState(entries: Uint8Array, at: number, isLearner: boolean, visit: EntryVisitor["raft"]): number {
+  const end = at + (isLearner ? 28 : 20);
+  if (end > entries.length) return -1;
+  const votedFor = readInt32(entries, at + 8);
+  const hardState = {
+    term: readOffset(entries, at),
+    votedFor: votedFor < 0 ? null : votedFor as NodeId,
+    commit: readOffset(entries, at + 12),
+    ...(isLearner ? { learnerId: readOffset(entries, at + 20) } : {}),
+  };
+  visit?.({ kind: "hardState", hardState });
+  return end;
+}
+
+/** Decodes the Raft entry at `at`. Returns the position after it, or -1 if it is malformed. */
+function visitRaftEntry(entries: Uint8Array, at: number, visit: EntryVisitor["raft"]): number {
+  if (at + 21 > entries.length) return -1;
+  const length = readInt32(entries, at + 17);
+  const kind = RAFT_KINDS[entries[at + 16]!];
+  const end = at + 21 + length;
+  if (length < 0 || end > entries.length || kind === undefined) return -1;
+  const data = entries.slice(at + 21, end);
+  visit?.({ kind: "raftEntry", entry: { index: readOffset(entries, at), term: readOffset(entries, at + 8), kind, data } });
+  return end;
 }
 
 /** Decodes topic ids. Caches the last result, because consecutive entries often have the same id. */

@@ -6,6 +6,6 @@ export { type VerifyPart, verifyPart } from "./comparison/verification.ts";
 export { ReplicaReceiver } from "./follower/receiver.ts";
 export type { InSyncController } from "./leader/in_sync_changes.ts";
 export { Replicator } from "./replicator.ts";
-export type { SenderSettings } from "./leader/sender_settings.ts";
+export type { SenderSettings } from "./leader/sender.ts";
 export { ReplicaSet, type ReplicaSetDependencies, type SettingsOf } from "./replica_set.ts";
 export type { AppendOptions, AppendResult, Partition, PartitionRead, Partitions, Reader, ReadRequest, RecordError } from "./types.ts";

@@ -3,14 +3,12 @@ import type { PeerNetwork } from "../peers/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
 import type { ShorterLog } from "../state/mod.ts";
 import { type FollowerLag, FollowerLags } from "./leader/follower_lags.ts";
-import { FollowerSender, type SenderEvents } from "./leader/sender.ts";
+import { defaultSenderSettings, FollowerSender, type SenderEvents, type SenderSettings } from "./leader/sender.ts";
 import { InSyncChanges, type InSyncController } from "./leader/in_sync_changes.ts";
 import { findShorterLogs } from "./comparison/log_comparison.ts";
 import { OutdatedMetadata } from "./outdated_metadata.ts";
-import type { LocalPartition } from "./partition/partition.ts";
+import type { LocalPartition, ReplicationListener } from "./partition/partition.ts";
 import { RemoteReplicas } from "./comparison/remote_replicas.ts";
-import type { ReplicationListener } from "./partition/replication_listener.ts";
-import { defaultSenderSettings, type SenderSettings } from "./leader/sender_settings.ts";
 
 export class Replicator implements ReplicationListener {
   readonly remote: RemoteReplicas;

@@ -1,10 +1,9 @@
 import { expect, test } from "bun:test";
 import { type Io, unpooled } from "../../lib/io/mod.ts";
 import { nodeId, ZERO_UUID } from "../../lib/protocol/mod.ts";
-import { FollowerSender } from "../../lib/replication/leader/sender.ts";
+import { defaultSenderSettings, FollowerSender } from "../../lib/replication/leader/sender.ts";
 import type { LocalPartition } from "../../lib/replication/mod.ts";
 import { ReplicaReceiver } from "../../lib/replication/follower/receiver.ts";
-import { defaultSenderSettings } from "../../lib/replication/leader/sender_settings.ts";
 import { ManualTime } from "./manual_time.ts";
 import { batch, partitionState } from "./partition_setup.ts";
 import { Links } from "./replica_links.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { nextHighWatermark } from "../../lib/replication/partition/in_sync.ts";
+import { nextHighWatermark } from "../../lib/replication/partition/partition_state.ts";
 
 test("nextHighWatermark() with one replica returns its durable end", () => {
   const alone = { highWatermark: 3, leaderEnd: 9, followerEnds: [] };

@@ -4,18 +4,52 @@
  */
 import type { OutgoingConnection, PeerNetwork, Voter } from "../../peers/mod.ts";
 import type { Io, Lease } from "../../io/mod.ts";
-import type { NodeId } from "../../protocol/mod.ts";
+import { type Draft, lastOffsetOf, type NodeId, wholeBatchAt } from "../../protocol/mod.ts";
 import { CorruptLog, OffsetOutOfRange, RecordsUnavailable } from "../../storage/mod.ts";
 import type { LogRead } from "../../storage/types.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { FollowerProgress } from "./follower_progress.ts";
 import { COPY_RESULTS, type CopyResult, LOG_ENDS_SINCE, Replicate } from "../messages.ts";
 import type { LocalPartition } from "../partition/partition.ts";
-import { endOf, hasNews, itemOf, type ReplicateItem } from "./replicate_items.ts";
-import type { SenderSettings } from "./sender_settings.ts";
-import { SlowFollowerCheck, type SlowFollowerEvents } from "./slow_follower_check.ts";
+import { outOfSyncEpochOf } from "../partition/tombstone_retention.ts";
+import { SlowFollowerCheck, type SlowFollowerEvents, type SlowFollowerSettings } from "./slow_follower_check.ts";
 
 export const PURPOSE = "replication";
+
+/** Limits and timeouts for sending records to followers. */
+export interface SenderSettings extends SlowFollowerSettings {
+  /** Maximum bytes of records in one request. */
+  readonly requestBytes: number;
+  /** Maximum bytes of records in all requests without a response. */
+  readonly inFlightBytes: number;
+  readonly inFlightRequests: number;
+  /** Maximum number of partitions in one request. Also the maximum number of partitions that one event-loop turn checks for new records. */
+  readonly requestPartitions: number;
+  /**
+   * Maximum number of partitions whose records are read from disk at the same time for a lagging follower.
+   * Limits memory use (up to `requestBytes` per partition) and keeps catch-up traffic from delaying new records.
+   */
+  readonly olderReads: number;
+  /** Delay before the records of a partition are sent again to a follower that was busy. */
+  readonly retryMs: number;
+  /** Delay before the records of a partition are sent again after an error on the leader or the follower. */
+  readonly failedRetryMs: number;
+  /** Delay after which the leader sends a new high watermark, if it has no new records to send with it. */
+  readonly highWatermarkMs: number;
+}
+
+export const defaultSenderSettings: Omit<SenderSettings, "readLeaseMs"> = {
+  requestBytes: 1 << 20,
+  inFlightBytes: 8 << 20,
+  inFlightRequests: 8,
+  requestPartitions: 1_000,
+  olderReads: 2,
+  retryMs: 10,
+  failedRetryMs: 1_000,
+  highWatermarkMs: 500,
+  lagMs: 30_000,
+  unreachableMs: 500,
+};
 
 export interface SenderEvents extends SlowFollowerEvents {
   /** Called when a follower has more records on its disk, or has deleted some. */
@@ -23,6 +57,11 @@ export interface SenderEvents extends SlowFollowerEvents {
   /** Called when the connection to a follower was lost. */
   lost(partition: LocalPartition, follower: NodeId): void;
 }
+
+/** The part of a `Replicate` request that belongs to one partition. */
+type ReplicateItem = Draft<typeof Replicate.request>["partitions"][number];
+
+const NO_RECORDS: readonly Uint8Array[] = [];
 
 interface Followed {
   readonly partition: LocalPartition;
@@ -321,4 +360,39 @@ export class FollowerSender {
     }
     this.#slowCheck.disconnected();
   }
+}
+
+/** Returns the item that carries `read`, the records from `progress.next` on. */
+function itemOf(partition: LocalPartition, progress: FollowerProgress, read: LogRead): ReplicateItem {
+  const { leaderEpoch, highWatermark, logStartOffset } = partition;
+  const { next } = progress;
+  return {
+    topicId: partition.topicId,
+    partition: partition.partition,
+    leaderEpoch,
+    startOffset: next,
+    previousEpoch: partition.epochAt(next - 1),
+    startEpoch: progress.isMatched ? -1 : partition.epochAt(next),
+    logStartOffset,
+    highWatermark,
+    records: read.byteLength === 0 ? NO_RECORDS : read.chunks,
+    outOfSyncEpoch: outOfSyncEpochOf(partition.image),
+    purgeOffset: partition.purgeOffset,
+  };
+}
+
+/** Returns whether to send a request for this partition although there are no new records. */
+function hasNews(partition: LocalPartition, progress: FollowerProgress, follower: NodeId): boolean {
+  const { highWatermark, logStartOffset, logEndOffset, image } = partition;
+  if (progress.isMatched) return progress.sentHighWatermark < highWatermark || progress.sentLogStart < logStartOffset;
+  // The logs of a new topic are all empty. Thousands of topics may be created at once, so compare them only after the first append.
+  return logEndOffset > 0 || !image.isr.includes(follower);
+}
+
+/** Returns the offset after the last record in `chunks`, or `next` if `chunks` has no records. */
+function endOf({ chunks }: LogRead, next: number): number {
+  const last = chunks.at(-1);
+  let end = next;
+  if (last !== undefined) { for (let at = 0, size; (size = wholeBatchAt(last, at)) > 0; at += size) end = lastOffsetOf(last, at) + 1; }
+  return end;
 }

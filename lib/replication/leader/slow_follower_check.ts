@@ -5,7 +5,18 @@
 import type { Io, Timer } from "../../io/mod.ts";
 import type { FollowerProgress } from "./follower_progress.ts";
 import type { LocalPartition } from "../partition/partition.ts";
-import type { SenderSettings } from "./sender_settings.ts";
+
+export interface SlowFollowerSettings {
+  /** Time after which a follower that is behind is removed from the in-sync replicas (`replica.lag.time.max.ms`). */
+  readonly lagMs: number;
+  /**
+   * Time after which an unreachable follower is removed from the in-sync replicas.
+   * Shorter than `lagMs`, because writes with `acks=all` are blocked until the follower is removed.
+   */
+  readonly unreachableMs: number;
+  /** Duration of a read lease: how long the previous leader may still serve consumers after a leader change. */
+  readonly readLeaseMs: number;
+}
 
 export interface SlowFollowerEvents {
   /** Called when a follower has been behind for too long. */
@@ -22,7 +33,7 @@ interface Watched {
 
 export class SlowFollowerCheck {
   readonly #io: Io;
-  readonly #settings: SenderSettings;
+  readonly #settings: SlowFollowerSettings;
   readonly #connection: { readonly isOpen: boolean };
   readonly #events: SlowFollowerEvents;
   readonly #watched = new Map<LocalPartition, Watched>();
@@ -32,7 +43,7 @@ export class SlowFollowerCheck {
   #isUnreachable = false;
   #isAwaitingLeaseEnd = false;
 
-  constructor(io: Io, settings: SenderSettings, connection: { readonly isOpen: boolean }, events: SlowFollowerEvents) {
+  constructor(io: Io, settings: SlowFollowerSettings, connection: { readonly isOpen: boolean }, events: SlowFollowerEvents) {
     this.#io = io;
     this.#settings = settings;
     this.#connection = connection;

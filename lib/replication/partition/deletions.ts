@@ -6,15 +6,20 @@
 import { type Deadline, DeadlineExceeded, type Deadlines } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import { OffsetOutOfRange } from "../../storage/mod.ts";
+import type { LogSettings } from "../../storage/types.ts";
 import { RecordsNotDeletable } from "../errors.ts";
-import type { LocalPartition } from "./partition.ts";
+import type { Partition } from "../types.ts";
 
 /**
  * Validates the offset of a DeleteRecords request and returns the new log start offset. An `offset` of -1 means the high watermark.
  * @throws {RecordsNotDeletable} @throws {OffsetOutOfRange}
  */
-export function deletionTarget({ topic, partition, settings, highWatermark, logStartOffset }: LocalPartition, offset: number): number {
-  if (!settings.log.cleanupPolicy.delete) throw new RecordsNotDeletable(topic, partition);
+export function deletionTarget(
+  { topic, partition, highWatermark, logStartOffset }: Partition,
+  settings: LogSettings,
+  offset: number,
+): number {
+  if (!settings.cleanupPolicy.delete) throw new RecordsNotDeletable(topic, partition);
   const target = offset === -1 ? highWatermark : offset;
   if (target < 0 || target > highWatermark) throw new OffsetOutOfRange(target, logStartOffset, highWatermark);
   return target;

@@ -10,20 +10,30 @@ import type { PartitionImage } from "../../state/metadata/image.ts";
 import type { ActiveProducer, EpochEnd, LogRead, PartitionLog, TimestampOffset, TransactionMarker } from "../../storage/types.ts";
 import { Acknowledgements } from "./acknowledgements.ts";
 import { Deletions, deletionTarget } from "./deletions.ts";
-import { accepted, refused } from "./append_results.ts";
 import { appendRefusal, MARKER_ERRORS } from "../errors.ts";
 import { FirstBatches } from "./first_batches.ts";
 import { FollowerLog } from "../follower/follower_log.ts";
 import type { CopyResult, LeaderRecords, LogEnd } from "../messages.ts";
 import { readableEnd, readRecords } from "./partition_reads.ts";
 import { type PartitionInput, PartitionState } from "./partition_state.ts";
-import { checkProducerBatch } from "./producer_batch.ts";
+import { accepted, checkProducerBatch, refused } from "./producer_batch.ts";
 import { ReadableBytes } from "./readable_bytes.ts";
-import type { ReplicationListener } from "./replication_listener.ts";
 import { TombstoneRetention } from "./tombstone_retention.ts";
 import { TransactionJoins } from "./transaction_joins.ts";
 import type { AcknowledgementWaiter, AppendOptions, AppendResult, Partition, PartitionRead, Reader, ReadRequest } from "../types.ts";
 import { Watchers } from "./watchers.ts";
+
+/** The callbacks through which partitions report changes, so that their records are copied to other nodes. */
+export interface ReplicationListener {
+  /** Called on the partition's leader when records were appended or the log start offset has advanced. */
+  appended(partition: LocalPartition): void;
+  /** Called when the high watermark of a partition that this node leads has changed. */
+  committed(partition: LocalPartition): void;
+  /** Called when the partition's metadata has changed, or when a request finds that the partition's log is damaged. */
+  updated(partition: LocalPartition): void;
+  /** Called when another node reports a leader epoch that is newer than the one in this node's metadata. */
+  foundLaterEpoch(partition: LocalPartition, leaderEpoch: number): void;
+}
 
 export class LocalPartition implements Partition {
   readonly topicId: Uuid;
@@ -251,7 +261,7 @@ export class LocalPartition implements Partition {
   }
 
   async deleteRecords(offset: number, deadline: Deadline): Promise<number> {
-    const target = deletionTarget(this, offset);
+    const target = deletionTarget(this, this.#settings.log, offset);
     if (target > this.#log.logStartOffset) {
       await this.#log.advanceLogStart(target, deadline);
       this.#watchers.notify();

@@ -9,7 +9,6 @@ import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import { type ConfiguredMinInSync, effectiveMinInSync } from "../../protocol/mod.ts";
 import type { PartitionImage } from "../../state/metadata/image.ts";
-import { nextHighWatermark } from "./in_sync.ts";
 
 export type PartitionInput =
   /** The metadata of the partition changed. States with an older leader epoch are ignored. */
@@ -261,4 +260,19 @@ export class PartitionState {
     this.#highWatermark = next;
     return ADVANCED;
   }
+}
+
+interface InSyncState {
+  readonly highWatermark: number;
+  /** End offset of the leader's records that are synced to disk. */
+  readonly leaderEnd: number;
+  /** For every other in-sync replica: end offset of its records that are synced to disk, as the replica has reported it. */
+  readonly followerEnds: readonly number[];
+}
+
+/** Returns the new high watermark: the offset up to which all in-sync replicas have synced their logs. It never decreases. */
+export function nextHighWatermark(state: InSyncState): number {
+  let end = state.leaderEnd;
+  for (const followerEnd of state.followerEnds) if (followerEnd < end) end = followerEnd;
+  return Math.max(state.highWatermark, end);
 }

@@ -1,7 +1,10 @@
-/** Decides whether a partition appends the batch of an idempotent or transactional producer. Sources: KIP-98, KIP-890. */
+/**
+ * Decides whether a partition appends the batch of an idempotent or transactional producer, and builds the results of appends.
+ * Sources: KIP-98, KIP-890.
+ */
+import type { Int64, KafkaErrorName } from "../../protocol/mod.ts";
 import { isTransactional, readBatchHeader } from "../../protocol/records/mod.ts";
 import type { PartitionLog } from "../../storage/types.ts";
-import { accepted, refused } from "./append_results.ts";
 import { SEQUENCE_ERRORS } from "../errors.ts";
 import type { AppendOptions, AppendResult, Partition } from "../types.ts";
 
@@ -34,4 +37,12 @@ export function checkProducerBatch(
   }
   partition.firstBatches.forget(producerId);
   return null;
+}
+
+export function accepted({ logStartOffset }: PartitionLog, baseOffset: number, lastOffset: number, logAppendTimeMs: Int64): AppendResult {
+  return { ok: true, baseOffset, lastOffset, logAppendTimeMs, logStartOffset };
+}
+
+export function refused({ topic, partition }: Partition, error: KafkaErrorName, why: string): AppendResult {
+  return { ok: false, error, message: `Cannot append to "${topic}-${partition}": ${why}`, recordErrors: [] };
 }

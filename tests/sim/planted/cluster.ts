@@ -7,7 +7,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "the leader acknowledges records before its followers have them",
     tier,
-    file: "lib/replication/partition/in_sync.ts",
+    file: "lib/replication/partition/partition_state.ts",
     line: "  for (const followerEnd of state.followerEnds) if (followerEnd < end) end = followerEnd;\n",
     wrong: "",
     seedsMax: 50,

@@ -237,10 +237,8 @@ export class LogRepair {
   async #shortenAndVerify(segment: Segment, offset: number): Promise<void> {
     // Do not cut the file at damaged records that other replicas can restore.
     if (this.#damage.isRepairable) await this.#scanTo(segment, 0, offset);
-    await this.#store.truncate(
-      segment,
-      await this.#store.scan(segment, 0, segment.written, (bytes, at) => lastOffsetOf(bytes, at) < offset),
-    );
+    const position = await this.#store.scan(segment, 0, segment.written, (bytes, at) => lastOffsetOf(bytes, at) < offset);
+    await this.#store.truncate(segment, position);
     // The file may have been truncated and written again after the checkpoint, so its synced size is unknown.
     segment.synced = 0;
     const end = await this.#refill(segment);
@@ -320,16 +318,11 @@ export class LogRepair {
     const stop = await this.#store.scanValid(segment, segment.written, (header, size, bytes, at) => {
       if (header.baseOffset < end || header.baseOffset + header.lastOffsetDelta >= limit) return false;
       if (header.baseOffset > end) onGap();
-      segment.add(
-        header.baseOffset + header.lastOffsetDelta,
-        header.maxTimestamp,
-        size,
-        this.#log.settings.indexIntervalBytes,
-        nowMs,
-      );
+      const lastOffset = header.baseOffset + header.lastOffsetDelta;
+      segment.add(lastOffset, header.maxTimestamp, size, this.#log.settings.indexIntervalBytes, nowMs);
       segment.addAborted(bytes, at);
       this.#log.foundBatch(header.partitionLeaderEpoch, header.baseOffset);
-      end = header.baseOffset + header.lastOffsetDelta + 1;
+      end = lastOffset + 1;
       return true;
     });
     this.#log.moveEnd(end);

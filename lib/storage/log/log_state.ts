@@ -21,7 +21,7 @@ import {
   readEndTransactionMarker,
   wholeBatchAt,
 } from "../../protocol/records/mod.ts";
-import type { EpochEnd, LogSettings, PartitionLog } from "../types.ts";
+import type { LogSettings, PartitionLog } from "../types.ts";
 import type { LogChange } from "../wal/entry.ts";
 import { EpochHistory } from "./epochs.ts";
 import { LogPhase } from "./log_phase.ts";
@@ -114,8 +114,8 @@ export class LogState {
   get settings(): LogSettings {
     return this.#settings;
   }
-  get latestEpoch(): number {
-    return this.#epochs.latest;
+  get epochs(): Pick<EpochHistory, "latest" | "at" | "end"> {
+    return this.#epochs;
   }
 
   /** See `PartitionLog.isCompacted`. */
@@ -207,14 +207,6 @@ export class LogState {
     return () =>
       this.#truncations === logCount && segment.truncations === segmentCount && this.phase.isUsable && !this.isChangingFiles &&
       this.#segments.includes(segment);
-  }
-
-  epochEnd(leaderEpoch: number): EpochEnd {
-    return this.#epochs.end(leaderEpoch, this.#start, this.#end);
-  }
-
-  epochAt(offset: number): number {
-    return this.#epochs.at(offset);
   }
 
   configure(settings: LogSettings): void {

@@ -187,7 +187,7 @@ export class StoredLog implements PartitionLog, Participant {
     this.#state.allowPurgeBelow(offset);
   }
   get latestEpoch(): number {
-    return this.#state.latestEpoch;
+    return this.#state.epochs.latest;
   }
   get sizeBytes(): number {
     return this.#state.sizeBytes;
@@ -365,11 +365,11 @@ export class StoredLog implements PartitionLog, Participant {
   }
 
   epochEnd(leaderEpoch: number): EpochEnd {
-    return this.#state.epochEnd(leaderEpoch);
+    return this.#state.epochs.end(leaderEpoch, this.#state.start, this.#state.end);
   }
 
   epochAt(offset: number): number {
-    return this.#state.epochAt(offset);
+    return this.#state.epochs.at(offset);
   }
 
   producers(): readonly ActiveProducer[] {
@@ -519,7 +519,8 @@ export class StoredLog implements PartitionLog, Participant {
   }
 
   /**
-   * Replaces segments with their compacted or repaired version, whose file must be complete and synced. Recovery finishes this after a crash.
+   * Replaces segments with their compacted or repaired version, whose file must be complete and synced.
+   * Recovery finishes this after a crash.
    * @param truncations the log's truncation counter at the start of the compaction.
    * @param cleanedTo the new value of `LogState.cleanedTo`. Null if `segment` comes from a repair, which leaves no gaps of its own.
    * @returns false if the log was truncated or one of the old segments was deleted during the compaction.

@@ -3,7 +3,7 @@ import { InvariantBroken } from "../../lib/invariant.ts";
 import { unpooled } from "../../lib/io/mod.ts";
 import { patchBaseOffset } from "../../lib/protocol/records/mod.ts";
 import { LogState } from "../../lib/storage/log/log_state.ts";
-import { batch, id, logSettings, TestClock } from "./setup.ts";
+import { batch, id, logSettings, testIo } from "./setup.ts";
 
 function batchAt(offset: number) {
   const bytes = batch("value");
@@ -13,7 +13,7 @@ function batchAt(offset: number) {
 
 /** Returns a log with four records in memory. Three of them are durable, and the first one is deleted. */
 function logState(): LogState {
-  const state = new LogState(new TestClock(), id(1), logSettings(), 10, () => {});
+  const state = new LogState(testIo().clock, id(1), logSettings(), 10, () => {});
   for (let offset = 0; offset < 4; offset++) state.append(batchAt(offset), offset + 1, 0);
   state.markDurable(3, () => {});
   state.moveStart(1);

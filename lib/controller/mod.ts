@@ -15,7 +15,7 @@ export type { FactExchange } from "./commands/fact_exchange.ts";
 export { Isolation } from "./brokers/isolation.ts";
 export { Membership, untilRegistered } from "./brokers/membership.ts";
 export { DiskStalls, type StallState } from "./quorum/disk_stalls.ts";
-export { RaftPeers } from "./quorum/raft_peers.ts";
+export { RaftPeers, sameVoters } from "./quorum/raft_peers.ts";
 export { RemoteCommands } from "./commands/remote_commands.ts";
 export { hasLostData, logCopying } from "./brokers/replacement.ts";
 export { followBrokerConfigs, metadataRules } from "./configs.ts";

@@ -1,7 +1,16 @@
 /** Connects the modules of a node to the other nodes of its cluster. Not used in single-node mode. */
 import { IncomingRequests, type KafkaServer, OutgoingRequests } from "../broker/mod.ts";
 import type { BrokerSettings, ClusterAddresses } from "../config/mod.ts";
-import { DiskStalls, Isolation, type Membership, type NodeController, RaftPeers, randomUuid, RemoteCommands } from "../controller/mod.ts";
+import {
+  DiskStalls,
+  Isolation,
+  type Membership,
+  type NodeController,
+  RaftPeers,
+  randomUuid,
+  RemoteCommands,
+  sameVoters,
+} from "../controller/mod.ts";
 import { type LocalNode, PeerNetwork, peerSettingsFor, type RoundTrips } from "../peers/mod.ts";
 import type { Io } from "../io/mod.ts";
 import { OutdatedCheck, type OutdatedDirectory } from "./repair.ts";
@@ -22,22 +31,23 @@ const log = logOf("controller");
 
 /** Compares each stall of this node's disk with the disks of the other nodes. Storage waits for its disk while they cannot take over. */
 function watchStalls(storage: Storage, raft: RaftPeers, graceMs: number): DiskStalls {
-  const { context: { io }, others } = raft.network;
-  const stalls = new DiskStalls({ io, voterCount: others.length + 1, probeDisks: (done) => raft.probeDisks(done), graceMs });
+  const { io } = raft.network.context;
+  const stalls = new DiskStalls({ io, voterCount: raft.voters.length, probeDisks: (done) => raft.probeDisks(done), graceMs });
   stalls.follow(() => storage.setPatient(stalls.state === "waiting"));
   storage.onHealth(({ state }) => stalls.setStalled(state === "stalled" || state === "failed"));
   return stalls;
 }
 
-/** Creates the connections of a new process to the other nodes, without connecting yet. */
+/** Creates the connections of a new process to the other nodes, without connecting yet. The list of nodes begins with the voters. */
 export function peerNetwork(
   io: Io,
-  local: Omit<LocalNode, "incarnationId">,
+  local: Omit<LocalNode, "incarnationId" | "voters">,
   { voters }: ClusterAddresses,
   settings: BrokerSettings,
 ): PeerNetwork {
   const nodes = voters.map(({ id, host, port }) => ({ id: nodeId(id), address: { host, port } }));
-  return new PeerNetwork(io, { ...local, incarnationId: randomUuid(io) }, nodes, peerSettingsFor(settings.peerRoundTripMaxMs));
+  const own = { ...local, incarnationId: randomUuid(io), voters: sameVoters(nodes.map(({ id }) => id)) };
+  return new PeerNetwork(io, own, nodes, peerSettingsFor(settings.peerRoundTripMaxMs));
 }
 
 export interface ClusterLinksOptions {
@@ -85,7 +95,7 @@ export class ClusterLinks {
     this.roundTrips = network.context.roundTrips;
     this.raft = new RaftPeers(network);
     this.stalls = watchStalls(storage, this.raft, toNumberOrInfinity(settings.walSyncStallMs));
-    this.wait = new StartWait(this.raft, cluster.voters.map(({ id }) => nodeId(id)), controller);
+    this.wait = new StartWait(this.raft, controller);
     this.commands = new RemoteCommands(network);
     const lagMs = toNumberOrInfinity(settings.replicaLagTimeMaxMs);
     this.replicator = new Replicator(network, inSyncController(io, () => this.#controller!), { lagMs, ...tuning });

@@ -136,7 +136,7 @@ async function askController(network: PeerNetwork, interrupted?: AbortSignal): P
   network.connect();
   try {
     for (let attempt = 0; io.clock.mono() < deadline.at && interrupted?.aborted !== true; attempt++) {
-      const { id } = network.others[attempt % network.others.length]!;
+      const id = network.others[attempt % network.others.length]!;
       try {
         // Only a controller answers, so the other nodes are a majority and have all committed metadata.
         const { reply } = await commands.send(id, { kind: "findOnlyCopies", id: network.nodeId }, true, deadline);

@@ -15,17 +15,15 @@ const log = logOf("controller");
 export class StartWait {
   readonly #context: PeerContext;
   readonly #raft: RaftPeers;
-  readonly #voters: readonly NodeId[];
   readonly #controller: () => NodeController | null;
   /** Number of brokers for which `forBrokers` waits, or 0. */
   #brokersNeeded = 0;
   #timer: Timer | null = null;
 
   /** Begins the wait for the metadata. @param controller returns null until the controller is created. */
-  constructor(raft: RaftPeers, voters: readonly NodeId[], controller: () => NodeController | null) {
+  constructor(raft: RaftPeers, controller: () => NodeController | null) {
     this.#context = raft.network.context;
     this.#raft = raft;
-    this.#voters = voters;
     this.#controller = controller;
     this.#context.log.isStarting = true;
     this.#reportAfter(WAITING_MS);
@@ -72,9 +70,9 @@ export class StartWait {
 
   #reason(): string {
     const controller = this.#controller();
-    const count = this.#voters.length;
+    const count = this.#raft.voters.length;
     if (this.#brokersNeeded > 0) {
-      const missing = this.#voters.filter((id) => !controller!.image.brokers.has(id));
+      const missing = this.#raft.voters.filter((id) => !controller!.image.brokers.has(id));
       return `Waiting for brokers: the topics to create at startup need ${this.#brokersNeeded} brokers (missing: ${missing.join(", ")})`;
     }
     if (!this.#context.log.isStarting) return "This node is registering with the cluster";
@@ -100,6 +98,6 @@ export class StartWait {
     if (status.lastIndex === 0 && copying.length + raft.nodesWithLog("voting").length === 0) return []; // The cluster may be new.
     const own = status.lastIndex === 0 || status.isLearner ? [raft.network.nodeId] : [];
     const empty = [...raft.nodesWithLog("empty"), ...copying, ...own].sort((a, b) => a - b);
-    return 2 * (empty.length + raft.problems().length) < this.#voters.length ? [] : empty;
+    return 2 * (empty.length + raft.problems().length) < this.#raft.voters.length ? [] : empty;
   }
 }

@@ -12,17 +12,25 @@ export interface Introduction {
   readonly nodeId: number;
   /** Identifies the process. A restarted node has a new one. */
   readonly incarnationId: Uuid;
-  /** Ids in the node's list of voters. All nodes must have the same list: otherwise they could elect two leaders. */
+  /** Ids in the node's list of voters. See `VoterRule`. */
   readonly voters: readonly number[];
   readonly minVersion: number;
   readonly maxVersion: number;
   readonly roundTripMaxMs: number;
 }
 
+/** The voters that this node names in the handshake, and the rule for those of other nodes. The controller supplies both. */
+export interface VoterRule {
+  readonly ids: readonly NodeId[];
+  /** Returns why the voters of the two nodes do not fit together, and what to do about it. Returns null if they fit. */
+  problemBetween(own: Introduction, other: Introduction): string | null;
+}
+
 /** The properties of this node that it sends in the handshake. */
 export interface LocalNode {
   readonly nodeId: NodeId;
   readonly incarnationId: Uuid;
+  readonly voters: VoterRule;
   /** Returns null until the node belongs to a cluster. */
   clusterId(): Uuid | null;
   /** Calls `done` when the disk has completed a sync. Absent if the node has no disk. */
@@ -60,12 +68,13 @@ export interface LocalDisk {
   check(node: NodeId, reportedSequence: number): string | null;
 }
 
-/** Creates the introduction of this node for the handshake. */
+/** Creates the introduction of this node for the handshake, and checks those of other nodes. */
 export class Identity {
   readonly nodeId: NodeId;
   readonly disk: LocalDisk | null;
+  readonly voters: VoterRule;
   readonly #local: LocalNode;
-  readonly #voters: readonly NodeId[];
+  readonly #nodes: () => readonly NodeId[];
   readonly #roundTrips: RoundTrips;
   /**
    * The first cluster id received from a peer. A node that has no cluster id yet presents this id in later handshakes. That keeps the node
@@ -73,18 +82,25 @@ export class Identity {
    */
   #firstClusterId: string | null = null;
 
-  constructor(local: LocalNode, voters: readonly NodeId[], roundTrips: RoundTrips) {
+  /** @param nodes returns the current list of nodes. */
+  constructor(local: LocalNode, nodes: () => readonly NodeId[], roundTrips: RoundTrips) {
     this.nodeId = local.nodeId;
     this.disk = local.disk ?? null;
+    this.voters = local.voters;
     this.#local = local;
-    this.#voters = voters;
+    this.#nodes = nodes;
     this.#roundTrips = roundTrips;
   }
 
   introduce(): Introduction {
     const { nodeId, incarnationId } = this.#local;
     const clusterId = this.#local.clusterId() ?? this.#firstClusterId;
-    return { nodeId, incarnationId, clusterId, voters: this.#voters, ...PEER_VERSIONS, roundTripMaxMs: this.#roundTrips.ownLimitMs };
+    return { nodeId, incarnationId, clusterId, voters: this.voters.ids, ...PEER_VERSIONS, roundTripMaxMs: this.#roundTrips.ownLimitMs };
+  }
+
+  /** See `problemBetween`. */
+  problemWith(other: Introduction): string | null {
+    return problemBetween(this.introduce(), other, this.voters, this.#nodes());
   }
 
   /** Remembers the cluster and the round-trip limit of the other node. Call this after each successful handshake. */
@@ -98,7 +114,7 @@ export class Identity {
 export const commonVersion = (one: Introduction, other: Introduction): number => Math.min(one.maxVersion, other.maxVersion);
 
 /** Returns why the two nodes must not talk to each other, and what to do about it. Returns null if there is no such reason. */
-export function problemBetween(own: Introduction, other: Introduction): string | null {
+export function problemBetween(own: Introduction, other: Introduction, voters: VoterRule, nodes: readonly number[]): string | null {
   if (own.clusterId !== null && other.clusterId !== null && own.clusterId !== other.clusterId) {
     return `node ${other.nodeId} belongs to cluster "${other.clusterId}", and node ${own.nodeId} to cluster "${own.clusterId}". ` +
       "Check the addresses in the list of voters, and the data directories of both nodes";
@@ -108,12 +124,11 @@ export function problemBetween(own: Introduction, other: Introduction): string |
       ? `node ${own.nodeId} has connected to itself. Correct the addresses in its list of voters`
       : duplicate(own.nodeId);
   }
-  if (listOf(own) !== listOf(other)) {
-    return `node ${own.nodeId} has the voters ${listOf(own)}, and node ${other.nodeId} has ${
-      listOf(other)
-    }. Start all nodes with the same list`;
+  const voterProblem = voters.problemBetween(own, other);
+  if (voterProblem !== null) return voterProblem;
+  if (!nodes.includes(other.nodeId)) {
+    return `node ${other.nodeId} is not one of the nodes ${nodes.toSorted((a, b) => a - b).join(", ")}. Correct its id`;
   }
-  if (!own.voters.includes(other.nodeId)) return `node ${other.nodeId} is not one of the voters ${listOf(own)}. Correct its id`;
   if (own.maxVersion < other.minVersion || other.maxVersion < own.minVersion) {
     const older = own.maxVersion < other.minVersion ? own : other;
     return `node ${own.nodeId} supports versions ${own.minVersion} to ${own.maxVersion} of the protocol between nodes, ` +
@@ -121,8 +136,6 @@ export function problemBetween(own: Introduction, other: Introduction): string |
   }
   return null;
 }
-
-const listOf = ({ voters }: Introduction): string => voters.toSorted((a, b) => a - b).join(", ");
 
 /** Returns the error message for an address that leads to another node than expected. */
 export const wrongNode = (expected: number, found: number): string =>

@@ -2,7 +2,7 @@
 import type { Address, Deadline, Listener, Socket } from "../io/mod.ts";
 import type { NodeId } from "../protocol/mod.ts";
 import type { FramedSocket } from "./framed_socket.ts";
-import { duplicate, type Introduction, oldCopy, problemBetween, RAFT_PURPOSE, wrongNode } from "./handshake.ts";
+import { duplicate, type Introduction, oldCopy, RAFT_PURPOSE, wrongNode } from "./handshake.ts";
 import { type HelloRequest, IncomingConnection, type PurposeHandler } from "./incoming.ts";
 import type { PeerContext } from "./outgoing.ts";
 
@@ -38,6 +38,11 @@ export class PeerListener {
     for (const connection of this.#all) connection.socket.close("this node is stopping");
   }
 
+  /** Closes the open connections from a node. */
+  closeFrom(node: NodeId, why: string): void {
+    for (const connection of [...this.#identified.values()]) if (connection.nodeId === node) connection.socket.close(why);
+  }
+
   #accept(socket: Socket): FramedSocket {
     const { settings } = this.#context;
     const connection = new IncomingConnection(this.#context, socket, {
@@ -57,7 +62,7 @@ export class PeerListener {
     const { io, settings: { pingMs }, identity } = this.#context;
     const own = identity.introduce();
     const isForOther = hello.receiverId !== own.nodeId && hello.nodeId !== own.nodeId;
-    const problem = isForOther ? wrongNode(hello.receiverId, own.nodeId) : problemBetween(own, hello) ?? this.#problemOf(hello.purpose);
+    const problem = isForOther ? wrongNode(hello.receiverId, own.nodeId) : identity.problemWith(hello) ?? this.#problemOf(hello.purpose);
     if (problem !== null) return this.#reject(connection, own, problem);
     const reportedSequence = this.#reportedSequence(hello);
     if (hello.purpose === RAFT_PURPOSE && identity.disk?.isStarting && reportedSequence > hello.recoveredSequence) {
@@ -71,8 +76,11 @@ export class PeerListener {
     const before = this.#connectionsOf(known.peer).map(({ socket }) => ({ socket, received: socket.received }));
     io.timers.after(2 * pingMs, () => {
       if (connection.socket.isClosed) return;
-      if (before.every(({ socket, received }) => socket.isClosed || socket.received === received)) this.#open(connection, own, hello);
-      else this.#reject(connection, own, duplicate(hello.nodeId));
+      const isSilent = before.every(({ socket, received }) => socket.isClosed || socket.received === received);
+      // The node may have left the list meanwhile.
+      const problem = isSilent ? identity.problemWith(hello) : duplicate(hello.nodeId);
+      if (problem === null) this.#open(connection, own, hello);
+      else this.#reject(connection, own, problem);
     });
   }
 

@@ -18,7 +18,7 @@ import {
 import type { RoundTrips } from "./round_trips.ts";
 import type { ConnectionLog } from "./connection_log.ts";
 import { FramedSocket, type FrameHandler } from "./framed_socket.ts";
-import { commonVersion, type Identity, problemBetween, wrongNode } from "./handshake.ts";
+import { commonVersion, type Identity, wrongNode } from "./handshake.ts";
 import { Hello, Ping } from "./messages.ts";
 import { PingSchedule } from "./pings.ts";
 import type { PeerSettings } from "./settings.ts";
@@ -36,14 +36,14 @@ export interface PeerContext {
 
 export interface OutgoingOwner {
   /** Called when the handshake is complete. */
-  onOpen(): void;
+  onOpen?(): void;
   /** Called when the connection accepts more data after `isWritable` was false. */
-  onWritable(): void;
+  onWritable?(): void;
   /**
    * Called when an open connection was lost.
    * @param byPeer true if the operating system of the other node closed the connection, probably because the process has ended.
    */
-  onClose(byPeer: boolean): void;
+  onClose?(byPeer: boolean): void;
   /** Called each time the other machine refuses a connection, because no program listens at the address. */
   onRefused?(): void;
   /** Called before each ping. */
@@ -57,12 +57,13 @@ type PeerApi<Draft, Response> = HeaderOf & { readonly request: Message<unknown, 
 
 /** Maximum size of the response to the handshake. */
 const HELLO_BYTES_MAX = 16 * 1024;
+const MOVED = "the address of the node has changed";
 const NOTHING = (): void => {};
 
 export class OutgoingConnection implements FrameHandler {
   readonly #context: PeerContext;
   readonly peerId: NodeId;
-  readonly address: Address;
+  #address: Address;
   readonly #purpose: string;
   readonly #owner: OutgoingOwner;
   readonly #random: Random;
@@ -81,8 +82,9 @@ export class OutgoingConnection implements FrameHandler {
   /** Whether this node closed the latest connection, usually because its pings were not answered. */
   #hasGivenUp = false;
   #isStopped = false;
-  /** Whether a handshake has ever succeeded, which proves that the address is right. */
+  /** Whether a handshake has succeeded at the current address, which proves that the address is right. */
   #hasOpened = false;
+  #hasMoved = false;
   /** Number of connections that were opened since the start. */
   created = 0;
   /** Number of connections that were closed because of an invalid response. */
@@ -96,13 +98,16 @@ export class OutgoingConnection implements FrameHandler {
   constructor(context: PeerContext, peer: { readonly id: NodeId; readonly address: Address }, purpose: string, owner: OutgoingOwner) {
     this.#context = context;
     this.peerId = peer.id;
-    this.address = peer.address;
+    this.#address = peer.address;
     this.#purpose = purpose;
     this.#owner = owner;
     this.#random = context.io.random("peers");
     this.#downSince = context.io.clock.mono();
   }
 
+  get address(): Address {
+    return this.#address;
+  }
   get isOpen(): boolean {
     return this.#version !== null;
   }
@@ -128,9 +133,13 @@ export class OutgoingConnection implements FrameHandler {
     const { io, settings } = this.#context;
     const deadline = io.deadlines.in("peer.connect", settings.connectMs);
     this.#retry = null;
-    io.net.dial(this.address, (socket) => this.#greet(socket), deadline).catch((error: unknown) => {
-      this.isPeerRunning = !saysNotRunning(error);
-      if (isRefused(error)) this.#owner.onRefused?.();
+    const address = this.#address;
+    io.net.dial(address, (socket) => this.#greet(socket, address), deadline).catch((error: unknown) => {
+      // After a change of the address, the node may still run at the other one.
+      if (!this.#isStopped && (this.#hasOpened || !this.#hasMoved)) {
+        this.isPeerRunning = !saysNotRunning(error);
+        if (isRefused(error)) this.#owner.onRefused?.();
+      }
       this.#failed(whyUnreachable(error));
     });
   }
@@ -142,15 +151,25 @@ export class OutgoingConnection implements FrameHandler {
     this.connect();
   }
 
+  /** Closes the connection, and opens the next one at `address`. */
+  moveTo(address: Address): void {
+    this.#address = address;
+    this.#hasOpened = false;
+    this.#hasMoved = true;
+    this.#attempts = 0;
+    this.#socket?.close(MOVED);
+    this.connectNow();
+  }
+
   /** Sends a ping within `pingMs`, even if the connection is unused. */
   pingSoon(): void {
     this.#pings?.pingSoon();
   }
 
-  stop(): void {
+  stop(why: string): void {
     this.#isStopped = true;
     this.#retry?.cancel();
-    this.#socket?.close("this node is stopping");
+    this.#socket?.close(why);
   }
 
   /** Sends encoded messages that need no response. A failure closes the connection before this returns. */
@@ -197,11 +216,11 @@ export class OutgoingConnection implements FrameHandler {
     this.#socket!.write(chunks, leases);
   }
 
-  #greet(socket: Socket): FramedSocket {
+  #greet(socket: Socket, address: Address): FramedSocket {
     const { io, settings, identity } = this.#context;
     const framed = this.#socket = new FramedSocket(io, socket, { bytesMin: RESPONSE_BYTES_MIN, bytesMax: HELLO_BYTES_MAX }, this);
-    if (this.#isStopped) {
-      framed.close("this node is stopping");
+    if (this.#isStopped || address !== this.#address) {
+      framed.close(this.#isStopped ? "the connection is no longer needed" : MOVED);
       return framed;
     }
     this.created++;
@@ -213,7 +232,7 @@ export class OutgoingConnection implements FrameHandler {
       const own = identity.introduce();
       const isOther = other.nodeId !== this.peerId && other.nodeId !== own.nodeId;
       const problem = other.problem ??
-        (isOther ? wrongNode(this.peerId, other.nodeId) : problemBetween(own, other));
+        (isOther ? wrongNode(this.peerId, other.nodeId) : identity.problemWith(other));
       const forgotten = identity.disk?.check(this.peerId, other.reportedSequence) ?? null;
       if (forgotten !== null) return framed.close(forgotten);
       if (problem === null) {
@@ -241,7 +260,7 @@ export class OutgoingConnection implements FrameHandler {
       if (this.isOpen) this.#ping();
       return true;
     });
-    this.#owner.onOpen();
+    this.#owner.onOpen?.();
   }
 
   #ping(): void {
@@ -258,7 +277,7 @@ export class OutgoingConnection implements FrameHandler {
   }
 
   onWritable(): void {
-    if (this.isOpen) this.#owner.onWritable();
+    if (this.isOpen) this.#owner.onWritable?.();
   }
 
   onClose(why: string, byPeer: boolean): void {
@@ -273,7 +292,7 @@ export class OutgoingConnection implements FrameHandler {
       this.#downSince = this.#context.io.clock.mono();
       this.#hasGivenUp = !byPeer;
       if (!this.#isStopped) this.#log("info", "Lost the connection to another node", why);
-      this.#owner.onClose(byPeer);
+      this.#owner.onClose?.(byPeer);
     }
     for (const { onLost } of lost.values()) onLost();
     const hint = this.#hasOpened ? "" : ". If this address is for Kafka clients, replace it by the one for other nodes";

@@ -1,8 +1,10 @@
 /**
  * Manages this node's connections to the other nodes of the cluster. Each kind of traffic (a "purpose", such as `raft` or `replication`)
  * has separate connections, so that bulk data does not delay heartbeats. A node sends requests only on its outgoing connections.
+ *
+ * The list of nodes can change at any time. It is separate from the list of voters (decision 42).
  */
-import type { Address, Io } from "../io/mod.ts";
+import { type Address, invariant, type Io } from "../io/mod.ts";
 import type { NodeId } from "../protocol/mod.ts";
 import { RoundTrips } from "./round_trips.ts";
 import { ConnectionLog } from "./connection_log.ts";
@@ -12,43 +14,110 @@ import { PeerListener } from "./listener.ts";
 import { OutgoingConnection, type OutgoingOwner, type PeerContext } from "./outgoing.ts";
 import { defaultPeerSettings, type PeerSettings } from "./settings.ts";
 
-export interface Voter {
+export interface PeerNode {
   readonly id: NodeId;
-  /** Address of the voter's listener for other nodes. */
+  /** Address of the node's listener for other nodes. */
   readonly address: Address;
 }
 
+/** Callbacks for changes of the list of nodes. The map that `perNode` returns already shows the change. */
+export interface NodeChanges<Value> {
+  added?(value: Value): void;
+  /** Called after all connections from and to the node were closed. */
+  removed?(value: Value, node: NodeId): void;
+}
+
 const LISTEN_MS = 5_000;
+const REMOVED = "the node was removed from the list of nodes";
 
 export class PeerNetwork {
   readonly context: PeerContext;
-  /** All voters except this node. */
-  readonly others: readonly Voter[];
+  /** The list of nodes, without this node. */
+  readonly #addresses = new Map<NodeId, Address>();
+  readonly #users: { add(node: NodeId): void; remove(node: NodeId): void }[] = [];
   readonly #listener: PeerListener;
-  readonly #connections: OutgoingConnection[] = [];
+  #connections: readonly OutgoingConnection[] = [];
+  #phase: "created" | "running" | "closed" = "created";
+  /** Number of connections that were opened to nodes that have left the list. */
+  #createdBefore = 0;
 
-  /** @param voters all voters, including this node. */
-  constructor(io: Io, local: LocalNode, voters: readonly Voter[], settings: Partial<PeerSettings> = {}) {
+  /** @param nodes the first list of nodes. See `setNodes`. */
+  constructor(io: Io, local: LocalNode, nodes: readonly PeerNode[], settings: Partial<PeerSettings> = {}) {
     const all = { ...defaultPeerSettings, ...settings };
     const roundTrips = new RoundTrips(all.roundTripMaxMs);
     this.context = {
       io,
-      identity: new Identity(local, voters.map(({ id }) => id), roundTrips),
+      identity: new Identity(local, () => [local.nodeId, ...this.others], roundTrips),
       settings: all,
       roundTrips,
       probeDisk: local.probeDisk ?? ((done) => done()),
       log: new ConnectionLog(io.clock),
     };
-    this.others = voters.filter(({ id }) => id !== local.nodeId);
     this.#listener = new PeerListener(this.context, (node) => {
       // The node is running, so connect at once instead of waiting for the next attempt.
       for (const connection of this.#connections) if (connection.peerId === node) connection.connectNow();
       this.checkConnectionsTo(node);
     });
+    this.setNodes(nodes);
   }
 
   get nodeId(): NodeId {
     return this.context.identity.nodeId;
+  }
+
+  /** Ids of all nodes in the list, except this node. */
+  get others(): readonly NodeId[] {
+    return [...this.#addresses.keys()];
+  }
+
+  /**
+   * Replaces the list of nodes. Connects to new nodes and to changed addresses, and closes the connections from and to missing nodes.
+   * Requests on a closed connection are reported as lost. An entry for this node is ignored.
+   */
+  setNodes(nodes: readonly PeerNode[]): void {
+    const wanted = new Map(nodes.filter(({ id }) => id !== this.nodeId).map(({ id, address }) => [id, address]));
+    for (const id of this.others) if (!wanted.has(id)) this.#remove(id);
+    for (const [id, address] of wanted) {
+      const known = this.#addresses.get(id);
+      if (known?.host === address.host && known.port === address.port) continue;
+      this.#addresses.set(id, address);
+      for (const connection of this.#connections) if (connection.peerId === id) connection.moveTo(address);
+      if (known !== undefined) continue;
+      for (const user of this.#users) user.add(id);
+    }
+  }
+
+  #remove(node: NodeId): void {
+    this.#addresses.delete(node);
+    const connections = this.#connections.filter(({ peerId }) => peerId === node);
+    this.#connections = this.#connections.filter(({ peerId }) => peerId !== node);
+    for (const connection of connections) {
+      this.#createdBefore += connection.created;
+      connection.stop(REMOVED);
+    }
+    this.#listener.closeFrom(node, REMOVED);
+    for (const user of this.#users) user.remove(node);
+  }
+
+  /**
+   * Returns a map that has one value for each other node, and follows the list of nodes. A value survives a change of the address.
+   * @param create called for each node in the list, and for each node that is added later. It usually calls `connectTo`.
+   */
+  perNode<Value>(create: (node: NodeId) => Value, changes: NodeChanges<Value> = {}): ReadonlyMap<NodeId, Value> {
+    const values = new Map(this.others.map((node) => [node, create(node)]));
+    this.#users.push({
+      add(node) {
+        const value = create(node);
+        values.set(node, value);
+        changes.added?.(value);
+      },
+      remove(node) {
+        const value = values.get(node)!;
+        values.delete(node);
+        changes.removed?.(value, node);
+      },
+    });
+    return values;
   }
 
   /** Sets the handler for incoming connections with the given purpose, such as `raft`. Call this before `start`. */
@@ -57,12 +126,15 @@ export class PeerNetwork {
   }
 
   /**
-   * Creates an outgoing connection to `voter` for a purpose such as `raft`. Call this before `start`, which opens the connection. It
-   * reconnects after each failure.
+   * Creates an outgoing connection to a node in the list, for a purpose such as `raft`. It opens once the network has started, and
+   * reconnects after each failure until the node leaves the list.
    */
-  connectTo(voter: Voter, purpose: string, owner: OutgoingOwner): OutgoingConnection {
-    const connection = new OutgoingConnection(this.context, voter, purpose, owner);
-    this.#connections.push(connection);
+  connectTo(node: NodeId, purpose: string, owner: OutgoingOwner = {}): OutgoingConnection {
+    const address = this.#addresses.get(node);
+    invariant(address !== undefined, "connections lead only to nodes in the list");
+    const connection = new OutgoingConnection(this.context, { id: node, address }, purpose, owner);
+    this.#connections = [...this.#connections, connection];
+    if (this.#phase === "running") connection.connect();
     return connection;
   }
 
@@ -76,25 +148,28 @@ export class PeerNetwork {
     return this.#connections.some((connection) => connection.peerId === node && connection.isCutOff);
   }
 
-  /** Listens for the other voters and connects to them. Returns the address. @throws {IoFailed} if the address cannot be used. */
+  /** Listens for the other nodes and connects to them. Returns the address. @throws {IoFailed} if the address cannot be used. */
   async start(listen: Address): Promise<Address> {
     const address = await this.#listener.listen(listen, this.context.io.deadlines.in("peer.listen", LISTEN_MS));
     this.connect();
     return address;
   }
 
-  /** Connects to the other voters. Call this instead of `start` if this node only sends requests. */
+  /** Connects to the other nodes. Call this instead of `start` if this node only sends requests. */
   connect(): void {
+    if (this.#phase !== "created") return;
+    this.#phase = "running";
     for (const connection of this.#connections) connection.connect();
   }
 
   /** Number of connections that this node has opened since startup. Once all nodes are connected, it grows only through reconnects. */
   get connectionsCreated(): number {
-    return this.#connections.reduce((sum, { created }) => sum + created, 0);
+    return this.#connections.reduce((sum, { created }) => sum + created, this.#createdBefore);
   }
 
   close(): void {
-    for (const connection of this.#connections) connection.stop();
+    this.#phase = "closed";
+    for (const connection of this.#connections) connection.stop("this node is stopping");
     this.#listener.close();
   }
 }

@@ -21,7 +21,10 @@ export type MeasuredRoundTrips = Pick<RoundTrips, "all" | "longestMs" | "lowestL
 export class RoundTrips {
   /** This node's `peer.round.trip.max.ms`. */
   readonly ownLimitMs: number;
-  /** The limit in the latest handshake of each other node. It is kept while the node is unreachable, because the node may still run. */
+  /**
+   * The limit in the latest handshake of each other node. It is kept while the node is unreachable and after it has left the list of nodes,
+   * because the node may still run and hold a lease.
+   */
   readonly #limits = new Map<number, number>();
   readonly #samples = new Map<NodeId, readonly number[]>();
   #lowestLimitMs: number;

@@ -4,6 +4,8 @@ import type { NodeId } from "../protocol/ids.ts";
 import type { ShorterLog } from "../state/mod.ts";
 import { type FollowerLag, FollowerLags } from "./leader/follower_lags.ts";
 import { defaultSenderSettings, FollowerSender, type SenderEvents, type SenderSettings } from "./leader/sender.ts";
+import { FollowerProgress } from "./leader/follower_progress.ts";
+import { SlowFollowerCheck } from "./leader/slow_follower_check.ts";
 import { InSyncChanges, type InSyncController } from "./leader/in_sync_changes.ts";
 import { findShorterLogs } from "./comparison/log_comparison.ts";
 import { OutdatedMetadata } from "./outdated_metadata.ts";
@@ -13,7 +15,11 @@ import { RemoteReplicas } from "./comparison/remote_replicas.ts";
 export class Replicator implements ReplicationListener {
   readonly remote: RemoteReplicas;
   readonly #network: PeerNetwork;
-  readonly #senders: readonly FollowerSender[];
+  readonly #senders: ReadonlyMap<NodeId, FollowerSender>;
+  /** The partitions that this node leads. */
+  readonly #led = new Set<LocalPartition>();
+  /** Treats replicas that are not in the list of nodes as unreachable, so that they leave the in-sync replicas. */
+  readonly #unlisted: SlowFollowerCheck;
   readonly #inSync: InSyncChanges;
   readonly #lags = new FollowerLags();
   readonly #outdated: OutdatedMetadata;
@@ -50,22 +56,39 @@ export class Replicator implements ReplicationListener {
       tooSlow: (partition) => this.#inSync.check(partition),
     };
     this.#outdated = new OutdatedMetadata(io, roundTrips, (isOutdated) => this.onOutdated(isOutdated));
-    this.#senders = network.others.map((voter) => new FollowerSender(network, voter, all, events));
-    this.remote = new RemoteReplicas(network.context.io, this.#senders.map(({ connection }) => connection));
+    this.#unlisted = new SlowFollowerCheck(io, all, { isOpen: false }, events);
+    this.#senders = network.perNode((node) => new FollowerSender(network, node, all, events), {
+      added: ({ id }) => {
+        for (const partition of this.#ledWith(id)) this.updated(partition);
+      },
+      removed: (sender) => {
+        for (const partition of this.#ledWith(sender.id)) {
+          this.#forget(sender, partition);
+          this.updated(partition);
+        }
+      },
+    });
+    this.remote = new RemoteReplicas(io, this.#senders);
   }
 
   /** Returns the partitions in which other replicas have more records. Call this once, before the broker registers. */
   shorterLogs(partitions: Iterable<LocalPartition>): Promise<readonly ShorterLog[]> {
     const { context: { io, roundTrips }, nodeId } = this.#network;
-    return findShorterLogs(io, nodeId, this.#senders, partitions, roundTrips.longestMs);
+    return findShorterLogs(io, nodeId, [...this.#senders.values()], partitions, roundTrips.longestMs);
   }
 
   /** Starts or stops replicating a partition after its leader or replicas have changed. */
   updated(partition: LocalPartition): void {
-    for (const sender of this.#senders) {
+    for (const sender of this.#senders.values()) {
       if (partition.isLeader && partition.image.replicas.includes(sender.id)) sender.follow(partition);
       else this.#forget(sender, partition);
     }
+    const { leader, replicas } = partition.image;
+    if (partition.isLeader) this.#led.add(partition);
+    else this.#led.delete(partition);
+    if (partition.isLeader && replicas.some((id) => id !== leader && !this.#senders.has(id))) {
+      this.#unlisted.watch(partition, new FollowerProgress(partition.logEndOffset));
+    } else this.#unlisted.forget(partition);
     this.#inSync.check(partition);
     this.#outdated.updated(partition);
   }
@@ -80,7 +103,7 @@ export class Replicator implements ReplicationListener {
    * still seem open. With the old reports, the follower would join the in-sync replicas again without any records.
    */
   followerReplaced(follower: NodeId, partitions: Iterable<LocalPartition>): void {
-    const sender = this.#senders.find(({ id }) => id === follower);
+    const sender = this.#senders.get(follower);
     if (sender === undefined) return;
     for (const partition of partitions) {
       this.#forget(sender, partition);
@@ -91,7 +114,9 @@ export class Replicator implements ReplicationListener {
 
   /** Stops sending the records of a partition that was deleted or moved away. */
   removed(partition: LocalPartition): void {
-    for (const sender of this.#senders) this.#forget(sender, partition);
+    for (const sender of this.#senders.values()) this.#forget(sender, partition);
+    this.#led.delete(partition);
+    this.#unlisted.forget(partition);
     this.#outdated.removed(partition);
   }
 
@@ -100,17 +125,21 @@ export class Replicator implements ReplicationListener {
   }
 
   appended(partition: LocalPartition): void {
-    for (const sender of this.#senders) sender.appended(partition);
+    for (const sender of this.#senders.values()) sender.appended(partition);
     this.committed();
   }
 
   committed(): void {
-    for (const sender of this.#senders) sender.committed();
+    for (const sender of this.#senders.values()) sender.committed();
   }
 
   /** Returns how far each connected follower is behind. */
   lags(): readonly FollowerLag[] {
     return this.#lags.all();
+  }
+
+  #ledWith(replica: NodeId): readonly LocalPartition[] {
+    return [...this.#led].filter(({ image }) => image.replicas.includes(replica));
   }
 
   #forget(sender: FollowerSender, partition: LocalPartition): void {
@@ -119,6 +148,6 @@ export class Replicator implements ReplicationListener {
   }
 
   #isTooSlow(partition: LocalPartition, follower: NodeId): boolean {
-    return this.#senders.some((sender) => sender.id === follower && sender.isTooSlow(partition));
+    return (this.#senders.get(follower) ?? this.#unlisted).isTooSlow(partition);
   }
 }

@@ -9,7 +9,7 @@ import { DecodeError, type Infer, nodeId, Produce, ZERO_UUID } from "../../lib/p
 function setUp() {
   const responders: ((response: Infer<typeof Forward.response>) => void)[] = [];
   const connection = { isOpen: true, request: (_api: unknown, _draft: unknown, respond: () => void) => responders.push(respond) };
-  const network = { others: [{ id: nodeId(2) }], connectTo: () => connection, context: { settings: { messageBytesMax: 1 << 20 } } };
+  const network = { perNode: () => new Map([[nodeId(2), connection]]), context: { settings: { messageBytesMax: 1 << 20 } } };
   const outgoing = new OutgoingRequests(network as unknown as PeerNetwork);
   const closeReasons: string[] = [];
   const context = {

@@ -193,7 +193,7 @@ test("OutgoingConnection reports a request as lost if its response cannot be dec
     onClose() {},
   });
   const { network } = one.peers;
-  const connection = network.connectTo(network.others[0]!, "test", { onOpen() {}, onWritable() {}, onClose() {} });
+  const connection = network.connectTo(network.others[0]!, "test");
   cluster.run(100);
   const outcomes: string[] = [];
   connection.request(DescribeQuorum, {}, () => outcomes.push("answered"), () => outcomes.push("lost"));

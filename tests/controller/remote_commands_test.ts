@@ -1,7 +1,7 @@
 /** Tests commands that one node sends to another over the simulated network. */
 import { expect, test } from "bun:test";
 import { isUnexpected, kafkaErrorOf } from "../../lib/broker/mod.ts";
-import { RemoteCommands } from "../../lib/controller/mod.ts";
+import { RemoteCommands, sameVoters } from "../../lib/controller/mod.ts";
 import { PeerNetwork } from "../../lib/peers/mod.ts";
 import { nodeId } from "../../lib/protocol/mod.ts";
 import { type MetadataCommand, refused } from "../../lib/state/mod.ts";
@@ -13,7 +13,12 @@ const MESSAGE_BYTES_MAX = 20_000;
 function start(cluster: Cluster, number: number, messageBytes: number) {
   const io = cluster.machine(number).start();
   const voters = [1, 2].map((id) => ({ id: nodeId(id), address: { host: `node${id}`, port: PORT } }));
-  const local = { nodeId: nodeId(number), incarnationId: uuidOf(number), clusterId: () => null };
+  const local = {
+    nodeId: nodeId(number),
+    incarnationId: uuidOf(number),
+    clusterId: () => null,
+    voters: sameVoters(voters.map(({ id }) => id)),
+  };
   const network = new PeerNetwork(io, local, voters, { messageBytesMax: MESSAGE_BYTES_MAX });
   const commands = new RemoteCommands(network);
   const execute = (command: MetadataCommand) => {

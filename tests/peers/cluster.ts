@@ -1,8 +1,8 @@
 /** Nodes that exchange Raft messages over the simulated network, without a Raft core. */
 import { resetSync } from "@logtape/logtape";
 import { createMemoryDisk } from "../../lib/io/memory/mod.ts";
-import { PeerNetwork, type PeerSettings, type Voter } from "../../lib/peers/mod.ts";
-import { RaftPeers } from "../../lib/controller/mod.ts";
+import { PeerNetwork, type PeerNode, type PeerSettings } from "../../lib/peers/mod.ts";
+import { RaftPeers, sameVoters } from "../../lib/controller/mod.ts";
 import { type NodeId, nodeId, type Uuid, uuidFromBytes } from "../../lib/protocol/mod.ts";
 import type { Message } from "../../lib/raft/mod.ts";
 import { Machine, Network, type SimDisk, World } from "../../lib/sim/mod.ts";
@@ -25,12 +25,18 @@ export const heartbeat = (from: number, to: number, sentAt: number): Message => 
   sentAt,
 });
 
+/** Returns a list of nodes. @param machines the number of the machine for each node id. */
+export const nodesAt = (machines: Readonly<Record<number, number>>): readonly PeerNode[] =>
+  Object.entries(machines).map(([id, at]) => ({ id: nodeId(Number(id)), address: { host: `node${at}`, port: PORT } }));
+
 export interface NodeOptions {
   /** Node id. Default: the number of the machine. */
   readonly id?: number;
   readonly clusterId?: Uuid | null;
   /** Machine for each node id in the list of voters. */
   readonly voters?: Readonly<Record<number, number>>;
+  /** Machine for each node id in the list of nodes. Default: the voters. */
+  readonly nodes?: Readonly<Record<number, number>>;
   readonly settings?: Partial<PeerSettings>;
 }
 
@@ -60,15 +66,15 @@ export class Cluster {
   }
 
   /** Starts a process on a machine. @param number the machine has the name `node<number>`. */
-  start(number: number, { id = number, clusterId = null, voters = { 1: 1, 2: 2, 3: 3 }, settings }: NodeOptions = {}): TestNode {
+  start(
+    number: number,
+    { id = number, clusterId = null, voters = { 1: 1, 2: 2, 3: 3 }, nodes = voters, settings }: NodeOptions = {},
+  ): TestNode {
     const machine = this.machine(number);
     const io = machine.start();
-    const list = Object.entries(voters).map(([voter, at]): Voter => ({
-      id: nodeId(Number(voter)),
-      address: { host: `node${at}`, port: PORT },
-    }));
-    const local = { nodeId: nodeId(id), incarnationId: uuidOf(++this.#incarnations), clusterId: () => clusterId };
-    const peers = new RaftPeers(new PeerNetwork(io, local, list, settings));
+    const ids = Object.keys(voters).map((voter) => nodeId(Number(voter)));
+    const local = { nodeId: nodeId(id), incarnationId: uuidOf(++this.#incarnations), clusterId: () => clusterId, voters: sameVoters(ids) };
+    const peers = new RaftPeers(new PeerNetwork(io, local, nodesAt(nodes), settings));
     void peers.network.start({ host: machine.name, port: PORT });
     return new TestNode(machine, peers);
   }

@@ -9,7 +9,7 @@ const { pingMs, unusedPingMs } = defaultPeerSettings;
 
 /** Opens a connection to node 1 from another node. */
 function connect({ peers: { network } }: TestNode) {
-  return network.connectTo(network.others[0]!, "test", { onOpen() {}, onWritable() {}, onClose() {} });
+  return network.connectTo(network.others[0]!, "test");
 }
 
 function connected(cluster: Cluster) {

@@ -5,7 +5,7 @@ import { Broker } from "../../lib/embed.ts";
 import type { Address, Socket } from "../../lib/io/mod.ts";
 import { createRealIo } from "../../lib/io/real/mod.ts";
 import { PeerNetwork, type PeerSettings } from "../../lib/peers/mod.ts";
-import { RaftPeers } from "../../lib/controller/mod.ts";
+import { RaftPeers, sameVoters } from "../../lib/controller/mod.ts";
 import { ApiVersions, encodeRequest, type NodeId, nodeId, Writer } from "../../lib/protocol/mod.ts";
 import type { Message } from "../../lib/raft/mod.ts";
 import { Draws } from "../../lib/sim/mod.ts";
@@ -41,7 +41,19 @@ function startNodes(
   const voters = addresses.map((address, at) => ({ id: nodeId(at + 1), address }));
   return Promise.all(
     voters.slice(0, count).map(async ({ id, address }) => {
-      const peers = new RaftPeers(new PeerNetwork(io, { nodeId: id, incarnationId: uuidOf(id), clusterId: () => null }, voters, settings));
+      const peers = new RaftPeers(
+        new PeerNetwork(
+          io,
+          {
+            nodeId: id,
+            incarnationId: uuidOf(id),
+            clusterId: () => null,
+            voters: sameVoters(voters.map(({ id }) => id)),
+          },
+          voters,
+          settings,
+        ),
+      );
       await start(peers, address);
       return peers;
     }),
@@ -135,7 +147,14 @@ test("rejects Kafka clients, HTTP, TLS and random bytes, and continues to work",
   }
   const arrived = messagesOf(one!, 1);
   const voters = addresses.map((address, at) => ({ id: nodeId(at + 1), address }));
-  const two = new RaftPeers(new PeerNetwork(io, { nodeId: nodeId(2), incarnationId: uuidOf(2), clusterId: () => null }, voters));
+  const two = new RaftPeers(
+    new PeerNetwork(io, {
+      nodeId: nodeId(2),
+      incarnationId: uuidOf(2),
+      clusterId: () => null,
+      voters: sameVoters(voters.map(({ id }) => id)),
+    }, voters),
+  );
   await start(two, addresses[1]!);
   two.send(heartbeat(2, 1, 1));
   expect(await arrived).toHaveLength(1);

@@ -1,5 +1,5 @@
 /** Connections between replicas in one process. The test decides when each request and each response arrives, and which connections fail. */
-import { type IncomingConnection, type PeerNetwork, type PurposeHandler, RoundTrips, type Voter } from "../../lib/peers/mod.ts";
+import { type IncomingConnection, type PeerNetwork, type PurposeHandler, RoundTrips } from "../../lib/peers/mod.ts";
 import { type Io, type Lease, releaseAll, unpooled } from "../../lib/io/mod.ts";
 import {
   type Draft,
@@ -89,13 +89,13 @@ export class Link {
 /** The connections of one replica, for the modules that expect a `PeerNetwork`. */
 export class Links {
   readonly context: { readonly io: Io; readonly roundTrips: RoundTrips };
-  readonly others: readonly Voter[];
+  readonly others: readonly NodeId[];
   readonly links: Link[] = [];
   handler: PurposeHandler | null = null;
 
   constructor(io: Io, others: readonly NodeId[]) {
     this.context = { io, roundTrips: new RoundTrips() };
-    this.others = others.map((id) => ({ id, address: { host: "unused", port: 1 } }));
+    this.others = others;
   }
 
   get network(): PeerNetwork {
@@ -104,7 +104,10 @@ export class Links {
   handle(_purpose: string, handler: PurposeHandler): void {
     this.handler = handler;
   }
-  connectTo({ id }: Voter, _purpose: string, owner: Owner): Link {
+  perNode<Value>(create: (node: NodeId) => Value): ReadonlyMap<NodeId, Value> {
+    return new Map(this.others.map((node) => [node, create(node)]));
+  }
+  connectTo(id: NodeId, _purpose: string, owner: Owner): Link {
     const link = new Link(id, owner);
     this.links.push(link);
     return link;

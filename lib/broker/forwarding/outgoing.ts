@@ -41,7 +41,7 @@ const GROUP_WAITS: ReadonlySet<number> = new Set([JoinGroup.key, SyncGroup.key])
 
 export class OutgoingRequests {
   readonly #network: PeerNetwork;
-  readonly #connections = new Map<NodeId, OutgoingConnection>();
+  readonly #connections: ReadonlyMap<NodeId, OutgoingConnection>;
   readonly #writer = new Writer();
   /**
    * One callback per waiting forwarded request, called at shutdown. It makes a Fetch respond at once, and a JoinGroup or SyncGroup fail.
@@ -54,9 +54,7 @@ export class OutgoingRequests {
   constructor(network: PeerNetwork) {
     this.#network = network;
     this.#messageBytesMax = network.context.settings.messageBytesMax;
-    for (const voter of network.others) {
-      this.#connections.set(voter.id, network.connectTo(voter, PURPOSE, { onOpen() {}, onWritable() {}, onClose() {} }));
-    }
+    this.#connections = network.perNode((node) => network.connectTo(node, PURPOSE));
   }
 
   canReach(node: NodeId): boolean {

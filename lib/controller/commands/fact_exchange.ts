@@ -17,13 +17,13 @@ export class FactExchange {
   readonly #connections: ReadonlyMap<number, OutgoingConnection>;
   #read: () => Promise<FactsAnswer> = () => Promise.resolve({ failure: "it is starting" });
 
-  /** @param connections one connection to each other voter, by its id. */
+  /** @param connections one connection to each other node, by its id. */
   constructor(io: Io, connections: ReadonlyMap<number, OutgoingConnection>) {
     this.#io = io;
     this.#connections = connections;
   }
 
-  /** Ids of the other voters. */
+  /** Ids of the other nodes. */
   get others(): readonly number[] {
     return [...this.#connections.keys()];
   }
@@ -34,7 +34,8 @@ export class FactExchange {
   }
 
   async ask(node: number, deadline: Deadline): Promise<FactsAnswer> {
-    const connection = this.#connections.get(node)!;
+    const connection = this.#connections.get(node);
+    if (connection === undefined) return { failure: "it is not in the list of nodes" };
     const { host, port } = connection.address;
     const failed = (why: string) => ({ failure: `${host}:${port}: ${why}` });
     if (!connection.isOpen) return failed(connection.problem ?? "not connected yet");

@@ -39,7 +39,7 @@ const log = logOf("controller");
 export class RemoteCommands implements PurposeHandler {
   readonly facts: FactExchange;
   readonly #network: PeerNetwork;
-  readonly #connections = new Map<NodeId, OutgoingConnection>();
+  readonly #connections: ReadonlyMap<NodeId, OutgoingConnection>;
   /** Maximum size of a command or a reply. The receiver of a larger one would close the connection, which all commands share. */
   readonly #bytesMax: number;
   #executor: CommandExecutor | null = null;
@@ -48,12 +48,9 @@ export class RemoteCommands implements PurposeHandler {
   constructor(network: PeerNetwork) {
     this.#network = network;
     this.#bytesMax = network.context.settings.messageBytesMax - ENVELOPE_BYTES;
+    this.#connections = network.perNode((node) => network.connectTo(node, PURPOSE, { onOpen: () => this.#executor?.onConnected() }));
     this.facts = new FactExchange(network.context.io, this.#connections);
     network.handle(PURPOSE, this);
-    for (const voter of network.others) {
-      const connection = network.connectTo(voter, PURPOSE, { onOpen: () => this.#executor?.onConnected(), onWritable() {}, onClose() {} });
-      this.#connections.set(voter.id, connection);
-    }
   }
 
   /** Sets the controller that executes the commands. Until then, commands of other nodes are refused. */

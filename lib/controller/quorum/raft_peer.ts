@@ -1,14 +1,7 @@
-/** The connections with one other voter: sends Raft messages to it, and counts the traffic in both directions. */
+/** The connections with one other node: sends Raft messages to it, and counts the traffic in both directions. */
 import { type NodeId, Writer } from "../../protocol/mod.ts";
 import type { Message } from "../../raft/types.ts";
-import {
-  type IncomingConnection,
-  type OutgoingConnection,
-  type PeerContext,
-  type PeerNetwork,
-  RAFT_PURPOSE,
-  type Voter,
-} from "../../peers/mod.ts";
+import { type IncomingConnection, type OutgoingConnection, type PeerContext, type PeerNetwork, RAFT_PURPOSE } from "../../peers/mod.ts";
 import { WAL_PROGRESS_SINCE, WalProgress } from "./messages.ts";
 import { encodeRaft, frameOf, type RaftMessage } from "./raft_codec.ts";
 import { SendQueue } from "./send_queue.ts";
@@ -30,7 +23,7 @@ export interface PeerStats {
   readonly invalidConnections: number;
 }
 
-/** Another voter, with the connections in both directions. */
+/** Another node, with the connections in both directions. */
 export class RaftPeer {
   readonly connection: OutgoingConnection;
   readonly snapshots: SnapshotReceiver;
@@ -53,24 +46,24 @@ export class RaftPeer {
   #receivedBefore = 0;
   #invalid = 0;
 
-  constructor(network: PeerNetwork, voter: Voter, onDown: (id: NodeId) => void) {
+  constructor(network: PeerNetwork, id: NodeId, onDown: (id: NodeId) => void) {
     const { context } = network;
     const { settings } = context;
-    this.#id = voter.id;
+    this.#id = id;
     this.#context = context;
     this.#onDown = onDown;
     this.#queue = new SendQueue(settings);
     this.snapshots = new SnapshotReceiver(settings.snapshotBytesMax);
-    this.connection = network.connectTo(voter, RAFT_PURPOSE, {
+    this.connection = network.connectTo(id, RAFT_PURPOSE, {
       onOpen: () => this.#sendQueued(),
       onWritable: () => this.#sendQueued(),
-      onRoundTrip: (ms) => context.roundTrips.measured(voter.id, ms),
+      onRoundTrip: (ms) => context.roundTrips.measured(id, ms),
       onPing: () => this.connection.send(...this.#progressFrames()),
       onClose: (byPeer) => {
         this.#reportedSequence = 0;
-        context.roundTrips.disconnected(voter.id);
+        context.roundTrips.disconnected(id);
         this.#sender.interrupted();
-        network.checkConnectionsTo(voter.id);
+        network.checkConnectionsTo(id);
         if (byPeer && this.#incoming === null) this.#down();
       },
       onRefused: () => {

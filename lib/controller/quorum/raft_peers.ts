@@ -1,8 +1,8 @@
-/** Exchanges Raft messages with the other voters. Each pair of nodes has two connections, one for each direction. */
+/** Exchanges Raft messages with all other nodes, whether they vote or not. Each pair of nodes has two connections, one for each direction. */
 import type { Peers } from "./peers.ts";
 import { decode, DecodeError, type NodeId, type Reader, type RequestPrefix } from "../../protocol/mod.ts";
 import type { Message } from "../../raft/types.ts";
-import { type IncomingConnection, type PeerNetwork, Ping, type PurposeHandler, RAFT_PURPOSE } from "../../peers/mod.ts";
+import { type IncomingConnection, type PeerNetwork, Ping, type PurposeHandler, RAFT_PURPOSE, type VoterRule } from "../../peers/mod.ts";
 import { SnapshotChunk, WalProgress } from "./messages.ts";
 import { type PeerStats, RaftPeer } from "./raft_peer.ts";
 import { decodeRaft } from "./raft_codec.ts";
@@ -10,9 +10,22 @@ import { decodeRaft } from "./raft_codec.ts";
 /** State of another node's Raft log. `copying` means that the node has entries, but is still a learner. */
 type ReportedLog = "empty" | "copying" | "voting";
 
+/** Returns the handshake's rule for voters: all nodes must have the same list. Otherwise they could elect two leaders. */
+export function sameVoters(ids: readonly NodeId[]): VoterRule {
+  const listOf = (voters: readonly number[]): string => voters.toSorted((a, b) => a - b).join(", ");
+  return {
+    ids,
+    problemBetween(own, other) {
+      const [ours, theirs] = [listOf(own.voters), listOf(other.voters)];
+      if (ours === theirs) return null;
+      return `node ${own.nodeId} has the voters ${ours}, and node ${other.nodeId} has ${theirs}. Start all nodes with the same list`;
+    },
+  };
+}
+
 export class RaftPeers implements Peers, PurposeHandler {
   readonly network: PeerNetwork;
-  readonly #peers = new Map<NodeId, RaftPeer>();
+  readonly #peers: ReadonlyMap<NodeId, RaftPeer>;
   readonly #onDown: ((node: NodeId) => void)[] = [];
   readonly #onUp: (() => void)[] = [];
   /** For each node that has replied to a pre-vote, the state of its Raft log at its latest reply. */
@@ -23,11 +36,24 @@ export class RaftPeers implements Peers, PurposeHandler {
   onPreVoteReply: () => void = () => {};
   #receive: ((message: Message) => void) | null = null;
 
-  /** Sets up the Raft connections to and from the other voters. Call this before `network.start`. */
+  /** Sets up the Raft connections to and from the other nodes. Call this before `network.start`. */
   constructor(network: PeerNetwork) {
     this.network = network;
     network.handle(RAFT_PURPOSE, this);
-    for (const voter of network.others) this.#peers.set(voter.id, new RaftPeer(network, voter, (id) => this.#down(id)));
+    this.#peers = network.perNode((node) => new RaftPeer(network, node, (id) => this.#down(id)), {
+      removed: (_, node) => {
+        this.#logs.delete(node);
+        this.#withLeader.delete(node);
+      },
+    });
+  }
+
+  /** The voters that this node names in the handshake, including itself if it is one. */
+  get voters(): readonly NodeId[] {
+    return this.network.context.identity.voters.ids;
+  }
+  get #otherVoters(): readonly NodeId[] {
+    return this.voters.filter((id) => id !== this.network.nodeId);
   }
 
   send(message: Message): void {
@@ -69,32 +95,34 @@ export class RaftPeers implements Peers, PurposeHandler {
     return this.#withLeader.has(node);
   }
 
-  /** Tests the disk of each other node. Calls `done` once for each node: when its disk has completed a sync, or if it is unreachable. */
+  /** Tests the disk of each other voter. Calls `done` once for each: when its disk has completed a sync, or if it is unreachable. */
   probeDisks(done: () => void): void {
-    for (const { connection } of this.#peers.values()) {
-      if (connection.isOpen) connection.request(Ping, { probesDisk: true }, done, done);
+    for (const node of this.#otherVoters) {
+      const connection = this.#peers.get(node)?.connection;
+      if (connection?.isOpen) connection.request(Ping, { probesDisk: true }, done, done);
       else done();
     }
   }
 
-  /** Returns why other nodes cannot be reached, and what to do about it. */
+  /** Returns why other voters cannot be reached, and what to do about it. */
   problems(): readonly string[] {
-    return Array.from(this.#peers.values(), ({ problem }) => problem).filter((problem) => problem !== null);
+    return this.#otherVoters.map((node) => this.problemOf(node)).filter((problem) => problem !== null);
   }
 
-  /** Returns whether this node can reach a majority of the voters, counting itself. */
+  /** Returns whether this node can reach a majority of the voters, counting itself if it is one. */
   hasMajority(): boolean {
-    return 2 * this.problems().length < this.#peers.size + 1;
+    return 2 * this.problems().length < this.voters.length;
   }
 
   /** Returns why one node cannot be reached, or null. */
   problemOf(node: NodeId): string | null {
-    return this.#peers.get(node)?.problem ?? null;
+    const peer = this.#peers.get(node);
+    return peer === undefined ? `node ${node} is not in the list of nodes` : peer.problem;
   }
 
-  /** Returns the reachable nodes whose latest reply to a pre-vote has reported the given state of their Raft log. */
+  /** Returns the reachable voters whose latest reply to a pre-vote has reported the given state of their Raft log. */
   nodesWithLog(state: ReportedLog): readonly NodeId[] {
-    return [...this.#logs.keys()].filter((id) => this.#logs.get(id) === state && this.#peers.get(id)!.problem === null);
+    return this.#otherVoters.filter((id) => this.#logs.get(id) === state && this.problemOf(id) === null);
   }
 
   stats(): readonly PeerStats[] {

@@ -18,11 +18,11 @@ type RangeRequest = Infer<typeof ReadReplica.request>;
 
 export class RemoteReplicas {
   readonly #io: Io;
-  readonly #connections: ReadonlyMap<NodeId, OutgoingConnection>;
+  readonly #nodes: ReadonlyMap<NodeId, { readonly connection: OutgoingConnection }>;
 
-  constructor(io: Io, connections: readonly OutgoingConnection[]) {
+  constructor(io: Io, nodes: ReadonlyMap<NodeId, { readonly connection: OutgoingConnection }>) {
     this.#io = io;
-    this.#connections = new Map(connections.map((connection) => [connection.peerId, connection]));
+    this.#nodes = nodes;
   }
 
   /** Calls `PartitionLog.readCopy` on a node. If the node does not answer, resolves to the reason. */
@@ -62,7 +62,7 @@ export class RemoteReplicas {
     deadline: Deadline,
     send: (connection: OutgoingConnection, done: (response: Response) => void, lost: () => void) => void,
   ): Promise<Response | string> {
-    const connection = this.#connections.get(node);
+    const connection = this.#nodes.get(node)?.connection;
     if (connection?.isOpen !== true) return "it is not reachable";
     if (connection.version < READ_REPLICA_VERSION) return "it needs an upgrade";
     const response = new Promise<Response | string>((resolve) => send(connection, resolve, () => resolve("the connection to it was lost")));

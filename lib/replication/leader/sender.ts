@@ -2,7 +2,7 @@
  * Replicates this node's partitions to one follower, batching many partitions into each request. A slow follower is not flooded with
  * requests: it falls behind, and later receives the missing records from the segment files if they are no longer in memory.
  */
-import type { OutgoingConnection, PeerNetwork, Voter } from "../../peers/mod.ts";
+import type { OutgoingConnection, PeerNetwork } from "../../peers/mod.ts";
 import type { Io, Lease } from "../../io/mod.ts";
 import { type Draft, lastOffsetOf, type NodeId, wholeBatchAt } from "../../protocol/mod.ts";
 import { CorruptLog, OffsetOutOfRange, RecordsUnavailable } from "../../storage/mod.ts";
@@ -107,12 +107,12 @@ export class FollowerSender {
   #isScheduled = false;
   #isSharingHighWatermarks = false;
 
-  constructor(network: PeerNetwork, voter: Voter, settings: SenderSettings, events: SenderEvents) {
-    this.id = voter.id;
+  constructor(network: PeerNetwork, id: NodeId, settings: SenderSettings, events: SenderEvents) {
+    this.id = id;
     this.#io = network.context.io;
     this.#settings = settings;
     this.#events = events;
-    this.#connection = network.connectTo(voter, PURPOSE, {
+    this.#connection = network.connectTo(id, PURPOSE, {
       onOpen: () => {
         this.#slowCheck.connected();
         this.#onConnected?.();

@@ -2,9 +2,9 @@
  * The network for simulations of Raft over TCP: runs the real node-to-node transport (`lib/peers`) on simulated TCP. Checks that
  * messages arrive unchanged, at most once and in order, and that no connection is lost or leaked.
  */
-import { type Peers, RaftPeers } from "../../controller/mod.ts";
+import { type Peers, RaftPeers, sameVoters } from "../../controller/mod.ts";
 import type { Io } from "../../io/mod.ts";
-import { type LocalNode, PeerNetwork, type Voter } from "../../peers/mod.ts";
+import { type LocalNode, PeerNetwork, type PeerNode } from "../../peers/mod.ts";
 import { type NodeId, uuidFromBytes, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Message } from "../../raft/mod.ts";
 import type { Machine } from "../machine.ts";
@@ -31,7 +31,7 @@ export class PeerConnections implements RaftNetwork, NodeIsolation {
   readonly net: Network;
   readonly #world: World;
   readonly #knobs: Knobs;
-  readonly #voters: readonly Voter[];
+  readonly #voters: readonly PeerNode[];
   readonly #nodes: Node[] = [];
   readonly #delivery: DeliveryCheck;
   /** Isolates newly elected leaders. Created when the first `leaderCut` fault occurs. */
@@ -53,7 +53,12 @@ export class PeerConnections implements RaftNetwork, NodeIsolation {
   attach(id: NodeId, io: Io, sent: (message: Message) => void): Peers {
     const node = this.#nodes.find((one) => one.id === id)!;
     const owner = node.machine.process!;
-    const local: LocalNode = { nodeId: id, incarnationId: uuidFromBytes(io.random("incarnation").bytes(16)), clusterId: () => ZERO_UUID };
+    const local: LocalNode = {
+      nodeId: id,
+      incarnationId: uuidFromBytes(io.random("incarnation").bytes(16)),
+      clusterId: () => ZERO_UUID,
+      voters: sameVoters(this.#voters.map(({ id }) => id)),
+    };
     const peers = node.peers = new RaftPeers(new PeerNetwork(io, local, this.#voters, this.#knobs.peers));
     peers.network.start({ host: nameOf(id), port: PORT }).catch((error: unknown) => {
       if (owner.alive) this.#world.fail(`Node ${id} cannot listen for other nodes: ${String(error)}`);

@@ -2,15 +2,14 @@
 import type { Io } from "../io/io.ts";
 import type { RaftStore } from "../storage/types.ts";
 import { NodeController } from "./node_controller.ts";
-import type { Peers } from "./quorum/peers.ts";
+import type { Peers } from "./quorum/raft_driver.ts";
 import type { RemoteCommands } from "./commands/remote_commands.ts";
 import type { ControllerSettings } from "./settings.ts";
 
 export type * from "./types.ts";
-export type { Peers } from "./quorum/peers.ts";
 export { CommandTooLarge, NotController } from "./errors.ts";
 export { NodeController } from "./node_controller.ts";
-export { defaultRaftDriverSettings, RaftDriver, type RaftDriverSettings, type RaftHost } from "./quorum/raft_driver.ts";
+export { defaultRaftDriverSettings, type Peers, RaftDriver, type RaftDriverSettings, type RaftHost } from "./quorum/raft_driver.ts";
 export type { FactExchange } from "./commands/fact_exchange.ts";
 export { Isolation } from "./brokers/isolation.ts";
 export { Membership, untilRegistered } from "./brokers/membership.ts";

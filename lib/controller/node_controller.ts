@@ -29,19 +29,16 @@ import { NotController } from "./errors.ts";
 import { withJoiningVoter } from "./quorum/joining_voters.ts";
 import { LeaderTasks } from "./brokers/leader_tasks.ts";
 import { MetadataReads } from "./commands/metadata_reads.ts";
-import type { Peers } from "./quorum/peers.ts";
+import { type Peers, RaftDriver, type RaftHost } from "./quorum/raft_driver.ts";
 import { ProducerIds } from "./commands/producer_ids.ts";
 import { Proposals } from "./commands/proposals.ts";
 import { Propagation } from "./commands/propagation.ts";
 import { ReadLease } from "./brokers/read_lease.ts";
-import { quorumStatus } from "./quorum/quorum_status.ts";
-import { RaftDriver, type RaftHost } from "./quorum/raft_driver.ts";
 import type { Executed, RemoteCommands } from "./commands/remote_commands.ts";
 import type { MeasuredRoundTrips } from "../peers/mod.ts";
 import type { ControllerSettings } from "./settings.ts";
 import { StartPhases } from "./quorum/start_phases.ts";
-import { StateCheck } from "./quorum/state_check.ts";
-import { handleDifference } from "./quorum/state_difference.ts";
+import { handleDifference, StateCheck } from "./quorum/state_check.ts";
 import type {
   BrokerInstance,
   BrokerRegistration,
@@ -223,7 +220,7 @@ export class NodeController implements Controller, RaftHost {
   }
 
   quorum(): QuorumStatus {
-    return quorumStatus(this.#driver, this.#io.clock);
+    return quorumStatus(this.#driver, this.#io);
   }
 
   async leaderQuorum(deadline: Deadline): Promise<QuorumStatus> {
@@ -405,4 +402,29 @@ export class NodeController implements Controller, RaftHost {
       throw this.#failure === null ? error : new NotController(null, true); // This node has stopped working, so another one will lead.
     }
   }
+}
+
+/** Describes the voters and their progress, for DescribeQuorum and for metrics. */
+function quorumStatus({ raft, snapshotFailure }: RaftDriver, { clock }: Io): QuorumStatus {
+  const { id, leader, term, commit, lastIndex, voters, followers } = raft.status;
+  const wall = clock.wall();
+  const mono = clock.mono();
+  const wallOf = (at: number): number => Number.isFinite(at) ? Math.round(wall - (mono - at)) : -1;
+  return {
+    leader,
+    term,
+    highWatermark: commit,
+    snapshotFailure,
+    voters: voters.map((voter) => {
+      if (voter === id) return { id: voter, logEndOffset: lastIndex, lastFetchMs: wall, lastCaughtUpMs: wall };
+      // A new leader knows nothing about a follower until its first successful reply.
+      const follower = followers.find((candidate) => candidate.id === voter && candidate.match > 0);
+      return {
+        id: voter,
+        logEndOffset: follower?.match ?? -1,
+        lastFetchMs: wallOf(follower?.answeredSentAt ?? -Infinity),
+        lastCaughtUpMs: wallOf(follower?.caughtUpAt ?? -Infinity),
+      };
+    }),
+  };
 }

@@ -3,7 +3,7 @@ import type { Io } from "../../io/mod.ts";
 import type { Raft } from "../../raft/mod.ts";
 import type { MetadataDelta, MetadataImage, PartitionKey } from "../../state/mod.ts";
 import { BrokerSessions } from "./broker_sessions.ts";
-import type { Peers } from "../quorum/peers.ts";
+import type { Peers } from "../quorum/raft_driver.ts";
 import { PreferredLeaders } from "./preferred_leaders.ts";
 import type { Proposals } from "../commands/proposals.ts";
 import type { ControllerSettings } from "../settings.ts";

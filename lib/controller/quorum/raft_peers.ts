@@ -1,5 +1,5 @@
 /** Exchanges Raft messages with all other nodes, whether they vote or not. Each pair of nodes has two connections, one for each direction. */
-import type { Peers } from "./peers.ts";
+import type { Peers } from "./raft_driver.ts";
 import { decode, DecodeError, type NodeId, type Reader, type RequestPrefix } from "../../protocol/mod.ts";
 import type { Message } from "../../raft/types.ts";
 import { type IncomingConnection, type PeerNetwork, Ping, type PurposeHandler, RAFT_PURPOSE, type VoterRule } from "../../peers/mod.ts";

@@ -47,5 +47,5 @@ test("logCopying() logs the end once, when every topic is in sync or deleted", (
 
 test("logCopying() warns about partitions with a single replica, and does not wait for them", () => {
   const { logged } = startCopying([topic("a", [3], [])]);
-  expect(logged).toEqual([BEGINS, expect.stringContaining("only replica was on this node partitions=1"), ENDS]);
+  expect(logged).toEqual([BEGINS, expect.stringMatching(/only replica was on this node.* partitions=1 /), ENDS]);
 });

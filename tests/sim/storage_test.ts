@@ -103,3 +103,7 @@ test("storage after false syncs and a power loss refuses to start or serves only
   }
   expect(refused).toBeLessThan(15);
 });
+
+test("a log that is deleted during its truncation is closed, and not corrupt", () => {
+  expect(storageTier.run(storageTier.plan(52)).violation).toBeNull();
+});

@@ -178,6 +178,8 @@ export class LogRepair {
   #rethrowUnlessRestorable(error: unknown): void {
     const { phase } = this.#log;
     if (this.#damage.isRepairable && phase.isUsable && isFileDamage(error)) return;
+    // A deleted log no longer writes its batches, so its files look short.
+    if (error instanceof CorruptLog && phase.isClosed) phase.check();
     if (error instanceof CorruptLog) phase.takeOffline(error.message);
     throw error;
   }

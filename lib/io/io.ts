@@ -61,11 +61,6 @@ export interface WriteOptions {
    * write still needs a sync, and must not run concurrently with another write to the file.
    */
   readonly bypassCache?: boolean;
-  /**
-   * Allows the write to add zeros up to the next multiple of 512 bytes. A small write to a file with `durableWrites` can then use direct
-   * I/O, which is faster. Must not run concurrently with another write to the file.
-   */
-  readonly mayPad?: boolean;
 }
 
 export interface DirectoryEntry {

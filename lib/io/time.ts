@@ -19,6 +19,4 @@ export interface Timers {
   after(delayMs: number, fire: () => void, keepsAlive?: boolean): Timer;
   /** Calls `fire` in a later turn of the event loop, after pending I/O callbacks. */
   soon(fire: () => void): void;
-  /** Calls `fire` after `delayMs`, with sub-millisecond precision. More expensive than `after`, which rounds up to whole milliseconds. */
-  precisely(delayMs: number, fire: () => void): void;
 }

@@ -185,7 +185,6 @@ function timersOf(world: World, owner: Incarnation, clock: MachineClock): Timers
   return {
     after: (delayMs, fire) => new MachineTimer(world, owner, clock, late, Math.max(0, delayMs), fire),
     soon: (fire) => void world.after(late.float() * 0.02, "soon", owner, fire),
-    precisely: (delayMs, fire) => void new MachineTimer(world, owner, clock, late, delayMs, fire),
   };
 }
 

@@ -46,7 +46,7 @@ async function newestWalFile(): Promise<string> {
   return join(folder, (await readdir(folder)).filter((name) => name.endsWith(".wal")).sort().at(-1)!);
 }
 
-/** Writes to another topic until the broker uses a preallocated WAL file. Small commits then use direct I/O (decision 30). */
+/** Writes to another topic until the broker uses a preallocated WAL file. */
 async function reachPreallocatedFile(): Promise<void> {
   const first = await newestWalFile();
   for (let round = 0; round < 2000 && await newestWalFile() === first; round++) {

@@ -1,6 +1,5 @@
 import { expect, test } from "bun:test";
 import { realTimers } from "../../lib/io/real/clock.ts";
-import { isBun } from "../../lib/io/real/runtime.ts";
 
 test("Timers.after() waits for the whole delay, also if it is longer than the system's timers support", async () => {
   let fired = 0;
@@ -9,12 +8,3 @@ test("Timers.after() waits for the whole delay, also if it is longer than the sy
   for (const timer of timers) timer.cancel();
   expect(fired).toBe(0);
 });
-
-if (isBun) {
-  test("Timers.precisely() keeps the process alive until it fires", () => {
-    const program = `require(${
-      JSON.stringify(`${import.meta.dir}/../../lib/io/real/clock.ts`)
-    }).realTimers.precisely(20, () => console.log("fired"))`;
-    expect(Bun.spawnSync([process.execPath, "-e", program], { timeout: 30_000 }).stdout.toString()).toBe("fired\n");
-  });
-}

@@ -65,27 +65,6 @@ function conformance(name: string, make: () => { io: Io; root: string; remove():
       }));
     });
 
-    test("write() with mayPad adds at most zeros up to the next 512 bytes, also between normal writes", async () => {
-      const path = join(root, "padded");
-      const plain = await disk.open(path, { mode: "create" }, soon());
-      await plain.write([Buffer.alloc(1 << 17, ".")], 0, soon());
-      const durable = await disk.open(path, { mode: "write", durableWrites: true }, soon());
-      let offset = 0;
-      // The last write does not begin at a sector, which direct I/O refuses.
-      for (const [index, [length, skip]] of ([[70_000, 0], [1, 0], [512, 0], [700, 0], [4097, 0], [600, 3]] as const).entries()) {
-        const bytes = Buffer.alloc(length, `write ${index} `);
-        await durable.write([bytes.subarray(0, 7), bytes.subarray(7)], offset + skip, soon(), { mayPad: true });
-        const end = Math.ceil((offset + skip + length) / 512) * 512;
-        await plain.write([encode("next")], end + 512, soon());
-        const content = await contentOf(path);
-        expect(content.slice(offset + skip, offset + skip + length)).toBe(bytes.toString());
-        expect(content.slice(offset + skip + length, end).replaceAll("\0", ".")).toMatch(/^\.*$/);
-        expect(content.slice(end, end + 517)).toBe(".".repeat(512) + "next.");
-        offset = end + 1024;
-      }
-      await Promise.all([plain.close(soon()), durable.close(soon())]);
-    });
-
     test("write() accepts more chunks than one system call", async () => {
       const path = join(root, "many");
       const file = await disk.open(path, { mode: "create", durableWrites: true }, soon());

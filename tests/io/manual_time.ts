@@ -21,7 +21,6 @@ export class ManualTime {
       return { cancel: () => void (this.#timers = this.#timers.filter((other) => other !== timer)) };
     },
     soon: (fire) => void this.#soon.push(fire),
-    precisely: (delayMs, fire) => void this.timers.after(delayMs, fire),
   };
 
   get pending(): number {

@@ -20,9 +20,6 @@ export class ManualTime implements Clock, Timers {
   soon(fire: () => void): void {
     this.after(0, fire);
   }
-  precisely(delayMs: number, fire: () => void): void {
-    this.after(delayMs, fire);
-  }
   /** Number of active timers. */
   get armed(): number {
     return this.#timers.size;

@@ -41,10 +41,11 @@ test("the tier unclean has unclean elections and violates no invariant", async (
   expect(counts["electUnclean.ok"]).toBeGreaterThan(0);
 }, 60_000);
 
-test("nodes serve fetches from their followers in a run of the tier unclean with a load balancer", async () => {
+test("nodes serve fetches from their followers and read ahead in a run of the tier unclean with a load balancer", async () => {
   const unclean = await TIERS.unclean!();
   const { violation, counts, coverage } = unclean.run(unclean.plan(22));
   expect(violation).toBeNull();
   expect(counts["fetched"]).toBeGreaterThan(0);
   expect(coverage.has("forwarding.follower_read")).toBe(true);
+  expect(coverage.has("forwarding.read_ahead_used")).toBe(true);
 }, 60_000);

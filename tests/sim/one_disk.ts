@@ -110,7 +110,6 @@ export class OneDisk {
         return { cancel: () => void (event.cancelled = true) };
       },
       soon: (fire) => void this.world.after(0, "soon", owner, fire),
-      precisely: (delayMs, fire) => void this.world.after(delayMs, "timer", owner, fire),
     });
     return [deadlines, this.sim.mount(owner, deadlines)];
   }

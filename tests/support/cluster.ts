@@ -245,7 +245,6 @@ class Process {
         return { cancel: () => this.#timers.delete(timer) && timer.cancel() };
       },
       soon: (fire: () => void) => real.timers.soon(() => void (this.#isKilled || fire())),
-      precisely: (ms: number, fire: () => void) => real.timers.precisely(ms, () => void (this.#isKilled || fire())),
     };
     const deadlines = createDeadlines(clock, timers);
     const disk = guardedDisk(this.#whileAlive(member.disk), {

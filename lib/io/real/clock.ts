@@ -1,6 +1,5 @@
 /** Clocks, timers and randomness of the machine. */
 import type { Clock, Random, Timer, Timers } from "../io.ts";
-import { isBun } from "./runtime.ts";
 
 export const realClock: Clock = {
   mono: () => performance.now(),
@@ -9,9 +8,6 @@ export const realClock: Clock = {
 
 /** Maximum delay that `setTimeout` supports. A longer delay would fire at once, so longer timers are split into several steps. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
-
-/** Dummy value on which `Atomics.waitAsync` waits. It never changes, so each wait times out and acts as a sub-millisecond timer. */
-const UNCHANGED = new Int32Array(new SharedArrayBuffer(4));
 
 export const realTimers: Timers = {
   after(delayMs, fire, keepsAlive = true): Timer {
@@ -26,15 +22,6 @@ export const realTimers: Timers = {
   },
   soon(fire) {
     setImmediate(fire);
-  },
-  precisely(delayMs, fire) {
-    // `setTimeout` has a resolution of 1 ms. The timeout of `waitAsync` is precise, but only in Bun, and does not keep the process alive.
-    if (!isBun || delayMs <= 0) return void setTimeout(fire, delayMs);
-    const keepAlive = setTimeout(() => {}, DELAY_MS_MAX);
-    void Promise.resolve(Atomics.waitAsync(UNCHANGED, 0, 0, delayMs).value).then(() => {
-      clearTimeout(keepAlive);
-      fire();
-    });
   },
 };
 

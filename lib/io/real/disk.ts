@@ -18,8 +18,6 @@ import { lockFile } from "./lock.ts";
 const CHUNKS_PER_CALL = 1024;
 /** Minimum size of a write that uses direct I/O. Direct I/O costs four extra system calls, which is too much for smaller writes. */
 const DIRECT_BYTES_MIN = 128 * 1024;
-/** The smallest unit of direct I/O. Disks with larger sectors refuse such writes. */
-const SECTOR_BYTES = 512;
 
 const { O_RDONLY, O_RDWR, O_CREAT, O_EXCL, O_DSYNC, O_DIRECT } = fs.constants;
 const FLAGS = { read: O_RDONLY, write: O_RDWR, create: O_RDWR | O_CREAT, exclusive: O_RDWR | O_CREAT | O_EXCL } as const;
@@ -94,8 +92,6 @@ class RealFile implements DiskFile {
   readonly #syncs: SyncGate;
   readonly #relief: MemoryRelief | null;
   readonly #direct: DirectBuffers;
-  /** The same file, opened for durable direct writes. Undefined before the first such write, and null if they are not possible. */
-  #directFd: number | null | undefined;
   #isClosed = false;
 
   constructor(path: string, fd: number, durableWrites: boolean, { deadlines, syncs, relief, direct }: FileDependencies) {
@@ -110,7 +106,7 @@ class RealFile implements DiskFile {
 
   write(chunks: readonly Uint8Array[], offset: number, deadline: Deadline, options?: WriteOptions): Promise<void> {
     const work = this.#durableWrites
-      ? this.#syncs.run(deadline, () => options?.mayPad === true ? this.#writeSectors(chunks, offset) : this.#writeAll(chunks, offset))
+      ? this.#syncs.run(deadline, () => this.#writeAll(chunks, offset))
       : options?.bypassCache === true
       ? this.#writeUncached(chunks, offset)
       : this.#writeAll(chunks, offset);
@@ -146,44 +142,13 @@ class RealFile implements DiskFile {
 
   close(deadline: Deadline): Promise<void> {
     this.#isClosed = true;
-    this.#closeDirect();
     const work = promised<void>("close", this.path, (done) => fs.close(this.#fd, (error) => done(error ?? null, undefined)));
     return this.#deadlines.guard(deadline, this, work);
   }
 
-  /** Writes the data durably with direct I/O, padded to whole sectors. Uses the page cache if that is not possible. */
-  async #writeSectors(chunks: readonly Uint8Array[], offset: number): Promise<void> {
-    const length = chunks.reduce((sum, { length }) => sum + length, 0);
-    const blocks = this.#directFd === null || this.#isClosed ? null : this.#direct.take(roundUp(length, BLOCK_BYTES));
-    if (blocks === null) return await this.#writeAll(chunks, offset);
-    const sectors = blocks.subarray(0, roundUp(length, SECTOR_BYTES));
-    fill(sectors.fill(0, length).subarray(0, length), chunks);
-    try {
-      const fd = this.#directFd ??= await this.#openDirect(O_DSYNC);
-      if (this.#isClosed) this.#closeDirect();
-      else if (await promised<number>("write", this.path, (done) => fs.writev(fd, [sectors], offset, done)) === sectors.length) return;
-    } catch (error) {
-      if (!(error instanceof IoFailed && (error.op === "open" || error.code === "EINVAL"))) throw error;
-      this.#closeDirect();
-    } finally {
-      this.#direct.release();
-    }
-    await this.#writeAll(chunks, offset);
-  }
-
-  /** Opens this file again, for direct I/O. Works even if the file was renamed or deleted. */
-  #openDirect(flags = 0): Promise<number> {
-    return promised("open", this.path, (done) => fs.open(`/proc/self/fd/${this.#fd}`, O_RDWR | O_DIRECT | flags, done));
-  }
-
-  #closeDirect(): void {
-    if (typeof this.#directFd === "number") fs.close(this.#directFd, () => {});
-    this.#directFd = null;
-  }
-
   /** Writes the block-aligned middle of the data with direct I/O. The unaligned start and end go through the page cache. */
   async #writeUncached(chunks: readonly Uint8Array[], offset: number): Promise<void> {
-    const start = roundUp(offset, BLOCK_BYTES);
+    const start = Math.ceil(offset / BLOCK_BYTES) * BLOCK_BYTES;
     const end = Math.floor(chunks.reduce((sum, { length }) => sum + length, offset) / BLOCK_BYTES) * BLOCK_BYTES;
     const blocks = end - start < DIRECT_BYTES_MIN ? null : this.#direct.take(end - start);
     if (blocks === null) return await this.#writeAll(chunks, offset);
@@ -202,7 +167,8 @@ class RealFile implements DiskFile {
     if (this.#isClosed) return 0;
     let fd: number | null = null;
     try {
-      fd = await this.#openDirect();
+      // Opens this file again. This path works even if the file was renamed or deleted.
+      fd = await promised<number>("open", this.path, (done) => fs.open(`/proc/self/fd/${this.#fd}`, O_RDWR | O_DIRECT, done));
       return this.#isClosed ? 0 : await promised<number>("write", this.path, (done) => fs.writev(fd!, [blocks], offset, done));
     } catch (error) {
       if (error instanceof IoFailed && error.code === "EINVAL") this.#direct.disable();
@@ -253,8 +219,6 @@ function failed(op: string, path: string, error: NodeJS.ErrnoException): IoFaile
 function flagsOf({ mode, durableWrites }: OpenOptions): number {
   return FLAGS[mode] | (durableWrites === true ? O_DSYNC : 0);
 }
-
-const roundUp = (bytes: number, unit: number): number => Math.ceil(bytes / unit) * unit;
 
 /** Fills `target` with the first bytes of `chunks`, and returns it. */
 function fill(target: Uint8Array, chunks: readonly Uint8Array[]): Uint8Array {

@@ -8,7 +8,6 @@
 import { Closed, type Deadline, DeadlineExceeded, EXIT_SOFTWARE, type Io, IoFailed, Overloaded } from "../../io/mod.ts";
 import { Histogram } from "../../telemetry/mod.ts";
 import { StorageFenced } from "../errors.ts";
-import { CommitPacer } from "./commit_pacer.ts";
 import type { EntryBuffer } from "./entry.ts";
 import { alignFrame, type WalPosition } from "./frame.ts";
 import type { WalFile, WalFiles } from "./file.ts";
@@ -89,7 +88,6 @@ export class Wal {
   /** The commit in progress. */
   #running: GroupCommit | null = null;
   #scheduled = false;
-  readonly #pacer: CommitPacer;
   readonly #stalls: StallDetector;
   /** Duration of each commit in seconds: write and sync. */
   readonly commitSeconds = new Histogram();
@@ -112,7 +110,6 @@ export class Wal {
     this.#file = file;
     this.#at = at;
     this.#host = host;
-    this.#pacer = new CommitPacer(io, () => this.#pump());
     this.#stalls = new StallDetector(io, settings.syncStalledMs, { changed: () => host.healthChanged(), probe: () => this.#pump(true) });
   }
 
@@ -253,7 +250,6 @@ export class Wal {
     // Commit Raft's entries even when memory is full. Also commit if a caller waits for a queued entry, because that caller may block the
     // segment writes that would free memory.
     const mayCommit = this.#host.mayCommit() || this.#queue.some(({ isAwaited }) => isAwaited);
-    if (this.#urgent.isEmpty && mayCommit && this.#pacer.isTooEarly()) return;
     if (this.#urgent.isEmpty && !mayCommit) {
       if (this.#host.refusesAppends()) return; // A full disk can block commits for days. Probes would use up its last space.
       if (!isProbe) return this.#stalls.commitsBlocked();
@@ -289,7 +285,6 @@ export class Wal {
     this.commitSeconds.observe((now - startedAt) / 1000);
     this.recentCommits.add(startedAt, now);
     const { byteLength, next } = written;
-    this.#pacer.ended(startedAt, now, group.appends, byteLength + group.bypassedBytes);
     this.#writtenBytes += byteLength;
     if (this.#fenced !== null) return;
     this.#queuedBytes -= group.batchesBytes;
@@ -336,7 +331,7 @@ export class Wal {
     const { file, durable } = this.#file;
     this.#attempted = at.sequence;
     if (durable !== null && byteLength <= this.#settings.durableWriteBytesMax) {
-      await durable.write(chunks, at.position, this.#deadline("wal.write"), { mayPad: this.#file.preallocatedBytes > 0 });
+      await durable.write(chunks, at.position, this.#deadline("wal.write"));
     } else {
       await file.write(chunks, at.position, this.#deadline("wal.write"));
       await this.#sync();

@@ -1,5 +1,5 @@
 /**
- * A follower on the real disk, for `direct_io_test.ts`: `bun direct_io_follower.ts DIRECTORY COUNT` copies `BATCHES`, and kills itself
+ * A follower on the real disk, for `direct_io_crash.ts`: `bun direct_io_follower.ts DIRECTORY COUNT` copies `BATCHES`, and kills itself
  * after COUNT write calls. Prints "durable" after each batch, and "direct" after each write call with direct I/O.
  */
 import fs from "node:fs";

@@ -21,7 +21,7 @@ async function checkAndComplete(directory: string, count: number): Promise<void>
   }
 }
 
-test.skipIf(process.platform !== "linux")("a follower with direct I/O keeps its durable records after kill -9 at any write", async () => {
+test("a follower with direct I/O keeps its durable records after kill -9 at any write", async () => {
   for (let writes = 1;; writes++) {
     const directory = join(root, String(writes));
     const command = [process.execPath, join(import.meta.dir, "direct_io_follower.ts"), directory, String(writes)];

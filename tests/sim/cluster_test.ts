@@ -41,11 +41,22 @@ test("the tier unclean has unclean elections and violates no invariant", async (
   expect(counts["electUnclean.ok"]).toBeGreaterThan(0);
 }, 60_000);
 
-test("nodes serve fetches from their followers and read ahead in a run of the tier unclean with a load balancer", async () => {
+test("nodes serve fetches from their followers in a run of the tier unclean with a load balancer", async () => {
   const unclean = await TIERS.unclean!();
   const { violation, counts, coverage } = unclean.run(unclean.plan(22));
   expect(violation).toBeNull();
   expect(counts["fetched"]).toBeGreaterThan(0);
   expect(coverage.has("forwarding.follower_read")).toBe(true);
-  expect(coverage.has("forwarding.read_ahead_used")).toBe(true);
 }, 60_000);
+
+test("nodes read ahead in some runs of the tier unclean with a load balancer", async () => {
+  const unclean = await TIERS.unclean!();
+  // Only some runs have a consumer with a backlog, and any change of the source can change which ones.
+  const plans = Array.from({ length: 150 }, (_, at) => unclean.plan(at + 1)).filter(({ knobs }) => isBalanced(knobs));
+  const readsAhead = plans.some((plan) => {
+    const { violation, coverage } = unclean.run(plan);
+    expect(violation).toBeNull();
+    return coverage.has("forwarding.read_ahead_used");
+  });
+  expect(readsAhead).toBe(true);
+}, 120_000);

@@ -222,15 +222,14 @@ describe("files", () => {
     const heads = ["function a(b: B): { c: C } {", "const a = async () => {", "class A {\n  b(\n    c: C,\n  ): void {"];
     const good = [...heads.map((head) => `${head}\n${body}}`), `class A {\n${body}${body}}`, `const a = b({\n${body}${body}});`];
     checkRule(rules.longFunctions, "lib/a/a.ts", heads.map((head) => `${head}\n${body}  a();\n}`), good);
-    const isChecked = ({ path }: Source) => !(path in LONG_FUNCTIONS) && !/^lib\/(?:node)\//.test(path);
-    expect(lib.filter(isChecked).flatMap(rules.longFunctions)).toEqual([]);
+    expect(lib.filter(({ path }) => !(path in LONG_FUNCTIONS)).flatMap(rules.longFunctions)).toEqual([]);
     expect(lib.filter((file) => file.path in LONG_FUNCTIONS && rules.longFunctions(file).length === 0)).toEqual([]);
   });
 
   test("do not import each other in a circle", () => {
     const [a, b] = [source("lib/a/a.ts", 'import type { B } from "./b.ts";'), source("lib/a/b.ts", 'const a = import("./a.ts");')];
     expect(importCircles([a, b])).toEqual(["lib/a/a.ts → lib/a/b.ts → lib/a/a.ts"]);
-    expect(importCircles(lib.filter(({ path }) => !/^lib\/(?:node)\//.test(path)))).toEqual([]);
+    expect(importCircles(lib)).toEqual([]);
   });
 
   test("start with a comment on their purpose", () => {

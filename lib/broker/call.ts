@@ -43,7 +43,7 @@ export interface ConnectionInfo extends Caller {
   /** Name of the listener that accepted the connection. */
   readonly listener: string;
   /** Id of the only broker that the client sees if it is connected to one of the `forwarding.listeners`. Null on other listeners. */
-  readonly gateway: NodeId | null;
+  readonly onlyBroker: NodeId | null;
   /** Whether the client is connected to another node, which forwards its requests to this one. */
   readonly isForwarded: boolean;
   /** Set if the request comes from the HTTP API or the embedded broker of this node, and not from a socket. */

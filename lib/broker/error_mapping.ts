@@ -11,7 +11,7 @@ import { CommandTooLarge, NotController } from "../controller/mod.ts";
 import { Closed, DeadlineExceeded, InvariantBroken, IoFailed, Overloaded } from "../io/mod.ts";
 import type { KafkaErrorName } from "../protocol/mod.ts";
 import { RecordsNotDeletable } from "../replication/mod.ts";
-import { CorruptLog, DiskFull, OffsetOutOfRange, RecordsUnavailable, StorageFenced } from "../storage/mod.ts";
+import { CorruptLog, DiskFull, OffsetOutOfRange, RecordsUnavailable, StorageFailed } from "../storage/mod.ts";
 
 /** Kinds of errors that clients handle differently. */
 type Failure =
@@ -95,7 +95,7 @@ export function isUnexpected(error: unknown): boolean {
 }
 
 function failureOf(error: unknown): Failure {
-  if (error instanceof DeadlineExceeded || error instanceof StorageFenced || error instanceof NotController) return "unknownOutcome";
+  if (error instanceof DeadlineExceeded || error instanceof StorageFailed || error instanceof NotController) return "unknownOutcome";
   if (error instanceof CommandTooLarge) return "unknownOutcome";
   if (error instanceof Overloaded) return "overloaded";
   if (error instanceof DiskFull) return "diskFull";

@@ -2,7 +2,7 @@
  * The interface of API handlers. Each API has one file in `handlers/` and one line in `handlers/mod.ts`. The router decodes the request,
  * sets the deadline, calls `handle` and encodes the response.
  */
-import type { Lease } from "../io/buffers.ts";
+import type { BufferRef } from "../io/buffers.ts";
 import type { Deadline } from "../io/deadline.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
 import type { Api } from "../protocol/schema/mod.ts";
@@ -22,14 +22,14 @@ export interface RequestContext {
    * Reference-counted handle to the request's buffer, which backs the request's `records` fields. A handler that uses those fields after an
    * `await` must call `retain` first.
    */
-  readonly lease: Lease;
+  readonly bufferRef: BufferRef;
   readonly services: Services;
   /** Tracks this connection's `acks=0` appends, so that its later requests wait until those records are readable. */
   readonly unansweredAppends: UnansweredAppends;
   /**
-   * Keeps a buffer allocated until the response is sent or the connection closes, then releases `lease`. The caller must not release it.
+   * Keeps a buffer allocated until the response is sent or the connection closes, then releases `bufferRef`. The caller must not release it.
    */
-  holdUntilSent(lease: Lease): void;
+  holdUntilSent(bufferRef: BufferRef): void;
   /** True after the connection has closed. */
   readonly isGone: boolean;
   /**

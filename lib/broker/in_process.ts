@@ -1,5 +1,5 @@
 /** Passes the requests of the HTTP API and of the embedded broker to the handlers of Kafka's APIs, without a socket and without encoding. */
-import { InvariantBroken, IoFailed, type Lease, stopIfBroken, unpooled } from "../io/mod.ts";
+import { type BufferRef, InvariantBroken, IoFailed, stopIfBroken, unpooled } from "../io/mod.ts";
 import { type Execute, NO_ADDRESS } from "./call.ts";
 import { apiFamilyOf, kafkaErrorOf } from "./error_mapping.ts";
 import { OWN_CONNECTION_ID } from "./forwarding/messages.ts";
@@ -10,7 +10,7 @@ import type { Services } from "./services.ts";
 const CONNECTION = {
   id: OWN_CONNECTION_ID,
   listener: "",
-  gateway: null,
+  onlyBroker: null,
   isForwarded: false,
   isInProcess: true,
   local: NO_ADDRESS,
@@ -27,7 +27,7 @@ export function inProcess(services: Services, handlers: readonly AnyHandler[]): 
     throw new InvariantBroken("a request in this process has a response");
   });
   return async (api, apiVersion, request, { caller, deadline }, read) => {
-    const held: Lease[] = [];
+    const held: BufferRef[] = [];
     let isGone = false;
     const problem = Promise.withResolvers<unknown>();
     const handler = byKey.get(api.key)!;
@@ -36,10 +36,10 @@ export function inProcess(services: Services, handlers: readonly AnyHandler[]): 
       clientId: null,
       apiVersion,
       deadline,
-      lease: unpooled,
+      bufferRef: unpooled,
       services,
       unansweredAppends,
-      holdUntilSent: (lease) => isGone ? lease.release() : void held.push(lease),
+      holdUntilSent: (bufferRef) => isGone ? bufferRef.release() : void held.push(bufferRef),
       get isGone() {
         return isGone;
       },
@@ -56,7 +56,7 @@ export function inProcess(services: Services, handlers: readonly AnyHandler[]): 
       return read(await io.deadlines.guard(deadline, api.name, work, (late) => "failed" in late && stopIfBroken(io, late.failed)));
     } finally {
       isGone = true;
-      for (const lease of held) lease.release();
+      for (const bufferRef of held) bufferRef.release();
     }
   };
 }

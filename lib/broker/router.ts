@@ -2,7 +2,7 @@
  * Decodes requests, calls their handlers and encodes the responses. Decides when a request may start, so that the requests of a connection
  * take effect in order (docs/decisions/19_request_order.md). Contains no code for specific APIs. Source: HAZARDS N4, N6, N7.
  */
-import { type Deadline, DeadlineExceeded, EXIT_SOFTWARE, invariant, InvariantBroken, type Lease, type Piece } from "../io/mod.ts";
+import { type BufferRef, type Deadline, DeadlineExceeded, EXIT_SOFTWARE, invariant, InvariantBroken, type Piece } from "../io/mod.ts";
 import {
   DecodeError,
   decodePart,
@@ -187,7 +187,7 @@ class ActiveRequest implements RequestContext {
   readonly services: Services;
   readonly #slot: ReplySlot;
   /** References that keep the response's buffers allocated until it is sent. Handed to the reply writer together with the response. */
-  #held: Lease[] = [];
+  #held: BufferRef[] = [];
   /** True after the request was answered. A later result of the handler is ignored. */
   #isAnswered = false;
   readonly #startedAt: number;
@@ -197,7 +197,7 @@ class ActiveRequest implements RequestContext {
     readonly route: Route,
     readonly origin: Origin,
     readonly request: unknown,
-    readonly lease: Piece,
+    readonly bufferRef: Piece,
     readonly clientId: string | null,
     readonly apiVersion: number,
     readonly correlationId: number,
@@ -210,8 +210,8 @@ class ActiveRequest implements RequestContext {
     this.#slot = origin.replies.open();
   }
 
-  holdUntilSent(lease: Lease): void {
-    this.#held.push(lease);
+  holdUntilSent(bufferRef: BufferRef): void {
+    this.#held.push(bufferRef);
   }
 
   /** Calls the handler, which runs synchronously up to its first `await`. */
@@ -223,8 +223,8 @@ class ActiveRequest implements RequestContext {
       this.#fail(error);
       return this.#releaseHeld();
     } finally {
-      // A handler that needs the request's bytes after its first `await` has retained the lease. Otherwise, this call frees the buffer.
-      this.lease.release();
+      // A handler that needs the request's bytes after its first `await` has retained the buffer. Otherwise, this call frees it.
+      this.bufferRef.release();
     }
     if (!(outcome instanceof Promise)) {
       this.#answer(outcome);
@@ -323,7 +323,7 @@ class ActiveRequest implements RequestContext {
   }
 
   #releaseHeld(): void {
-    for (const lease of this.#held) lease.release();
+    for (const bufferRef of this.#held) bufferRef.release();
     this.#held = [];
   }
 }

@@ -51,7 +51,7 @@ export async function loadLog(
       // The read returns no batches if compaction has removed all of them up to the high watermark.
       offset = next === -1 ? highWatermark : next;
     } finally {
-      records.lease.release();
+      records.bufferRef.release();
     }
   }
   return true;

@@ -1,22 +1,22 @@
 /**
- * Pooled byte buffers with reference counts. To keep pooled bytes beyond the current call, call `retain` on their `Lease`, and `release`
+ * Pooled byte buffers with reference counts. To keep pooled bytes beyond the current call, call `retain` on their `BufferRef`, and `release`
  * when done.
  */
 import type { Io } from "./io.ts";
 import { invariant } from "../invariant.ts";
 
 /** A reference-counted handle to bytes from a buffer pool. The bytes stay valid until the last reference is released. */
-export interface Lease {
+export interface BufferRef {
   retain(): void;
   /** Drops one reference. The last one returns the buffer to its pool. @throws {InvariantBroken} if no reference is left. */
   release(): void;
 }
 
-/** A `Lease` whose `retain` and `release` do nothing. For bytes outside any pool, such as batches that the broker builds itself. */
-export const unpooled: Lease = { retain() {}, release() {} };
+/** A `BufferRef` whose `retain` and `release` do nothing. For bytes outside any pool, such as batches that the broker builds itself. */
+export const unpooled: BufferRef = { retain() {}, release() {} };
 
-export function releaseAll(leases: readonly Lease[] | null): void {
-  if (leases !== null) { for (const lease of leases) lease.release(); }
+export function releaseAll(bufferRefs: readonly BufferRef[] | null): void {
+  if (bufferRefs !== null) { for (const bufferRef of bufferRefs) bufferRef.release(); }
 }
 
 /**
@@ -32,11 +32,11 @@ export interface BufferPoolStats {
   readonly usedBytes: number;
   /** Total size of the unused buffers that are kept for reuse. */
   readonly idleBytes: number;
-  readonly leases: number;
+  readonly pieces: number;
 }
 
 /** A range of bytes that `BufferPool.take` has allocated. The caller must release it once. */
-export interface Piece extends Lease {
+export interface Piece extends BufferRef {
   readonly bytes: Uint8Array;
   /** Sets a function to call when the last reference is released. The function receives the number of bytes that were freed. */
   whenFreed(callback: (length: number) => void): void;
@@ -52,7 +52,7 @@ export class BufferPool {
   readonly #idle = new Map<number, Uint8Array[]>();
   #idleBytes = 0;
   #usedBytes = 0;
-  #leases = 0;
+  #pieces = 0;
   /** The shared buffer from which small allocations are currently taken. The pool keeps it even if none of its bytes are in use. */
   #current: Slab | null = null;
   /** Size in bytes of the next slab (shared buffer) to allocate. */
@@ -69,8 +69,8 @@ export class BufferPool {
 
   /** Allocates exactly `length` bytes, which may contain old data. The caller must release the result once. */
   take(length: number): Piece {
-    this.#leases++;
-    if (length > SLAB_BYTES) return new LeasedPiece(this, this.#newSlab(2 ** Math.ceil(Math.log2(length))), 0, length);
+    this.#pieces++;
+    if (length > SLAB_BYTES) return new PooledPiece(this, this.#newSlab(2 ** Math.ceil(Math.log2(length))), 0, length);
     let slab = this.#current;
     if (slab !== null && slab.claims === 1) slab.cut = 0; // No piece is in use: reuse the slab from its start.
     if (slab === null || slab.bytes.length - slab.cut < length) {
@@ -81,18 +81,18 @@ export class BufferPool {
       slab.claims++;
       if (old !== null) this.unclaim(old);
     }
-    const piece = new LeasedPiece(this, slab, slab.cut, length);
+    const piece = new PooledPiece(this, slab, slab.cut, length);
     slab.cut += length;
     return piece;
   }
 
   get stats(): BufferPoolStats {
-    return { usedBytes: this.#usedBytes, idleBytes: this.#idleBytes, leases: this.#leases };
+    return { usedBytes: this.#usedBytes, idleBytes: this.#idleBytes, pieces: this.#pieces };
   }
 
   /** Records that an allocation was freed, and drops its reference to the shared buffer `slab`. @internal */
   released(slab: Slab): void {
-    this.#leases--;
+    this.#pieces--;
     this.unclaim(slab);
   }
 
@@ -135,7 +135,7 @@ interface Slab {
   claims: number;
 }
 
-class LeasedPiece implements Piece {
+class PooledPiece implements Piece {
   readonly bytes: Uint8Array;
   readonly #pool: BufferPool;
   readonly #slab: Slab;
@@ -154,12 +154,12 @@ class LeasedPiece implements Piece {
   }
 
   retain(): void {
-    invariant(this.#count > 0, "a lease is retained only while it is held");
+    invariant(this.#count > 0, "a buffer reference is retained only while it is held");
     this.#count++;
   }
 
   release(): void {
-    invariant(this.#count > 0, "a lease is released as often as it was taken and retained");
+    invariant(this.#count > 0, "a buffer reference is released as often as it was taken and retained");
     if (--this.#count > 0) return;
     this.#pool.released(this.#slab);
     this.#onFreed?.(this.bytes.length);

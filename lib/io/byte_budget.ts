@@ -114,7 +114,7 @@ export class ByteBudget {
     this.#partial -= bytes;
     this.#held += bytes;
     invariant(this.#partial >= 0, "only bytes that were taken are completed");
-    if (reader === this.#exempt) this.#passTurn();
+    if (reader === this.#exempt) this.#endExemption();
   }
 
   /** Releases the bytes of a frame that will never be complete, for example because its connection has closed. */
@@ -142,10 +142,10 @@ export class ByteBudget {
   /** Removes a reader whose connection has closed. */
   forget(reader: ByteReader): void {
     this.#queue.delete(reader);
-    if (reader === this.#exempt) this.#passTurn();
+    if (reader === this.#exempt) this.#endExemption();
   }
 
-  #passTurn(): void {
+  #endExemption(): void {
     this.#exempt = null;
     this.#wake();
   }

@@ -1,7 +1,7 @@
 /**
  * Chunks that wait to be sent through a socket, in order. Small chunks are joined into one write, and large ones are sent without copying.
  */
-import { type Lease, releaseAll } from "./buffers.ts";
+import { type BufferRef, releaseAll } from "./buffers.ts";
 import type { Socket } from "./io.ts";
 
 /** Chunks up to this size are joined into one write. */
@@ -16,8 +16,8 @@ export class ChunkQueue {
   #scratch: Uint8Array | null;
   /** Chunks to send, in order. Sending continues at byte `#sent` of `#chunks[#head]`. */
   #chunks: Uint8Array[] = [];
-  /** `#leases[i]` holds the pooled buffers to release after `#chunks[i]` has been sent. */
-  #leases: (readonly Lease[] | null)[] = [];
+  /** `#bufferRefs[i]` holds the pooled buffers to release after `#chunks[i]` has been sent. */
+  #bufferRefs: (readonly BufferRef[] | null)[] = [];
   #head = 0;
   #sent = 0;
   #unsentBytes = 0;
@@ -42,16 +42,16 @@ export class ChunkQueue {
 
   /**
    * Queues chunks without sending them. The caller must not change the chunks until they are sent or the queue is closed.
-   * @param leases the pooled buffers that hold the chunks. The queue releases them when it no longer needs the chunks.
+   * @param bufferRefs the pooled buffers that hold the chunks. The queue releases them when it no longer needs the chunks.
    */
-  push(chunks: readonly Uint8Array[], leases: readonly Lease[] | null): void {
-    if (chunks.length === 0) return releaseAll(leases);
+  push(chunks: readonly Uint8Array[], bufferRefs: readonly BufferRef[] | null): void {
+    if (chunks.length === 0) return releaseAll(bufferRefs);
     for (const chunk of chunks) {
       this.#chunks.push(chunk);
-      this.#leases.push(null);
+      this.#bufferRefs.push(null);
       this.#unsentBytes += chunk.length;
     }
-    this.#leases[this.#leases.length - 1] = leases;
+    this.#bufferRefs[this.#bufferRefs.length - 1] = bufferRefs;
   }
 
   /** Sends as much as the socket accepts. Returns the number of sent bytes. */
@@ -77,11 +77,11 @@ export class ChunkQueue {
 
   /** Drops all unsent chunks and releases their pooled buffers. */
   close(): void {
-    const leases = this.#leases.slice(this.#head);
+    const bufferRefs = this.#bufferRefs.slice(this.#head);
     this.#chunks = [];
-    this.#leases = [];
+    this.#bufferRefs = [];
     this.#head = this.#sent = this.#unsentBytes = 0;
-    for (const of of leases) releaseAll(of);
+    for (const of of bufferRefs) releaseAll(of);
   }
 
   /** Returns the bytes for the next write. */
@@ -107,15 +107,15 @@ export class ChunkQueue {
     this.#sent += taken;
     while (this.#head < this.#chunks.length && this.#sent >= this.#chunks[this.#head]!.length) {
       this.#sent -= this.#chunks[this.#head]!.length;
-      releaseAll(this.#leases[this.#head++]!);
+      releaseAll(this.#bufferRefs[this.#head++]!);
     }
   }
 
   #compact(): void {
-    if (this.isEmpty) this.#chunks.length = this.#leases.length = this.#head = 0;
+    if (this.isEmpty) this.#chunks.length = this.#bufferRefs.length = this.#head = 0;
     else if (this.#head > 256) {
       this.#chunks.splice(0, this.#head);
-      this.#leases.splice(0, this.#head);
+      this.#bufferRefs.splice(0, this.#head);
       this.#head = 0;
     }
   }

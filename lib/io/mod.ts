@@ -2,7 +2,7 @@
  * Entry point of `io`: interfaces, errors, deadlines and buffers. `real/mod.ts` and `memory/mod.ts` are the entry points of the
  * implementations.
  */
-export { BufferPool, type BufferPoolStats, type Lease, type Piece, releaseAll, SLAB_BYTES, unpooled } from "./buffers.ts";
+export { BufferPool, type BufferPoolStats, type BufferRef, type Piece, releaseAll, SLAB_BYTES, unpooled } from "./buffers.ts";
 export { ByteBudget, type ByteBudgetLimits, type ByteBudgetStats, type ByteReader } from "./byte_budget.ts";
 export { ChunkQueue, newScratch } from "./chunk_queue.ts";
 export { createCpu } from "./cpu.ts";

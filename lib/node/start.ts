@@ -172,11 +172,11 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     const coordinators = startCoordinators(context, core);
     const broker = createBroker(context, core, coordinators);
     const { services, forwarding } = broker;
-    const { server, gateways } = createServer(context, broker, links);
+    const { server, forwardingListeners } = createServer(context, broker, links);
     const listeners = await listen(context, server);
     const membership = await register(context, core, { server, listeners, rules });
     await createBootTopics(context, core);
-    const readiness = new Readiness(storage, controller, server, () => forwarding?.cutOffNodes(gateways) ?? []);
+    const readiness = new Readiness(storage, controller, server, () => forwarding?.cutOffNodes(forwardingListeners) ?? []);
     const { groups, transactions } = coordinators;
     const parts = { ...core, groups, transactions, services, forwarding, membership, server, listeners, admin, readiness };
     beginServing(context, parts, facts);
@@ -364,14 +364,14 @@ function createServer(
   { services, forwarding, handlers }: ReturnType<typeof createBroker>,
   links: ClusterLinks | null,
 ) {
-  const gateways = forwarding === null ? [] : listeners.filter(({ isForwarding }) => isForwarding).map(({ name }) => name);
+  const forwardingListeners = forwarding === null ? [] : listeners.filter(({ isForwarding }) => isForwarding).map(({ name }) => name);
   const server = new KafkaServer(services, handlers, {
     limits: { ...kafkaLimits(settings), ...links === null ? {} : CLUSTER_LIMITS, ...tuning?.limits },
-    gateways,
+    forwardingListeners,
   });
   links?.incoming.serve(server);
   attempt.onFailure(() => server.stop(attempt.deadline));
-  return { server, gateways };
+  return { server, forwardingListeners };
 }
 
 async function listen({ listeners, attempt }: StartContext, server: KafkaServer): Promise<readonly BoundListener[]> {

@@ -4,10 +4,10 @@
  */
 import {
   type BufferPool,
+  type BufferRef,
   ChunkQueue,
   EXIT_SOFTWARE,
   type Io,
-  type Lease,
   type Piece,
   releaseAll,
   type Socket,
@@ -21,10 +21,10 @@ export interface FrameHandler {
   /**
    * Handles a received frame.
    * @param frame the bytes after the length prefix.
-   * @param lease reference to the frame's buffer. Call `retain` to keep using the buffer after this call.
+   * @param bufferRef reference to the frame's buffer. Call `retain` to keep using the buffer after this call.
    * @throws {DecodeError} closes the connection.
    */
-  onFrame(frame: Uint8Array, lease: Lease): void;
+  onFrame(frame: Uint8Array, bufferRef: BufferRef): void;
   /** Called when `isWritable` is true again, because the socket has accepted all frames. */
   onWritable(): void;
   /**
@@ -52,8 +52,8 @@ export class FramedSocket implements SocketHandler {
   /** Pooled buffer that holds the partly received frame, or null. */
   #frameBuffer: Piece | null = null;
   #unsentFrames = 0;
-  /** Decrements `#unsentFrames` when a frame has been sent. It implements `Lease` because the write queue calls `release` after sending. */
-  readonly #sentFrame: Lease = { retain() {}, release: () => void this.#unsentFrames-- };
+  /** Decrements `#unsentFrames` when a frame has been sent. It implements `BufferRef` because the write queue calls `release` after sending. */
+  readonly #sentFrame: BufferRef = { retain() {}, release: () => void this.#unsentFrames-- };
   #isClosed = false;
   #timer: Timer | null = null;
   /** Number of received chunks. Shows whether the other node is alive. */
@@ -93,13 +93,13 @@ export class FramedSocket implements SocketHandler {
 
   /**
    * Queues a frame for sending, without copying `chunks`.
-   * @param leases references to the pooled buffers that hold `chunks`. They are released once the frame is sent, and the chunks must not be
-   *   modified until then. If no leases are passed, the chunks must never be modified.
+   * @param bufferRefs references to the pooled buffers that hold `chunks`. They are released once the frame is sent, and the chunks must not be
+   *   modified until then. Without references, the chunks must never be modified.
    */
-  write(chunks: readonly Uint8Array[], leases: readonly Lease[] = []): void {
-    if (this.#isClosed) return releaseAll(leases);
+  write(chunks: readonly Uint8Array[], bufferRefs: readonly BufferRef[] = []): void {
+    if (this.#isClosed) return releaseAll(bufferRefs);
     this.#unsentFrames++;
-    this.#queue.push(chunks, [...leases, this.#sentFrame]);
+    this.#queue.push(chunks, [...bufferRefs, this.#sentFrame]);
     if (!this.#queue.isBlocked) this.sentBytes += this.#queue.flush();
     if (this.#unsentFrames > UNSENT_FRAMES_MAX) this.close("the other side does not read");
   }

@@ -2,7 +2,7 @@
  * An incoming connection from another node. Handles the handshake and pings, and passes all other requests to the handler for the
  * connection's purpose (such as `raft`).
  */
-import { type BufferPool, invariant, type Lease, type Socket } from "../io/mod.ts";
+import { type BufferPool, type BufferRef, invariant, type Socket } from "../io/mod.ts";
 import {
   decode,
   DecodeError,
@@ -32,10 +32,10 @@ export interface PurposeHandler {
   onOpen(connection: IncomingConnection): void;
   /**
    * Handles a request. `body` is positioned at the start of the request body.
-   * @param lease reference to the request's buffer. Call `retain` to keep using the buffer after this call.
+   * @param bufferRef reference to the request's buffer. Call `retain` to keep using the buffer after this call.
    * @throws {DecodeError} if the request is malformed. The connection is then closed.
    */
-  onRequest(connection: IncomingConnection, request: RequestPrefix, body: Reader, lease: Lease): void;
+  onRequest(connection: IncomingConnection, request: RequestPrefix, body: Reader, bufferRef: BufferRef): void;
   /** @param byPeer true if the operating system of the other node closed the connection, probably because the process has ended. */
   onClose(connection: IncomingConnection, byPeer: boolean): void;
 }
@@ -126,7 +126,7 @@ export class IncomingConnection implements FrameHandler {
     return encodeResponse(api, version, correlationId, response, this.#writer);
   }
 
-  onFrame(frame: Uint8Array, lease: Lease): void {
+  onFrame(frame: Uint8Array, bufferRef: BufferRef): void {
     const reader = new Reader(frame);
     const request = readRequestPrefix(reader);
     const { apiKey, apiVersion, correlationId } = request;
@@ -135,7 +135,7 @@ export class IncomingConnection implements FrameHandler {
       throw new DecodeError("request header", "apiVersion", `is ${apiVersion}, expected ${this.#opened.version}`, 2);
     }
     readClientId(reader, true);
-    if (apiKey !== Ping.key) return this.#opened.handler.onRequest(this, request, reader, lease);
+    if (apiKey !== Ping.key) return this.#opened.handler.onRequest(this, request, reader, bufferRef);
     const respond = (): void => this.respond(Ping, correlationId, {});
     if (decode(Ping.request, apiVersion, reader).probesDisk) this.#context.probeDisk(respond);
     else respond();

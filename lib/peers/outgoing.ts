@@ -2,7 +2,7 @@
  * Keeps one connection to another node open: connects, introduces this node, sends pings, and connects again after a failure. This node
  * sends its messages and requests on this connection. The other node does the same on a connection of its own.
  */
-import type { Address, Io, Lease, Random, Socket, Timer } from "../io/mod.ts";
+import type { Address, BufferRef, Io, Random, Socket, Timer } from "../io/mod.ts";
 import {
   DecodeError,
   decodeResponse,
@@ -179,7 +179,7 @@ export class OutgoingConnection implements FrameHandler {
 
   /**
    * Sends a request, and passes the response to `onResponse`. If the connection is lost first, calls `onLost`: the outcome is then unknown.
-   * @param leases references to pooled buffers that the request uses. They are released once the request is sent.
+   * @param bufferRefs references to pooled buffers that the request uses. They are released once the request is sent.
    * @throws {TypeError} if the connection is not open.
    */
   request<Draft, Response>(
@@ -187,9 +187,9 @@ export class OutgoingConnection implements FrameHandler {
     draft: Draft,
     onResponse: (response: Response) => void,
     onLost: () => void = NOTHING,
-    leases: readonly Lease[] = [],
+    bufferRefs: readonly BufferRef[] = [],
   ): void {
-    this.#request(api, this.version, draft, onResponse, onLost, leases);
+    this.#request(api, this.version, draft, onResponse, onLost, bufferRefs);
   }
 
   #request<Draft, Response>(
@@ -198,7 +198,7 @@ export class OutgoingConnection implements FrameHandler {
     draft: Draft,
     onResponse: (response: Response) => void,
     onLost: () => void,
-    leases: readonly Lease[] = [],
+    bufferRefs: readonly BufferRef[] = [],
   ): void {
     const correlationId = this.#nextCorrelationId;
     this.#nextCorrelationId = correlationId === 0x7fffffff ? 0 : correlationId + 1;
@@ -213,7 +213,7 @@ export class OutgoingConnection implements FrameHandler {
       },
       onLost,
     });
-    this.#socket!.write(chunks, leases);
+    this.#socket!.write(chunks, bufferRefs);
   }
 
   #greet(socket: Socket, address: Address): FramedSocket {

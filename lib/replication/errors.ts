@@ -1,7 +1,7 @@
 /** Errors of the replication module, and the conversion of failed appends to Kafka errors. */
 import { Closed, Overloaded } from "../io/mod.ts";
 import type { KafkaErrorName } from "../protocol/mod.ts";
-import { CorruptLog, DiskFull, LogTruncating, StorageFenced } from "../storage/mod.ts";
+import { CorruptLog, DiskFull, LogTruncating, StorageFailed } from "../storage/mod.ts";
 import type { MarkerCheck, SequenceCheck } from "../storage/types.ts";
 
 /** Thrown by DeleteRecords if the topic does not have the cleanup policy "delete". */
@@ -17,7 +17,7 @@ export function appendRefusal(error: unknown): { readonly error: KafkaErrorName;
   if (error instanceof Closed) return { error: "NOT_LEADER_OR_FOLLOWER", message: "its log is closed" };
   // Clients retry NOT_ENOUGH_REPLICAS on the same leader, without a metadata request.
   if (error instanceof Overloaded || error instanceof LogTruncating) return { error: "NOT_ENOUGH_REPLICAS", message: error.message };
-  if (error instanceof DiskFull || error instanceof StorageFenced || error instanceof CorruptLog) {
+  if (error instanceof DiskFull || error instanceof StorageFailed || error instanceof CorruptLog) {
     return { error: "KAFKA_STORAGE_ERROR", message: error.message };
   }
   throw error;

@@ -1,6 +1,6 @@
 /** The interface through which the broker uses a partition. The broker never uses the log directly. */
 import type { Deadline } from "../io/deadline.ts";
-import type { Lease } from "../io/buffers.ts";
+import type { BufferRef } from "../io/buffers.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
 import type { Uuid } from "../protocol/ids.ts";
 import type { Int64 } from "../protocol/int64.ts";
@@ -106,9 +106,9 @@ export interface Partition {
   /**
    * Validates a batch, adjusts its header and appends it. Runs synchronously, so batches are appended in call order.
    * Validation covers the checksum, size, timestamps and producer sequence, and that records of compacted topics have keys.
-   * @param lease reference to the pooled buffer that holds `records`. The log retains it as long as it needs the bytes.
+   * @param bufferRef reference to the pooled buffer that holds `records`. The log retains it as long as it needs the bytes.
    */
-  append(records: Uint8Array, lease: Lease, options: AppendOptions): AppendResult;
+  append(records: Uint8Array, bufferRef: BufferRef, options: AppendOptions): AppendResult;
   /** Returns whether the producer has an open transaction with this epoch in this partition. */
   isInTransaction(producerId: number, producerEpoch: number): boolean;
   readonly joins: TransactionJoins;

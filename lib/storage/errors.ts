@@ -44,8 +44,8 @@ export class DiskFull extends Error {
 }
 
 /** A sync failed or timed out. The outcome of pending writes is unknown, and the node accepts no more writes (HAZARDS W1, W2). */
-export class StorageFenced extends Error {
-  override readonly name = "StorageFenced";
+export class StorageFailed extends Error {
+  override readonly name = "StorageFailed";
 }
 
 /** The data directory cannot be used. The message says why and what to do. */

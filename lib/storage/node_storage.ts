@@ -103,7 +103,7 @@ export class NodeStorage implements Storage {
       syncDirectories: (logs) => this.#logDependencies.syncs.run(() => syncFreshDirectories(io, `${directory}/topics`, logs)),
       flush: (isUrgent) => this.#writeback.flush(isUrgent),
       // Write no checkpoint after a failed sync: the next sync could report success although data was lost.
-      verify: () => this.#wal?.fenced ? Promise.reject(this.#wal.fenced) : claim.verify(io.deadlines.in("checkpoint.verify", FILE_MS)),
+      verify: () => this.#wal?.failure ? Promise.reject(this.#wal.failure) : claim.verify(io.deadlines.in("checkpoint.verify", FILE_MS)),
       deletionsRecorded: () => this.#pendingDeletions.whenRecorded(),
       trim: (before) => this.#trim(before),
       saved: () => this.#wal?.wake(),
@@ -140,7 +140,7 @@ export class NodeStorage implements Storage {
   get health(): StorageHealth {
     const wal = this.#wal;
     const state = wal === null || wal.state === "ok" ? this.#space.isFull ? "full" : "ok" : wal.state;
-    return { state, syncRunningMs: wal?.runningMs ?? 0, reason: reasonOf(state, this.#directory, wal?.fenced ?? null) };
+    return { state, syncRunningMs: wal?.runningMs ?? 0, reason: reasonOf(state, this.#directory, wal?.failure ?? null) };
   }
 
   /** Sequence number of the next WAL frame. All earlier frames are durable. It never decreases, not even in a crash. */
@@ -311,7 +311,7 @@ export class NodeStorage implements Storage {
   async #completeRepair(): Promise<void> {
     await this.raft.demote(this.#io.deadlines.in("raft.demote", FILE_MS));
     // The checkpoint keeps later starts from replaying the Raft entries that the repair has skipped.
-    if (!await this.#checkpoint.run()) throw this.#wal!.fenced ?? new IoFailed("write", this.#directory, "ENOSPC");
+    if (!await this.#checkpoint.run()) throw this.#wal!.failure ?? new IoFailed("write", this.#directory, "ENOSPC");
     await this.#claim.endRepair(this.#io.deadlines.in("storage.repair", FILE_MS));
   }
 
@@ -375,8 +375,8 @@ export class NodeStorage implements Storage {
       const stopped = this.#checkpoint.stop();
       if (isLeftToRecovery) await this.#writeback.abandon();
       await stopped;
-      if (!isLeftToRecovery && this.#wal!.fenced === null) await this.#checkpoint.last();
-      await this.witness.close(this.#wal!.fenced === null && !this.#space.isFull);
+      if (!isLeftToRecovery && this.#wal!.failure === null) await this.#checkpoint.last();
+      await this.witness.close(this.#wal!.failure === null && !this.#space.isFull);
     } finally {
       await this.witness.close(false);
       this.#space.stop();
@@ -428,7 +428,7 @@ export class NodeStorage implements Storage {
     this.#writeback.forget(log);
   }
 
-  /** Checks whether an append is possible now. @throws {DiskFull} @throws {Overloaded} @throws {Closed} @throws {StorageFenced} */
+  /** Checks whether an append is possible now. @throws {DiskFull} @throws {Overloaded} @throws {Closed} @throws {StorageFailed} */
   #admit(byteLength: number, internal: boolean): void {
     this.#wal!.admit(byteLength, internal);
     if (this.#space.isFull && !internal) {
@@ -453,7 +453,7 @@ export class NodeStorage implements Storage {
   /** Writes the deletion of a closed log to the WAL, then renames the log's directory and frees its memory. */
   async #retire(log: StoredLog): Promise<void> {
     await this.#pendingDeletions.record(this.#record((group) => group.entries.delete(log.walId)));
-    await log.inTurn(async () => {
+    await log.runExclusive(async () => {
       log.discard();
       await this.#pendingDeletions.rename(log, this.#wal!.position.sequence);
     });
@@ -466,12 +466,12 @@ export class NodeStorage implements Storage {
   }
 
   #backgroundFailed(what: string, error: unknown): void {
-    if (this.#wal?.fenced != null) return;
+    if (this.#wal?.failure != null) return;
     if (error instanceof IoFailed && error.code === "ENOSPC" && !error.op.startsWith("sync")) return this.#space.ranOut();
     this.#settings.log("error", "A background task of storage failed", { what, cause: String(error) });
     // Stop all writes instead of retrying: a failed sync may have lost data, and a write that timed out may still happen (HAZARDS W1).
     // During recovery the WAL is not open yet, and `Writeback` reports the error.
-    this.#wal?.fence(`${what} failed: ${error instanceof Error ? error.message : String(error)}`);
+    this.#wal?.fail(`${what} failed: ${error instanceof Error ? error.message : String(error)}`);
   }
 
   #spaceChanged(): void {

@@ -6,7 +6,7 @@
  * notified. No record is readable or acknowledged before it is durable (principle 3 in docs/internals/architecture.md).
  */
 import type { Deadline } from "../io/deadline.ts";
-import type { Lease } from "../io/buffers.ts";
+import type { BufferRef } from "../io/buffers.ts";
 import type { NodeId, TopicIdPartition, Uuid } from "../protocol/ids.ts";
 import type { Int64 } from "../protocol/int64.ts";
 import type { AbortedOffsets, TransactionMarker } from "../protocol/records/mod.ts";
@@ -84,11 +84,11 @@ export interface AbortedTransaction {
   readonly firstOffset: number;
 }
 
-/** Result of a read: complete batches in offset order. They may lie in pooled buffers, so release `lease` after sending them. */
+/** Result of a read: complete batches in offset order. They may lie in pooled buffers, so release `bufferRef` after sending them. */
 export interface LogRead {
   readonly chunks: readonly Uint8Array[];
   readonly byteLength: number;
-  readonly lease: Lease;
+  readonly bufferRef: BufferRef;
 }
 
 /**
@@ -197,15 +197,15 @@ export interface PartitionLog extends TopicIdPartition {
   /**
    * Appends the batches in `bytes` and fills in the base offset and leader epoch of each batch. The batches must be complete, with valid
    * checksums and sequence numbers. If this throws, nothing was appended.
-   * @param lease reference to the pooled buffer that holds `bytes`. Retained until the bytes are in the WAL and the segment.
+   * @param bufferRef reference to the pooled buffer that holds `bytes`. Retained until the bytes are in the WAL and the segment.
    * @param internal true if the broker itself writes the records (committed offsets). Such appends may use the reserved part of the commit
    * queue and are accepted when the disk is nearly full.
    * @throws {Overloaded} if the commit queue is full. @throws {CorruptLog} if this log is offline.
-   * @throws {LogTruncating} @throws {DiskFull} @throws {Closed} @throws {StorageFenced}
+   * @throws {LogTruncating} @throws {DiskFull} @throws {Closed} @throws {StorageFailed}
    */
   append(
     bytes: Uint8Array,
-    lease: Lease,
+    bufferRef: BufferRef,
     leaderEpoch: number,
     nowWallMs: number,
     internal?: boolean,
@@ -216,7 +216,7 @@ export interface PartitionLog extends TopicIdPartition {
    * start offset may lie inside a batch.
    * @throws the same errors as `append`.
    */
-  appendCopy(bytes: Uint8Array, lease: Lease, nowWallMs: number): void;
+  appendCopy(bytes: Uint8Array, bufferRef: BufferRef, nowWallMs: number): void;
   /**
    * Calls `done(null)` once `durableEndOffset > offset`, or `done(error)` if storage failed and the outcome is unknown. Callbacks run in
    * the order of their offsets.

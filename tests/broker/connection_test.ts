@@ -18,10 +18,10 @@ const repliesOf = (socket: FakeSocket) => echoReplies(join(socket.written));
 const encode = (text: string) => new TextEncoder().encode(text);
 
 function expectNothingHeld({ server }: FakePort, desk: EchoDesk): void {
-  expect(server.stats.buffers.leases).toBe(0);
+  expect(server.stats.buffers.pieces).toBe(0);
   expect(server.stats.budget).toMatchObject({ heldBytes: 0, partialBytes: 0, waiting: 0 });
   expect(server.stats.unsentBytes).toBe(0);
-  expect(desk.leasesHeld).toBe(0);
+  expect(desk.buffersHeld).toBe(0);
 }
 
 describe("Connection", () => {
@@ -298,7 +298,7 @@ describe("Connection", () => {
     expect(broker.lines[0]).toMatch(
       /^Closed a connection: the client read none of \d+ bytes of replies within 30000 ms \(peer 10\.0\.0\.1:\d+\)$/,
     );
-    expect(desk.leasesHeld).toBe(0);
+    expect(desk.buffersHeld).toBe(0);
   });
 
   test("closes if the header of a request does not arrive within 5 s", () => {
@@ -490,7 +490,7 @@ describe("Connection", () => {
       2,
       "now",
     ]]);
-    expect(broker.server.stats.buffers.leases).toBe(1); // The handler still uses the request's buffer.
+    expect(broker.server.stats.buffers.pieces).toBe(1); // The handler still uses the request's buffer.
     desk.parked[0]!();
     await broker.time.settle();
     expect(repliesOf(socket).length).toBe(2);

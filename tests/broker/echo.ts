@@ -36,7 +36,7 @@ export class EchoDesk {
   /** Functions that complete the waiting requests, oldest first. */
   readonly parked: (() => void)[] = [];
   readonly contexts: RequestContext[] = [];
-  leasesHeld = 0;
+  buffersHeld = 0;
 
   readonly handler = handler({
     api: Echo,
@@ -49,18 +49,18 @@ export class EchoDesk {
       // `now` and `silent` complete at once. `later`, `silent later` and `reject` wait for the test. Silent requests have no reply.
       const { how } = request;
       const reply = () => {
-        this.leasesHeld++;
-        context.holdUntilSent({ retain() {}, release: () => void this.leasesHeld-- });
+        this.buffersHeld++;
+        context.holdUntilSent({ retain() {}, release: () => void this.buffersHeld-- });
         return { text: how, payload: new Uint8Array(request.replyBytes).fill(7), end: new Uint8Array(1) };
       };
       if (how === "now") return reply();
       if (how === "silent") return NO_REPLY;
       if (how === "throw") throw new Error("thrown by the test");
       if (how === "broken") throw new InvariantBroken("broken by the test");
-      context.lease.retain(); // Like Produce, which uses the buffer until the records are on disk.
+      context.bufferRef.retain(); // Like Produce, which uses the buffer until the records are on disk.
       return new Promise((resolve, reject) => {
         this.parked.push(() => {
-          context.lease.release();
+          context.bufferRef.release();
           if (how === "reject") reject(new Error("rejected by the test"));
           else if (how === "silent later") resolve(NO_REPLY);
           else resolve(reply());

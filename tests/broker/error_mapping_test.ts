@@ -4,7 +4,7 @@ import { HANDLERS } from "../../lib/broker/mod.ts";
 import { NotController } from "../../lib/controller/mod.ts";
 import { Closed, DeadlineExceeded, InvariantBroken, IoFailed, Overloaded } from "../../lib/io/mod.ts";
 import { kafkaError } from "../../lib/protocol/mod.ts";
-import { CorruptLog, DiskFull, OffsetOutOfRange, StorageFenced } from "../../lib/storage/errors.ts";
+import { CorruptLog, DiskFull, OffsetOutOfRange, StorageFailed } from "../../lib/storage/errors.ts";
 
 const EXPECTED = [
   new DeadlineExceeded("produce", "orders-0", 100),
@@ -12,7 +12,7 @@ const EXPECTED = [
   new Closed("orders-0"),
   new IoFailed("write", "wal-1", "EIO"),
   new DiskFull("full"),
-  new StorageFenced("fenced"),
+  new StorageFailed("Cannot sync"),
   new CorruptLog("corrupt"),
   new OffsetOutOfRange(5, 10, 20),
   new NotController(null, false),

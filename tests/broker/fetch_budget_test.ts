@@ -25,10 +25,10 @@ test("FetchBudget grants a small amount from its reserve to clients that use not
   const slow = Array.from({ length: 20 }, () => ({}));
   for (const client of slow) while (budget.tryTake(8 * MIB, client) > 0);
   expect(budget.usedBytes).toBeGreaterThanOrEqual(8 * MIB);
-  const lease = budget.settle(budget.tryTake(8 * MIB, someone), 8192, someone);
+  const bufferRef = budget.settle(budget.tryTake(8 * MIB, someone), 8192, someone);
   expect(budget.usedBytes).toBeLessThan(8.5 * MIB);
   expect(budget.tryTake(1, someone)).toBe(0);
-  lease.release();
+  bufferRef.release();
   let others = 0;
   while (budget.tryTake(8 * MIB, {}) > 0) others++;
   expect(others).toBeGreaterThan(400);
@@ -89,13 +89,13 @@ test("FetchBudget can be exceeded by a large first batch, and then grants nothin
   expect(budget.tryTake(1, someone)).toBe(1);
 });
 
-test("FetchBudget.settle() returns a lease that can be released only once", () => {
+test("FetchBudget.settle() returns a buffer reference that can be released only once", () => {
   const budget = new FetchBudget(new ManualTime().deadlines, MIB);
-  const lease = budget.settle(budget.tryTake(100, someone), 100, someone);
-  lease.retain();
-  lease.release();
+  const bufferRef = budget.settle(budget.tryTake(100, someone), 100, someone);
+  bufferRef.retain();
+  bufferRef.release();
   expect(budget.usedBytes).toBe(100);
-  lease.release();
+  bufferRef.release();
   expect(budget.usedBytes).toBe(0);
-  expect(() => lease.release()).toThrow("Invariant broken");
+  expect(() => bufferRef.release()).toThrow("Invariant broken");
 });

@@ -33,7 +33,7 @@ function setUp() {
   return {
     ...{ desk, answers, backpressure: port.backpressure, server: port.server, time: port.time },
     forward(id: number, request: Uint8Array, connection = 1): void {
-      const client = { connection, listener: "PLAINTEXT", isGateway: true, host: "10.0.0.7", port: 1 };
+      const client = { connection, listener: "PLAINTEXT", isForwardingListener: true, host: "10.0.0.7", port: 1 };
       receive(Forward.request, id, { id, ...client, metadataIndex: 0, budgetMs: 1_000, request });
     },
     proceed: (id: number) => receive(Proceed, id, { id }),
@@ -58,14 +58,14 @@ test("a response counts for the memory limits until the client has received it, 
   forward(1, echoRequest(0, "now"));
   forward(2, echoRequest(0, "now"));
   forward(3, echoRequest(0, "later", { isSolo: true }));
-  expect(desk.leasesHeld).toBe(2);
+  expect(desk.buffersHeld).toBe(2);
   release(1);
-  expect(desk.leasesHeld).toBe(1);
+  expect(desk.buffersHeld).toBe(1);
   close();
-  expect([desk.leasesHeld, desk.contexts[2]!.isGone]).toEqual([0, true]);
+  expect([desk.buffersHeld, desk.contexts[2]!.isGone]).toEqual([0, true]);
   desk.parked[0]!();
   await Promise.resolve();
-  expect(desk.leasesHeld).toBe(0);
+  expect(desk.buffersHeld).toBe(0);
 });
 
 test("a waiting request ends early when its sender needs the response", () => {
@@ -97,7 +97,7 @@ test("a node that refuses clients ends their forwarded requests, but not the req
   forward(5, echoRequest(0, "silent"));
   expect(answers.splice(0)).toEqual(["1 now counted", "2 stalled", "4 stalled", "5 stalled"]);
   // The first response may still be in the socket's queue.
-  expect(desk.leasesHeld).toBe(1);
+  expect(desk.buffersHeld).toBe(1);
   release(1);
 
   server.acceptClients("stalled");
@@ -105,7 +105,7 @@ test("a node that refuses clients ends their forwarded requests, but not the req
   for (const complete of desk.parked) complete();
   await Promise.resolve();
   forward(6, echoRequest(0, "now"));
-  expect([desk.started, answers, desk.leasesHeld]).toEqual([["now", "later", "later", "now"], ["3 later counted", "6 now counted"], 2]);
+  expect([desk.started, answers, desk.buffersHeld]).toEqual([["now", "later", "later", "now"], ["3 later counted", "6 now counted"], 2]);
 });
 
 // The sender closes the connection of all its clients if it receives a response that belongs to no request.
@@ -124,5 +124,5 @@ test("a response that is too large for the connection between nodes disconnects 
   forward(2, echoRequest(0, "now", { replyBytes: 900_000 }));
   expect(answers).toEqual([expect.stringContaining("1 counted the response has"), "2 now counted"]);
   release(1);
-  expect(desk.leasesHeld).toBe(1);
+  expect(desk.buffersHeld).toBe(1);
 });

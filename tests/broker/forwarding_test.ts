@@ -1,4 +1,4 @@
-/** Tests how a gateway forwards requests, with another node that the test controls. `tests/node/forwarding_test.ts` uses real nodes. */
+/** Tests how a forwarding listener passes requests on, with another node that the test controls. `tests/node/forwarding_test.ts` uses real nodes. */
 import { expect, test } from "bun:test";
 import { Forwarding } from "../../lib/broker/forwarding/forwarding.ts";
 import type { OutgoingRequests } from "../../lib/broker/forwarding/outgoing.ts";
@@ -64,9 +64,9 @@ async function forward(handler: AnyHandler, request: unknown, answer: unknown, o
   } as unknown as Services;
   const context = {
     closeConnection,
-    connection: { listener: "CLIENTS", gateway: isStopping ? null : own, isForwarded: false },
+    connection: { listener: "CLIENTS", onlyBroker: isStopping ? null : own, isForwarded: false },
     apiVersion: 4,
-    lease: unpooled,
+    bufferRef: unpooled,
     services,
     whenInterrupted: () => ({ cancel() {} }),
   };

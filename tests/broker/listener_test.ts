@@ -11,7 +11,7 @@ describe("KafkaServer on real sockets", () => {
     client.send(...sizes.map((paddingBytes, i) => echoRequest(i, "now", { paddingBytes, replyBytes: i % 60 === 0 ? 700_000 : 10 })));
     await client.receive(sizes.length);
     expect(client.frames.map(correlationIdOf)).toEqual(sizes.map((_, i) => i));
-    expect(broker.server.stats.buffers.leases).toBe(0);
+    expect(broker.server.stats.buffers.pieces).toBe(0);
     expect(broker.server.stats.budget).toMatchObject({ heldBytes: 0, partialBytes: 0 });
   });
 
@@ -29,13 +29,13 @@ describe("KafkaServer on real sockets", () => {
     }
     expect(good.isClosed).toBe(false);
     // 8 MiB of unsent bytes, plus the socket buffers of the operating system.
-    expect(desk.leasesHeld).toBeLessThan(20);
+    expect(desk.buffersHeld).toBeLessThan(20);
     expect(desk.started.length).toBeLessThan(2000);
     deaf.close();
     const received = good.frames.length;
     good.send(echoRequest(1, "now"));
     await good.receive(received + 1);
-    expect(desk.leasesHeld).toBe(0);
+    expect(desk.buffersHeld).toBe(0);
   });
 
   test("closes the connection of an HTTP client", async () => {

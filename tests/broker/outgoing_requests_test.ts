@@ -16,7 +16,7 @@ function setUp() {
     closeConnection: (why: string) => closeReasons.push(why),
     apiVersion: 9,
     clientId: "test",
-    connection: { id: 1, listener: "PLAINTEXT", gateway: null, remote: { host: "10.0.0.7", port: 1 } },
+    connection: { id: 1, listener: "PLAINTEXT", onlyBroker: null, remote: { host: "10.0.0.7", port: 1 } },
     deadline: { op: "test", at: 1_000 },
     services: { io: { clock: { mono: () => 0 } }, controller: { image: { index: 1 } } },
   } as unknown as ForwardedBy;

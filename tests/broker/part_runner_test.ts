@@ -26,7 +26,7 @@ test("a producer with acks=0 gets no response if the leader is lost, and is disc
   const outgoing = { canReach: () => true, send } as unknown as OutgoingRequests;
   const runner = new PartRunner(produce as AnyHandler, splitOf(Produce.key)!, leaders, outgoing);
   const closed: string[] = [];
-  const context = { lease: unpooled, services, closeConnection: (why: string) => void closed.push(why) } as unknown as RequestContext;
+  const context = { bufferRef: unpooled, services, closeConnection: (why: string) => void closed.push(why) } as unknown as RequestContext;
   const request = (acks: number) => ({
     acks,
     topicData: [{ name: "orders", topicId: ZERO_UUID, partitionData: [{ index: 0, records: null }] }],
@@ -67,7 +67,7 @@ function forwardingProducer() {
   const runner = new PartRunner(produce as AnyHandler, splitOf(Produce.key)!, leaders, outgoing);
   const context = {
     connection: {},
-    lease: unpooled,
+    bufferRef: unpooled,
     services,
   } as unknown as RequestContext;
   const topic = { name: "orders", topicId: ZERO_UUID };

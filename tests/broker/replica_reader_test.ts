@@ -3,14 +3,14 @@ import { FetchBudget } from "../../lib/broker/fetch/fetch_budget.ts";
 import type { FetchResult } from "../../lib/broker/fetch/fetch_read.ts";
 import { type ReadPlan, ReplicaReader } from "../../lib/broker/forwarding/replica_reader.ts";
 import type { RequestContext } from "../../lib/broker/handler.ts";
-import { type Lease, unpooled } from "../../lib/io/mod.ts";
+import { type BufferRef, unpooled } from "../../lib/io/mod.ts";
 import { batch, setUp, TOPIC_ID } from "../replication/partition_setup.ts";
 
 const BATCH_BYTES = batch(1).length;
 const settled = async (): Promise<void> => {
-  for (let turn = 0; turn < 50; turn++) await null;
+  for (let tick = 0; tick < 50; tick++) await null;
 };
-const release = ({ leases }: Pick<FetchResult, "leases">): void => leases.forEach((lease) => lease.release());
+const release = ({ bufferRefs }: Pick<FetchResult, "bufferRefs">): void => bufferRefs.forEach((bufferRef) => bufferRef.release());
 
 /** Returns a reader for two partitions with three batches each. Each read has room for one batch. */
 function setUpReader() {
@@ -21,14 +21,14 @@ function setUpReader() {
   }
   const { time } = first;
   const fetchBudget = new FetchBudget(time.deadlines);
-  const held: Lease[] = [];
+  const held: BufferRef[] = [];
   const onDisconnect = new Set<() => void>();
   const used: string[] = [];
   const context = {
     connection: {},
     services: { fetchBudget, io: { clock: time, deadlines: time.deadlines, coveragePoint: (name: string) => used.push(name) } },
     isGone: false,
-    holdUntilSent: (lease: Lease) => held.push(lease),
+    holdUntilSent: (bufferRef: BufferRef) => held.push(bufferRef),
     whenInterrupted: (fire: () => void) => (onDisconnect.add(fire), { cancel: () => onDisconnect.delete(fire) }),
   } as unknown as RequestContext;
   const reader = ReplicaReader.of(context);
@@ -42,7 +42,7 @@ function setUpReader() {
     const result = await reader.read(plan);
     if (result === null) return [];
     reader.readAheadAfter(plan, result, context);
-    release({ leases: [...result.leases, ...held.splice(0)] });
+    release({ bufferRefs: [...result.bufferRefs, ...held.splice(0)] });
     await settled();
     return result.rows.map(({ byteLength }) => byteLength / BATCH_BYTES);
   };

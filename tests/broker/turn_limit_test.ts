@@ -46,5 +46,5 @@ test("a connection that closes while it waits for the next turn leaves nothing b
   sockets[3]!.destroy();
   await time.settle();
   expect(desk.started.length).toBe(4);
-  expect(server.stats.buffers.leases).toBe(0);
+  expect(server.stats.buffers.pieces).toBe(0);
 });

@@ -48,14 +48,14 @@ const bytesOf = (of: string | Uint8Array | null | undefined): Uint8Array | null 
   of === null || of === undefined ? null : typeof of === "string" ? Buffer.from(of) : of;
 
 test("recycle() releases the buffer of a batch, unless an earlier connection may still send it", () => {
-  for (const [tries, leases] of [[1, 0], [2, 1]] as const) {
+  for (const [tries, pieces] of [[1, 0], [2, 1]] as const) {
     const pool = new BufferPool({ idleBytesMax: 0 });
     const batch = new Batch("t", 0, Infinity, 0, pool);
     batch.append(partsOf({ topic: "t", value: "v".repeat(5_000) }), 0, noCallbacks, 0);
     batch.seal("none");
     batch.tries = tries;
     batch.recycle();
-    expect(pool.stats.leases).toBe(leases);
+    expect(pool.stats.pieces).toBe(pieces);
   }
 });
 

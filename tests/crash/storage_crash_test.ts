@@ -21,10 +21,10 @@ test("the storage script without a crash keeps all data", () => {
   expect(node.run(verify(node.start(), expected))).not.toBeNull();
 });
 
-let turn = 1;
+let round = 1;
 for (const kind of ["power", "process"] as const) {
   for (const point of ["before", "torn", "after"] as const) {
-    const { first, step } = steps(EVERY, turn++);
+    const { first, step } = steps(EVERY, round++);
     test(`storage keeps all acknowledged data when ${kind} fails ${point} a call`, () => {
       let at = 1 + first;
       while (crashAt(at, point, kind, SEED * 10_000 + at)) at += step;

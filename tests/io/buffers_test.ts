@@ -45,11 +45,11 @@ describe("BufferPool", () => {
             entry.piece.retain();
             entry.count++;
           } else release(step.release % held.length);
-          expect(pool.stats.leases).toBe(held.length);
+          expect(pool.stats.pieces).toBe(held.length);
           expect(pool.stats.idleBytes).toBeLessThanOrEqual(4 * SLAB_BYTES);
         }
         while (held.length > 0) release(0);
-        expect(pool.stats.leases).toBe(0);
+        expect(pool.stats.pieces).toBe(0);
         // Only the slab for the next pieces is still in use.
         expect(pool.stats.usedBytes).toBeLessThanOrEqual(SLAB_BYTES);
       }),
@@ -79,7 +79,7 @@ describe("BufferPool", () => {
     expect(buffers.size).toBeLessThanOrEqual(6);
   });
 
-  test("releasing a lease too often is an invariant error", () => {
+  test("releasing a buffer reference too often is an invariant error", () => {
     const pool = new BufferPool({ idleBytesMax: 0 });
     const piece = pool.take(10);
     const freed: number[] = [];

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { ChunkQueue, type Lease, type Socket } from "../../lib/io/mod.ts";
+import { type BufferRef, ChunkQueue, type Socket } from "../../lib/io/mod.ts";
 
 /** A socket that accepts as many bytes as the test says. */
 class NarrowSocket {
@@ -22,7 +22,7 @@ const steps = fc.array(
   { maxLength: 30 },
 );
 
-test("ChunkQueue sends all bytes in order, and releases each lease once, after its chunks were sent", () => {
+test("ChunkQueue sends all bytes in order, and releases each buffer reference once, after its chunks were sent", () => {
   fc.assert(
     fc.property(steps, (steps) => {
       const socket = new NarrowSocket();
@@ -35,8 +35,8 @@ test("ChunkQueue sends all bytes in order, and releases each lease once, after i
           const chunks = step.push.map((length) => new Uint8Array(length).map(() => next++ % 251));
           for (const chunk of chunks) expected.push(...chunk);
           const end = expected.length;
-          const lease: Lease = { retain() {}, release: () => void released.push(end) };
-          queue.push(chunks, [lease]);
+          const bufferRef: BufferRef = { retain() {}, release: () => void released.push(end) };
+          queue.push(chunks, [bufferRef]);
           queue.flush();
         } else {
           socket.window = step.accept;
@@ -54,7 +54,7 @@ test("ChunkQueue sends all bytes in order, and releases each lease once, after i
   );
 });
 
-test("ChunkQueue.close() releases the leases of all unsent chunks", () => {
+test("ChunkQueue.close() releases the buffers of all unsent chunks", () => {
   const queue = new ChunkQueue(new NarrowSocket() as unknown as Socket);
   let released = 0;
   for (let at = 0; at < 3; at++) queue.push([new Uint8Array(10)], [{ retain() {}, release: () => void released++ }]);

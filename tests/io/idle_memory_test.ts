@@ -40,10 +40,10 @@ test("BufferPool drops its unused buffers when the process becomes idle, and kee
   const pool = new BufferPool({ idleBytesMax: 16 * MIB }, idle);
   const used = pool.take(2 * MIB);
   pool.take(2 * MIB).release();
-  expect(pool.stats).toEqual({ usedBytes: 2 * MIB, idleBytes: 2 * MIB, leases: 1 });
+  expect(pool.stats).toEqual({ usedBytes: 2 * MIB, idleBytes: 2 * MIB, pieces: 1 });
   receiveEachSecond(4 * MIB, 1);
   receiveEachSecond(0, 5);
-  expect(pool.stats).toEqual({ usedBytes: 2 * MIB, idleBytes: 0, leases: 1 });
+  expect(pool.stats).toEqual({ usedBytes: 2 * MIB, idleBytes: 0, pieces: 1 });
   used.release();
-  expect(pool.stats).toEqual({ usedBytes: 0, idleBytes: 2 * MIB, leases: 0 });
+  expect(pool.stats).toEqual({ usedBytes: 0, idleBytes: 2 * MIB, pieces: 0 });
 });

@@ -141,12 +141,12 @@ const BEHAVIOURS: Readonly<Record<string, () => Promise<void>>> = {
       const offset = node.partition("orders").highWatermark;
       await node.produce("orders", "a".repeat(1000));
       const request = { fetchOffset: offset, maxBytes: MIB, atLeastOne: true, reader: "consumer" } as const;
-      const { records: { chunks, lease } } = await node.partition("orders").read(
+      const { records: { chunks, bufferRef } } = await node.partition("orders").read(
         request,
         nodeOf(node.broker).services.io.deadlines.in("test", 5_000),
       );
       const type = compressionOf(readBatchHeader(chunks[0]!));
-      lease.release();
+      bufferRef.release();
       return type;
     };
     expect(await codec()).toBe("none");

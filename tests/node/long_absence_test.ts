@@ -54,20 +54,22 @@ async function copyFirstBatch(cluster: TestCluster): Promise<Disposable> {
   cluster.replaceDisk(3);
   const { copy } = LocalPartition.prototype;
   const copied = Promise.withResolvers<void>();
-  const spy = spyOn(LocalPartition.prototype, "copy").mockImplementation(function (this: LocalPartition, epoch, committed, leader, lease) {
-    if (this.topic !== "users") return copy.call(this, epoch, committed, leader, lease);
-    if (this.logEndOffset > 0) return { result: "busy", endOffset: -1, epoch: -1 };
-    if (leader.records.length === 0) return copy.call(this, epoch, committed, leader, lease);
-    const result = copy.call(
-      this,
-      epoch,
-      committed,
-      { ...leader, records: leader.records.subarray(0, batchSize(leader.records, 0)) },
-      lease,
-    );
-    if (result.result === "copied") this.whenCopied(result.endOffset, 0, () => copied.resolve());
-    return result;
-  });
+  const spy = spyOn(LocalPartition.prototype, "copy").mockImplementation(
+    function (this: LocalPartition, epoch, committed, leader, bufferRef) {
+      if (this.topic !== "users") return copy.call(this, epoch, committed, leader, bufferRef);
+      if (this.logEndOffset > 0) return { result: "busy", endOffset: -1, epoch: -1 };
+      if (leader.records.length === 0) return copy.call(this, epoch, committed, leader, bufferRef);
+      const result = copy.call(
+        this,
+        epoch,
+        committed,
+        { ...leader, records: leader.records.subarray(0, batchSize(leader.records, 0)) },
+        bufferRef,
+      );
+      if (result.result === "copied") this.whenCopied(result.endOffset, 0, () => copied.resolve());
+      return result;
+    },
+  );
   await cluster.start(3);
   await copied.promise;
   return spy;

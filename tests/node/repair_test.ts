@@ -56,7 +56,7 @@ test.each([[1, "missing"], [2, "missing"], [1, "short"], [2, "short"], [1, "with
     await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
     await producer.send({ topic: "orders", value: "next" });
     await log.flush();
-    (await log.read(10, 11, 1_000, true, deadline)).lease.release();
+    (await log.read(10, 11, 1_000, true, deadline)).bufferRef.release();
     await untilTrue(cluster, () => cluster.node(id).services.storage.damage.repaired === 1);
     expect(await fileOf(cluster, id)).toEqual(await fileOf(cluster, 3));
     expect(await valuesOf(cluster, 21)).toEqual([...VALUES, "next"]);
@@ -200,7 +200,7 @@ test("a deleted key stays deleted if the other replicas have already removed its
   expect(await positionOf(cluster, 2, 1)).toBeNull();
   await changeByte(cluster, 1, 1, 65);
   const deadline = cluster.node(1).services.io.deadlines.in("test", 5_000);
-  (await logOn(cluster, 1).read(1, 5, 1_000, true, deadline)).lease.release();
+  (await logOn(cluster, 1).read(1, 5, 1_000, true, deadline)).bufferRef.release();
   expect(await valuesOf(cluster, 3)).toEqual(["1", "2", "3"]);
 });
 

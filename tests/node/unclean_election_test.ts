@@ -43,9 +43,9 @@ async function batchesOn(cluster: TestCluster, id: number): Promise<number[]> {
   const log = (cluster.node(id).services.storage as NodeStorage).log(partitionOn(cluster, id).topicId, 0)!;
   const offsets: number[] = [];
   for (let next = 0; next < log.logEndOffset; next = offsets.at(-1)! + 1) {
-    const { chunks, lease } = await log.read(next, log.logEndOffset, 1, true, deadlineIn(cluster));
+    const { chunks, bufferRef } = await log.read(next, log.logEndOffset, 1, true, deadlineIn(cluster));
     offsets.push(baseOffsetOf(chunks[0]!));
-    lease.release();
+    bufferRef.release();
   }
   return offsets;
 }

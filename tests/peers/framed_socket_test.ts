@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { FramedSocket } from "../../lib/peers/framed_socket.ts";
-import { BufferPool, type Io, type Lease, type Socket } from "../../lib/io/mod.ts";
+import { BufferPool, type BufferRef, type Io, type Socket } from "../../lib/io/mod.ts";
 
 const frameOf = (length: number, content: number): Buffer => {
   const frame = Buffer.alloc(4 + length, content);
@@ -8,13 +8,13 @@ const frameOf = (length: number, content: number): Buffer => {
   return frame;
 };
 
-test("FramedSocket returns the buffers of frames to the pool when their last lease is released, or when it closes", () => {
-  const kept: { readonly frame: Uint8Array; readonly lease: Lease }[] = [];
+test("FramedSocket returns the buffers of frames to the pool when their last reference is released, or when it closes", () => {
+  const kept: { readonly frame: Uint8Array; readonly bufferRef: BufferRef }[] = [];
   const socket = { write: () => 0, destroy() {} } as unknown as Socket;
   const framed = new FramedSocket({} as Io, socket, { bytesMin: 1, bytesMax: 1000 }, {
-    onFrame(frame, lease) {
-      lease.retain();
-      kept.push({ frame, lease });
+    onFrame(frame, bufferRef) {
+      bufferRef.retain();
+      kept.push({ frame, bufferRef });
     },
     onWritable() {},
     onClose() {},
@@ -23,8 +23,8 @@ test("FramedSocket returns the buffers of frames to the pool when their last lea
   const stream = Buffer.concat([frameOf(100, 1), frameOf(300, 2), frameOf(200, 3)]);
   for (let at = 0; at < stream.length - 50; at += 70) framed.onData(stream.subarray(at, Math.min(at + 70, stream.length - 50)));
   expect(kept.map(({ frame }) => [frame.length, ...new Set(frame)])).toEqual([[100, 1], [300, 2]]);
-  expect(buffers.stats.leases).toBe(3);
-  for (const { lease } of kept) lease.release();
+  expect(buffers.stats.pieces).toBe(3);
+  for (const { bufferRef } of kept) bufferRef.release();
   framed.close("the test ends");
-  expect(buffers.stats.leases).toBe(0);
+  expect(buffers.stats.pieces).toBe(0);
 });

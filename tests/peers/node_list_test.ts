@@ -70,7 +70,7 @@ class Node {
       closeConnection: answered,
       apiVersion: 9,
       clientId: "test",
-      connection: { id: 1, listener: "PLAINTEXT", gateway: null, remote: { host: "client", port: 1 } },
+      connection: { id: 1, listener: "PLAINTEXT", onlyBroker: null, remote: { host: "client", port: 1 } },
       deadline: this.io.deadlines.in("test", 1_000),
       services: { io: this.io, controller: { image: { index: 1 } } },
     } as unknown as ForwardedBy;

@@ -21,7 +21,7 @@ function setUp(epochs: readonly (readonly [epoch: number, ...offsets: number[]])
   return { log, follower, copy, changes: () => changes };
 }
 const settled = async (): Promise<void> => {
-  for (let turn = 0; turn < 8; turn++) await null;
+  for (let tick = 0; tick < 8; tick++) await null;
 };
 
 describe("FollowerLog.copy()", () => {

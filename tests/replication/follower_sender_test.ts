@@ -23,7 +23,7 @@ test("FollowerSender lets the next partition read its segments if a waiting one 
     readRecent: () => null,
     readFromDisk() {
       reads.push(partition);
-      return Promise.resolve({ chunks: [batch()], byteLength: batch().length, lease: unpooled });
+      return Promise.resolve({ chunks: [batch()], byteLength: batch().length, bufferRef: unpooled });
     },
   }));
   for (const partition of partitions) sender.follow(partition as unknown as LocalPartition);

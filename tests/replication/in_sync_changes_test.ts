@@ -8,7 +8,7 @@ import { batch, partitionState, setUp, timeOnly } from "./partition_setup.ts";
 const [ONE, TWO, THREE] = [nodeId(1), nodeId(2), nodeId(3)];
 const REPLICAS = [ONE, TWO, THREE];
 const settled = async (): Promise<void> => {
-  for (let turn = 0; turn < 8; turn++) await null;
+  for (let tick = 0; tick < 8; tick++) await null;
 };
 
 function start(isr: PartitionImage["isr"]) {

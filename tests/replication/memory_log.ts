@@ -3,7 +3,7 @@
  * `tests/storage/every_log_test.ts` runs the same tests against both.
  */
 import type { Int64 } from "../../lib/protocol/mod.ts";
-import { Closed, type Lease, unpooled } from "../../lib/io/mod.ts";
+import { type BufferRef, Closed, unpooled } from "../../lib/io/mod.ts";
 import type { TopicIdPartition, Uuid } from "../../lib/protocol/mod.ts";
 import {
   forEachBatch,
@@ -111,7 +111,7 @@ export class MemoryLog implements PartitionLog {
     return Promise.resolve(found.sort((a, b) => a.firstOffset - b.firstOffset));
   }
 
-  append(bytes: Uint8Array, _lease: Lease, leaderEpoch: number): { readonly baseOffset: number; readonly lastOffset: number } {
+  append(bytes: Uint8Array, _bufferRef: BufferRef, leaderEpoch: number): { readonly baseOffset: number; readonly lastOffset: number } {
     this.#check();
     if (this.appendError !== null) {
       const error = this.appendError;
@@ -143,7 +143,7 @@ export class MemoryLog implements PartitionLog {
       chunks.push(bytes);
       byteLength += bytes.byteLength;
     }
-    return { chunks, byteLength, lease: unpooled };
+    return { chunks, byteLength, bufferRef: unpooled };
   }
 
   async resetTo(offset: number): Promise<void> {
@@ -180,7 +180,7 @@ export class MemoryLog implements PartitionLog {
       chunks.push(bytes);
       byteLength += bytes.byteLength;
     }
-    return { chunks, byteLength, lease: byteLength === 0 ? unpooled : { retain() {}, release: () => void this.releasedReads++ } };
+    return { chunks, byteLength, bufferRef: byteLength === 0 ? unpooled : { retain() {}, release: () => void this.releasedReads++ } };
   }
 
   async findTimestamp(target: number, endOffset: number): Promise<TimestampOffset | null> {

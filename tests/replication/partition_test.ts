@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { Closed, Overloaded, unpooled } from "../../lib/io/mod.ts";
 import { nodeId } from "../../lib/protocol/mod.ts";
 import { type AppendResult, LocalPartition, RecordsNotDeletable } from "../../lib/replication/mod.ts";
-import { DiskFull, OffsetOutOfRange, StorageFenced } from "../../lib/storage/errors.ts";
+import { DiskFull, OffsetOutOfRange, StorageFailed } from "../../lib/storage/errors.ts";
 import { settle } from "../broker/handlers/broker_setup.ts";
 import { MemoryLog } from "./memory_log.ts";
 import { acknowledged, batch, BATCH_RULES, LOG_SETTINGS, partitionState, SETTINGS, setUp, timeOnly, TOPIC_ID } from "./partition_setup.ts";
@@ -77,7 +77,7 @@ describe("LocalPartition.append()", () => {
 
   test.each([
     ["a full disk", new DiskFull("full"), "KAFKA_STORAGE_ERROR"],
-    ["a fenced node", new StorageFenced("fenced"), "KAFKA_STORAGE_ERROR"],
+    ["a failed sync", new StorageFailed("Cannot sync"), "KAFKA_STORAGE_ERROR"],
     ["a full commit queue", new Overloaded("commit queue", 1), "NOT_ENOUGH_REPLICAS"],
     ["a closed log", new Closed("log"), "NOT_LEADER_OR_FOLLOWER"],
   ])("says of %s what the client may try again", (_name, error, expected) => {
@@ -165,7 +165,7 @@ describe("LocalPartition.whenAcknowledged()", () => {
     time.advance(60);
     expect(await late).toBe("REQUEST_TIMED_OUT");
     const failed = acknowledged(partition, first.lastOffset, 1, time.deadlines.in("produce", 30));
-    log.failSync(new StorageFenced("Cannot sync"));
+    log.failSync(new StorageFailed("Cannot sync"));
     expect(await failed).toBe("REQUEST_TIMED_OUT");
     expect(partition.highWatermark).toBe(0);
   });
@@ -329,7 +329,7 @@ test("LocalPartition leads only after its log was truncated", async () => {
   // A record that is appended now would be truncated as well.
   expect([partition.isLeader, partition.leaderEpoch]).toEqual([false, 5]);
   truncated.resolve();
-  for (let turn = 0; turn < 8; turn++) await null;
+  for (let tick = 0; tick < 8; tick++) await null;
   expect([partition.isLeader, partition.leaderEpoch, partition.logEndOffset]).toEqual([true, 6, 1]);
 });
 

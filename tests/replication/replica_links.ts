@@ -1,6 +1,6 @@
 /** Connections between replicas in one process. The test decides when each request and each response arrives, and which connections fail. */
 import { type IncomingConnection, type PeerNetwork, type PurposeHandler, RoundTrips } from "../../lib/peers/mod.ts";
-import { type Io, type Lease, releaseAll, unpooled } from "../../lib/io/mod.ts";
+import { type BufferRef, type Io, releaseAll, unpooled } from "../../lib/io/mod.ts";
 import {
   type Draft,
   encodeRequest,
@@ -63,12 +63,12 @@ export class Link {
     draft: Draft<typeof Replicate.request>,
     onResponse: (response: Response) => void,
     _onLost?: () => void,
-    leases: readonly Lease[] = [],
+    bufferRefs: readonly BufferRef[] = [],
   ): void {
     const open = this.#open!;
     const chunks = encodeRequest(api, { apiVersion: PEER_VERSIONS.maxVersion, correlationId: 7, clientId: null }, draft, new Writer(1024));
     const reader = new Reader(Buffer.concat(chunks).subarray(4));
-    releaseAll(leases);
+    releaseAll(bufferRefs);
     const prefix = readRequestPrefix(reader);
     readClientId(reader, true);
     const connection = {

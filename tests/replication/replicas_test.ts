@@ -137,7 +137,7 @@ class History {
     }
     // Runs what the replicas do in the same event-loop turn.
     world.time.advance(0);
-    for (let turn = 0; turn < 8; turn++) await null;
+    for (let tick = 0; tick < 8; tick++) await null;
     world.check();
   }
 

@@ -7,7 +7,7 @@ import { batch } from "./partition_setup.ts";
 import { type Replica, ReplicaWorld } from "./replica_world.ts";
 
 const settled = async (): Promise<void> => {
-  for (let turn = 0; turn < 8; turn++) await null;
+  for (let tick = 0; tick < 8; tick++) await null;
 };
 
 /** Delivers all messages and metadata, and syncs all logs, until nothing is left to do. */

@@ -13,7 +13,7 @@ test("a read just before compaction replaces a segment file does not leave the o
     async rename(from, to, until) {
       if (from.endsWith(".swap")) {
         // The read opens the old file, and then waits until the compaction has ended.
-        reads.push(log.read(0, log.durableEndOffset, 1, true, until).then(({ lease }) => lease.release()));
+        reads.push(log.read(0, log.durableEndOffset, 1, true, until).then(({ bufferRef }) => bufferRef.release()));
         await nextTurn(io);
       }
       await inner.rename(from, to, until);

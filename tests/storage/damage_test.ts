@@ -170,7 +170,7 @@ test("without a checkpoint, a damaged log accepts appends and rejects only reads
     await expect(readAll(io, log)).rejects.toThrow(CorruptLog);
     const first = await log.read(0, 40, 100_000, true, deadline(io));
     expect(first.byteLength).toBeGreaterThan(0);
-    first.lease.release();
+    first.bufferRef.release();
     expect(append(log, batch("it goes on"))).toBe(40 + start);
     await durable(log);
     expect((await readAll(io, log, 1 << 20, 40)).length).toBe((1 + start) * batch("it goes on").length);
@@ -234,7 +234,7 @@ test("a log with a damaged base offset never returns records of another offset",
     });
     expect([from, read?.byteLength]).toEqual([from, from === 10 ? undefined : bytes.length / 20]);
     if (read !== null) expect(Number(new DataView(read.chunks[0]!.buffer, read.chunks[0]!.byteOffset).getBigInt64(0))).toBe(from);
-    read?.lease.release();
+    read?.bufferRef.release();
     await storage.close(deadline(io));
   }
 });

@@ -128,7 +128,7 @@ withEveryLog("append() assigns offsets and the epoch to every batch in the bytes
   expect([log.durableEndOffset, log.epochAt(0), log.epochAt(5)]).toEqual([6, 4, 4]);
   const read = await log.read(3, 6, 1, true, LATER);
   expect(read.byteLength).toBe(batch("two", { count: 3 }).length);
-  read.lease.release();
+  read.bufferRef.release();
 });
 
 withEveryLog("advanceLogStart() rejects offsets above the high watermark, which is never above the durable end", async (subject) => {
@@ -159,7 +159,7 @@ describe("appendCopy() keeps the offsets and epochs of the leader's batches", ()
     expect([log.logStartOffset, log.logEndOffset, log.durableEndOffset, log.latestEpoch]).toEqual([0, 10, 10, 7]);
     const read = await log.read(2, 10, 10_000, true, LATER);
     expect(read.byteLength).toBe(batchesAt(5, 9).length);
-    read.lease.release();
+    read.bufferRef.release();
   });
 
   withEveryLog("after resetTo(), which deletes all records", async ({ log, sync }) => {
@@ -172,7 +172,7 @@ describe("appendCopy() keeps the offsets and epochs of the leader's batches", ()
     expect([log.logStartOffset, log.logEndOffset, log.durableEndOffset]).toEqual([50, 53, 53]);
     const read = await log.read(50, 53, 10_000, true, LATER);
     expect(read.byteLength).toBe(batchesAt(50, 52).length);
-    read.lease.release();
+    read.bufferRef.release();
   });
 });
 
@@ -180,6 +180,6 @@ withEveryLog("readRecent() includes records that are not durable yet", async ({ 
   append(log, batch("one"));
   const recent = log.readRecent(0, 1)!;
   expect([recent.byteLength, log.durableEndOffset]).toEqual([batch("one").length, 0]);
-  recent.lease.release();
+  recent.bufferRef.release();
   await sync();
 });

@@ -56,7 +56,7 @@ for (const [pass, at] of [["first", 5], ["second", BATCHES + 5]] as const) {
       expect([io.fatals, storage.health.state, log.offlineReason]).toEqual([[], "ok", null]);
       if (change === "truncated") expect(await offsets()).toHaveLength(4_000);
       await storage.close(deadline(io));
-      expect(storage.buffers.leases).toBe(0);
+      expect(storage.buffers.pieces).toBe(0);
     });
   }
 }

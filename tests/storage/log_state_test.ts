@@ -8,7 +8,7 @@ import { batch, id, logSettings, testIo } from "./setup.ts";
 function batchAt(offset: number) {
   const bytes = batch("value");
   patchBaseOffset(bytes, 0, offset);
-  return { bytes, lease: unpooled, isInNetworkBuffer: false };
+  return { bytes, bufferRef: unpooled, isInNetworkBuffer: false };
 }
 
 /** Returns a log with four records in memory. Three of them are durable, and the first one is deleted. */

@@ -173,7 +173,7 @@ test("compaction keeps the latest value of every key and its offset, and reads a
     for (let offset = 0; offset < 120; offset++) {
       const read = await log.read(offset, 120, 1, true, LATER);
       expect(read.byteLength).toBeGreaterThan(0);
-      read.lease.release();
+      read.bufferRef.release();
     }
   }
   await storage.close(deadline(io));

@@ -63,7 +63,7 @@ test("PartitionLog.read() returns what was appended under any mix of operations"
           const read = await log.read(from, end, step.max, true, LATER);
           const first = model.findIndex(({ next }) => next > from);
           const bytes = Buffer.concat(read.chunks as Uint8Array[]);
-          read.lease.release();
+          read.bufferRef.release();
           const expected = Buffer.concat(model.slice(first).map((entry) => entry.bytes));
           expect(bytes.length).toBeGreaterThan(0);
           expect(Buffer.compare(bytes, expected.subarray(0, bytes.length))).toBe(0);

@@ -110,7 +110,7 @@ export async function readAll(io: Io, log: PartitionLog, maxBytes = 1 << 20, fro
       parts.push(chunk.slice());
       next = endOf(chunk);
     }
-    read.lease.release();
+    read.bufferRef.release();
   }
   return Buffer.concat(parts);
 }

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { DeadlineExceeded, type Disk, type DiskFile, IoFailed, nextTurn } from "../../lib/io/mod.ts";
 import type { Entry, NodeId } from "../../lib/raft/types.ts";
-import { DataDirectoryRefused, DiskFull, type NodeStorage, openStorage, StorageFenced, type StorageHealth } from "../../lib/storage/mod.ts";
+import { DataDirectoryRefused, DiskFull, type NodeStorage, openStorage, StorageFailed, type StorageHealth } from "../../lib/storage/mod.ts";
 import type { Uuid } from "../../lib/protocol/mod.ts";
 import { guardedDisk } from "../support/guarded_disk.ts";
 import { faultyDisk } from "./faulty_disk.ts";
@@ -114,7 +114,7 @@ test("Storage rebuilds missing or damaged indexes and checkpoints", async () => 
     for (let offset = 0; offset < 30; offset++) {
       const read = await found.read(offset, 30, 1, true, LATER);
       expect(new DataView(read.chunks[0]!.buffer, read.chunks[0]!.byteOffset).getBigInt64(0)).toBe(BigInt(offset));
-      read.lease.release();
+      read.bufferRef.release();
     }
     expect([found.epochAt(15), found.epochAt(16)]).toEqual([1, 2]);
     expect(found.checkSequence(batch("", { producerId: 3, producerEpoch: 0, baseSequence: 29 })).kind).toBe("duplicate");
@@ -206,7 +206,7 @@ test("RaftStore keeps hard state, entries and snapshot through checkpoints and k
   await storage.close(deadline(io));
 });
 
-test("a failed sync fences the node: pending appends fail, nothing is synced again, and acknowledged records survive", async () => {
+test("a failed sync stops the WAL: pending appends fail, nothing is synced again, and acknowledged records survive", async () => {
   const disk = memory();
   let broken = false;
   let syncsAfter = 0;
@@ -225,13 +225,13 @@ test("a failed sync fences the node: pending appends fail, nothing is synced aga
   await durable(log);
   broken = true;
   append(log, batch("unknown"));
-  await expect(durable(log)).rejects.toThrow(StorageFenced);
-  expect(() => append(log, batch("refused"))).toThrow(StorageFenced);
+  await expect(durable(log)).rejects.toThrow(StorageFailed);
+  expect(() => append(log, batch("refused"))).toThrow(StorageFailed);
   expect(io.fatals.length).toBe(1);
   expect(healths.at(-1)?.state).toBe("failed");
   expect(syncsAfter).toBe(1);
   await expect(storage.raft.persist(null, [{ index: 1, term: 1, kind: "noop", data: new Uint8Array() }], deadline(io))).rejects.toThrow(
-    StorageFenced,
+    StorageFailed,
   );
   await storage.close(deadline(io));
   const again = await openStorage(testIo(disk), SETTINGS, DIRECTORY);
@@ -263,7 +263,7 @@ test("a start fails with the disk's error if a segment cannot be written during 
   await after.close(deadline(testIo(disk)));
 });
 
-test("a sync that hangs first changes the health to stalled, and then fences the node", async () => {
+test("a sync that hangs first changes the health to stalled, and then stops the WAL", async () => {
   const disk = memory();
   let hang = false;
   const io = testIo(
@@ -283,7 +283,7 @@ test("a sync that hangs first changes the health to stalled, and then fences the
   const outcome = durable(log).catch((error: unknown) => error);
   await stalled;
   expect(storage.health.state).toBe("stalled");
-  expect(await outcome).toBeInstanceOf(StorageFenced);
+  expect(await outcome).toBeInstanceOf(StorageFailed);
   expect(states).toEqual(["stalled", "failed"]);
   expect(io.fatals[0]).toContain("outcome unknown");
   expect(DeadlineExceeded).toBeDefined();
@@ -445,7 +445,7 @@ test("the commit in progress fails if a background task stops the node", async (
   await durable(log);
   isBroken = true;
   append(log, batch("unknown"));
-  await expect(durable(log)).rejects.toThrow(StorageFenced);
+  await expect(durable(log)).rejects.toThrow(StorageFailed);
   expect(io.fatals).toEqual([expect.stringMatching(/EIO/)]);
 });
 

@@ -167,7 +167,7 @@ test("a read that overlaps a truncation does not make the new records unreadable
   disk.open = async (path, options, until) => {
     const file = await open(path, options, until);
     const truncate: typeof file.truncate = async (size, later) => {
-      if (path.endsWith(".log") && size > 0) (await log.read(0, 4, 1 << 20, true, LATER)).lease.release();
+      if (path.endsWith(".log") && size > 0) (await log.read(0, 4, 1 << 20, true, LATER)).bufferRef.release();
       await file.truncate(size, later);
     };
     return { ...file, truncate };

@@ -15,16 +15,16 @@ export interface Steps {
 const PART = /^(\d+)\/(\d+)$/;
 
 /**
- * Returns which cases to test. @param among number of cases of which `npm test` selects one. @param turn increase it with each call, so that each
+ * Returns which cases to test. @param among number of cases of which `npm test` selects one. @param round increase it with each call, so that each
  * selects other cases.
  */
-export function steps(among: number, turn = 0): Steps {
+export function steps(among: number, round = 0): Steps {
   const selection = process.env["EXHAUSTIVE"];
-  if (selection === undefined || selection === "") return { first: turn % among, step: among, isSample: true };
+  if (selection === undefined || selection === "") return { first: round % among, step: among, isSample: true };
   if (selection === "1") return { first: 0, step: 1, isSample: false };
   const [, part, parts] = PART.exec(selection) ?? [];
   if (parts === undefined || !(Number(part) >= 1 && Number(part) <= Number(parts))) {
     throw new Error(`EXHAUSTIVE is "${selection}": write 1, or 3/40 for the third of forty parts`);
   }
-  return { first: (Number(part) - 1 + turn) % Number(parts), step: Number(parts), isSample: false };
+  return { first: (Number(part) - 1 + round) % Number(parts), step: Number(parts), isSample: false };
 }

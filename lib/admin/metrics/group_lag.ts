@@ -27,13 +27,13 @@ export async function groupLag(services: Services): Promise<{ readonly rows: rea
   const call = { caller: NODE_CALLER, deadline: services.io.deadlines.in("metrics.lag", ANSWER_MS) };
   /** End offsets by topic and partition. Null while unknown. */
   const ends = new Map<string, Map<number, number | null>>();
-  let inTurn = 0;
+  let offsetsThisTurn = 0;
   const endTurn = () => {
-    inTurn = 0;
+    offsetsThisTurn = 0;
     return nextTurn(services.io);
   };
   for (const { groupId: group } of services.groups.listLoaded()) {
-    if (inTurn >= OFFSETS_PER_TURN) await endTurn();
+    if (offsetsThisTurn >= OFFSETS_PER_TURN) await endTurn();
     if (wanted.length >= max || services.io.clock.mono() > call.deadline.at) {
       omitted++;
       continue;
@@ -41,7 +41,7 @@ export async function groupLag(services: Services): Promise<{ readonly rows: rea
     // Does not wait for pending commits: the next scrape includes them.
     const { error, offsets: all } = await committedOffsets(services, group, call, false);
     if (error !== "NONE") omitted++;
-    inTurn += all.length;
+    offsetsThisTurn += all.length;
     for (const [topic, own] of Map.groupBy(all, ({ topic }) => topic)) {
       const count = services.controller.image.topics.get(topic)?.partitions.length ?? 0;
       const offsets = own.filter(({ partition }) => partition < count);
@@ -63,8 +63,8 @@ export async function groupLag(services: Services): Promise<{ readonly rows: rea
   }
   const rows: GroupLagRow[] = [];
   for (const { group, topic, offsets } of wanted) {
-    if (inTurn >= OFFSETS_PER_TURN) await endTurn();
-    inTurn += offsets.length;
+    if (offsetsThisTurn >= OFFSETS_PER_TURN) await endTurn();
+    offsetsThisTurn += offsets.length;
     const ofTopic = ends.get(topic)!;
     const lag = totalLag(offsets.map(({ partition, committed }) => ({ lag: lagOf(committed.offset, ofTopic.get(partition) ?? null) })));
     if (lag === null) omitted++;

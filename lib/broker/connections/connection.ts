@@ -27,7 +27,7 @@ export interface SharedResources {
   readonly router: Router;
   readonly turnLimit: TurnLimit;
   /** Listeners whose clients see this node as the only broker (`forwarding.listeners`). */
-  readonly gateways: ReadonlySet<string>;
+  readonly forwardingListeners: ReadonlySet<string>;
   /** Called once, after the connection has closed and released its buffers. */
   readonly onClosed: (connection: Connection) => void;
 }
@@ -83,7 +83,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
       id: socket.id,
       listener,
       isForwarded: false,
-      gateway: shared.gateways.has(listener) ? shared.router.services.nodeId : null,
+      onlyBroker: shared.forwardingListeners.has(listener) ? shared.router.services.nodeId : null,
       remote: socket.remote,
       local: socket.local,
       principal: ANONYMOUS,
@@ -355,7 +355,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
    * reading.
    */
   #watchFrame(): void {
-    this.#watchTurn();
+    this.#watchExemption();
     const isAwaited = this.#frames.isMidFrame && !this.#isPaused;
     if (isAwaited && this.#frameTimer === null) this.#watchHeader();
     else if (!isAwaited && this.#frameTimer !== null) {
@@ -367,20 +367,20 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   /**
    * Starts a timer that disconnects the client if it is slow to finish sending a request while other connections are waiting for memory.
    */
-  #watchTurn(): void {
+  #watchExemption(): void {
     const { io, limits, budget } = this.#shared;
-    const hasTurn = budget.isExempt(this) && this.#frames.isMidFrame && !this.#isPaused;
-    if (!hasTurn) {
+    const isExempt = budget.isExempt(this) && this.#frames.isMidFrame && !this.#isPaused;
+    if (!isExempt) {
       this.#contendedTimer?.cancel();
       this.#contendedTimer = null;
     }
-    if (!hasTurn || this.#contendedTimer !== null) return;
+    if (!isExempt || this.#contendedTimer !== null) return;
     const before = this.#frames.bytesRead;
-    this.#contendedTimer = io.deadlines.wake(io.deadlines.in("connection.turn", limits.contendedWindowMs), () => {
+    this.#contendedTimer = io.deadlines.wake(io.deadlines.in("connection.exemption", limits.contendedWindowMs), () => {
       this.#contendedTimer = null;
       const read = this.#frames.bytesRead - before;
       if (!budget.isExempt(this) || !this.#frames.isMidFrame) return;
-      if (read >= limits.contendedBytesMin || !budget.hasLine) return this.#watchTurn();
+      if (read >= limits.contendedBytesMin || !budget.hasLine) return this.#watchExemption();
       this.abort(
         "tooSlow",
         `only ${read} bytes of a request arrived within ${limits.contendedWindowMs} ms, while other clients waited for its memory`,

@@ -46,7 +46,7 @@ export interface ListenerStats {
 export interface KafkaServerOptions {
   readonly limits?: Partial<BrokerLimits>;
   /** Listeners whose clients see this node as the only broker (`forwarding.listeners`). */
-  readonly gateways?: readonly string[];
+  readonly forwardingListeners?: readonly string[];
   readonly log?: PeerLog;
 }
 
@@ -83,7 +83,11 @@ export class KafkaServer {
   /** Runs when the last connection closes. Set by `stop`. */
   #onEmpty: (() => void) | null = null;
 
-  constructor(services: Services, handlers: readonly AnyHandler[], { limits = {}, gateways = [], log }: KafkaServerOptions = {}) {
+  constructor(
+    services: Services,
+    handlers: readonly AnyHandler[],
+    { limits = {}, forwardingListeners = [], log }: KafkaServerOptions = {},
+  ) {
     this.#io = services.io;
     const configured = { ...DEFAULT_LIMITS, ...limits };
     const socketsMax = Math.max(1, Math.floor(((this.#io.net.socketsMax ?? Infinity) - OTHER_FILES) * SOCKET_SHARE));
@@ -103,7 +107,7 @@ export class KafkaServer {
       unsent: { bytes: 0 },
       router: new Router(services, handlers, this.#log),
       turnLimit: new TurnLimit(services.io, this.#limits.turnMsMax),
-      gateways: new Set(gateways),
+      forwardingListeners: new Set(forwardingListeners),
       onClosed: (connection) => this.#forget(connection),
     };
   }

@@ -1,5 +1,5 @@
 /** Sends the replies of a connection in the order of the requests, even if handlers finish in another order (HAZARDS N7). */
-import { ChunkQueue, type Lease, releaseAll, type Socket } from "../../io/mod.ts";
+import { type BufferRef, ChunkQueue, releaseAll, type Socket } from "../../io/mod.ts";
 
 /** Counter of unsent reply bytes, shared by all connections. */
 export interface UnsentTotal {
@@ -10,9 +10,9 @@ export interface UnsentTotal {
 export interface ReplySlot {
   /**
    * Sends the reply after all earlier replies.
-   * @param leases references to the buffers of `chunks`, released after sending. The chunks must not change until then.
+   * @param bufferRefs references to the buffers of `chunks`, released after sending. The chunks must not change until then.
    */
-  answer(chunks: readonly Uint8Array[], leases: readonly Lease[]): void;
+  answer(chunks: readonly Uint8Array[], bufferRefs: readonly BufferRef[]): void;
   /** Completes the request without sending a reply (acks=0), so that later replies can be sent. */
   skip(): void;
 }
@@ -86,8 +86,8 @@ export class ReplyWriter {
     this.#total.bytes -= this.#queue.unsentBytes;
     this.#queue.close();
     for (let slot = this.#first; slot !== null; slot = slot.next) {
-      releaseAll(slot.leases);
-      slot.leases = null;
+      releaseAll(slot.bufferRefs);
+      slot.bufferRefs = null;
     }
     this.#first = this.#last = null;
   }
@@ -96,7 +96,7 @@ export class ReplyWriter {
   settled(slot: Slot): void {
     this.#open--;
     if (this.#closed) {
-      releaseAll(slot.leases);
+      releaseAll(slot.bufferRefs);
       return;
     }
     if (slot === this.#first) this.#collectReady();
@@ -109,7 +109,7 @@ export class ReplyWriter {
     let slot = this.#first;
     for (; slot !== null && slot.isSettled; slot = slot.next) {
       const before = this.#queue.unsentBytes;
-      this.#queue.push(slot.chunks, slot.leases);
+      this.#queue.push(slot.chunks, slot.bufferRefs);
       this.#total.bytes += this.#queue.unsentBytes - before;
     }
     this.#first = slot;
@@ -140,7 +140,7 @@ export class ReplyWriter {
 class Slot implements ReplySlot {
   next: Slot | null = null;
   chunks: readonly Uint8Array[] = [];
-  leases: readonly Lease[] | null = null;
+  bufferRefs: readonly BufferRef[] | null = null;
   isSettled = false;
   readonly #writer: ReplyWriter;
 
@@ -148,9 +148,9 @@ class Slot implements ReplySlot {
     this.#writer = writer;
   }
 
-  answer(chunks: readonly Uint8Array[], leases: readonly Lease[]): void {
+  answer(chunks: readonly Uint8Array[], bufferRefs: readonly BufferRef[]): void {
     this.chunks = chunks;
-    this.leases = leases.length === 0 ? null : leases;
+    this.bufferRefs = bufferRefs.length === 0 ? null : bufferRefs;
     this.isSettled = true;
     this.#writer.settled(this);
   }

@@ -7,7 +7,7 @@
  * - Each client may use only a fraction of the total (`CLIENT_SHARE`).
  * - A client that holds no memory may exceed the total limit by a small amount.
  */
-import type { Lease } from "../../io/buffers.ts";
+import type { BufferRef } from "../../io/buffers.ts";
 import { invariant } from "../../io/mod.ts";
 import type { Deadline, Deadlines } from "../../io/deadline.ts";
 
@@ -98,7 +98,7 @@ export class FetchBudget {
    * larger of the two, because the first batch is always read in full.
    * @returns a handle on the reservation. The caller must release it once the records are sent.
    */
-  settle(grantedBytes: number, usedBytes: number, client: FetchClient): Lease {
+  settle(grantedBytes: number, usedBytes: number, client: FetchClient): BufferRef {
     this.#release(grantedBytes - usedBytes, client);
     let count = 1;
     return {

@@ -2,7 +2,7 @@
  * Reads the partitions of a fetch request in order, within the size limits for each partition and for the whole response. The first batch
  * is always returned whole, even if it exceeds these limits (KIP-74).
  */
-import type { Lease } from "../../io/buffers.ts";
+import type { BufferRef } from "../../io/buffers.ts";
 import type { Deadline } from "../../io/deadline.ts";
 import { type FetchRequest, type KafkaErrorName, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Partition, PartitionRead, Reader } from "../../replication/types.ts";
@@ -37,7 +37,7 @@ export interface FetchResult {
   readonly rows: FetchRow[];
   readonly byteLength: number;
   /** References that keep the buffers of the fetched records allocated. The caller must release each one exactly once. */
-  readonly leases: Lease[];
+  readonly bufferRefs: BufferRef[];
   /** True if the response must be sent without waiting for more records, because it contains an error or a diverging epoch. */
   readonly urgent: boolean;
 }
@@ -98,11 +98,11 @@ export function emptyResult(candidates: readonly FetchCandidate[], reader: Reade
   const rows = rowsWithoutRecords(candidates, reader).map((row, at) =>
     row ?? emptyRow(candidates[at]!.target, candidates[at]!.partition, reader, null)
   );
-  return { rows, byteLength: 0, leases: [], urgent: rows.some(isUrgent) };
+  return { rows, byteLength: 0, bufferRefs: [], urgent: rows.some(isUrgent) };
 }
 
 /**
- * Reads up to `maxBytes` of records in total. A failed read becomes an error for that partition. The caller must release the `leases` of
+ * Reads up to `maxBytes` of records in total. A failed read becomes an error for that partition. The caller must release the `bufferRefs` of
  * the result.
  * @param rows the results that are known without a read, and null for each partition to read.
  */
@@ -113,7 +113,7 @@ export async function readRecords(
   deadline: Deadline,
   rows = rowsWithoutRecords(candidates, reader),
 ): Promise<FetchResult> {
-  const leases: Lease[] = [];
+  const bufferRefs: BufferRef[] = [];
   let left = maxBytes;
   let byteLength = 0;
   const unread: number[] = [];
@@ -135,7 +135,7 @@ export async function readRecords(
       const bytes = Math.min(target.maxBytes, left - reserved);
       if (reads.length > 0 && bytes < target.maxBytes) break;
       const atLeastOne = byteLength === 0 && reads.length === 0;
-      reads.push(readRow(target, partition, reader, Math.max(0, bytes), atLeastOne, leases, deadline));
+      reads.push(readRow(target, partition, reader, Math.max(0, bytes), atLeastOne, bufferRefs, deadline));
       reserved += bytes;
       next++;
     }
@@ -148,7 +148,7 @@ export async function readRecords(
     if (byteLength === 0) next = from + 1;
   }
   const complete = rows as FetchRow[];
-  return { rows: complete, byteLength, leases, urgent: complete.some(isUrgent) };
+  return { rows: complete, byteLength, bufferRefs, urgent: complete.some(isUrgent) };
 }
 
 /**
@@ -176,13 +176,13 @@ async function readRow(
   reader: Reader,
   maxBytes: number,
   atLeastOne: boolean,
-  leases: Lease[],
+  bufferRefs: BufferRef[],
   deadline: Deadline,
 ): Promise<FetchRow> {
   const led = leadershipOf(partition);
   try {
     const read = await partition.read({ fetchOffset: target.fetchOffset, maxBytes, atLeastOne, reader }, deadline);
-    if (read.records.byteLength > 0) leases.push(read.records.lease);
+    if (read.records.byteLength > 0) bufferRefs.push(read.records.bufferRef);
     return {
       target,
       led,

@@ -113,7 +113,7 @@ function outcomesOf({ responses }: FetchResponse, targets: readonly FetchTarget[
 
 /**
  * Removes the records of partitions that do not fit into `bytesMax`. Each leader returns its first batch whole, but only the first batch of
- * the response may exceed the limit (KIP-74). The order of `targets` decides, so that the partitions take turns.
+ * the response may exceed the limit (KIP-74). The order of `targets` decides, so that no partition starves.
  */
 function limitRecords(outcomes: readonly Outcome[], targets: readonly FetchTarget[], bytesMax: number): readonly Outcome[] {
   if (outcomes.reduce((sum, { byteLength }) => sum + byteLength, 0) <= bytesMax) return outcomes;

@@ -51,15 +51,15 @@ export class Forwarding {
    * Returns the active nodes that this node is cut off from, if a load balancer can send the clients of one of `listeners` elsewhere.
    */
   cutOffNodes(listeners: readonly string[]): readonly NodeId[] {
-    const { controller: { image }, nodeId: gateway } = this.#services;
-    return listeners.some((listener) => isBehindLoadBalancer(image, { listener, gateway })) ? this.#leaders.cutOffNodes() : [];
+    const { controller: { image }, nodeId: onlyBroker } = this.#services;
+    return listeners.some((listener) => isBehindLoadBalancer(image, { listener, onlyBroker })) ? this.#leaders.cutOffNodes() : [];
   }
 
   /**
    * Returns whether to forward requests of this connection. A request that another node has forwarded to this one is never forwarded again.
    */
-  #isForwarding({ connection: { gateway, isForwarded, isInProcess } }: RequestContext, { isOnlyForGateways }: Split): boolean {
-    return (gateway !== null || isInProcess === true || this.isForAll && isOnlyForGateways !== true) && !isForwarded;
+  #isForwarding({ connection: { onlyBroker, isForwarded, isInProcess } }: RequestContext, { needsForwardingListener }: Split): boolean {
+    return (onlyBroker !== null || isInProcess === true || this.isForAll && needsForwardingListener !== true) && !isForwarded;
   }
 }
 

@@ -3,7 +3,7 @@
  * forwards them again.
  */
 import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../../peers/mod.ts";
-import { type Lease, type Piece, unpooled } from "../../io/mod.ts";
+import { type BufferRef, type Piece, unpooled } from "../../io/mod.ts";
 import { decode, DecodeError, FRAME_PREFIX_BYTES, type Infer, Reader, readRequestPrefix, type RequestPrefix } from "../../protocol/mod.ts";
 import { type ConnectionInfo, NO_ADDRESS } from "../call.ts";
 import type { KafkaServer } from "../connections/listener.ts";
@@ -130,12 +130,12 @@ class ForwardedRequest implements Origin {
   /** Whether the node that forwarded the request needs the response at once. A delayed fetch then no longer waits for records. */
   #isUrgent = false;
   #response: Uint8Array[] | null = null;
-  #leases: readonly Lease[] = [];
+  #bufferRefs: readonly BufferRef[] = [];
   #problem: string | null = null;
   #hasResponded = false;
 
   constructor(sender: Sender, request: ForwardRequest, correlationId: number) {
-    const { id, connection, listener, isGateway, host, port, principal, budgetMs } = request;
+    const { id, connection, listener, isForwardingListener, host, port, principal, budgetMs } = request;
     this.#sender = sender;
     this.#id = id;
     // Requests without a connection have different callers, so they must not share their `info`.
@@ -147,7 +147,7 @@ class ForwardedRequest implements Origin {
       const info: ConnectionInfo = {
         id: connection,
         listener,
-        gateway: isGateway ? sender.connection.nodeId : null,
+        onlyBroker: isForwardingListener ? sender.connection.nodeId : null,
         isForwarded: true,
         remote: { host, port },
         local: NO_ADDRESS,
@@ -201,8 +201,8 @@ class ForwardedRequest implements Origin {
 
   /** Removes the request and frees its response's memory. Called once the response has been delivered or can no longer be delivered. */
   release(): void {
-    for (const lease of this.#leases) lease.release();
-    this.#leases = [];
+    for (const bufferRef of this.#bufferRefs) bufferRef.release();
+    this.#bufferRefs = [];
     if (!this.#sender.requests.delete(this.#id)) return;
     const client = this.#sender.clients.get(this.#clientKey)!;
     if (--client.requests === 0) this.#sender.clients.delete(this.#clientKey);
@@ -218,10 +218,10 @@ class ForwardedRequest implements Origin {
   #open(): ReplySlot {
     this.replies.unanswered++;
     return {
-      answer: (chunks, leases) => {
+      answer: (chunks, bufferRefs) => {
         this.#response = [...chunks];
         this.#problem ??= sizeProblem("response", chunks, this.#sender.messageBytesMax);
-        this.#leases = leases;
+        this.#bufferRefs = bufferRefs;
         this.#settled();
       },
       skip: () => this.#settled(),
@@ -236,7 +236,7 @@ class ForwardedRequest implements Origin {
     // A handler can continue after the router has answered for it at the deadline.
     if (this.#hasResponded) return;
     this.#hasResponded = true;
-    const isCounted = this.#leases.length > 0;
+    const isCounted = this.#bufferRefs.length > 0;
     if (!this.isClosed) {
       const response = this.#problem === null ? this.#response : null;
       this.#sender.connection.respond(Forward, this.#correlationId, { response, isCounted, problem: this.#problem });

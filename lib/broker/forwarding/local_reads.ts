@@ -59,7 +59,7 @@ export async function readLocally(
   context: RequestContext,
 ): Promise<LocalReads> {
   // On other listeners, a node forwards only while it stops.
-  if (context.connection.gateway === null) return NO_READS;
+  if (context.connection.onlyBroker === null) return NO_READS;
   const { partitions, controller, io } = context.services;
   // With outdated metadata, a name could lead to the replica of a deleted topic here, and to a new topic on the leader.
   if (!controller.readLease.isValid) return NO_READS;
@@ -77,11 +77,11 @@ export async function readLocally(
   const isValid = ({ led }: FetchRow) => led !== null && isReadable(led.partition) && led.partition.leaderEpoch === led.leaderEpoch;
   const reads = new LocalReads(new Map(result.rows.flatMap((row, at) => isValid(row) ? [[candidates[at]!.target, row]] : [])));
   if (reads.byteLength === 0 || reads.byteLength < request.minBytes && !hasMore(result, candidates, reader)) {
-    for (const lease of result.leases) lease.release();
+    for (const bufferRef of result.bufferRefs) bufferRef.release();
     return NO_READS;
   }
   if (candidates.some(({ partition }) => !partition.isLeader)) io.coveragePoint("forwarding.follower_read");
-  for (const lease of result.leases) context.holdUntilSent(lease);
+  for (const bufferRef of result.bufferRefs) context.holdUntilSent(bufferRef);
   replicas.readAheadAfter(plan, result, context);
   return reads;
 }

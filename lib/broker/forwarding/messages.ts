@@ -39,7 +39,7 @@ export const Forward = api(
       /** Name of the listener that the client is connected to. */
       listener: string,
       /** True if the client is connected to one of the `forwarding.listeners`, where it sees the forwarding node as the only broker. */
-      isGateway: bool,
+      isForwardingListener: bool,
       host: string,
       port: int32,
       /** Raft index of the sender's metadata. The receiver delays the request until its own metadata reaches this index. */

@@ -36,11 +36,11 @@ export class NodeRequests {
     const context: ForwardedBy = {
       apiVersion,
       clientId: null,
-      connection: { id: OWN_CONNECTION_ID, listener: "", gateway: null, principal, remote },
+      connection: { id: OWN_CONNECTION_ID, listener: "", onlyBroker: null, principal, remote },
       deadline,
       services: this.#services,
       // This node decodes the response at once, so the memory of the response is not needed longer.
-      holdUntilSent: (lease) => lease.release(),
+      holdUntilSent: (bufferRef) => bufferRef.release(),
       closeConnection: (why) => reject(new Error(`Node ${node} cannot execute ${api.name}: ${why}`)),
     };
     // `Api` can only encode responses. Sending a request needs a type that can also encode requests.

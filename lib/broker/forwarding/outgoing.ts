@@ -1,7 +1,7 @@
 /** Forwards client requests to other nodes, using one connection per node. */
 import type { OutgoingConnection, PeerNetwork } from "../../peers/mod.ts";
 import type { Controller } from "../../controller/types.ts";
-import { Closed, type Deadline, type Io, IoFailed, type Lease } from "../../io/mod.ts";
+import { type BufferRef, Closed, type Deadline, type Io, IoFailed } from "../../io/mod.ts";
 import {
   type AnyApi,
   decodeResponse,
@@ -18,12 +18,12 @@ import { Forward, Proceed, PURPOSE, Release, sizeProblem } from "./messages.ts";
 
 /** The fields of `RequestContext` that are needed to forward a request. */
 export interface ForwardedBy {
-  readonly connection: Pick<ConnectionInfo, "id" | "listener" | "gateway" | "remote" | "principal">;
+  readonly connection: Pick<ConnectionInfo, "id" | "listener" | "onlyBroker" | "remote" | "principal">;
   readonly clientId: string | null;
   readonly apiVersion: number;
   readonly deadline: Deadline;
   readonly services: { readonly io: Io; readonly controller: Pick<Controller, "image"> };
-  holdUntilSent(lease: Lease): void;
+  holdUntilSent(bufferRef: BufferRef): void;
   closeConnection(why: string): void;
 }
 
@@ -68,7 +68,7 @@ export class OutgoingRequests {
 
   /** Forwards a request to `node`. Requests to the same node arrive in order. The caller must check `canReach` first. */
   send(node: NodeId, api: AnyApi, request: unknown, context: ForwardedBy): RunningPart {
-    const { apiVersion, clientId, connection: { id: connectionId, listener, gateway, remote }, deadline, services: { io, controller } } =
+    const { apiVersion, clientId, connection: { id: connectionId, listener, onlyBroker, remote }, deadline, services: { io, controller } } =
       context;
     const connection = this.#connections.get(node)!;
     const id = this.#nextId = this.#nextId === ID_MAX ? 0 : this.#nextId + 1;
@@ -77,7 +77,7 @@ export class OutgoingRequests {
       id,
       connection: connectionId,
       listener,
-      isGateway: gateway !== null,
+      isForwardingListener: onlyBroker !== null,
       host: remote.host,
       port: remote.port,
       principal: context.connection.principal,
@@ -130,7 +130,7 @@ export class OutgoingRequests {
 }
 
 /** Returns a reference counter that starts at 1 and calls `released` when it reaches 0. */
-export function onRelease(released: () => void): Lease {
+export function onRelease(released: () => void): BufferRef {
   let count = 1;
   return {
     retain: () => void count++,

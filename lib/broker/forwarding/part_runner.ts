@@ -1,5 +1,5 @@
 /** Executes a client's request on several nodes: sends each node its part of the request, and merges the responses. */
-import { IoFailed, type Lease } from "../../io/mod.ts";
+import { type BufferRef, IoFailed } from "../../io/mod.ts";
 import type { AnyApi, KafkaErrorName, NodeId } from "../../protocol/mod.ts";
 import { isBehindLoadBalancer } from "../metadata/endpoints.ts";
 import { apiFamilyOf, kafkaErrorOf } from "../error_mapping.ts";
@@ -41,7 +41,7 @@ export class PartRunner {
     if (only === undefined || isLocal && onPart === undefined) return this.#handler.handle(request, context);
     // Keep the memory of the request reserved until the response, so that this node's memory limit includes requests that wait on other
     // nodes.
-    const held = this.#handler.appendsRecords === true ? context.lease : null;
+    const held = this.#handler.appendsRecords === true ? context.bufferRef : null;
     held?.retain();
     const running = this.start(parts, context);
     if (onPart !== undefined) [...parts].forEach(([node, part], at) => onPart(node, part, running[at]!.response));
@@ -117,7 +117,7 @@ class PartContext implements RequestContext {
   readonly clientId: string | null;
   readonly apiVersion: number;
   readonly deadline: RequestContext["deadline"];
-  readonly lease: Lease;
+  readonly bufferRef: BufferRef;
   readonly services: Services;
   readonly unansweredAppends: UnansweredAppends;
   readonly #whole: RequestContext;
@@ -129,7 +129,7 @@ class PartContext implements RequestContext {
     this.clientId = whole.clientId;
     this.apiVersion = whole.apiVersion;
     this.deadline = whole.deadline;
-    this.lease = whole.lease;
+    this.bufferRef = whole.bufferRef;
     this.services = whole.services;
     this.unansweredAppends = whole.unansweredAppends;
     this.#whole = whole;
@@ -139,8 +139,8 @@ class PartContext implements RequestContext {
     return this.#whole.isGone;
   }
 
-  holdUntilSent(lease: Lease): void {
-    this.#whole.holdUntilSent(lease);
+  holdUntilSent(bufferRef: BufferRef): void {
+    this.#whole.holdUntilSent(bufferRef);
   }
 
   /**

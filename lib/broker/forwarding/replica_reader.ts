@@ -64,7 +64,7 @@ export class ReplicaReader {
 
   /**
    * Returns one row for each candidate, in the same order. Returns null if memory is short or the disk is slow. The caller must release the
-   * result's leases.
+   * result's buffers.
    */
   async read(plan: ReadPlan): Promise<FetchResult | null> {
     this.#isSlow = this.#services.io.clock.mono() - this.#sentAt > READ_AHEAD_MS;
@@ -90,7 +90,7 @@ export class ReplicaReader {
     });
     const endOf = plan.reader === "committed" ? "lastStableOffset" : "highWatermark";
     if (!next.some(({ row, target }) => target.fetchOffset < row[endOf])) return;
-    // Partitions without records come first, so that all partitions take turns if the response cannot hold them all.
+    // Partitions without records come first, so that none starves if the response cannot hold them all.
     next.sort((a, b) => Math.sign(a.row.byteLength) - Math.sign(b.row.byteLength));
     context.holdUntilSent(onRelease(() => {
       this.#sentAt = this.#services.io.clock.mono();
@@ -150,7 +150,7 @@ export class ReplicaReader {
     const epochs = candidates.map(({ partition }) => partition.leaderEpoch);
     const refused = candidates.map((one) => canRead(one, reader) ? null : errorRow(one.target, "NOT_LEADER_OR_FOLLOWER"));
     const result = await readRecords(candidates, reader, granted, deadline, refused);
-    result.leases.push(fetchBudget.settle(granted, result.byteLength, this));
+    result.bufferRefs.push(fetchBudget.settle(granted, result.byteLength, this));
     // Some reads start later than others. A follower that has got a new leader meanwhile may not have that leader's records.
     const rows = result.rows.map((row, at) => row.led?.leaderEpoch === epochs[at] ? row : errorRow(row.target, "NOT_LEADER_OR_FOLLOWER"));
     return { ...result, rows };
@@ -158,7 +158,7 @@ export class ReplicaReader {
 }
 
 function release(result: FetchResult | null): void {
-  for (const lease of result?.leases ?? []) lease.release();
+  for (const bufferRef of result?.bufferRefs ?? []) bufferRef.release();
 }
 
 /** Returns the position of each candidate of `wanted` in `ahead`, or null if the two plans do not read the same records. */

@@ -61,7 +61,7 @@ export type AnyMessage = any;
 
 export interface Split {
   /** If true, the request is never forwarded on ordinary listeners, because their clients send it to every broker themselves. */
-  readonly isOnlyForGateways?: true;
+  readonly needsForwardingListener?: true;
   /** Splits a request into one request per node. Returns the original request if a single node can execute all of it. */
   split(request: AnyMessage, leaders: Leaders): ReadonlyMap<NodeId, AnyMessage>;
   /** Merges the responses to the parts of a request. Called only if there are at least two. */
@@ -151,7 +151,7 @@ function byMarker(): Split {
  */
 function everywhere(results: string): Split {
   return {
-    isOnlyForGateways: true,
+    needsForwardingListener: true,
     split: (request, leaders) => new Map(leaders.all().map((node) => [node, request])),
     merge: (responses) => ({
       ...failedOrFirst(responses),

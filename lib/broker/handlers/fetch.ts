@@ -58,7 +58,7 @@ export const fetch = handler<FetchRequest, FetchResponse>({
       return this.refuse(request, "CLUSTER_AUTHORIZATION_FAILED", "Clients cannot read as a replica");
     }
     const byId = context.apiVersion >= 13;
-    const isFromNode = context.connection.isForwarded || context.connection.gateway !== null;
+    const isFromNode = context.connection.isForwarded || context.connection.onlyBroker !== null;
     const fetch = services.fetchSessions.open(sessionRequest(request, byId, isFromNode));
     if (typeof fetch === "string") return response(fetch, 0, [], context);
 
@@ -68,7 +68,7 @@ export const fetch = handler<FetchRequest, FetchResponse>({
     const result = candidates.length === 0 ? null : await fetchRecords(request, minBytes, candidates, context);
     const read = await confirmed(result?.rows ?? [], context);
     const { error, sessionId, rows } = fetch.complete([...read, ...unknown]);
-    if (result !== null) { for (const lease of result.leases) context.holdUntilSent(lease); }
+    if (result !== null) { for (const bufferRef of result.bufferRefs) context.holdUntilSent(bufferRef); }
     return response(error, sessionId, rows, context);
   },
 
@@ -174,10 +174,10 @@ async function fetchRecords(
   const readableBytes = candidates.map(({ partition }) => partition.readableBytes(reader));
   const first = await read(candidates, reader, maxBytes, until, context);
   if (first.urgent || first.byteLength >= minBytes || until.at <= io.clock.mono() || hasMore(first, candidates, reader)) return first;
-  for (const lease of first.leases) lease.release();
+  for (const bufferRef of first.bufferRefs) bufferRef.release();
   const watched = candidates.map((candidate, at): WatchedPartition => ({ ...candidate, readableBytesBefore: readableBytes[at]! }));
   await delayedFetches.wait(watched, reader, minBytes - first.byteLength, until, context);
-  if (context.isGone) return { ...first, byteLength: 0, leases: [], rows: [] };
+  if (context.isGone) return { ...first, byteLength: 0, bufferRefs: [], rows: [] };
   return read(candidates, reader, maxBytes, until, context);
 }
 
@@ -201,7 +201,7 @@ async function read(
   const granted = await fetchBudget.take(Math.max(1, Math.min(wanted, maxBytes)), context.connection, until);
   if (granted === 0) return emptyResult(candidates, reader);
   const result = await readRecords(candidates, reader, granted, context.deadline);
-  result.leases.push(fetchBudget.settle(granted, result.byteLength, context.connection));
+  result.bufferRefs.push(fetchBudget.settle(granted, result.byteLength, context.connection));
   return result;
 }
 

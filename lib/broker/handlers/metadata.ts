@@ -43,7 +43,7 @@ export const metadata = handler<MetadataRequest, MetadataResponse>({
       if (missing.length > 0) problems = await autoCreate(services, missing, context.deadline);
     }
     // On a forwarding listener, the response is the same for every leader.
-    if (services.pendingFailovers !== null && context.connection.gateway === null) {
+    if (services.pendingFailovers !== null && context.connection.onlyBroker === null) {
       await services.pendingFailovers.settled(() => existingTopics(selection, services.controller.image), context.deadline);
     }
     return response(request, selection, problems, context);
@@ -87,7 +87,7 @@ function response(
     !fenced || services.stoppedBrokers.isRecent(nodeId, namesTopics)
   );
   for (const broker of brokers) services.advertisedCheck.check(connection.listener, broker, connection.remote);
-  const only = connection.gateway === null ? null : brokers[0]?.nodeId ?? -1;
+  const only = connection.onlyBroker === null ? null : brokers[0]?.nodeId ?? -1;
   const reachable = only === null ? brokers.filter(({ fenced }) => !fenced).map(({ nodeId }) => nodeId) : activeBrokers(image);
   const visible: Visible = { reachable: new Set(reachable), only, services };
   const operations = request.includeTopicAuthorizedOperations ? ALL_ON_TOPIC : NOT_REQUESTED;

@@ -103,7 +103,7 @@ function appendTopic(
   leaders: Set<number>,
   joins: Joins | null,
 ): TopicResponse {
-  const { services, apiVersion, lease, clientId } = context;
+  const { services, apiVersion, bufferRef, clientId } = context;
   const byId = apiVersion >= 13;
   const image = byId ? services.controller.image.topicById(topic.topicId) : services.controller.image.topics.get(topic.name) ?? null;
   const { acks } = options;
@@ -121,8 +121,8 @@ function appendTopic(
     }
     const partition = byId ? services.partitions.byId(topic.topicId, index) : services.partitions.byName(topic.name, index);
     const result = joins === null || partition === null
-      ? appendRecords(partition, records, lease, options)
-      : appendJoined(partition, records, lease, { ...options, isNewEpoch: apiVersion >= NEW_EPOCHS_SINCE }, joins);
+      ? appendRecords(partition, records, bufferRef, options)
+      : appendJoined(partition, records, bufferRef, { ...options, isNewEpoch: apiVersion >= NEW_EPOCHS_SINCE }, joins);
     if (
       !result.ok && result.error === "OUT_OF_ORDER_SEQUENCE_NUMBER" && partition!.isReplicated && !services.controller.readLease.isValid
     ) {
@@ -160,14 +160,14 @@ function appendTopic(
 function appendRecords(
   partition: Partition | null,
   records: Uint8Array | null,
-  lease: RequestContext["lease"],
+  bufferRef: RequestContext["bufferRef"],
   options: AppendOptions,
 ): AppendResult {
   if (partition === null) return refused("NOT_LEADER_OR_FOLLOWER", "Cannot append: this node has no replica of the partition");
   if (records === null || records.byteLength === 0) {
     return refused("INVALID_RECORD", "Cannot append: the request has no record batch for the partition");
   }
-  const result = partition.append(records, lease, options);
+  const result = partition.append(records, bufferRef, options);
   if (!result.ok && kafkaError(result.error).retriable && isOneBatch(records)) {
     // The log accepts any sequence from an unknown producer, so its second batch could overtake the refused first one.
     const header = readBatchHeader(records);
@@ -179,7 +179,7 @@ function appendRecords(
 function appendJoined(
   partition: Partition,
   records: Uint8Array | null,
-  lease: RequestContext["lease"],
+  bufferRef: RequestContext["bufferRef"],
   options: AppendOptions,
   { joined, refused: errors }: Joins,
 ): AppendResult {
@@ -188,7 +188,7 @@ function appendJoined(
     if (error === "NOT_ENOUGH_REPLICAS") partition.firstBatches.requireRetry(readBatchHeader(records!));
     return refused(error, "Cannot append: the partition cannot join the transaction");
   }
-  return appendRecords(partition, records, lease, { ...options, join: joined.get(partition) ?? null });
+  return appendRecords(partition, records, bufferRef, { ...options, join: joined.get(partition) ?? null });
 }
 
 async function replyLater(

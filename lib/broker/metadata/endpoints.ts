@@ -19,28 +19,28 @@ export interface ReachableBroker extends NodeEndpoint {
 }
 
 /** The properties of a connection that determine which brokers and addresses its client sees. */
-export type Viewpoint = Pick<ConnectionInfo, "listener" | "gateway">;
+export type Viewpoint = Pick<ConnectionInfo, "listener" | "onlyBroker">;
 
 /** Returns the brokers that the client sees, sorted by id. */
-export function reachableBrokers(image: MetadataImage, { listener, gateway }: Viewpoint): ReachableBroker[] {
+export function reachableBrokers(image: MetadataImage, { listener, onlyBroker }: Viewpoint): ReachableBroker[] {
   const reachable: ReachableBroker[] = [];
   for (const broker of [...image.brokers.values()].sort((a, b) => a.id - b.id)) {
     const endpoint = endpointOf(broker, listener);
     if (endpoint === null) continue;
     reachable.push({ nodeId: broker.id, host: endpoint.host, port: endpoint.port, rack: broker.rack, fenced: broker.fenced });
   }
-  if (gateway === null) return reachable;
-  const own = reachable.find((broker) => broker.nodeId === gateway);
+  if (onlyBroker === null) return reachable;
+  const own = reachable.find((broker) => broker.nodeId === onlyBroker);
   // Nodes behind a load balancer have the same address. All of them must return the same id, so that clients keep their connections.
   const first = reachable.find(({ host, port }) => host === own?.host && port === own.port);
   return first === undefined ? [] : [{ ...first, fenced: false }];
 }
 
 /** Returns whether the client uses a forwarding listener whose address also leads to another active node. */
-export function isBehindLoadBalancer(image: MetadataImage, { listener, gateway }: Viewpoint): boolean {
-  const brokers = reachableBrokers(image, { listener, gateway: null });
-  const own = brokers.find(({ nodeId }) => nodeId === gateway);
-  return brokers.some(({ nodeId, host, port, fenced }) => nodeId !== gateway && !fenced && host === own?.host && port === own.port);
+export function isBehindLoadBalancer(image: MetadataImage, { listener, onlyBroker }: Viewpoint): boolean {
+  const brokers = reachableBrokers(image, { listener, onlyBroker: null });
+  const own = brokers.find(({ nodeId }) => nodeId === onlyBroker);
+  return brokers.some(({ nodeId, host, port, fenced }) => nodeId !== onlyBroker && !fenced && host === own?.host && port === own.port);
 }
 
 /**
@@ -49,7 +49,7 @@ export function isBehindLoadBalancer(image: MetadataImage, { listener, gateway }
  */
 export function reachableBroker(image: MetadataImage, broker: number, viewpoint: Viewpoint): ReachableBroker | null {
   const brokers = reachableBrokers(image, viewpoint);
-  return (viewpoint.gateway === null ? brokers.find(({ nodeId }) => nodeId === broker) : brokers[0]) ?? null;
+  return (viewpoint.onlyBroker === null ? brokers.find(({ nodeId }) => nodeId === broker) : brokers[0]) ?? null;
 }
 
 /**
@@ -57,7 +57,7 @@ export function reachableBroker(image: MetadataImage, broker: number, viewpoint:
  * only one broker, so that broker is reported as the leader.
  */
 export function visibleLeader(image: MetadataImage, leader: number, viewpoint: Viewpoint): number {
-  return viewpoint.gateway === null || leader === -1 ? leader : reachableBrokers(image, viewpoint)[0]?.nodeId ?? -1;
+  return viewpoint.onlyBroker === null || leader === -1 ? leader : reachableBrokers(image, viewpoint)[0]?.nodeId ?? -1;
 }
 
 /**

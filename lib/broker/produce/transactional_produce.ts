@@ -51,10 +51,10 @@ async function appendLater(
   earlier: Promise<void> | undefined,
   append: (joins: Joins) => Response | Promise<Response>,
 ): Promise<Response> {
-  const { connection, lease } = context;
+  const { connection, bufferRef } = context;
   const { promise: appended, resolve } = Promise.withResolvers<void>();
   appending.set(connection, appended);
-  lease.retain();
+  bufferRef.retain();
   const joined = new Map<Partition, TransactionJoin>();
   try {
     await earlier;
@@ -64,7 +64,7 @@ async function appendLater(
     for (const [partition, join] of joined) partition.joins.end(join);
     if (appending.get(connection) === appended) appending.delete(connection);
     resolve();
-    lease.release();
+    bufferRef.release();
   }
 }
 

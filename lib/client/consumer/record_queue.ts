@@ -1,4 +1,4 @@
-/** Returns buffered records in order: one batch at a time, with the partitions taking turns. Updates the read positions. */
+/** Returns buffered records in order: one batch at a time, alternating between the partitions. Updates the read positions. */
 import type { Io } from "../../io/mod.ts";
 import { KafkaError } from "../errors.ts";
 import type { IncomingRecord } from "../types.ts";
@@ -89,7 +89,7 @@ export class RecordQueue {
    * @throws {KafkaError} `CORRUPT_MESSAGE` if a batch is corrupt. The partition's buffered records are then discarded and fetched again.
    */
   async fill(): Promise<boolean> {
-    for (const partition of this.#partitionsInTurn()) {
+    for (const partition of this.#partitionsRoundRobin()) {
       while (partition.isReady) {
         if (partition.opened === null) {
           const step = this.#openNext(partition);
@@ -155,7 +155,7 @@ export class RecordQueue {
   }
 
   /** Returns all assigned partitions in round-robin order, starting after the most recently read one. */
-  #partitionsInTurn(): readonly AssignedPartition[] {
+  #partitionsRoundRobin(): readonly AssignedPartition[] {
     const all = [...this.#context.assigned().values()];
     const at = this.#current === null ? -1 : all.indexOf(this.#current);
     return [...all.slice(at + 1), ...all.slice(0, at + 1)];

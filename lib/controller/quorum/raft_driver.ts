@@ -81,7 +81,7 @@ const OTHERS_FORGOT = "The other nodes were probably started with old copies of 
   'later records. To go back to its data, stop all nodes and run "barnabas cluster rescue" here. To give that data up, start this node ' +
   "with an empty directory";
 
-/** Data for the next write. The driver uses two instances in turn: it fills one while it writes the other. */
+/** Data for the next write. The driver alternates between two instances: it fills one while it writes the other. */
 class PendingWrite {
   snapshot: { readonly meta: SnapshotMeta; readonly data: Uint8Array } | null = null;
   hardState: HardState | null = null;

@@ -23,7 +23,7 @@ export class MarkerBudget {
     return this.#turns.length > 0 || this.#count >= MARKERS_PER_TURN;
   }
 
-  /** Counts one marker. Returns null if it can be written now, or else a promise that resolves in its turn. Markers keep their order. */
+  /** Counts one marker. Returns null if it can be written now, or else a promise that resolves in a later turn. Markers keep their order. */
   reserve(): Promise<void> | null {
     if (this.#count === MARKERS_PER_TURN) {
       this.#turns.push(Promise.withResolvers());

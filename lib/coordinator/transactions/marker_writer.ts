@@ -58,7 +58,7 @@ export class MarkerWriter {
     return true;
   }
 
-  /** Writes a marker that has waited for its turn. Drops it after the deadline, because the coordinator then sends it again. */
+  /** Writes a marker that has waited for a later event-loop turn. Drops it after the deadline, because the coordinator then sends it again. */
   #writeUnlessLate(topic: string, number: number, marker: TransactionMarker, deadline: Deadline): Promise<KafkaErrorName> {
     if (this.#dependencies.io.clock.mono() >= deadline.at) return Promise.resolve("REQUEST_TIMED_OUT");
     return this.#writeOne(topic, number, marker, deadline);

@@ -22,7 +22,7 @@ const isTemporary = (error: unknown): boolean => error instanceof Error && "code
 export class HostNames {
   readonly #lookup: Lookup;
   readonly #patienceMs: number;
-  /** Lookups that run or wait for their turn, by host name. */
+  /** Running and queued lookups, by host name. */
   readonly #pending = new Map<string, Promise<readonly string[]>>();
   /** Last known addresses by host name. At most `KNOWN_MAX`, the oldest first. */
   readonly #known = new Map<string, readonly string[]>();

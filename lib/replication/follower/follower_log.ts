@@ -2,7 +2,7 @@
  * Writes the records that a follower receives from the partition's leader into its log. If the two logs differ, removes the follower's
  * records from the first difference on. `copy_plan.ts` makes these decisions, and this file carries them out.
  */
-import type { Io, Lease } from "../../io/mod.ts";
+import type { BufferRef, Io } from "../../io/mod.ts";
 import type { PartitionLog } from "../../storage/types.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { planCopy } from "./copy_plan.ts";
@@ -76,7 +76,7 @@ export class FollowerLog {
    * @param mayEmpty whether this replica may discard its log and copy the partition again. False if it may become leader.
    * @param uncleanEpoch the leader epoch that began with the partition's latest unclean election. 0 if there was none.
    */
-  copy(leader: LeaderRecords, lease: Lease, mayEmpty = false, uncleanEpoch = 0): CopyResult {
+  copy(leader: LeaderRecords, bufferRef: BufferRef, mayEmpty = false, uncleanEpoch = 0): CopyResult {
     if (this.#isChanging) return BUSY;
     // A damaged log may have lost records. The leader must not count this follower as a replica that has them.
     if (this.#hasFailed || this.#log.offlineReason !== null) {
@@ -91,7 +91,7 @@ export class FollowerLog {
     }
     switch (plan.kind) {
       case "append":
-        return this.#append(plan.at === 0 ? leader.records : leader.records.subarray(plan.at), lease);
+        return this.#append(plan.at === 0 ? leader.records : leader.records.subarray(plan.at), bufferRef);
       case "present":
         return { result: "copied", endOffset: plan.endOffset, epoch: -1 };
       case "differs":
@@ -120,9 +120,9 @@ export class FollowerLog {
     return deletion;
   }
 
-  #append(records: Uint8Array, lease: Lease): CopyResult {
+  #append(records: Uint8Array, bufferRef: BufferRef): CopyResult {
     try {
-      this.#log.appendCopy(records, lease, this.#io.clock.wall());
+      this.#log.appendCopy(records, bufferRef, this.#io.clock.wall());
     } catch (error) {
       const { error: name } = appendRefusal(error);
       return name === "KAFKA_STORAGE_ERROR" ? FAILED : BUSY;

@@ -3,7 +3,7 @@
  * disk. Also answers the reads of other replicas (`remote_replicas.ts`).
  */
 import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../../peers/mod.ts";
-import { BufferPool, type Io, type Lease } from "../../io/mod.ts";
+import { BufferPool, type BufferRef, type Io } from "../../io/mod.ts";
 import { decode, DecodeError, type Reader, type RequestPrefix, type TopicIdPartition, type Uuid } from "../../protocol/mod.ts";
 import { PURPOSE } from "../leader/sender.ts";
 import { COPY_RESULTS, type CopyResult, DigestReplica, type LogEnd, LogEnds, ReadReplica, Replicate } from "../messages.ts";
@@ -53,7 +53,12 @@ export class ReplicaReceiver implements PurposeHandler {
     this.#postponed.delete(connection);
   }
 
-  onRequest(connection: IncomingConnection, { apiKey, apiVersion, correlationId }: RequestPrefix, body: Reader, lease: Lease): void {
+  onRequest(
+    connection: IncomingConnection,
+    { apiKey, apiVersion, correlationId }: RequestPrefix,
+    body: Reader,
+    bufferRef: BufferRef,
+  ): void {
     if (apiKey === ReadReplica.key || apiKey === DigestReplica.key) {
       const range = decode(ReadReplica.request, apiVersion, body);
       const log = this.#replicas?.byId(range.topicId, range.partition)?.log ?? null;
@@ -75,7 +80,7 @@ export class ReplicaReceiver implements PurposeHandler {
       const partition = this.#replicas?.byId(item.topicId, item.partition) ?? null;
       // The registration removes an unverified log from the in-sync replicas. Only then may it be emptied, if that is necessary.
       const isBusy = partition === null || partition.isUnverified && !this.#replicas!.isRegistered;
-      const copied = results[at] = isBusy ? BUSY : partition.copy(item.leaderEpoch, item.highWatermark, item, lease);
+      const copied = results[at] = isBusy ? BUSY : partition.copy(item.leaderEpoch, item.highWatermark, item, bufferRef);
       if (copied.result !== "copied") done();
       else {
         partition!.whenCopied(copied.endOffset, item.logStartOffset, (error) => {

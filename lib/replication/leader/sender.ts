@@ -3,7 +3,7 @@
  * requests: it falls behind, and later receives the missing records from the segment files if they are no longer in memory.
  */
 import type { OutgoingConnection, PeerNetwork } from "../../peers/mod.ts";
-import type { Io, Lease } from "../../io/mod.ts";
+import type { BufferRef, Io } from "../../io/mod.ts";
 import { type Draft, lastOffsetOf, type NodeId, wholeBatchAt } from "../../protocol/mod.ts";
 import { CorruptLog, OffsetOutOfRange, RecordsUnavailable } from "../../storage/mod.ts";
 import type { LogRead } from "../../storage/types.ts";
@@ -209,7 +209,7 @@ export class FollowerSender {
       if (checked >= requestPartitions) return this.#schedule();
       const sent: Sent[] = [];
       const items: ReplicateItem[] = [];
-      const leases: Lease[] = [];
+      const bufferRefs: BufferRef[] = [];
       let byteLength = 0;
       for (const followed of this.#ready) {
         if (byteLength >= requestBytes || checked++ >= requestPartitions) break;
@@ -221,17 +221,17 @@ export class FollowerSender {
         if (isFromDisk) this.#diskReadsSent++;
         sent.push({ followed, rewinds: followed.progress.rewinds, logStart: next.item.logStartOffset as number, isFromDisk });
         items.push(next.item);
-        leases.push(next.read.lease);
+        bufferRefs.push(next.read.bufferRef);
         byteLength += next.read.byteLength;
       }
       for (const { followed: { progress, partition }, followed } of sent) {
         if (progress.isMatched && progress.next < partition.logEndOffset) this.#ready.add(followed);
       }
-      if (items.length > 0) this.#request(items, byteLength, sent, leases);
+      if (items.length > 0) this.#request(items, byteLength, sent, bufferRefs);
     }
   }
 
-  #request(items: readonly ReplicateItem[], byteLength: number, sent: readonly Sent[], leases: readonly Lease[]): void {
+  #request(items: readonly ReplicateItem[], byteLength: number, sent: readonly Sent[], bufferRefs: readonly BufferRef[]): void {
     this.#inFlightRequests++;
     this.#inFlightBytes += byteLength;
     this.#connection.request(
@@ -251,7 +251,7 @@ export class FollowerSender {
         this.#schedule();
       },
       undefined,
-      leases,
+      bufferRefs,
     );
   }
 
@@ -287,7 +287,7 @@ export class FollowerSender {
       const isCurrent = this.#followed.get(partition) === followed && progress.next === next && progress.rewinds === rewinds;
       if (isCurrent) followed.diskRead = read;
       else {
-        read.lease.release();
+        read.bufferRef.release();
         this.#diskReads--;
         this.#allowRead();
       }
@@ -307,7 +307,7 @@ export class FollowerSender {
 
   #dropDiskRead(followed: Followed): void {
     if (followed.diskRead !== null) this.#diskReads--;
-    followed.diskRead?.lease.release();
+    followed.diskRead?.bufferRef.release();
     followed.diskRead = null;
     this.#allowRead();
   }

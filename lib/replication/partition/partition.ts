@@ -3,7 +3,7 @@
  * KIP-101 and KIP-320 (epochs), KIP-966 (min.insync.replicas).
  */
 import type { TopicConfig } from "../../config/mod.ts";
-import { type Deadline, invariant, type Io, type Lease, unpooled } from "../../io/mod.ts";
+import { type BufferRef, type Deadline, invariant, type Io, unpooled } from "../../io/mod.ts";
 import type { Int64, KafkaErrorName, NodeId, Uuid } from "../../protocol/mod.ts";
 import { BATCH_HEADER_BYTES, encodeEndTransactionMarker, validateProduceBatch } from "../../protocol/records/mod.ts";
 import type { PartitionImage } from "../../state/metadata/image.ts";
@@ -162,7 +162,7 @@ export class LocalPartition implements Partition {
     return this.#onDisk.size + this.#replicated.size;
   }
 
-  append(records: Uint8Array, lease: Lease, options: AppendOptions): AppendResult {
+  append(records: Uint8Array, bufferRef: BufferRef, options: AppendOptions): AppendResult {
     const refusal = this.#state.refusalOf(options.acks ?? -1);
     if (refusal !== null) return refused(this, refusal.error, refusal.why);
     const nowMs = this.#io.clock.wall();
@@ -171,8 +171,8 @@ export class LocalPartition implements Partition {
     const batch = checked.records;
     const result = checked.producerId < 0 ? null : checkProducerBatch(this, this.#log, batch, options, checked.logAppendTimeMs >= 0);
     if (result !== null) return result;
-    // If the batch was compressed again, it has its own buffer, and the lease of the request's buffer is not needed.
-    return this.#write(batch, batch === records ? lease : unpooled, nowMs, options.internal, checked.logAppendTimeMs);
+    // If the batch was compressed again, it has its own buffer, and the reference to the request's buffer is not needed.
+    return this.#write(batch, batch === records ? bufferRef : unpooled, nowMs, options.internal, checked.logAppendTimeMs);
   }
 
   isInTransaction(producerId: number, producerEpoch: number): boolean {
@@ -192,10 +192,10 @@ export class LocalPartition implements Partition {
     return this.#write(encodeEndTransactionMarker({ ...marker, ...end, timestamp: nowMs }), unpooled, nowMs, true, -1);
   }
 
-  #write(batch: Uint8Array, lease: Lease, nowMs: number, internal: boolean, logAppendTimeMs: Int64): AppendResult {
+  #write(batch: Uint8Array, bufferRef: BufferRef, nowMs: number, internal: boolean, logAppendTimeMs: Int64): AppendResult {
     let lastOffset: number, baseOffset: number;
     try {
-      ({ baseOffset, lastOffset } = this.#log.append(batch, lease, this.leaderEpoch, nowMs, internal));
+      ({ baseOffset, lastOffset } = this.#log.append(batch, bufferRef, this.leaderEpoch, nowMs, internal));
     } catch (error) {
       const refusal = appendRefusal(error);
       if (this.isDamaged) this.#listener?.updated(this);
@@ -276,13 +276,13 @@ export class LocalPartition implements Partition {
   }
 
   /** Handles records that the leader of this partition has sent: appends them to the log of this follower. */
-  copy(leaderEpoch: number, highWatermark: number, leader: LeaderRecords, lease: Lease): CopyResult {
+  copy(leaderEpoch: number, highWatermark: number, leader: LeaderRecords, bufferRef: BufferRef): CopyResult {
     if (leaderEpoch > this.leaderEpoch) this.foundLaterEpoch(leaderEpoch);
     if (this.#isClosed || leaderEpoch > this.leaderEpoch) return { result: "busy", endOffset: -1, epoch: -1 };
     if (leaderEpoch < this.leaderEpoch || this.isLeader) return { result: "outdated", endOffset: -1, epoch: this.leaderEpoch };
     this.#tombstones.leaderReported(leader.outOfSyncEpoch);
     const endBefore = this.#log.logEndOffset;
-    const copied = this.#followerLog.copy(leader, lease, this.#state.mayEmptyLog(endBefore, highWatermark), this.#image.uncleanEpoch);
+    const copied = this.#followerLog.copy(leader, bufferRef, this.#state.mayEmptyLog(endBefore, highWatermark), this.#image.uncleanEpoch);
     if (copied.result === "copied") {
       if (this.#log.logEndOffset > endBefore) this.#readableBytes.appended(this.#log.logEndOffset, leader.records.length);
       this.#step({ kind: "leaderCommitted", highWatermark, end: copied.endOffset });

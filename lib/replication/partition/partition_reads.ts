@@ -6,7 +6,7 @@ import { OffsetOutOfRange } from "../../storage/mod.ts";
 import type { AbortedTransaction, LogRead, PartitionLog } from "../../storage/types.ts";
 import type { Partition, PartitionRead, Reader, ReadRequest } from "../types.ts";
 
-const NOTHING: LogRead = { chunks: [], byteLength: 0, lease: unpooled };
+const NOTHING: LogRead = { chunks: [], byteLength: 0, bufferRef: unpooled };
 const NO_ABORTED: readonly never[] = [];
 
 type Offsets = Pick<Partition, "highWatermark" | "lastStableOffset" | "logStartOffset">;
@@ -40,7 +40,7 @@ export async function readRecords(
     }
     return { records, highWatermark, lastStableOffset, logStartOffset, abortedTransactions };
   } catch (error) {
-    records.lease.release();
+    records.bufferRef.release();
     throw error;
   }
 }

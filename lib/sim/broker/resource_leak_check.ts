@@ -74,7 +74,7 @@ function resourcesOf({ traffic, services: { fetchBudget, delayedFetches, storage
     "unanswered requests": traffic.requestsInFlight,
     "request bytes": traffic.budget.heldBytes + traffic.budget.partialBytes,
     [PARTIAL_REQUESTS]: traffic.budget.partialBytes,
-    "leased request buffers": traffic.buffers.leases,
+    "unreleased request buffers": traffic.buffers.pieces,
     "parked fetches": delayedFetches.size,
     "fetches that wait for memory": fetchBudget.waiting,
     "fetched bytes": fetchBudget.usedBytes,

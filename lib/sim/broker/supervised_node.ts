@@ -5,7 +5,7 @@
 import { DeadlineExceeded, IoFailed } from "../../io/mod.ts";
 import { NodeSettings } from "../../config/mod.ts";
 import { type NodeTuning, RepairPostponed, type RunningNode, startNode } from "../../node/mod.ts";
-import { CorruptLog, DataDirectoryRefused, StorageFenced } from "../../storage/mod.ts";
+import { CorruptLog, DataDirectoryRefused, StorageFailed } from "../../storage/mod.ts";
 import type { ProcessMeter } from "../../admin/mod.ts";
 import type { Exit, Incarnation, Machine } from "../machine.ts";
 import type { DiskFault, ProcessFault } from "../plan.ts";
@@ -230,7 +230,7 @@ function isDiskError(error: unknown): boolean {
   if (error instanceof DataDirectoryRefused) {
     return error.cause instanceof IoFailed && (error.cause.code === "EIO" || error.cause.code === "ENOSPC");
   }
-  return error instanceof IoFailed || error instanceof StorageFenced || error instanceof DeadlineExceeded;
+  return error instanceof IoFailed || error instanceof StorageFailed || error instanceof DeadlineExceeded;
 }
 
 /** Reports zero memory and CPU usage, because a simulated process has none to measure. */

@@ -97,7 +97,7 @@ async function batchesOf({ node, log }: Replica, from: number): Promise<readonly
         next = lastOffsetOf(chunk, at) + 1;
       });
     }
-    read.lease.release();
+    read.bufferRef.release();
   }
   return batches;
 }
@@ -115,7 +115,7 @@ async function visibleBatchesOf({ node, log }: Replica, from: number): Promise<r
         next = lastOffsetOf(chunk, at) + 1;
       });
     }
-    records.lease.release();
+    records.bufferRef.release();
   }
   return batches;
 }

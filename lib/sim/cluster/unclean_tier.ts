@@ -1,5 +1,5 @@
 /**
- * Simulates unclean leader elections. The nodes with the replicas of a topic take turns to be down, so that often only a replica without
+ * Simulates unclean leader elections. The nodes with the replicas of a topic are down alternately, so that often only a replica without
  * the latest records runs. The other nodes have no replica of this topic, and keep a majority for the controller.
  */
 import { drawKnobs } from "../broker/knobs.ts";
@@ -15,10 +15,10 @@ import { drawBalancerKnobs, isBalanced } from "./load_balancer.ts";
 import { drawReplicationKnobs, withRoom } from "./tier.ts";
 
 /** Time for the cluster to start and to create the topic. */
-const FIRST_TURN_AT_MS = 1_500;
-/** Minimum and maximum duration of a turn. */
-const TURN_MS = [1_200, 3_000] as const;
-/** Fraction of the turns in which only one replica runs. */
+const FIRST_ROUND_AT_MS = 1_500;
+/** Minimum and maximum duration of a round. */
+const ROUND_MS = [1_200, 3_000] as const;
+/** Fraction of the rounds in which only one replica runs. */
 const ALONE_CHANCE = 0.8;
 /** Fraction of the runs without compaction that have a load balancer. Followers never serve reads of a compacted topic. */
 const BALANCED_CHANCE = 0.6;
@@ -28,12 +28,12 @@ const BALANCED_CHANCE = 0.6;
  */
 const OTHER_FAULTS: ReadonlySet<Fault["kind"]> = new Set(["kill", "powerLoss", "stop", "reset", "syncFails", "writeFails"]);
 
-/** Returns crashes of the nodes 1 to `replicas`. In each turn, another one of these nodes runs, and the others are usually down. */
-function drawTurns(draws: Draws, replicas: number): readonly Fault[] {
+/** Returns crashes of the nodes 1 to `replicas`. In each round, another one of these nodes runs, and the others are usually down. */
+function drawRounds(draws: Draws, replicas: number): readonly Fault[] {
   const faults: Fault[] = [];
   const downSince = new Map<number, number>();
   let survivor = 1 + draws.below(replicas);
-  for (let at = FIRST_TURN_AT_MS; at < UNCLEAN_MS || downSince.size > 0; at += Math.round(draws.between(...TURN_MS))) {
+  for (let at = FIRST_ROUND_AT_MS; at < UNCLEAN_MS || downSince.size > 0; at += Math.round(draws.between(...ROUND_MS))) {
     survivor = 1 + (survivor + draws.below(replicas - 1)) % replicas;
     const isAlone = draws.chance(ALONE_CHANCE);
     for (let node = 1; node <= replicas; node++) {
@@ -67,7 +67,7 @@ export const uncleanTier: Tier = {
       knobs: {
         ...withRoom(drawKnobs(draws("knobs"))),
         ...drawReplicationKnobs(draws("replication")),
-        // Segments are deleted or compacted several times in a turn.
+        // Segments are deleted or compacted several times in a round.
         "log.segmentBytes": atLeastOne(draws("segments").skewed(200, 4_000)),
         "log.retention.check.interval.ms": atLeastOne(draws("cleanup").skewed(100, 1_000)),
         ...balancer,
@@ -75,7 +75,7 @@ export const uncleanTier: Tier = {
         ...(isBalanced(balancer) && { "replication.retryMs": Math.ceil(draws("retry").between(10, 600)) }),
       },
       workloads: [workload, ...readers],
-      faults: [...drawTurns(draws("turns"), replicas), ...others].sort((a, b) => a.at - b.at),
+      faults: [...drawRounds(draws("turns"), replicas), ...others].sort((a, b) => a.at - b.at),
     };
   },
 

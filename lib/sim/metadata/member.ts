@@ -163,7 +163,7 @@ class MetadataMember implements Member {
   failed(error: unknown): void {
     const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
     const name = cause instanceof Error ? cause.name : "";
-    const isOfDisk = name === "IoFailed" || name === "DeadlineExceeded" || name === "StorageFenced";
+    const isOfDisk = name === "IoFailed" || name === "DeadlineExceeded" || name === "StorageFailed";
     if (!isOfDisk) this.#context.world.fail(`Node ${this.id} gave up: ${error instanceof Error ? error.stack : String(error)}`);
   }
 

@@ -102,9 +102,9 @@ export class Follower extends Actor {
     const bytes = Buffer.concat(batches.map((batch) => batch.bytes));
     this.run.largestBatchBytes = Math.max(this.run.largestBatchBytes, bytes.length);
     const endBefore = log.logEndOffset;
-    const lease = node.frames.lend(bytes);
+    const bufferRef = node.frames.lend(bytes);
     try {
-      log.appendCopy(bytes, lease, node.io.clock.wall());
+      log.appendCopy(bytes, bufferRef, node.io.clock.wall());
       for (const batch of batches) model.copied(batch);
       this.run.counts.appended++;
       this.left--;
@@ -113,7 +113,7 @@ export class Follower extends Actor {
       this.run.counts.refused++;
       return this.#failed(error, model, log);
     } finally {
-      lease.release();
+      bufferRef.release();
     }
     this.#readRecent(model, log, endBefore);
     this.#awaitSync(node, topic, model, log, batches.at(-1)!);
@@ -174,7 +174,7 @@ export class Follower extends Actor {
     if (read === null) throw new Violation(`${model.name}: the records from offset ${from} on are not in memory directly after an append`);
     const end = model.checkContent(read.chunks, from);
     if (end !== model.end) throw new Violation(`${model.name}: readRecent() returns offsets up to ${end}, expected ${model.end}`);
-    read.lease.release();
+    read.bufferRef.release();
   }
 
   #awaitSync(node: RunningNode, topic: TopicModel, model: PartitionModel, log: PartitionLog, last: StoredBatch): void {

@@ -99,7 +99,7 @@ export class Reader extends Actor {
   }
 
   #release(node: RunningNode, read: PartitionRead): void {
-    read.records.lease.release();
+    read.records.bufferRef.release();
     node.heldReads--;
     this.#settled(node);
   }

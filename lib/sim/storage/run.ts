@@ -12,7 +12,7 @@ import {
   type NodeStorage,
   openStorage,
   type PartitionLog,
-  StorageFenced,
+  StorageFailed,
   type StorageLog,
 } from "../../storage/mod.ts";
 import { PageCacheDisk } from "../disk/disk.ts";
@@ -159,8 +159,8 @@ export class StorageRun {
     this.watch(incarnation, stopping, () => {
       this.world.coveragePoint("sim.storage.closed");
       for (const topic of this.topics.all()) for (const model of topic.partitions) model.closedCleanly();
-      const { leases } = storage.buffers;
-      if (leases !== 0 && node.heldReads === 0) throw new Violation(`${leases} buffers were not released when the storage closed`);
+      const { pieces } = storage.buffers;
+      if (pieces !== 0 && node.heldReads === 0) throw new Violation(`${pieces} buffers were not released when the storage closed`);
       if (node.frames.lent !== 0 && node.heldReads === 0) {
         throw new Violation(`${node.frames.lent} borrowed buffers were not released when the storage closed`);
       }
@@ -282,7 +282,7 @@ export class StorageRun {
       if (error.code === "ENOSPC" && error.op.startsWith("sync") && has("syncFails")) return true;
       return error.code === "ENOSPC" ? has("diskFull") : error.code === "EIO" && has("syncFails", "writeFails", "readFails");
     }
-    if (error instanceof StorageFenced) return has("syncFails", "writeFails", "readFails", "syncStalls", "diskSlow", "pause", "drift");
+    if (error instanceof StorageFailed) return has("syncFails", "writeFails", "readFails", "syncStalls", "diskSlow", "pause", "drift");
     if (error instanceof DataDirectoryRefused) return error.cause !== undefined && this.isExplained(error.cause);
     if (error instanceof CorruptLog) return has("readFails");
     return error instanceof Closed;
@@ -418,7 +418,7 @@ async function adopt(io: Io, model: PartitionModel, log: PartitionLog | null): P
   const chunks: Uint8Array[] = [];
   try {
     for (let next = log.logStartOffset; next < log.logEndOffset;) {
-      const { chunks: piece, byteLength, lease } = await log.read(
+      const { chunks: piece, byteLength, bufferRef } = await log.read(
         next,
         log.logEndOffset,
         PIECE_BYTES,
@@ -427,7 +427,7 @@ async function adopt(io: Io, model: PartitionModel, log: PartitionLog | null): P
       );
       if (byteLength === 0) break;
       for (const chunk of piece) chunks.push(chunk.slice());
-      lease.release();
+      bufferRef.release();
       next = endOf(chunks.at(-1)!);
     }
   } catch (error) {
@@ -448,7 +448,7 @@ export async function readWhole(io: Io, model: PartitionModel, log: PartitionLog
   const seen = model.isCompacted ? new Set<number>() : null;
   const from = log.logStartOffset, end = log.durableEndOffset;
   for (let next = from; next < end;) {
-    const { chunks, byteLength, lease } = await log.read(next, end, PIECE_BYTES, true, io.deadlines.in("verify", READ_MS));
+    const { chunks, byteLength, bufferRef } = await log.read(next, end, PIECE_BYTES, true, io.deadlines.in("verify", READ_MS));
     if (byteLength === 0) {
       if (!model.isCompacted) throw new Violation(`${model.name}: a read at offset ${next} returns nothing, but the log ends at ${end}`);
       break;
@@ -456,7 +456,7 @@ export async function readWhole(io: Io, model: PartitionModel, log: PartitionLog
     const first = next;
     next = model.checkRead(chunks, next, end, seen);
     const copies = model.transactions.all.length === 0 ? [] : chunks.map((chunk) => chunk.slice());
-    lease.release();
+    bufferRef.release();
     if (copies.length > 0) checkVisible(model, copies, await log.abortedTransactions(first, next), false);
   }
   if (seen !== null) checkCompacted(model, seen, from, end, cleanedTo);

@@ -115,11 +115,11 @@ export class TransactionWriter extends Actor {
   #sendBatch(node: RunningNode, partition: Partition, batch: NewBatch): AppendResult {
     const bytes = batch.bytes.slice();
     this.run.largestBatchBytes = Math.max(this.run.largestBatchBytes, bytes.length);
-    const lease = node.frames.lend(bytes);
+    const bufferRef = node.frames.lend(bytes);
     const join = partition.joins.begin(this.#producerId, this.#epoch);
-    const result = partition.append(bytes, lease, { internal: false, acks: -1, isNewEpoch: this.#hasNewEpochs, join });
+    const result = partition.append(bytes, bufferRef, { internal: false, acks: -1, isNewEpoch: this.#hasNewEpochs, join });
     partition.joins.end(join);
-    lease.release();
+    bufferRef.release();
     return result;
   }
 
@@ -141,9 +141,9 @@ export class TransactionWriter extends Actor {
       return;
     }
     const log = node.storage.log(this.#topic.topicId, this.#partition)!;
-    const { chunks, lease } = log.readRecent(base, 1)!;
+    const { chunks, bufferRef } = log.readRecent(base, 1)!;
     const bytes = chunks[0]!.slice();
-    lease.release();
+    bufferRef.release();
     this.run.largestBatchBytes = Math.max(this.run.largestBatchBytes, bytes.length);
     const aborted = isCommit ? null : model.transactions.abortedOffsets(this.#producerId);
     const found = readEndTransactionMarker(bytes, 0)!;

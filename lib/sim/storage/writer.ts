@@ -110,12 +110,12 @@ export class Writer extends Actor {
     const { batch } = pending;
     const bytes = batch.bytes.slice();
     this.run.largestBatchBytes = Math.max(this.run.largestBatchBytes, bytes.length);
-    const lease = node.frames.lend(bytes);
+    const bufferRef = node.frames.lend(bytes);
     const endBefore = partition.logEndOffset;
     const acks = this.#knobs["acksOne"] === 1 ? 1 : -1;
-    const result = partition.append(bytes, lease, { internal: false, acks });
+    const result = partition.append(bytes, bufferRef, { internal: false, acks });
     if (!result.ok) {
-      lease.release();
+      bufferRef.release();
       counts.refused++;
       // The disk may have lost a file that it had reported as synced. The storage notices this only when it needs the file.
       if (this.run.mayMissData && node.storage.log(this.#topic.topicId, this.#partition)?.offlineReason != null) model.isUnknown = true;
@@ -129,7 +129,7 @@ export class Writer extends Actor {
       if (kept === null && this.run.mayMissData && result.baseOffset < model.start) {
         // The batch was deleted from the log. `model` does not have it either, because its content was read from the log after the disk had
         // lost data that it had reported as synced.
-        lease.release();
+        bufferRef.release();
         this.#forget(pending);
         return true;
       }
@@ -150,7 +150,7 @@ export class Writer extends Actor {
       }
       kept = model.appended(batch, result.baseOffset, partition.leaderEpoch, bytes.slice());
     }
-    lease.release();
+    bufferRef.release();
     pending.inFlight = true;
     const attempt = ++pending.attempt;
     const appendMs = this.run.knob("appendMs", 5000);

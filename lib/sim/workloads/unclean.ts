@@ -45,7 +45,7 @@ export const unclean: Workload = {
         ...restartKnobs(draws, 0.2),
         ...producerKnobs(draws, operations),
         ...{ acks0Share: 0, acks1Share: 0, plainShare: 0.5, together: 1, pauseMs: draws.between(0.4, 1) * UNCLEAN_MS / operations },
-        // Clients must find each new leader within its turn.
+        // Clients must find each new leader before it crashes again.
         ...{ requestTimeoutMs: 1_000, connectTimeoutMs: 500, deliveryTimeoutMs: 3_000, patienceMs: 2_000 },
         partitions: 1 + draws.below(3),
         replicas,

@@ -9,7 +9,7 @@
 import { type Io, IoFailed } from "../../io/mod.ts";
 import { syncFreshDirectories } from "./fresh_directories.ts";
 import type { SegmentSyncs } from "../log/log_syncs.ts";
-import { StorageFenced } from "../errors.ts";
+import { StorageFailed } from "../errors.ts";
 import type { GroupCommit } from "../wal/group_commit.ts";
 
 export class LargeCommits {
@@ -29,7 +29,7 @@ export class LargeCommits {
   /**
    * Writes the batches of a large group commit directly to their segments. Falls back to the WAL if they cannot be written there.
    * @returns null if the commit is not eligible to bypass the WAL, for example because it is too small.
-   * @throws {StorageFenced} if a sync fails.
+   * @throws {StorageFailed} if a sync fails.
    */
   writeBypassingWal(group: GroupCommit): Promise<void> | null {
     const parts = group.largeParts(this.#bytesMin);
@@ -51,7 +51,7 @@ export class LargeCommits {
         await syncFreshDirectories(this.#io, this.#topicsDirectory, parts.map(({ log }) => log));
       });
     } catch (error) {
-      throw error instanceof IoFailed ? new StorageFenced(error.message) : error;
+      throw error instanceof IoFailed ? new StorageFailed(error.message) : error;
     }
     // A deleted log skips its sync, but returns after a crash if its deletion is not durable yet.
     if (parts.some(({ log }) => log.isClosed)) return;

@@ -295,7 +295,7 @@ class Replay {
     if (entry.kind === "delete") return await this.#delete(log);
     if (!this.#changed.has(log)) log.repair.beginRecovery();
     this.#changed.add(log);
-    await log.inTurn(() => log.repair.trimToCheckpoint());
+    await log.runExclusive(() => log.repair.trimToCheckpoint());
     switch (entry.kind) {
       case "logStart":
         return await log.replayStart(entry.offset);
@@ -310,7 +310,7 @@ class Replay {
     log.close();
     this.#dependencies.forget(log);
     // Wait for a segment write in progress before removing the files.
-    return log.inTurn(async () => {
+    return log.runExclusive(async () => {
       log.discard();
       // A new log may use the same file names.
       log.store.forgetFiles(log.segments);

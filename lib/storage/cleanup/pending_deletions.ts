@@ -5,7 +5,7 @@
  * A partition can be reassigned to this node while its old log is being deleted. The new log then waits until the directory is free.
  */
 import { Closed, type Io, IoFailed, type Timer } from "../../io/mod.ts";
-import { StorageFenced } from "../errors.ts";
+import { StorageFailed } from "../errors.ts";
 import type { StoredLog } from "../log/partition_log.ts";
 import { isUuidDirectory, uuidOfDirectory } from "../directory/data_directory.ts";
 import type { LogTable } from "../log_table.ts";
@@ -60,14 +60,14 @@ export class PendingDeletions {
 
   /**
    * Waits until deleted logs no longer use this partition directory. A log calls this before it creates the directory.
-   * @throws {StorageFenced} if the old files could not be moved away. The next start removes them.
+   * @throws {StorageFailed} if the old files could not be moved away. The next start removes them.
    */
   async whenFree(directory: string): Promise<void> {
     try {
       await this.#vacating.get(directory);
       await this.#vacating.get(parentOf(directory));
     } catch (error) {
-      throw new StorageFenced(`Cannot create "${directory}": it still has the files of a deleted log: ${String(error)}`);
+      throw new StorageFailed(`Cannot create "${directory}": it still has the files of a deleted log: ${String(error)}`);
     }
   }
 

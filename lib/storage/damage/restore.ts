@@ -71,7 +71,7 @@ export class Restore {
         const { batches, nextOffset, copy } = await this.#nextCopy(offset, hole.nextOffset);
         const endPosition = batches.reduce((sum, { length }) => sum + length, position);
         if (copy.isCompacted || endPosition > hole.endPosition || baseOffsetOf(batches[0]!) !== offset) return false;
-        await log.inTurn(() => {
+        await log.runExclusive(() => {
           this.#checkUnchanged();
           return log.store.overwrite(segment, batches, position);
         });
@@ -117,7 +117,7 @@ export class Restore {
       if (from < nextOffset) await this.#nextCopy(from, nextOffset);
     }
     await this.#close(group.at(-1)!);
-    await log.inTurn(() => {
+    await log.runExclusive(() => {
       this.#checkUnchanged();
       return log.store.makeDirectory(); // It may have been lost together with the segment.
     });

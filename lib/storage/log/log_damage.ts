@@ -101,7 +101,7 @@ export class LogDamage {
 
   /**
    * Reads the offsets from `from` to `end` from the segment files. Adds the holes that it finds, and removes those that no longer exist.
-   * Must not be called within `StoredLog.inTurn`.
+   * Must not be called within `StoredLog.runExclusive`.
    */
   async check(from: number, end: number, options: CheckOptions = {}): Promise<void> {
     const log = this.#log;

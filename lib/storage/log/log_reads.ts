@@ -80,9 +80,9 @@ export class LogReads {
     const { highWatermark, uncleanEpoch, truncations } = log;
     const cleanedTo = Math.max(log.cleanedTo, log.purgeOffset);
     try {
-      const { chunks, lease } = await this.read(from, end, COPY_BYTES, true, deadline, false);
+      const { chunks, bufferRef } = await this.read(from, end, COPY_BYTES, true, deadline, false);
       const records = Buffer.concat(chunks);
-      lease.release();
+      bufferRef.release();
       if (log.truncations !== truncations) throw new RecordsUnavailable("Cannot copy records: the log has changed during the read");
       return { records, highWatermark, uncleanEpoch, isCompacted: log.isCompacted, cleanedTo, purgeOffset: log.purgeOffset };
     } catch (error) {
@@ -238,7 +238,7 @@ export class LogReads {
     visit: (bytes: Uint8Array, at: number, size: number) => boolean | void,
   ): Promise<void> {
     for (let next = from; next < end;) {
-      const { chunks, byteLength, lease } = await this.read(next, end, SCAN_BYTES, true, deadline);
+      const { chunks, byteLength, bufferRef } = await this.read(next, end, SCAN_BYTES, true, deadline);
       if (byteLength === 0) return;
       try {
         let stopped = false;
@@ -251,7 +251,7 @@ export class LogReads {
         }
         if (stopped) return;
       } finally {
-        lease.release();
+        bufferRef.release();
       }
     }
   }
@@ -277,7 +277,7 @@ export class LogReads {
       const read = written === 0 ? null : await this.#store.reader.read(segment, bounds, from, end, maxBytes, atLeastOne, deadline);
       if (read === null && bounds.isDense && from < fileEnd && segment !== log.segments.at(-1)) throw this.#gap(segment, from, fileEnd);
       if (log.filesReplaced === null && log.segments.includes(segment)) return read;
-      read?.lease.release();
+      read?.bufferRef.release();
     } catch (error) {
       if (log.filesReplaced === null && log.segments.includes(segment) && segment.truncations === truncations) {
         if (error instanceof CorruptLog || this.#damage.isRepairable && isFileDamage(error)) {

@@ -1,6 +1,6 @@
 /**
  * Makes the files of a log and its state in memory consistent after a restart, a truncation or an interrupted compaction. Never removes
- * records because of damage (HAZARDS W4, W8): a single node takes the log offline, and a cluster restores them (`log_damage.ts`). Runs during recovery, or within `StoredLog.inTurn`.
+ * records because of damage (HAZARDS W4, W8): a single node takes the log offline, and a cluster restores them (`log_damage.ts`). Runs during recovery, or within `StoredLog.runExclusive`.
  */
 import { type Io, IoFailed } from "../../io/mod.ts";
 import { hasValidCrc, lastOffsetOf, maxTimestampOf } from "../../protocol/records/mod.ts";

@@ -528,7 +528,7 @@ export class LogState {
   }
 
   /** Adds the next batches to the active segment and the tail. Starts a new segment if the active one is full. */
-  #add({ bytes, lease, isInNetworkBuffer }: BufferedBatches, baseOffset: number, end: number, nowMs: number): void {
+  #add({ bytes, bufferRef, isInNetworkBuffer }: BufferedBatches, baseOffset: number, end: number, nowMs: number): void {
     invariant(end > this.#end, "an append advances the log end");
     let segment = this.#segments.at(-1);
     const maxBefore = segment?.maxTimestamp ?? -1;
@@ -545,7 +545,7 @@ export class LogState {
       if (producerIdOf(bytes, at) >= 0) this.applyToProducers(bytes, at);
     }
     this.#end = end;
-    this.tail.push({ baseOffset, lastOffset: end - 1, segment, position, maxBefore, maxOffsetBefore, bytes, lease, isInNetworkBuffer });
+    this.tail.push({ baseOffset, lastOffset: end - 1, segment, position, maxBefore, maxOffsetBefore, bytes, bufferRef, isInNetworkBuffer });
   }
 
   /** Adds the sizes, offsets and timestamps of the batches to the state of a segment. */

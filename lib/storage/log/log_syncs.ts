@@ -60,7 +60,7 @@ export class LogSyncs {
     });
   }
 
-  /** Syncs the segment files and their directory at once. The caller must already have its turn in `SegmentSyncs`. */
+  /** Syncs the segment files and their directory at once. The caller must already run within `SegmentSyncs.run`. */
   async syncSegments(): Promise<void> {
     await this.#eachSegment((segment) => this.#store.sync(segment));
     await this.#store.syncNames().catch((error: unknown) => this.#failed(error, this.#state.segments));

@@ -6,7 +6,7 @@
  * truncating and replacing segments are written to the WAL first, and run one at a time, so that recovery can repeat them in the same order.
  * Sources: KIP-98, KIP-101, KIP-734.
  */
-import { Closed, type Deadline, invariant, type Lease, unpooled } from "../../io/mod.ts";
+import { type BufferRef, Closed, type Deadline, invariant, unpooled } from "../../io/mod.ts";
 import type { Uuid } from "../../protocol/ids.ts";
 import type { Int64 } from "../../protocol/int64.ts";
 import {
@@ -62,7 +62,7 @@ export interface LogDependencies extends StoreDependencies {
   readonly settings: StorageSettings;
   /** Runs the segment syncs of all logs one after the other. */
   readonly syncs: SegmentSyncs;
-  /** Checks whether an append is possible now. @throws {Overloaded} @throws {DiskFull} @throws {Closed} @throws {StorageFenced} */
+  /** Checks whether an append is possible now. @throws {Overloaded} @throws {DiskFull} @throws {Closed} @throws {StorageFailed} */
   admit(byteLength: number, internal: boolean): void;
   /** Adds appended batches to the current group commit. */
   commit(log: StoredLog, baseOffset: number, end: number, bytes: Uint8Array): void;
@@ -113,8 +113,8 @@ export class StoredLog implements PartitionLog, Participant {
   #isFollowing = false;
   /** Number of changes that wait or run. They may be waiting for a group commit, so a group commit that waited for them would deadlock. */
   #changeCount = 0;
-  /** Settles when the last operation queued by `inTurn` has finished. */
-  #turn: Promise<unknown> = Promise.resolve();
+  /** Settles when the last operation queued by `runExclusive` has finished. */
+  #lastExclusive: Promise<unknown> = Promise.resolve();
   /** Settles when the last operation queued by `rewriting` has finished. */
   #rewrites: Promise<unknown> = Promise.resolve();
 
@@ -135,7 +135,7 @@ export class StoredLog implements PartitionLog, Participant {
       changed: () => dependencies.damaged(this),
       count: dependencies.countDamage,
       report: storage.log,
-      whenFilesChanged: () => this.inTurn(() => Promise.resolve()),
+      whenFilesChanged: () => this.runExclusive(() => Promise.resolve()),
     });
     if (damage.isRepairable) this.store.onRecreated = (segment) => damage.suspectSegment(segment);
     this.#reads = new LogReads(state, this.store, damage, storage.decompressedBytesMax);
@@ -247,7 +247,7 @@ export class StoredLog implements PartitionLog, Participant {
 
   append(
     bytes: Uint8Array,
-    lease: Lease,
+    bufferRef: BufferRef,
     leaderEpoch: number,
     nowWallMs: number,
     internal = false,
@@ -265,18 +265,18 @@ export class StoredLog implements PartitionLog, Participant {
       end = lastOffsetOf(bytes, read) + 1;
     }
     invariant(read === bytes.length && read > 0, "only whole batches are appended");
-    const buffered = this.#buffer(bytes, lease);
+    const buffered = this.#buffer(bytes, bufferRef);
     this.#state.append(buffered, end, nowWallMs);
     this.#dependencies.commit(this, baseOffset, end, buffered.bytes);
     return { baseOffset, lastOffset: end - 1 };
   }
 
-  appendCopy(bytes: Uint8Array, lease: Lease, nowWallMs: number): void {
+  appendCopy(bytes: Uint8Array, bufferRef: BufferRef, nowWallMs: number): void {
     this.#state.phase.checkAppend();
     this.#dependencies.admit(bytes.length, true);
     this.#isFollowing = true;
     const logEnd = this.#state.end;
-    const buffered = this.#buffer(bytes, lease);
+    const buffered = this.#buffer(bytes, bufferRef);
     this.#state.appendCopy(buffered, nowWallMs);
     // Store the log end in the WAL, not the offset of the first batch. Recovery then knows that a gap before this batch is intended, and
     // that no records are missing.
@@ -311,7 +311,7 @@ export class StoredLog implements PartitionLog, Participant {
 
   async writeBypassingWal(end: number): Promise<boolean> {
     try {
-      return await this.inTurn(() => this.#writeBypassingWal(end));
+      return await this.runExclusive(() => this.#writeBypassingWal(end));
     } catch (error) {
       if (!this.isClosed) throw error;
       return false;
@@ -449,21 +449,21 @@ export class StoredLog implements PartitionLog, Participant {
   }
 
   /** Runs `work` after all earlier calls have finished, so that only one operation at a time changes the files. */
-  inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#turn.then(work);
+  runExclusive<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#lastExclusive.then(work);
     // Errors go to the caller only. The next operation runs in any case.
-    this.#turn = done.then(() => {}, () => {});
+    this.#lastExclusive = done.then(() => {}, () => {});
     return done;
   }
 
   /** Writes all durable batches that are still in memory to the segment files, without a sync. */
   flush(): Promise<void> {
-    return this.inTurn(() => this.#writeAll());
+    return this.runExclusive(() => this.#writeAll());
   }
 
   /** Writes up to `bytesMax` of durable batches from memory to a segment file. Exceeds the limit only if a single append is larger. */
   async flushSome(bytesMax: number): Promise<void> {
-    await this.inTurn(() => this.#writeSome(bytesMax));
+    await this.runExclusive(() => this.#writeSome(bytesMax));
   }
 
   /** Frees the memory of a closed log. */
@@ -488,7 +488,7 @@ export class StoredLog implements PartitionLog, Participant {
     if (start === bytes.length) return;
     const rest = start === 0 ? bytes : bytes.subarray(start);
     if (!this.#state.continueAt(first, baseOffset)) return;
-    const buffered = staysValid ? { bytes: rest, lease: unpooled, isInNetworkBuffer: false } : this.#buffer(rest, null);
+    const buffered = staysValid ? { bytes: rest, bufferRef: unpooled, isInNetworkBuffer: false } : this.#buffer(rest, null);
     this.#state.appendCopy(buffered, this.#dependencies.io.clock.wall());
     this.#markDurable(this.#state.end);
     this.#dependencies.changed(this);
@@ -496,7 +496,7 @@ export class StoredLog implements PartitionLog, Participant {
 
   /** Moves the log start to `offset` during recovery. If `offset` is above the log end, empties the log and continues at `offset`. */
   replayStart(offset: number): Promise<void> {
-    return this.inTurn(async () => {
+    return this.runExclusive(async () => {
       if (offset > this.#state.end) return await this.#reset(offset);
       this.#state.moveStart(offset);
       this.#dependencies.changed(this);
@@ -575,12 +575,12 @@ export class StoredLog implements PartitionLog, Participant {
 
   /** Truncates the log to `offset` during recovery. A batch that contains `offset` is removed whole. */
   replayTruncate(offset: number): Promise<void> {
-    return this.inTurn(() => this.#truncate(offset));
+    return this.runExclusive(() => this.#truncate(offset));
   }
 
   /** Reports segment files that are missing or too short, and removes unused files. Runs after startup. */
   inspect(): Promise<void> {
-    return this.inTurn(() => this.repair.inspect());
+    return this.runExclusive(() => this.repair.inspect());
   }
 
   /** Runs background work on the files of this log. Ignores errors if the log was deleted meanwhile. */
@@ -596,14 +596,14 @@ export class StoredLog implements PartitionLog, Participant {
   // ── appends ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Returns the batches in a buffer that the tail can keep. Small appends are copied. Large ones stay in the caller's buffer. */
-  #buffer(bytes: Uint8Array, lease: Lease | null): BufferedBatches {
-    if (lease !== null && bytes.length > this.#dependencies.settings.copyBytesMax) {
-      lease.retain();
-      return { bytes, lease, isInNetworkBuffer: true };
+  #buffer(bytes: Uint8Array, bufferRef: BufferRef | null): BufferedBatches {
+    if (bufferRef !== null && bytes.length > this.#dependencies.settings.copyBytesMax) {
+      bufferRef.retain();
+      return { bytes, bufferRef, isInNetworkBuffer: true };
     }
     const copy = this.#dependencies.pool.take(bytes.length);
     copy.bytes.set(bytes);
-    return { bytes: copy.bytes, lease: copy, isInNetworkBuffer: false };
+    return { bytes: copy.bytes, bufferRef: copy, isInNetworkBuffer: false };
   }
 
   #markDurable(end: number): void {
@@ -612,11 +612,11 @@ export class StoredLog implements PartitionLog, Participant {
 
   // ── changes that are written to the WAL first ─────────────────────────────────────────────────────────────────────
 
-  /** Like `inTurn`, for work that waits for a group commit. */
+  /** Like `runExclusive`, for work that waits for a group commit. */
   async #queueChange<T>(work: () => Promise<T>): Promise<T> {
     this.#changeCount++;
     try {
-      return await this.inTurn(work);
+      return await this.runExclusive(work);
     } finally {
       this.#changeCount--;
     }
@@ -708,7 +708,7 @@ export class StoredLog implements PartitionLog, Participant {
 
   // ── writes from memory to the segment files ───────────────────────────────────────────────────────────────────────
 
-  /** Writes all durable batches to the segment files, without a sync. Like the other writes, it must run within `inTurn`. */
+  /** Writes all durable batches to the segment files, without a sync. Like the other writes, it must run within `runExclusive`. */
   async #writeAll(): Promise<void> {
     while (await this.#writeSome(WRITE_BYTES_MAX));
   }

@@ -3,17 +3,17 @@
  * its group commit to the WAL, and is later written to its segment together with other batches. Until then, reads are served from here.
  * Does no I/O.
  */
-import { type Lease } from "../../io/mod.ts";
+import { type BufferRef } from "../../io/mod.ts";
 import type { Int64 } from "../../protocol/mod.ts";
 import { baseOffsetOf, batchSize, lastOffsetOf } from "../../protocol/records/mod.ts";
 import type { LogRead } from "../types.ts";
 import type { Segment } from "./segments/segment.ts";
 
-/** Batches in a buffer that stays valid until `lease` is released. */
+/** Batches in a buffer that stays valid until `bufferRef` is released. */
 export interface BufferedBatches {
   /** Consecutive whole batches. */
   readonly bytes: Uint8Array;
-  readonly lease: Lease;
+  readonly bufferRef: BufferRef;
   /** Whether `bytes` points into a network buffer. That buffer cannot be reused until the bytes are written to their segment. */
   readonly isInNetworkBuffer: boolean;
 }
@@ -105,7 +105,7 @@ export class Tail {
 
   /** Removes the oldest `count` entries after they were written to their segment. */
   shift(count: number): void {
-    for (let i = 0; i < count; i++) this.#entries[this.#head++]!.lease.release();
+    for (let i = 0; i < count; i++) this.#entries[this.#head++]!.bufferRef.release();
     if (this.#head === this.#entries.length) {
       this.#entries.length = 0;
       this.#head = this.#durable = 0;
@@ -119,7 +119,7 @@ export class Tail {
   /** Removes and returns all entries. */
   clear(): TailEntry[] {
     const dropped = this.#entries.slice(this.#head);
-    for (const { lease } of dropped) lease.release();
+    for (const { bufferRef } of dropped) bufferRef.release();
     this.#entries = [];
     this.#head = this.#durable = 0;
     return dropped;
@@ -131,23 +131,23 @@ export class Tail {
    */
   read(from: number, end: number, maxBytes: number, atLeastOne: boolean): LogRead {
     const chunks: Uint8Array[] = [];
-    const leases: Lease[] = [];
+    const bufferRefs: BufferRef[] = [];
     let byteLength = 0;
     for (let i = this.#find(from); i < this.#entries.length; i++) {
-      const { bytes, lease, baseOffset, lastOffset } = this.#entries[i]!;
+      const { bytes, bufferRef, baseOffset, lastOffset } = this.#entries[i]!;
       if (baseOffset >= end) break;
       const bytesLeft = maxBytes - byteLength;
       const whole = baseOffset >= from && lastOffset < end && bytes.length <= bytesLeft;
       const [start, stop] = whole ? [0, bytes.length] : batchesWithin(bytes, from, end, bytesLeft, atLeastOne && byteLength === 0);
       if (stop > start) {
         chunks.push(start === 0 && stop === bytes.length ? bytes : bytes.subarray(start, stop));
-        lease.retain();
-        leases.push(lease);
+        bufferRef.retain();
+        bufferRefs.push(bufferRef);
         byteLength += stop - start;
       }
       if (stop < bytes.length) break;
     }
-    return { chunks, byteLength, lease: leases.length === 1 ? leases[0]! : new Leases(leases) };
+    return { chunks, byteLength, bufferRef: bufferRefs.length === 1 ? bufferRefs[0]! : new BufferRefs(bufferRefs) };
   }
 
   /** Returns the log end offset that a truncation to `offset` would produce. `offset` must be between `start` and the log end. */
@@ -192,18 +192,18 @@ export function batchesWithin(
   return [start, stop];
 }
 
-class Leases implements Lease {
-  readonly #leases: readonly Lease[];
+class BufferRefs implements BufferRef {
+  readonly #bufferRefs: readonly BufferRef[];
 
-  constructor(leases: readonly Lease[]) {
-    this.#leases = leases;
+  constructor(bufferRefs: readonly BufferRef[]) {
+    this.#bufferRefs = bufferRefs;
   }
 
   retain(): void {
-    for (const lease of this.#leases) lease.retain();
+    for (const bufferRef of this.#bufferRefs) bufferRef.retain();
   }
 
   release(): void {
-    for (const lease of this.#leases) lease.release();
+    for (const bufferRef of this.#bufferRefs) bufferRef.release();
   }
 }

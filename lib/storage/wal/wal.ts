@@ -3,11 +3,11 @@
  * while the next one collects new entries.
  *
  * Raft entries skip the queue, so that producer traffic cannot delay consensus (principle 8 in docs/internals/architecture.md).
- * After a failed or hung sync, the node is fenced: it never syncs again (HAZARDS W1, W2).
+ * After a failed or hung sync, the WAL never syncs again (HAZARDS W1, W2).
  */
 import { Closed, type Deadline, DeadlineExceeded, EXIT_SOFTWARE, type Io, IoFailed, Overloaded } from "../../io/mod.ts";
 import { Histogram } from "../../telemetry/mod.ts";
-import { StorageFenced } from "../errors.ts";
+import { StorageFailed } from "../errors.ts";
 import type { EntryBuffer } from "./entry.ts";
 import { alignFrame, type WalPosition } from "./frame.ts";
 import type { WalFile, WalFiles } from "./file.ts";
@@ -93,7 +93,7 @@ export class Wal {
   readonly commitSeconds = new Histogram();
   readonly recentCommits = new RecentDurations();
   #writtenBytes = 0;
-  #fenced: StorageFenced | null = null;
+  #failure: StorageFailed | null = null;
   #closing = false;
   #drained: (() => void) | null = null;
   #paused = false;
@@ -127,11 +127,11 @@ export class Wal {
   get paused(): boolean {
     return this.#paused;
   }
-  get fenced(): StorageFenced | null {
-    return this.#fenced;
+  get failure(): StorageFailed | null {
+    return this.#failure;
   }
   get state(): "ok" | "stalled" | "failed" {
-    return this.#fenced !== null ? "failed" : this.#stalls.isStalled ? "stalled" : "ok";
+    return this.#failure !== null ? "failed" : this.#stalls.isStalled ? "stalled" : "ok";
   }
   /** Milliseconds since the current commit began, or 0 if there is none. */
   get runningMs(): number {
@@ -142,9 +142,9 @@ export class Wal {
     this.#pauseListeners.push(listener);
   }
 
-  /** Checks whether an append can be queued. @throws {Overloaded} @throws {Closed} @throws {StorageFenced} */
+  /** Checks whether an append can be queued. @throws {Overloaded} @throws {Closed} @throws {StorageFailed} */
   admit(byteLength: number, internal: boolean): void {
-    if (this.#fenced !== null) throw this.#fenced;
+    if (this.#failure !== null) throw this.#failure;
     if (this.#closing) throw new Closed("storage");
     const { queueBytesMax, queueBytesReserved } = this.#settings;
     const limit = internal ? queueBytesMax + queueBytesReserved : queueBytesMax;
@@ -190,10 +190,10 @@ export class Wal {
   }
 
   /** Stops all commits and the node. Waiting entries fail with an unknown outcome, and new ones are refused. */
-  fence(why: string): void {
-    if (this.#fenced !== null) return;
-    this.#io.coveragePoint("storage.wal.fenced");
-    const error = this.#fenced = new StorageFenced(`Cannot commit: ${why}; the outcome of pending writes is unknown`);
+  fail(why: string): void {
+    if (this.#failure !== null) return;
+    this.#io.coveragePoint("storage.wal.failed");
+    const error = this.#failure = new StorageFailed(`Cannot commit: ${why}; the outcome of pending writes is unknown`);
     this.#host.healthChanged();
     this.#signal();
     const groups = [this.#urgent, ...this.#queue.splice(0)];
@@ -207,14 +207,16 @@ export class Wal {
   /** Refuses new entries, and resolves when all waiting ones are committed or have failed. */
   async close(): Promise<void> {
     this.#closing = true;
-    if (this.#fenced === null && (this.#running !== null || this.#waiting())) await new Promise<void>((resolve) => this.#drained = resolve);
+    if (this.#failure === null && (this.#running !== null || this.#waiting())) {
+      await new Promise<void>((resolve) => this.#drained = resolve);
+    }
     this.#stalls.close();
     await this.#files.stop();
-    if (this.#fenced === null) await this.#files.close(this.#file);
+    if (this.#failure === null) await this.#files.close(this.#file);
   }
 
   #refusal(): Error | null {
-    return this.#fenced ?? (this.#closing ? new Closed("storage") : null);
+    return this.#failure ?? (this.#closing ? new Closed("storage") : null);
   }
 
   #gathering(byteLength: number): GroupCommit {
@@ -245,7 +247,7 @@ export class Wal {
 
   /** Starts the next commit if possible. @param isProbe true to run an empty commit if commits are paused, to detect a hung disk. */
   #pump(isProbe = false): void {
-    if (this.#running !== null || this.#fenced !== null) return;
+    if (this.#running !== null || this.#failure !== null) return;
     if (!this.#waiting()) return this.#drained?.();
     // Commit Raft's entries even when memory is full. Also commit if a caller waits for a queued entry, because that caller may block the
     // segment writes that would free memory.
@@ -275,7 +277,7 @@ export class Wal {
       this.#running = null;
       this.#stalls.commitEnded();
       this.#queue.unshift(group);
-      if (!(error instanceof IoFailed && error.code === "ENOSPC")) return this.fence(describe(error));
+      if (!(error instanceof IoFailed && error.code === "ENOSPC")) return this.fail(describe(error));
       this.#io.coveragePoint("storage.wal.no_space");
       return this.#host.outOfSpace();
     }
@@ -286,7 +288,7 @@ export class Wal {
     this.recentCommits.add(startedAt, now);
     const { byteLength, next } = written;
     this.#writtenBytes += byteLength;
-    if (this.#fenced !== null) return;
+    if (this.#failure !== null) return;
     this.#queuedBytes -= group.batchesBytes;
     this.#stalls.diskResponded();
     // Update the position together with the callbacks, without `await` in between. Otherwise a checkpoint could record a position that the
@@ -296,7 +298,7 @@ export class Wal {
       group.committed();
       this.#host.committed(byteLength, group.appends, group.bypassedBytes);
     } catch (error) {
-      return this.fence(describe(error));
+      return this.fail(describe(error));
     }
     this.#recycle(group);
     this.#signal();
@@ -320,7 +322,7 @@ export class Wal {
     const bypass = this.#host.writeBypassingWal(group);
     if (bypass !== null) await this.#io.deadlines.guard(this.#deadline("wal.writeAhead"), "the segments of a large commit", bypass);
     // If another sync has failed meanwhile, the segments may lack records that their states contain.
-    if (this.#fenced !== null) throw this.#fenced;
+    if (this.#failure !== null) throw this.#failure;
     const estimate = group.entriesBytes + group.batchesBytes - group.bypassedBytes + 4096;
     const { file: { preallocatedBytes }, position } = { file: this.#file, position: this.#at.position };
     const full = position > 0 && position + estimate > Math.max(preallocatedBytes, this.#settings.walFileBytes);
@@ -356,7 +358,7 @@ export class Wal {
       await this.#file.file.sync(this.#deadline("wal.sync"));
     } catch (error) {
       // Never retry a sync, not even after ENOSPC: after a failed sync, it is unknown which data is on disk.
-      throw error instanceof DeadlineExceeded ? error : new StorageFenced(describe(error));
+      throw error instanceof DeadlineExceeded ? error : new StorageFailed(describe(error));
     }
   }
 
@@ -369,7 +371,7 @@ export class Wal {
     }
     const next = await this.#files.take(this.#at.generation + 1).catch((error: unknown) => {
       // The directory entry of the new file may not be on disk. Never retry the sync: it could report success without writing anything.
-      throw error instanceof IoFailed && error.op === "sync directory" ? new StorageFenced(error.message) : error;
+      throw error instanceof IoFailed && error.op === "sync directory" ? new StorageFailed(error.message) : error;
     });
     const previous = this.#file;
     this.#file = next;
@@ -380,7 +382,7 @@ export class Wal {
   /** Pauses or resumes producers, depending on how full the queue is. Never pauses while appends are refused, so that they fail fast. */
   #signal(): void {
     const limit = this.#settings.queueBytesMax * (this.#paused ? RESUME_SHARE : PAUSE_SHARE);
-    const paused = this.#waitingBytes > limit && this.#fenced === null && !this.#host.refusesAppends();
+    const paused = this.#waitingBytes > limit && this.#failure === null && !this.#host.refusesAppends();
     if (paused === this.#paused) return;
     this.#paused = paused;
     for (const listener of this.#pauseListeners) listener(paused);

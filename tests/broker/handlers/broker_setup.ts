@@ -6,7 +6,7 @@ import type { RequestContext } from "../../../lib/broker/handler.ts";
 import type { Services } from "../../../lib/broker/services.ts";
 import { UnansweredAppends } from "../../../lib/broker/produce/unanswered_appends.ts";
 import type { TopicConfig } from "../../../lib/config/mod.ts";
-import { type Deadline, type Lease, unpooled } from "../../../lib/io/mod.ts";
+import { type BufferRef, type Deadline, unpooled } from "../../../lib/io/mod.ts";
 import { producerId, ZERO_UUID } from "../../../lib/protocol/mod.ts";
 import { type Partition, ReplicaSet } from "../../../lib/replication/mod.ts";
 import type { BrokerImage, TopicImage } from "../../../lib/state/metadata/image.ts";
@@ -39,8 +39,8 @@ export class TestBroker {
   readonly storage = new MemoryStorage();
   readonly replicaSet: ReplicaSet;
   readonly services: Services;
-  /** Leases of unsent responses. `sent()` releases them. */
-  readonly held: Lease[] = [];
+  /** Buffer references of unsent responses. `sent()` releases them. */
+  readonly held: BufferRef[] = [];
   /** Callbacks for the disconnect of the client. */
   readonly whenInterrupted = new Set<() => void>();
   /** Reasons for which handlers closed the connection. */
@@ -89,7 +89,7 @@ export class TestBroker {
         listener: "PLAINTEXT",
         remote: address,
         local: address,
-        gateway: null,
+        onlyBroker: null,
         isForwarded: false,
         principal: "User:ANONYMOUS",
         clientSoftwareName: "",
@@ -99,10 +99,10 @@ export class TestBroker {
       clientId: "test",
       apiVersion,
       deadline: this.deadline(60_000),
-      lease: unpooled,
+      bufferRef: unpooled,
       services: this.services,
       unansweredAppends: this.unansweredAppends,
-      holdUntilSent: (lease) => this.held.push(lease),
+      holdUntilSent: (bufferRef) => this.held.push(bufferRef),
       isGone: false,
       whenInterrupted: (fire) => {
         this.whenInterrupted.add(fire);
@@ -127,11 +127,11 @@ export class TestBroker {
 
   /** Simulates that all responses have been sent. */
   sent(): void {
-    for (const lease of this.held.splice(0)) lease.release();
+    for (const bufferRef of this.held.splice(0)) bufferRef.release();
   }
 }
 
 /** Runs all pending microtasks. */
 export async function settle(): Promise<void> {
-  for (let turn = 0; turn < 200; turn++) await Promise.resolve();
+  for (let tick = 0; tick < 200; tick++) await Promise.resolve();
 }

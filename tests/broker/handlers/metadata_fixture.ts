@@ -44,11 +44,11 @@ export async function startBroker(settings: Record<string, unknown> = {}): Promi
     advertised: seen,
     async ask<Req, Res>(handler: Handler<Req, Res>, version: number, request: unknown, listener = "PLAINTEXT"): Promise<Res> {
       const context = {
-        connection: { id: 1, listener, gateway: null, remote: { host: "10.0.0.7", port: 50_000 }, principal: "User:ANONYMOUS" },
+        connection: { id: 1, listener, onlyBroker: null, remote: { host: "10.0.0.7", port: 50_000 }, principal: "User:ANONYMOUS" },
         clientId: "test",
         apiVersion: version,
         deadline: soon(),
-        lease: unpooled,
+        bufferRef: unpooled,
         services,
       } as unknown as RequestContext;
       const asked = pass(handler.api.request, version, request as Draft<typeof handler.api.request>);

@@ -178,7 +178,7 @@ test("a leader tries again if the coordinator does not know its new topic yet, a
 });
 
 test("offsets never follow the marker of their transaction, whenever it is written", async () => {
-  for (let turns = 0; turns < 12; turns++) {
+  for (let ticks = 0; ticks < 12; ticks++) {
     const producer = new TransactionalProducer(11);
     await producer.init();
     const { node, producerId, producerEpoch } = producer;
@@ -190,12 +190,12 @@ test("offsets never follow the marker of their transaction, whenever it is writt
     transactions.addPartitions = async (...request) => {
       const reply = await addPartitions(...request);
       let written = Promise.resolve();
-      for (let turn = 0; turn < turns; turn++) written = written.then(() => {});
+      for (let tick = 0; tick < ticks; tick++) written = written.then(() => {});
       void written.then(() => node.markers.write({ ...marker, partitions: new Map([[OFFSETS_TOPIC, [partition]]]) }, node.deadline()));
       return reply;
     };
     await producer.commitOffset(5);
-    expect([turns, node.replicaSet.byName(OFFSETS_TOPIC, partition)!.isInTransaction(producerId, producerEpoch)]).toEqual([turns, false]);
+    expect([ticks, node.replicaSet.byName(OFFSETS_TOPIC, partition)!.isInTransaction(producerId, producerEpoch)]).toEqual([ticks, false]);
   }
 });
 

@@ -119,12 +119,12 @@ describe("with one flipped bit in any file", () => {
       const left = await stoppedNode(how);
       const bringBack = await savedFiles(left.disk);
       const outcomes = new Map<string, number>();
-      let turn = 0;
+      let round = 0;
       expect(await start(left)).toBe("served");
       await bringBack();
       for (const [path, content] of await eachFile(left.disk)) {
         const bits = content.length * 8;
-        const { first, step, isSample } = steps(Math.max(1, Math.ceil(bits / 8)) | 1, turn++);
+        const { first, step, isSample } = steps(Math.max(1, Math.ceil(bits / 8)) | 1, round++);
         const apart = path.endsWith(".log") && !isSample ? SEGMENT_BITS_AMONG : 1;
         for (let bit = first * apart; bit < bits; bit += step * apart) {
           await bringBack();

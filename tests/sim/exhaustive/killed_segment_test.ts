@@ -27,7 +27,7 @@ async function readOn(log: PartitionLog, from: number): Promise<{ readonly bytes
         chunks.push(Buffer.from(chunk));
         for (let at = 0; at < chunk.length; at += batchSize(chunk, at)) next = baseOffsetOf(chunk, at) + 1;
       }
-      read.lease.release();
+      read.bufferRef.release();
     } catch (error) {
       if (!(error instanceof CorruptLog)) throw error;
       return { bytes: Buffer.concat(chunks), isRefused: true };

@@ -130,7 +130,7 @@ export class StoppedLog {
         at += chunk.length;
       }
       next = at < this.truth.length ? baseOffsetOf(this.truth, at) : this.end;
-      read.lease.release();
+      read.bufferRef.release();
     }
     return null;
   }

@@ -98,7 +98,7 @@ export const PLANTED: readonly PlantedBug[] = [
     "    this.producers.restore(producers, end, saved.committedProducers, saved.endedTransactions);\n",
     "",
   ),
-  bug("a borrowed buffer is used without retaining it", "log/partition_log.ts", "      lease.retain();\n", ""),
+  bug("a borrowed buffer is used without retaining it", "log/partition_log.ts", "      bufferRef.retain();\n", ""),
   bug(
     "Raft's term is not stored",
     "raft/raft_store.ts",

@@ -19,7 +19,7 @@ interface ReadableFiles {
 
 /** Minimum size of a read. Small batches are read together, because the reader will probably need the next ones too. */
 const READ_BYTES_MIN = 16 * 1024;
-export const EMPTY_READ: LogRead = { chunks: [], byteLength: 0, lease: unpooled };
+export const EMPTY_READ: LogRead = { chunks: [], byteLength: 0, bufferRef: unpooled };
 
 export class SegmentReader {
   readonly #pool: BufferPool;
@@ -90,7 +90,7 @@ export class SegmentReader {
           const { stop, after } = intactAfter(bounds, bytes, start, segment.written - position, end, maxBytes);
           segment.leaveCursor(after, position + stop);
           keep = true;
-          return { chunks: [bytes.subarray(start, stop)], byteLength: stop - start, lease: piece };
+          return { chunks: [bytes.subarray(start, stop)], byteLength: stop - start, bufferRef: piece };
         }
         // The buffer has no complete batch from `from` on. If batches were skipped, continue after them. Otherwise, use a larger buffer.
         if (start > 0) {

@@ -1,4 +1,4 @@
-/** Decides whether two nodes may connect to each other. Both sides of a new connection check the same rules. */
+/** Decides whether two nodes may connect to each other. Both sides check the same rules. The message is `Hello` in `messages.ts`. */
 import { type NodeId, PEER_VERSIONS, type Uuid } from "../protocol/mod.ts";
 import type { RoundTrips } from "./round_trips.ts";
 

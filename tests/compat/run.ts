@@ -11,7 +11,10 @@ import { franzGoTests, javaTools, kcat, nodePackage, python } from "./support/in
 import { run } from "./support/process.ts";
 import { keepSeen } from "./support/seen.ts";
 
+/** The two with the longest tests come first, so that the others run beside them. */
 const clients: Readonly<Record<string, () => Promise<unknown>>> = {
+  barnabas_client: javaTools,
+  differential: javaTools,
   kcat,
   kafkajs: () => nodePackage("kafkajs"),
   platformatic: () => nodePackage("platformatic"),
@@ -19,16 +22,14 @@ const clients: Readonly<Record<string, () => Promise<unknown>>> = {
   kafka_python: () => python("kafka_python"),
   java: javaTools,
   franz_go: franzGoTests,
-  differential: javaTools,
   openapi_client: () => nodePackage("openapi_client"),
-  barnabas_client: javaTools,
   cli: javaTools,
   pages: javaTools,
 };
 
 /** Most scenarios spend their time waiting for the heartbeats and long polls of a client, so several of them can share two cores. */
 const CONCURRENT_TESTS = 3;
-/** Clients whose tests keep two cores busy. The others run two at a time. */
+/** Clients whose tests keep two cores busy. The others run three at a time. */
 const BUSY = ["java", "franz_go"];
 
 const records = process.argv.includes("--record");
@@ -59,7 +60,7 @@ if (process.argv.includes("--install")) process.exit(0);
 const alone = installed.filter((client) => testsCluster || records || BUSY.includes(client));
 for (const client of alone) await runTests(client);
 const others = installed.filter((client) => !alone.includes(client)).values();
-await Promise.all([1, 2].map(async () => {
+await Promise.all([1, 2, 3].map(async () => {
   for (const client of others) await runTests(client);
 }));
 console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);

@@ -9,8 +9,8 @@ import { isNodeVersion, node } from "../compat/support/install.ts";
 import { type Finished, run } from "../compat/support/process.ts";
 
 const root = join(import.meta.dir, "../..");
-/** Number of test files that run at the same time, each in its own process. */
-const CONCURRENT_FILES = 2;
+/** Number of test files that run at the same time, each in its own process. They wait about half of the time. */
+const CONCURRENT_FILES = 3;
 const FILE_MS_MAX = 180_000;
 
 /** Everything that depends on the runtime: `lib/io`, the embedded broker, the client, and requests as bytes. */

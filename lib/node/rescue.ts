@@ -8,7 +8,7 @@ import { type NodeId, nodeId, ZERO_UUID } from "../protocol/mod.ts";
 import { decodeRecords, decodeSnapshot, encodeSnapshot, MetadataState, rescueRecords } from "../state/mod.ts";
 import { DataDirectoryRefused, type DirectoryRepair, type NodeStorage, openStorage, type RaftStore, readIdentity } from "../storage/mod.ts";
 
-/** What a rescue would do with one partition. */
+/** The expected result of a rescue for one partition. */
 export interface RescuedPartition {
   readonly topic: string;
   readonly partition: number;

@@ -6,8 +6,8 @@ import type { LogSettings } from "./types.ts";
 export type StorageLog = (level: "info" | "warn" | "error", event: string, properties: Readonly<Record<string, unknown>>) => void;
 
 /**
- * What a node of a cluster gives up before it recovers from the other nodes (decision 35). After each of these, the node may not vote
- * until it has caught up.
+ * The kind of repair that a data directory needs before its node recovers from the other nodes (decision 35). After any repair, the node
+ * may not vote until it has caught up.
  * - `outdated`: the directory is an old copy. It keeps all files, but gets a new id, so that its replicas count as out of sync.
  * - `wal`: the WAL is damaged. The directory gets a new id, and the logs are rebuilt from their segments.
  * - `raft`: Raft's files are damaged. The node copies the metadata again, and its replicas are not affected.

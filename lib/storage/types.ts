@@ -166,8 +166,8 @@ export interface PartitionLog extends TopicIdPartition {
    */
   uncleanEpoch: number;
   /**
-   * What may be wrong, because the log was rebuilt without a checkpoint. Replication clears it when the log has matched the leader's. Saved
-   * in each checkpoint.
+   * Set if the log was rebuilt without a checkpoint and may be incomplete. Replication clears it once the log matches the leader's log.
+   * Saved in each checkpoint.
    * - `start`: the first segments may be missing.
    * - `records`: offsets are missing. Compaction may have removed them. Otherwise their leader epochs and transactions are lost, too.
    */

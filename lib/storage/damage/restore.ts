@@ -47,7 +47,7 @@ export class Restore {
   readonly #log: StoredLog;
   readonly #segment: Segment;
   readonly #truncations: number;
-  /** The replica that has sent the latest records. It is asked first. */
+  /** The replica that supplied the previous records. The next read tries it first. */
   #source: NodeId | null = null;
 
   constructor(dependencies: RestoreDependencies, log: StoredLog, segment: Segment) {

@@ -7,6 +7,7 @@ import type { NodeId } from "../protocol/ids.ts";
 import type { Partitions } from "../replication/types.ts";
 import type { Storage } from "../storage/types.ts";
 import type { BrokerSettings, NodeSettings } from "../config/mod.ts";
+import type { Authorizer } from "./access/authorizer.ts";
 import type { AdvertisedCheck } from "./metadata/advertised_check.ts";
 import type { Execute } from "./call.ts";
 import type { FetchBudget } from "./fetch/fetch_budget.ts";
@@ -25,6 +26,7 @@ export interface Services {
   /** The broker settings together with the source of each value, for DescribeConfigs. */
   readonly nodeSettings: NodeSettings;
   readonly controller: Controller;
+  readonly authorizer: Authorizer;
   readonly partitions: Partitions;
   readonly storage: Storage;
   readonly groups: GroupCoordinator;

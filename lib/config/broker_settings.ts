@@ -15,6 +15,7 @@ import {
   SYNCED,
   ZSTD_LEVEL,
 } from "./no_effect.ts";
+import { aclSettings } from "./security/acl_settings.ts";
 import type { Setting } from "./setting.ts";
 
 const HOUR = 3_600_000;
@@ -402,6 +403,7 @@ export const brokerSettings = [
   ...groups,
   ...producers,
   ...transactions,
+  ...aclSettings,
 ] as const;
 
 /** All broker settings, grouped by chapter of the reference page. */
@@ -416,6 +418,7 @@ export const brokerChapters: readonly { readonly title: string; readonly setting
   { title: "Groups", settings: groups },
   { title: "Producers", settings: producers },
   { title: "Transactions", settings: transactions },
+  { title: "ACLs", settings: aclSettings },
 ];
 
 export type BrokerValues = Values<typeof brokerSettings>;

@@ -25,6 +25,7 @@ const declare = <T extends SettingValue>(type: Setting["type"], extras: Extras<T
 
 export const flag: Declare<boolean> = declare("boolean");
 export const text: Declare<string> = declare("string");
+export const password: Declare<string> = declare("password", { sensitive: true });
 export const list: Declare<readonly string[]> = declare("list");
 export const int: Declare<number> = declare("int");
 export const short: Declare<number> = declare("short");

@@ -11,8 +11,12 @@ export interface ListenerAddress {
   readonly port: number;
 }
 
+export type SecurityProtocol = "PLAINTEXT" | "SSL" | "SASL_PLAINTEXT" | "SASL_SSL";
+export const usesTls = (protocol: SecurityProtocol): boolean => protocol.endsWith("SSL");
+export const usesSasl = (protocol: SecurityProtocol): boolean => protocol.startsWith("SASL");
+
 export interface Listener extends ListenerAddress {
-  readonly securityProtocol: "PLAINTEXT";
+  readonly securityProtocol: SecurityProtocol;
   /**
    * Address that clients are told to connect to, or null to advertise the listening address. If its port is 0, the listening port is used.
    */

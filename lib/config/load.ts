@@ -4,7 +4,7 @@
  */
 import { unsupportedRule } from "./unsupported_settings.ts";
 import { controllerProtocolProblems } from "./listeners.ts";
-import { brokerSettingByName, suggestion, topicSettingByName } from "./names.ts";
+import { brokerSettingByName, brokerSettingOf, suggestion, topicSettingByName } from "./names.ts";
 import { NodeSettings } from "./node_settings.ts";
 import { settingProblems, settingWarnings } from "./relations.ts";
 import { parseValue } from "./setting.ts";
@@ -54,7 +54,7 @@ export function loadSettings(texts: SettingTexts): LoadedSettings {
   for (const [name, all] of configured) {
     const [counts] = all;
     const { value, where } = counts!;
-    const setting = brokerSettingByName.get(name);
+    const setting = brokerSettingOf(name);
     const rule = setting ? null : unsupportedRule(name);
     if (setting) {
       const refused = all.flatMap((one) => {

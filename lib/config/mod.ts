@@ -16,10 +16,14 @@ export {
   parseAddress,
   parseListeners,
   reachProblem,
+  type SecurityProtocol,
+  usesSasl,
+  usesTls,
 } from "./listeners.ts";
 export { type Ignored, type LoadedSettings, loadSettings, type Understood } from "./load.ts";
 export { suggestion } from "./names.ts";
 export { type BrokerSettings, CONFIG_SOURCE_CODES, type ConfigSource, NodeSettings, type SourcedValue } from "./node_settings.ts";
+export { STANDARD_AUTHORIZER } from "./security/acl_settings.ts";
 export { parseProperties } from "./properties.ts";
 export { type ConfiguredValue, settingNameOf, type SettingsSource, type SettingTexts, variableOf } from "./sources.ts";
 export {

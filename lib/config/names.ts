@@ -10,6 +10,12 @@ const byName = (settings: readonly Setting[]): ReadonlyMap<string, Setting> => n
 export const brokerSettingByName = byName(brokerSettings);
 export const topicSettingByName = byName(topicSettings);
 
+/** Returns the declaration of a broker setting. The name may have the prefix of a listener. */
+export function brokerSettingOf(name: string): Setting | undefined {
+  if (!name.startsWith("listener.name.")) return brokerSettingByName.get(name);
+  return (brokerSettings as readonly Setting[]).find((setting) => setting.perListener && name.endsWith(`.${setting.name}`));
+}
+
 /** Settings of each resource type, in the order in which they are listed. */
 export const SETTINGS_OF: Readonly<Record<ConfigResourceType, readonly Setting[]>> = {
   topic: topicSettings,

@@ -65,6 +65,18 @@ export class NodeSettings {
     return copy;
   }
 
+  /** Returns the startup values for one listener: its own values override the general ones, and those of a SASL mechanism override both. */
+  ofListener(listener: string, mechanism?: string): BrokerSettings {
+    // In a name from the environment, a dot can stand for an underscore or a dash.
+    const folded = (name: string) => name.toLowerCase().replace(/[_-]/g, ".");
+    const given = new Map(this.#given);
+    for (const scope of mechanism === undefined ? [listener] : [listener, `${listener}.${mechanism}`]) {
+      const prefix = folded(`listener.name.${scope}.`);
+      for (const [name, value] of this.#given) if (folded(name).startsWith(prefix)) given.set(name.slice(prefix.length), value);
+    }
+    return new NodeSettings(given).values;
+  }
+
   /** Calls `changed` after every `override`. */
   subscribe(changed: () => void): { cancel(): void } {
     this.#listeners.add(changed);

@@ -35,6 +35,8 @@ export interface Setting<T extends SettingValue = SettingValue> {
   /** Whether the setting can change while the broker runs. */
   readonly live?: boolean;
   readonly sensitive?: boolean;
+  /** Whether a listener can have its own value, as `listener.name.LISTENER.NAME` or `listener.name.LISTENER.MECHANISM.NAME`. */
+  readonly perListener?: true;
   /** Broker settings that provide the value if the topic or group has none. The first one that is set wins. */
   readonly synonyms?: readonly Synonym[];
   /** Reason why the setting has no effect in Barnabas. The broker still checks, stores and shows the value, like Apache Kafka. */

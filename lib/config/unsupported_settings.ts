@@ -79,15 +79,6 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
     judge: protocol,
   },
   {
-    names: /^authorizer\.class\.name$/,
-    group: "security",
-    why: "there is no authorizer",
-    judge: refusedWhenSet(
-      "Barnabas has no authorizer, so every client could do everything. Remove the setting, and listen only on trusted networks",
-    ),
-  },
-  { names: /^(?:super\.users|allow\.everyone\.if\.no\.acl\.found)$/, group: "security", why: "there is no authorizer" },
-  {
     names:
       /^(?:ssl|sasl|delegation\.token|security|principal|connections\.max\.reauth|connection\.failed\.authentication|password\.encoder)\b/,
     group: "security",

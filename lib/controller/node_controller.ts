@@ -8,6 +8,7 @@ import type { Io } from "../io/io.ts";
 import type { ProducerId, Uuid } from "../protocol/ids.ts";
 import { type Entry, Raft, type SnapshotMeta } from "../raft/mod.ts";
 import {
+  type AccessRecord,
   decodeRecords,
   decodeSnapshot,
   deltaBetween,
@@ -252,6 +253,9 @@ export class NodeController implements Controller, RaftHost {
   }
   async changeConfigs(changes: readonly ConfigChange[], validateOnly: boolean, deadline: Deadline): Promise<readonly Row<null>[]> {
     return await this.#commands.run({ kind: "changeConfigs", changes }, deadline, validateOnly);
+  }
+  async changeAccess(changes: readonly AccessRecord[], deadline: Deadline): Promise<Row<null>> {
+    return (await this.#commands.run({ kind: "changeAccess", changes }, deadline))[0];
   }
   async registerBroker(broker: BrokerRegistration, deadline: Deadline, onCommitted?: (brokerEpoch: number) => void): Promise<number> {
     return await this.#commands.run({ kind: "registerBroker", broker }, deadline, false, true, onCommitted);

@@ -14,6 +14,7 @@ import type {
   PartitionsToAdd as NewPartitions,
   Row,
 } from "../state/metadata/mod.ts";
+import type { AccessRecord } from "../state/mod.ts";
 import type { HistogramCounts } from "../telemetry/mod.ts";
 import type { ReadLease } from "./brokers/read_lease.ts";
 import type { MeasuredRoundTrips } from "../peers/mod.ts";
@@ -86,6 +87,8 @@ export interface Controller {
   ): Promise<readonly Row<TopicImage>[]>;
   createPartitions(requests: readonly NewPartitions[], validateOnly: boolean, deadline: Deadline): Promise<readonly Row<TopicImage>[]>;
   changeConfigs(changes: readonly ConfigChange[], validateOnly: boolean, deadline: Deadline): Promise<readonly Row<null>[]>;
+  /** Changes users, ACLs and quotas with one Raft entry: all changes or none. The caller validates them. */
+  changeAccess(changes: readonly AccessRecord[], deadline: Deadline): Promise<Row<null>>;
   /**
    * Registers this node with its endpoints and returns its broker epoch. Called once per start, before clients can connect.
    * @param onCommitted called if another node has committed the registration, even if this node cannot apply it yet.

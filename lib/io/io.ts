@@ -6,6 +6,7 @@
  * outcome is unknown. An operation can keep running after its deadline, and the caller must not change its buffer until it ends.
  */
 import type { Deadline, Deadlines } from "./deadline.ts";
+import type { TlsClient, TlsServer, TlsSession } from "./tls/types.ts";
 import type { Clock, Timers } from "./time.ts";
 
 export type { Clock, Timer, Timers } from "./time.ts";
@@ -120,6 +121,8 @@ export interface Socket {
   readonly id: number;
   readonly remote: Address;
   readonly local: Address;
+  /** Set when the TLS handshake is complete, which is before the first `onData`. Absent without TLS. */
+  readonly tls?: TlsSession;
   /**
    * Sends bytes. Returns how many bytes the socket has accepted, or -1 if the connection is closed. The caller must write the remaining
    * bytes again after `onDrain`.
@@ -158,14 +161,16 @@ export interface Net {
   readonly gateways?: readonly string[];
   /**
    * Accepts connections on an address. Port 0 chooses a free port. @throws {IoFailed} with code `EADDRINUSE`, `EACCES` or `EADDRNOTAVAIL`.
+   * With TLS, `accept` is called before the handshake, so that the caller can count the connection and limit its time.
    */
-  listen(address: Address, accept: (socket: Socket) => SocketHandler, deadline: Deadline): Promise<Listener>;
-  dial(address: Address, open: (socket: Socket) => SocketHandler, deadline: Deadline): Promise<Socket>;
+  listen(address: Address, accept: (socket: Socket) => SocketHandler, deadline: Deadline, tls?: TlsServer): Promise<Listener>;
+  /** With TLS, `open` is called after the handshake. @throws {IoFailed} with code `ETLS` and the reason if the handshake fails. */
+  dial(address: Address, open: (socket: Socket) => SocketHandler, deadline: Deadline, tls?: TlsClient): Promise<Socket>;
   /** Serves HTTP/1.1 for the admin API. `serve` is a Fetch API handler. */
-  listenHttp(address: Address, serve: HttpHandler, deadline: Deadline): Promise<Listener>;
+  listenHttp(address: Address, serve: HttpHandler, deadline: Deadline, tls?: TlsServer): Promise<Listener>;
 }
 
-export type HttpHandler = (request: Request, remote: Address | null) => Response | Promise<Response>;
+export type HttpHandler = (request: Request, remote: Address | null, tls?: TlsSession) => Response | Promise<Response>;
 
 // ── CPU jobs ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 

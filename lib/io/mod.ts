@@ -41,3 +41,4 @@ export type {
   Timers,
   WriteOptions,
 } from "./io.ts";
+export type * from "./tls/types.ts";

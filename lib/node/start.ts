@@ -5,6 +5,7 @@
 import { type AdminNode, FactCollector, forwardedHttpHandler, openAdmin, type ProcessMeter } from "../admin/mod.ts";
 import {
   AdvertisedCheck,
+  Authorizer,
   type BrokerLimits,
   DelayedFetches,
   FETCH_SESSION_LIMITS,
@@ -337,6 +338,7 @@ function createBroker(context: StartContext, { storage, links, controller, repli
     settings,
     nodeSettings: config,
     controller,
+    authorizer: new Authorizer(controller, settings),
     partitions: replicas,
     storage,
     ...coordinators,

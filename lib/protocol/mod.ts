@@ -1,4 +1,5 @@
 /** Entry point of `protocol`: encodes and decodes Kafka's messages and record batches. Does no I/O and uses no clock. */
+export * from "./acls.ts";
 export * from "./envelope.ts";
 export * from "./errors.ts";
 export * from "./exact_json.ts";

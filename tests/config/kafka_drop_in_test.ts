@@ -189,7 +189,7 @@ describe("what Apache Kafka is started with", () => {
     ["a voter with too large an id", "node.id=1\ncontroller.quorum.voters=1@a:9093,2147483648@b:9093", "from 0 to 2147483647"],
     ["several controllers", "controller.quorum.bootstrap.servers=a:9093,b:9093", "it names several nodes"],
     ["the controller of another cluster", "controller.quorum.bootstrap.servers=a:9093", "would not join that cluster"],
-    ["an authorizer", "authorizer.class.name=org.example.Acl", "Barnabas has no authorizer"],
+    ["an authorizer", "authorizer.class.name=org.example.Acl", 'accepted is "org.apache.kafka.metadata.authorizer.StandardAuthorizer"'],
     ["a protocol between nodes", "security.inter.broker.protocol=SSL", "only PLAINTEXT is served"],
     ["an SSL listener", "listeners=SSL://:9093\nadvertised.listeners=SSL://a:9093", 'security protocol "SSL" is not served'],
     [

@@ -1,6 +1,7 @@
 /** Metadata for tests. */
 import { type NodeId, type Uuid, ZERO_UUID } from "../../lib/protocol/mod.ts";
 import type { BrokerImage, MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "../../lib/state/metadata/image.ts";
+import { AccessState } from "../../lib/state/mod.ts";
 import { partitionState } from "./partition_setup.ts";
 
 export function topicId(number: number): Uuid {
@@ -27,6 +28,7 @@ export function metadataImage(
     configs: () => new Map(),
     configured: () => [],
     features: new Map(),
+    access: new AccessState(),
     partitionCount: topics.reduce((sum, { partitions }) => sum + partitions.length, 0),
   };
 }

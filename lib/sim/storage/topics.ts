@@ -2,6 +2,7 @@
 import type { TopicConfig } from "../../config/mod.ts";
 import { type NodeId, nodeId, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
 import type { MetadataImage, TopicImage } from "../../state/metadata/image.ts";
+import { AccessState } from "../../state/mod.ts";
 import { RetentionLimits } from "./limits.ts";
 import { PartitionModel } from "./partition_model.ts";
 import { type Knobs, NODE_ID, topicConfig } from "./settings.ts";
@@ -87,6 +88,7 @@ export class Topics {
       configs: () => new Map(),
       configured: () => [],
       features: new Map(),
+      access: new AccessState(),
       partitionCount: images.reduce((sum, { partitions }) => sum + partitions.length, 0),
     };
   }

@@ -1,10 +1,12 @@
 /** Computes a checksum of all metadata. Nodes compare their checksums to detect diverging state. */
+import { keyOf } from "../access/state.ts";
+import type { AccessRecord } from "../access/types.ts";
 import type { BrokerImage, ConfigResourceType, TopicImage } from "./image.ts";
 import { byKey } from "./records.ts";
 import type { MetadataState } from "./state.ts";
 
-/** Hashes of topics and brokers. These objects never change, so each one is hashed only once. */
-const known = new WeakMap<TopicImage | BrokerImage, number>();
+/** Hashes of topics, brokers, users, ACLs and quotas. These objects never change, so each one is hashed only once. */
+const known = new WeakMap<object, number>();
 const OVERRIDABLE: readonly ConfigResourceType[] = ["broker", "group", "client-metrics"];
 /** Modulus for sums of hashes. It keeps each sum exact in a JavaScript number, so that the order of addition does not matter. */
 const MODULUS = 2 ** 52;
@@ -14,10 +16,11 @@ export function stateChecksum(state: MetadataState): number {
   let sum = hashOf(smallParts(state));
   for (const broker of state.brokers.values()) sum = (sum + hashOnce(broker, brokerParts)) % MODULUS;
   for (const topic of state.topics.values()) sum = (sum + hashOnce(topic, topicParts)) % MODULUS;
+  for (const record of state.access.records.values()) sum = (sum + hashOnce(record, accessParts)) % MODULUS;
   return sum;
 }
 
-function hashOnce<Image extends TopicImage | BrokerImage>(image: Image, partsOf: (image: Image) => Parts): number {
+function hashOnce<Image extends object>(image: Image, partsOf: (image: Image) => Parts): number {
   let hash = known.get(image);
   if (hash === undefined) known.set(image, hash = hashOf(partsOf(image)));
   return hash;
@@ -45,6 +48,11 @@ const brokerParts = ({ id, rack, brokerEpoch, directoryId, fenced, endpoints }: 
   directoryId,
   fenced,
   ...endpoints.map(({ listener, host, port, securityProtocol }) => [listener, host, port, securityProtocol] as const),
+];
+
+const accessParts = (record: AccessRecord): Parts => [
+  keyOf(record),
+  record.type === "credentialChanged" ? record.credential?.storedKey : record.type === "quotaChanged" && record.value,
 ];
 
 function smallParts(state: MetadataState): Parts {

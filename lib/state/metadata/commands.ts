@@ -1,6 +1,7 @@
 /** Commands that change the metadata, and their replies. Commands carry the random ids of new topics, because `decide` must be pure. */
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { NodeId, ProducerId, Uuid } from "../../protocol/ids.ts";
+import type { AccessRecord } from "../access/types.ts";
 import type { ConfigResourceType, EndpointImage, PartitionImage, TopicImage } from "./image.ts";
 
 /** Result for one item of a request: a value or an error. */
@@ -124,6 +125,7 @@ type Command =
   /** Adds partitions to topics. With `isRetry`, a topic that already has the requested partition count is reported as a success. */
   | { readonly kind: "createPartitions"; readonly requests: readonly PartitionsToAdd[] }
   | { readonly kind: "changeConfigs"; readonly changes: readonly ConfigsToChange[] }
+  | { readonly kind: "changeAccess"; readonly changes: readonly AccessRecord[] }
   | { readonly kind: "reserveProducerIds"; readonly count: number }
   | { readonly kind: "setFeature"; readonly feature: string; readonly level: number }
   | { readonly kind: "checkState" }
@@ -146,6 +148,7 @@ export interface MetadataReplies {
   deleteTopics: readonly Row<TopicImage>[];
   createPartitions: readonly Row<TopicImage>[];
   changeConfigs: readonly Row<null>[];
+  changeAccess: readonly [Row<null>];
   /** The first id of the reserved block. */
   reserveProducerIds: ProducerId;
   setFeature: null;

@@ -1,5 +1,6 @@
 /** Read-only types of the cluster metadata. The objects are views of the live state, so callers must not keep them across an `await`. */
 import type { NodeId, Uuid } from "../../protocol/ids.ts";
+import type { AccessImage } from "../access/types.ts";
 
 export interface EndpointImage {
   /** Name of the listener, for example `PLAINTEXT`. */
@@ -71,6 +72,7 @@ export interface MetadataImage {
   /** Returns the names of the resources of this type that have at least one config override. */
   configured(type: ConfigResourceType): readonly string[];
   readonly features: ReadonlyMap<string, number>;
+  readonly access: AccessImage;
   readonly partitionCount: number;
 }
 

@@ -2,6 +2,7 @@
 import { type ProducerId, producerId, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Decision, Machine } from "../machine.ts";
 import { type MetadataCommand, type MetadataReplies, type MetadataReply, refused, type Row } from "./commands.ts";
+import { changeAccess } from "./decide_access.ts";
 import { fenceBrokers, onlyCopies, registerBroker, unfenceBroker } from "./decide_brokers.ts";
 import { changeConfigs } from "./decide_configs.ts";
 import { changeInSync, electLeaders } from "./decide_leaders.ts";
@@ -51,6 +52,8 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
         return createPartitions(state, command.requests, this.rules, command.isRetry);
       case "changeConfigs":
         return changeConfigs(state, command.changes, this.rules);
+      case "changeAccess":
+        return changeAccess(state.access, command.changes);
       case "reserveProducerIds":
         return reserveProducerIds(state.nextProducerId, command.count);
       case "setFeature":

@@ -3,6 +3,8 @@
  * Decoding fails on a record written by a newer version, unless that record is marked as optional.
  */
 import {
+  type Acl,
+  ACL_OPERATIONS,
   decode,
   DecodeError,
   type Draft,
@@ -11,16 +13,21 @@ import {
   type Message,
   type NodeId,
   nodeId,
+  PATTERN_TYPES,
+  PERMISSIONS,
   type ProducerId,
   producerId,
   Reader,
+  RESOURCE_TYPES,
   type Uuid,
   Writer,
 } from "../../protocol/mod.ts";
+import { type AccessRecord, QUOTA_KEYS, SCRAM_MECHANISMS } from "../access/types.ts";
 import type { BrokerImage, ConfigResourceType, EndpointImage, PartitionImage, TopicImage } from "./image.ts";
 import * as schema from "./schemas.ts";
 
 export type MetadataRecord =
+  | AccessRecord
   | { readonly type: "clusterCreated"; readonly clusterId: Uuid }
   | { readonly type: "brokerRegistered"; readonly broker: BrokerImage }
   | { readonly type: "brokerFenced"; readonly id: NodeId; readonly fenced: boolean }
@@ -168,6 +175,66 @@ const codecs: Readonly<Record<MetadataRecord["type"], Codec>> = {
     schema.stateReported,
     ({ id, index, checksum }) => ({ id, index, checksum }),
     ({ id, index, checksum }) => ({ type: "stateReported", id: nodeId(id), index, checksum }),
+  ),
+  aclChanged: codec<"aclChanged", Infer<typeof schema.aclChanged>, Draft<typeof schema.aclChanged>>(
+    13,
+    schema.aclChanged,
+    ({ acl, isPresent }) => ({
+      ...acl,
+      resourceType: RESOURCE_TYPES.indexOf(acl.resourceType),
+      patternType: PATTERN_TYPES.indexOf(acl.patternType),
+      operation: ACL_OPERATIONS.indexOf(acl.operation),
+      permission: PERMISSIONS.indexOf(acl.permission),
+      isPresent,
+    }),
+    ({ isPresent, ...wire }) => ({
+      type: "aclChanged",
+      acl: {
+        ...wire,
+        resourceType: known(RESOURCE_TYPES, wire.resourceType, "resource type"),
+        patternType: known(PATTERN_TYPES, wire.patternType, "pattern type"),
+        operation: known(ACL_OPERATIONS, wire.operation, "operation"),
+        permission: known(PERMISSIONS, wire.permission, "permission"),
+      } as Acl,
+      isPresent,
+    }),
+  ),
+  credentialChanged: codec<"credentialChanged", Infer<typeof schema.credentialChanged>, Draft<typeof schema.credentialChanged>>(
+    14,
+    schema.credentialChanged,
+    ({ user, mechanism, credential }) => ({
+      user,
+      mechanism: SCRAM_MECHANISMS.indexOf(mechanism) + 1,
+      ...credential ?? { salt: "", iterations: 0, storedKey: "", serverKey: "" },
+    }),
+    ({ user, mechanism, ...credential }) => ({
+      type: "credentialChanged",
+      user,
+      mechanism: known(SCRAM_MECHANISMS, mechanism - 1, "SCRAM mechanism"),
+      credential: credential.iterations === 0 ? null : credential,
+    }),
+  ),
+  quotaChanged: codec<"quotaChanged", Infer<typeof schema.quotaChanged>, Draft<typeof schema.quotaChanged>>(
+    15,
+    schema.quotaChanged,
+    ({ entity: { user, clientId }, key, value }) => ({
+      user: user === undefined ? [] : [{ name: user }],
+      clientId: clientId === undefined ? [] : [{ name: clientId }],
+      key: QUOTA_KEYS.indexOf(key),
+      value: value ?? 0,
+    }),
+    ({ user: [user], clientId: [clientId], key, value }) => ({
+      type: "quotaChanged",
+      entity: { ...user && { user: user.name }, ...clientId && { clientId: clientId.name } },
+      key: known(QUOTA_KEYS, key, "quota"),
+      value: value === 0 ? null : value,
+    }),
+  ),
+  firstUserCreated: codec<"firstUserCreated", Infer<typeof schema.firstUserCreated>, Draft<typeof schema.firstUserCreated>>(
+    16,
+    schema.firstUserCreated,
+    () => ({}),
+    () => ({ type: "firstUserCreated" }),
   ),
 };
 

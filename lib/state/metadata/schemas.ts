@@ -2,7 +2,22 @@
  * Encoding of the metadata records. It uses Kafka's flexible format, so that tagged fields can be added without a new version. The ids are
  * stored on disk: never reuse the id of a removed record or field.
  */
-import { array, bool, bytes, int16, int32, int64, int8, message, nullable, string, tagged, uuid, ZERO_UUID } from "../../protocol/mod.ts";
+import {
+  array,
+  bool,
+  bytes,
+  float64,
+  int16,
+  int32,
+  int64,
+  int8,
+  message,
+  nullable,
+  string,
+  tagged,
+  uuid,
+  ZERO_UUID,
+} from "../../protocol/mod.ts";
 
 const stored = { versions: [0, 0], flexible: 0 } as const;
 
@@ -71,3 +86,34 @@ export const stateCheckRequested = message({ name: "StateCheckRequested", ...sto
 export const stateReported = message({ name: "StateReported", ...stored, fields: { id: int32, index: int64, checksum: int64 } });
 
 export const featureSet = message({ name: "FeatureSet", ...stored, fields: { feature: string, level: int16 } });
+
+export const aclChanged = message({
+  name: "AclChanged",
+  ...stored,
+  fields: {
+    resourceType: int8,
+    resourceName: string,
+    patternType: int8,
+    principal: string,
+    host: string,
+    operation: int8,
+    permission: int8,
+    isPresent: bool,
+  },
+});
+
+/** Zero iterations remove the credential. */
+export const credentialChanged = message({
+  name: "CredentialChanged",
+  ...stored,
+  fields: { user: string, mechanism: int8, salt: string, iterations: int32, storedKey: string, serverKey: string },
+});
+
+/** Each list has one name, or null for the default, or is empty. A value of zero removes the quota. */
+export const quotaChanged = message({
+  name: "QuotaChanged",
+  ...stored,
+  fields: { user: array({ name: nullable(string) }), clientId: array({ name: nullable(string) }), key: int8, value: float64 },
+});
+
+export const firstUserCreated = message({ name: "FirstUserCreated", ...stored, fields: {} });

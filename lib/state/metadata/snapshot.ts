@@ -34,6 +34,7 @@ function* records(state: MetadataState): Iterable<MetadataRecord> {
       yield { type: "configsChanged", resource, name, changes: [...state.configs(resource, name)].sort(byKey) };
     }
   }
+  for (const [, record] of [...state.access.records].sort(byKey)) yield record;
 }
 
 /** Returns 32 hexadecimal digits that are equal for equal states. */

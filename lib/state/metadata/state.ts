@@ -3,6 +3,7 @@
  * immutable, so clones of the state can share them.
  */
 import { type NodeId, type ProducerId, producerId, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
+import { AccessState } from "../access/state.ts";
 import { configBytesOf } from "./config_budget.ts";
 import { DeltaRecorder } from "./delta.ts";
 import type { BrokerImage, ConfigResourceType, MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "./image.ts";
@@ -27,6 +28,7 @@ export class MetadataState implements MetadataImage {
   /** Config overrides, keyed by resource type and then by resource name. Excludes topics. Contains no empty maps. */
   #configs = new Map<ConfigResourceType, Map<string, ReadonlyMap<string, string>>>();
   #features = new Map<string, number>();
+  #access = new AccessState();
   #partitionCount = 0;
   #configBytes = 0;
   #nextProducerId: ProducerId = producerId(0);
@@ -44,6 +46,9 @@ export class MetadataState implements MetadataImage {
   }
   get features(): ReadonlyMap<string, number> {
     return this.#features;
+  }
+  get access(): AccessState {
+    return this.#access;
   }
   get partitionCount(): number {
     return this.#partitionCount;
@@ -110,6 +115,11 @@ export class MetadataState implements MetadataImage {
         // Also stores level 0: a feature without a stored level has its largest one.
         this.#features.set(record.feature, record.level);
         return;
+      case "aclChanged":
+      case "credentialChanged":
+      case "quotaChanged":
+      case "firstUserCreated":
+        return this.#access.replay(record);
       case "stateCheckRequested":
       case "stateReported":
         return; // These records do not change the state.
@@ -133,6 +143,7 @@ export class MetadataState implements MetadataImage {
     copy.#folded = new Map(this.#folded);
     copy.#configs = new Map([...this.#configs].map(([type, byName]) => [type, new Map(byName)]));
     copy.#features = new Map(this.#features);
+    copy.#access = this.#access.clone();
     copy.#partitionCount = this.#partitionCount;
     copy.#configBytes = this.#configBytes;
     copy.#nextProducerId = this.#nextProducerId;

@@ -1,0 +1,61 @@
+/** Kafka's access control entries, their codes on the wire, and filters. Source: KIP-140, KIP-290. */
+
+/** In these lists, the index of a name is its code on the wire and on disk. */
+export const RESOURCE_TYPES = ["unknown", "any", "topic", "group", "cluster", "transactional-id", "delegation-token", "user"] as const;
+export const PATTERN_TYPES = ["unknown", "any", "match", "literal", "prefixed"] as const;
+export const PERMISSIONS = ["unknown", "any", "deny", "allow"] as const;
+export const ACL_OPERATIONS = [
+  "unknown",
+  "any",
+  "all",
+  "read",
+  "write",
+  "create",
+  "delete",
+  "alter",
+  "describe",
+  "cluster-action",
+  "describe-configs",
+  "alter-configs",
+  "idempotent-write",
+  "create-tokens",
+  "describe-tokens",
+  "two-phase-commit",
+] as const;
+
+/** The names of a list without those that only filters may use. */
+type Concrete<Names extends readonly string[]> = Exclude<Names[number], "unknown" | "any" | "match">;
+export type ResourceType = Concrete<typeof RESOURCE_TYPES>;
+export type PatternType = Concrete<typeof PATTERN_TYPES>;
+export type Permission = Concrete<typeof PERMISSIONS>;
+export type AclOperation = Concrete<typeof ACL_OPERATIONS>;
+
+/** The only name of the resource type `cluster`. */
+export const CLUSTER_RESOURCE = "kafka-cluster";
+/** As a literal resource name or as a host, matches all. */
+export const WILDCARD = "*";
+export const ALL_USERS = "User:*";
+
+export interface Acl {
+  readonly resourceType: ResourceType;
+  readonly resourceName: string;
+  readonly patternType: PatternType;
+  /** For example `User:alice`, or `User:*`. */
+  readonly principal: string;
+  /** An IP address, or `*`. */
+  readonly host: string;
+  readonly operation: AclOperation;
+  readonly permission: Permission;
+}
+
+/** Selects ACLs. An absent field matches all. The pattern type `match` selects all patterns that apply to `resourceName`. */
+export type AclFilter = Partial<Omit<Acl, "patternType">> & { readonly patternType?: PatternType | "match" };
+
+export function matchesFilter(acl: Acl, filter: AclFilter): boolean {
+  const isEqual = (field: keyof Acl) => filter[field] === undefined || filter[field] === acl[field];
+  if (!(["resourceType", "principal", "host", "operation", "permission"] as const).every(isEqual)) return false;
+  if (filter.patternType !== "match") return isEqual("patternType") && isEqual("resourceName");
+  if (filter.resourceName === undefined) return true;
+  if (acl.patternType === "prefixed") return filter.resourceName.startsWith(acl.resourceName);
+  return acl.resourceName === WILDCARD || acl.resourceName === filter.resourceName;
+}

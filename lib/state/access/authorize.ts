@@ -1,0 +1,59 @@
+/** Decides whether a principal may perform an operation, with the rules of Kafka's StandardAuthorizer (KIP-801). */
+import { type Acl, type AclOperation, ALL_USERS, type ResourceType, WILDCARD } from "../../protocol/mod.ts";
+import type { AccessImage } from "./types.ts";
+
+export interface AccessRules {
+  readonly superUsers: ReadonlySet<string>;
+  /** Whether everyone may use a resource that has no ACL at all. */
+  readonly allowsWithoutAcls: boolean;
+}
+
+export interface AccessRequest {
+  readonly principal: string;
+  /** IP address of the client. */
+  readonly host: string;
+  readonly operation: AclOperation;
+  readonly resourceType: ResourceType;
+  readonly resourceName: string;
+}
+
+export type AccessDecision =
+  | { readonly isAllowed: true; readonly reason: "super-user" }
+  /** `no-acls`: the resource has no ACL at all. `no-match`: it has ACLs, but none for this request. */
+  | { readonly isAllowed: boolean; readonly reason: "no-acls" | "no-match" }
+  | { readonly isAllowed: boolean; readonly reason: "acl"; readonly acl: Acl };
+
+/** Operations whose permission includes the permission for the key. A denial includes no other operation. */
+const IMPLIED_BY: Readonly<Partial<Record<AclOperation, readonly AclOperation[]>>> = {
+  "describe": ["read", "write", "delete", "alter"],
+  "describe-configs": ["alter-configs"],
+};
+
+export function authorize(image: AccessImage, rules: AccessRules, request: AccessRequest): AccessDecision {
+  if (rules.superUsers.has(request.principal)) return { isAllowed: true, reason: "super-user" };
+  const acls = image.aclsOf(request.resourceType, request.resourceName);
+  if (acls.length === 0) return { isAllowed: rules.allowsWithoutAcls, reason: "no-acls" };
+  const matching = acls.filter((acl) => appliesTo(acl, request));
+  const acl = matching.find(({ permission }) => permission === "deny") ?? matching[0];
+  return acl === undefined ? { isAllowed: false, reason: "no-match" } : { isAllowed: acl.permission === "allow", reason: "acl", acl };
+}
+
+/** Returns whether a principal may perform an operation on at least one resource of a type (KIP-679). */
+export function authorizeAny(image: AccessImage, rules: AccessRules, request: Omit<AccessRequest, "resourceName">): boolean {
+  // No topic has the empty name, so it stands for all names that only wildcards match.
+  if (authorize(image, rules, { ...request, resourceName: "" }).isAllowed) return true;
+  for (const acl of image.acls()) {
+    if (acl.resourceType !== request.resourceType || acl.permission !== "allow" || !appliesTo(acl, request)) continue;
+    // A prefix also matches longer names, which a literal denial of the prefix itself does not cover.
+    const resourceName = acl.patternType === "prefixed" ? `${acl.resourceName}\0` : acl.resourceName;
+    if (authorize(image, rules, { ...request, resourceName }).isAllowed) return true;
+  }
+  return false;
+}
+
+function appliesTo(acl: Acl, { principal, host, operation }: Omit<AccessRequest, "resourceName">): boolean {
+  if (acl.principal !== principal && acl.principal !== ALL_USERS) return false;
+  if (acl.host !== host && acl.host !== WILDCARD) return false;
+  if (acl.operation === operation || acl.operation === "all") return true;
+  return acl.permission === "allow" && IMPLIED_BY[operation]?.includes(acl.operation) === true;
+}

@@ -6,6 +6,7 @@ import type { LogRing } from "../telemetry/mod.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
 import type { DiskSpace } from "./metrics/disk_space.ts";
 import type { LeadershipChanges } from "./metrics/leadership_changes.ts";
+import type { CertificateFacts } from "./diagnosis/facts.ts";
 
 export interface AdminDependencies {
   readonly services: Services;
@@ -15,6 +16,7 @@ export interface AdminDependencies {
   readonly logs: LogRing | null;
   /** Returns how many connections this node has opened to other nodes. */
   readonly peerConnectionsCreated: () => number;
+  readonly certificates: () => readonly CertificateFacts[];
   /** Returns the replication lag of each follower of this node. */
   readonly followerLags: () => readonly FollowerLag[];
   readonly verifyPart: VerifyPart;

@@ -2,8 +2,8 @@
  * The HTTP server of a node, and the entry point of the `admin` module. The server answers health checks during recovery, so that a
  * recovering node is not mistaken for a dead one. The other routes are loaded once the node is ready.
  */
-import { ANONYMOUS, NO_ADDRESS } from "../broker/mod.ts";
-import type { Address, Deadline, Io } from "../io/mod.ts";
+import { ANONYMOUS, type ListenerTls, NO_ADDRESS, PeerLog, unmappedSubject } from "../broker/mod.ts";
+import type { Address, Deadline, Io, TlsServer } from "../io/mod.ts";
 import { type ProcessMeter, processMeter } from "../io/real/process.ts";
 import type { AdminDependencies } from "./context.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
@@ -14,6 +14,7 @@ import { problem } from "./problem.ts";
 import { type RequestEnv, RequestsInProgress } from "./requests_in_progress.ts";
 
 export { FactCollector } from "./diagnosis/fact_collector.ts";
+export type { CertificateFacts } from "./diagnosis/facts.ts";
 export type { ProcessMeter };
 
 /** Returns the handler for the HTTP requests that other nodes forward to this one. It also works if this node has no HTTP listener. */
@@ -44,6 +45,7 @@ export async function openAdmin(
   address: Address,
   deadline: Deadline,
   meter: ProcessMeter = processMeter(),
+  tls?: ListenerTls,
 ): Promise<AdminNode> {
   let app: Promise<App> | null = null;
   let startApp: Promise<App> | null = null;
@@ -57,9 +59,13 @@ export async function openAdmin(
   try {
     const listener = await io.net.listenHttp(
       address,
-      (request, remote) =>
-        requests.run((isLate) => answer(request, { isLate, caller: { principal: ANONYMOUS, remote: remote ?? NO_ADDRESS } })),
+      (request, remote, session) => {
+        const principal = tls === undefined ? ANONYMOUS : tls.principalOf(session!);
+        if (principal === null) return new Response(`Cannot identify the client: ${unmappedSubject(session!)}\n`, { status: 403 });
+        return requests.run((isLate) => answer(request, { isLate, caller: { principal, remote: remote ?? NO_ADDRESS } }));
+      },
       deadline,
+      tls && loggingFailures(tls.server, new PeerLog(io.clock)),
     );
     return {
       address: listener.address,
@@ -98,4 +104,14 @@ function starting(request: Request, cause: string): Response {
   if (pathname === "/livez") return Response.json({ status: "ok" });
   if (pathname === "/readyz") return Response.json({ status: "unavailable", reasons: [reason] }, { status: 503 });
   return problem("starting", `${reason}; retry when "/readyz" reports that it is ready`, { headers: { "retry-after": "1" } });
+}
+
+function loggingFailures(server: TlsServer, log: PeerLog): TlsServer {
+  return {
+    ...server,
+    get credentials() {
+      return server.credentials;
+    },
+    onFailure: (remote, reason) => log.log("badTls", remote, "Closed an HTTP connection", reason),
+  };
 }

@@ -40,6 +40,8 @@ export type Execute = <Request, Response, Result>(
 
 export interface ConnectionInfo extends Caller {
   readonly id: number;
+  /** Changes when the client has authenticated. */
+  principal: string;
   /** Name of the listener that accepted the connection. */
   readonly listener: string;
   /** Id of the only broker that the client sees if it is connected to one of the `forwarding.listeners`. Null on other listeners. */

@@ -33,3 +33,4 @@ export type { Services } from "./services.ts";
 export { PendingFailovers } from "./metadata/pending_failovers.ts";
 export { StoppedBrokers } from "./metadata/stopped_brokers.ts";
 export { TransactionPartitions } from "./produce/transaction_partitions.ts";
+export { type ListenerTls, unmappedSubject } from "./connections/listener_tls.ts";

@@ -16,6 +16,7 @@ import {
   ZSTD_LEVEL,
 } from "./no_effect.ts";
 import { aclSettings } from "./security/acl_settings.ts";
+import { tlsSettings } from "./security/tls_settings.ts";
 import type { Setting } from "./setting.ts";
 
 const HOUR = 3_600_000;
@@ -100,9 +101,9 @@ const identity = [
   list(
     "listener.security.protocol.map",
     [],
-    "Security protocol of each listener, as NAME:PLAINTEXT. Only PLAINTEXT is supported, and it is the default",
+    "Security protocol of each listener, as NAME:PROTOCOL. The HTTP listener has the name ADMIN. The default is the protocol that the listener is named after, or PLAINTEXT",
     {
-      form: { accepted: "a list of NAME:PLAINTEXT, separated by commas; other protocols only for names that do not listen" },
+      form: { accepted: "a list of NAME:PROTOCOL, separated by commas" },
       kafka: "has entries for the four protocols by default, and refuses other names that have none",
     },
   ),
@@ -403,6 +404,7 @@ export const brokerSettings = [
   ...groups,
   ...producers,
   ...transactions,
+  ...tlsSettings,
   ...aclSettings,
 ] as const;
 
@@ -418,6 +420,7 @@ export const brokerChapters: readonly { readonly title: string; readonly setting
   { title: "Groups", settings: groups },
   { title: "Producers", settings: producers },
   { title: "Transactions", settings: transactions },
+  { title: "TLS", settings: tlsSettings },
   { title: "ACLs", settings: aclSettings },
 ];
 

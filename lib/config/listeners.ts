@@ -84,12 +84,6 @@ export function parseListeners(settings: ListenerSettings): PlannedListeners {
       continue;
     }
     const { name, host, port } = parsed.value;
-    const protocol = protocolOf(name, protocols);
-    if (protocol !== "PLAINTEXT") {
-      problems.push(
-        `Cannot listen at "${text}": security protocol "${protocol}" is not served, only PLAINTEXT: take the listener out of "listeners" and "advertised.listeners"`,
-      );
-    }
     if (found.some((other) => other.name === name)) {
       problems.push(`Cannot listen at "${text}": the listener name "${name}" is used twice, give each its own as NAME://host:port`);
     } else if (
@@ -101,7 +95,7 @@ export function parseListeners(settings: ListenerSettings): PlannedListeners {
       name,
       host,
       port,
-      securityProtocol: "PLAINTEXT",
+      securityProtocol: protocolOf(name, protocols),
       advertised: advertised.get(name) ?? fallback(settings, parsed.value, text, problems),
       isForwarding: forwarding.has(name),
     });
@@ -127,15 +121,33 @@ export function controllerProtocolProblems(names: readonly string[], map: readon
   });
 }
 
-const protocolOf = (name: string, protocols: ReadonlyMap<string, string>): string =>
-  protocols.get(name) ?? (PROTOCOLS.includes(name) ? name : "PLAINTEXT");
+/** Name of the HTTP listener in "listener.security.protocol.map" and "listener.name.*". */
+export const ADMIN_LISTENER = "ADMIN";
+
+/** Returns the protocol of the HTTP listener: SSL means HTTPS, and SASL means logins. */
+export const adminProtocolOf = (settings: Pick<ListenerSettings, "listenerSecurityProtocolMap">): SecurityProtocol =>
+  protocolOf(ADMIN_LISTENER, protocolsOf(settings.listenerSecurityProtocolMap, []));
+
+/** Returns an error for each listener that asks for logins. It would otherwise be open to everyone. */
+export function unservedLogins(settings: ListenerSettings & { readonly adminListener: string }): readonly string[] {
+  const planned = parseListeners(settings);
+  const admin = settings.adminListener === "none" ? [] : [{ name: ADMIN_LISTENER, securityProtocol: adminProtocolOf(settings) }];
+  return [...planned.ok ? planned.value : [], ...admin].filter(({ securityProtocol }) => usesSasl(securityProtocol)).map((listener) =>
+    `Cannot open listener "${listener.name}": security protocol "${listener.securityProtocol}" is not served. Use SSL with "ssl.client.auth=required"`
+  );
+}
+
+const protocolOf = (name: string, protocols: ReadonlyMap<string, string>): SecurityProtocol =>
+  (protocols.get(name) ?? (PROTOCOLS.includes(name) ? name : "PLAINTEXT")) as SecurityProtocol;
 
 function protocolsOf(map: readonly string[], problems: string[]): ReadonlyMap<string, string> {
   const protocols = new Map<string, string>();
   for (const entry of map) {
     const [name = "", protocol = ""] = entry.split(":").map((part) => part.trim().toUpperCase());
     if (name === "" || !PROTOCOLS.includes(protocol)) {
-      problems.push(`Invalid entry "${entry}" in "listener.security.protocol.map": write NAME:PLAINTEXT`);
+      problems.push(
+        `Invalid entry "${entry}" in "listener.security.protocol.map": write NAME:PLAINTEXT, NAME:SSL, NAME:SASL_PLAINTEXT or NAME:SASL_SSL`,
+      );
     } else if (protocols.has(name)) problems.push(`Invalid "listener.security.protocol.map": "${name}" is in it twice`);
     else protocols.set(name, protocol);
   }

@@ -8,6 +8,8 @@ export { clientMetricsSettings, groupSettings } from "./group_settings.ts";
 export { explainSettings, explainUnknown, type Explanation, PRECEDENCE } from "./explain.ts";
 export { unsupportedRule, unsupportedSettings } from "./unsupported_settings.ts";
 export {
+  ADMIN_LISTENER,
+  adminProtocolOf,
   formatAddress,
   isLoopback,
   isWildcard,
@@ -17,6 +19,7 @@ export {
   parseListeners,
   reachProblem,
   type SecurityProtocol,
+  unservedLogins,
   usesSasl,
   usesTls,
 } from "./listeners.ts";
@@ -24,6 +27,8 @@ export { type Ignored, type LoadedSettings, loadSettings, type Understood } from
 export { suggestion } from "./names.ts";
 export { type BrokerSettings, CONFIG_SOURCE_CODES, type ConfigSource, NodeSettings, type SourcedValue } from "./node_settings.ts";
 export { STANDARD_AUTHORIZER } from "./security/acl_settings.ts";
+export { nameMappingOf } from "./security/principal_rules.ts";
+export { tlsOptionsOf, tlsSourcesOf } from "./security/tls.ts";
 export { parseProperties } from "./properties.ts";
 export { type ConfiguredValue, settingNameOf, type SettingsSource, type SettingTexts, variableOf } from "./sources.ts";
 export {

@@ -67,14 +67,17 @@ export class NodeSettings {
 
   /** Returns the startup values for one listener: its own values override the general ones, and those of a SASL mechanism override both. */
   ofListener(listener: string, mechanism?: string): BrokerSettings {
-    // In a name from the environment, a dot can stand for an underscore or a dash.
-    const folded = (name: string) => name.toLowerCase().replace(/[_-]/g, ".");
     const given = new Map(this.#given);
     for (const scope of mechanism === undefined ? [listener] : [listener, `${listener}.${mechanism}`]) {
       const prefix = folded(`listener.name.${scope}.`);
       for (const [name, value] of this.#given) if (folded(name).startsWith(prefix)) given.set(name.slice(prefix.length), value);
     }
     return new NodeSettings(given).values;
+  }
+
+  /** Returns whether a listener has its own value for a setting. */
+  isSetForListener(listener: string, name: string): boolean {
+    return [...this.#given.keys()].some((given) => folded(given) === folded(`listener.name.${listener}.${name}`));
   }
 
   /** Calls `changed` after every `override`. */
@@ -137,6 +140,9 @@ const COARSER = [
   ["log.roll.jitter.hours", "log.roll.jitter.ms"],
   ["log.flush.scheduler.interval.ms", "log.flush.interval.ms"],
 ] as const;
+
+/** In a name from the environment, a dot can stand for an underscore or a dash. */
+const folded = (name: string): string => name.toLowerCase().replace(/[_-]/g, ".");
 
 function parsed(setting: Setting, text: string): SettingValue {
   const result = parseValue(setting, text);

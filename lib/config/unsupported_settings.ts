@@ -79,10 +79,14 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
     judge: protocol,
   },
   {
-    names:
-      /^(?:ssl|sasl|delegation\.token|security|principal|connections\.max\.reauth|connection\.failed\.authentication|password\.encoder)\b/,
+    names: /^(?:sasl|delegation\.token|security|connections\.max\.reauth|connection\.failed\.authentication|password\.encoder)\b/,
     group: "security",
-    why: "SSL and SASL listeners are not supported",
+    why: "SASL listeners are not supported",
+  },
+  {
+    names: /^ssl\.(?:keystore|truststore|key)\.(?:filename|credentials)$/,
+    group: "security",
+    why: "use ssl.keystore.location, ssl.truststore.location and the settings for their passwords",
   },
 
   // ── storage ──

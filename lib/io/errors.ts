@@ -7,10 +7,18 @@ import { InvariantBroken } from "../invariant.ts";
 /** The system reported an error. The operation failed. */
 export class IoFailed extends Error {
   override readonly name = "IoFailed";
+  /** The code, or an explanation if there is one. */
+  readonly reason: string;
   /** @param code errno name if there is one, for example `ENOSPC`, `EIO` or `ECONNREFUSED`. */
-  constructor(readonly op: string, readonly target: string, readonly code: string, options?: { cause?: unknown }) {
-    super(`Cannot ${op} "${target}": ${code}`, options);
+  constructor(readonly op: string, readonly target: string, readonly code: string, options?: { cause?: unknown; reason?: string }) {
+    super(`Cannot ${op} "${target}": ${options?.reason ?? code}`, options);
+    this.reason = options?.reason ?? code;
   }
+}
+
+/** A key, a certificate or an option of TLS cannot be used. The message gives the reason. */
+export class InvalidCredentials extends Error {
+  override readonly name = "InvalidCredentials";
 }
 
 /** Target of an operation with a deadline: a file or directory, or the name of anything else. */

@@ -6,7 +6,7 @@
  * outcome is unknown. An operation can keep running after its deadline, and the caller must not change its buffer until it ends.
  */
 import type { Deadline, Deadlines } from "./deadline.ts";
-import type { TlsClient, TlsServer, TlsSession } from "./tls/types.ts";
+import type { TlsClient, TlsServer, TlsSession, TlsSupport } from "./tls/types.ts";
 import type { Clock, Timers } from "./time.ts";
 
 export type { Clock, Timer, Timers } from "./time.ts";
@@ -159,9 +159,12 @@ export interface Net {
    * Addresses of this machine's default gateways, if known. Inside a container, connections from the host appear to come from a gateway.
    */
   readonly gateways?: readonly string[];
+  /** Absent if this network has no TLS. Its functions then refuse the parameter `tls`. */
+  readonly tls?: TlsSupport;
   /**
    * Accepts connections on an address. Port 0 chooses a free port. @throws {IoFailed} with code `EADDRINUSE`, `EACCES` or `EADDRNOTAVAIL`.
-   * With TLS, `accept` is called before the handshake, so that the caller can count the connection and limit its time.
+   * With TLS, `accept` is called before the handshake, so that the caller can count the connection and limit its time. If the
+   * handshake fails, `onClose` gets an `IoFailed` with code `ETLS`.
    */
   listen(address: Address, accept: (socket: Socket) => SocketHandler, deadline: Deadline, tls?: TlsServer): Promise<Listener>;
   /** With TLS, `open` is called after the handshake. @throws {IoFailed} with code `ETLS` and the reason if the handshake fails. */

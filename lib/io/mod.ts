@@ -21,7 +21,7 @@ export {
 export { SyncGate } from "./sync_gate.ts";
 export { nextTurn } from "./turns.ts";
 export { broken, invariant, InvariantBroken } from "../invariant.ts";
-export { Closed, DeadlineExceeded, EXIT_DATA, EXIT_SOFTWARE, IoFailed, Overloaded, stopIfBroken } from "./errors.ts";
+export { Closed, DeadlineExceeded, EXIT_DATA, EXIT_SOFTWARE, InvalidCredentials, IoFailed, Overloaded, stopIfBroken } from "./errors.ts";
 export type {
   Address,
   Clock,
@@ -41,4 +41,5 @@ export type {
   Timers,
   WriteOptions,
 } from "./io.ts";
+export { loadCredentials, watchCredentials, type WatchedCredentials } from "./tls/credentials.ts";
 export type * from "./tls/types.ts";

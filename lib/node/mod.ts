@@ -5,3 +5,4 @@ export { planRescue, rescue, type RescuePlan } from "./rescue.ts";
 export { kafkaLimits, storageSettings } from "./settings.ts";
 export { type BootTopic, bootTopicProblems, type NodeTuning, RunningNode, SettingsRefused, startNode } from "./start.ts";
 export { StartInterrupted } from "./start_attempt.ts";
+export { tlsProblems } from "./tls.ts";

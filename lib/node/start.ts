@@ -25,6 +25,7 @@ import {
   TransactionPartitions,
 } from "../broker/mod.ts";
 import {
+  ADMIN_LISTENER,
   type BrokerSettings,
   checkConfig,
   checkConfigs,
@@ -37,16 +38,18 @@ import {
   parseCluster,
   parseListeners,
   resolveTopicConfig,
+  unservedLogins,
 } from "../config/mod.ts";
 import { followBrokerConfigs, hasLostData, logCopying, Membership, type NodeController, openController } from "../controller/mod.ts";
 import { coordinatorSettings, Groups, MarkerWriter, Transactions, transactionSettings } from "../coordinator/mod.ts";
-import { type Address, type Deadline, type Io } from "../io/mod.ts";
+import { type Address, type Deadline, InvalidCredentials, type Io } from "../io/mod.ts";
 import { type NodeId, nodeId as toNodeId, type Uuid } from "../protocol/mod.ts";
 import { ReplicaSet, type SenderSettings, verifyPart } from "../replication/mod.ts";
 import { ClusterLinks, DISK_STALLED, followHealth, peerNetwork } from "./cluster.ts";
 import { openOrRepair, OutdatedDirectory } from "./repair.ts";
 import { START_MS, StartAttempt } from "./start_attempt.ts";
 import { type BoundListener, type NodeParts, stopNode } from "./stop.ts";
+import { NodeTls } from "./tls.ts";
 import { CLUSTER_LIMITS, controllerSettings, kafkaLimits, type RaftTuning, storageSettings } from "./settings.ts";
 import { type MetadataRules, topicNameProblem } from "../state/mod.ts";
 import {
@@ -161,8 +164,9 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     await startupRollback(options.io, options.directory, deadline),
     options.interrupted,
   );
-  const context: StartContext = { ...options, ...plan, attempt };
+  const context: StartContext = { ...options, ...plan, attempt, tls: new NodeTls(options.io, options.config) };
   try {
+    await loadCertificates(context);
     const facts = new FactCollector(context.io, context.nodeId);
     const admin = await openAdminListener(context, facts);
     const { storage, topicNames } = await openDataDirectory(context, repair);
@@ -179,7 +183,19 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     await createBootTopics(context, core);
     const readiness = new Readiness(storage, controller, server, () => forwarding?.cutOffNodes(forwardingListeners) ?? []);
     const { groups, transactions } = coordinators;
-    const parts = { ...core, groups, transactions, services, forwarding, membership, server, listeners, admin, readiness };
+    const parts = {
+      ...core,
+      groups,
+      transactions,
+      services,
+      forwarding,
+      membership,
+      server,
+      listeners,
+      admin,
+      readiness,
+      tls: context.tls,
+    };
     beginServing(context, parts, facts);
     return new RunningNode(parts);
   } catch (error) {
@@ -201,7 +217,7 @@ interface Plan {
 }
 
 /** The first argument of each step of the start. */
-type StartContext = NodeOptions & Plan & { readonly attempt: StartAttempt };
+type StartContext = NodeOptions & Plan & { readonly attempt: StartAttempt; readonly tls: NodeTls };
 
 /** The modules that hold the data of a node. All later steps build on them. */
 interface Core extends Pick<NodeParts, "links" | "controller" | "replicas"> {
@@ -217,17 +233,25 @@ function planOf({ config: { values: settings }, topics = [] }: NodeOptions): Pla
   if (!listeners.ok) throw new SettingsRefused(listeners.problems.join("; "));
   const cluster = parseCluster(settings);
   if (!cluster.ok) throw new SettingsRefused(cluster.message);
-  const refused = bootTopicProblems(topics, settings);
+  const refused = [...unservedLogins(settings), ...bootTopicProblems(topics, settings)];
   if (refused.length > 0) throw new SettingsRefused(refused.join("; "));
   const voters = cluster.value?.voters.map(({ id }) => id) ?? [settings.nodeId];
   return { settings, nodeId, listeners: listeners.value, cluster: cluster.value, clusterId: clusterIdOf(settings.clusterId), voters };
 }
 
-async function openAdminListener({ io, settings, meter, attempt }: StartContext, facts: FactCollector): Promise<AdminNode | null> {
+async function loadCertificates({ tls, listeners, attempt }: StartContext): Promise<void> {
+  attempt.onFailure(() => tls.close());
+  await tls.load(listeners, attempt.deadline).catch((error) => {
+    throw error instanceof InvalidCredentials ? new SettingsRefused(error.message) : error;
+  });
+}
+
+async function openAdminListener({ io, settings, meter, attempt, tls }: StartContext, facts: FactCollector): Promise<AdminNode | null> {
   if (settings.adminListener === "none") return null;
   const parsed = parseAddress(settings.adminListener);
   if (!parsed.ok) throw new SettingsRefused(`Invalid "admin.listener": ${parsed.message}`);
-  const admin = await openAdmin(io, facts, { host: parsed.value.host || "0.0.0.0", port: parsed.value.port }, attempt.deadline, meter);
+  const address = { host: parsed.value.host || "0.0.0.0", port: parsed.value.port };
+  const admin = await openAdmin(io, facts, address, attempt.deadline, meter, tls.of(ADMIN_LISTENER));
   attempt.onFailure(() => admin.close());
   return admin;
 }
@@ -376,10 +400,11 @@ function createServer(
   return { server, forwardingListeners };
 }
 
-async function listen({ listeners, attempt }: StartContext, server: KafkaServer): Promise<readonly BoundListener[]> {
+async function listen({ listeners, attempt, tls }: StartContext, server: KafkaServer): Promise<readonly BoundListener[]> {
   const all: BoundListener[] = [];
   for (const listener of listeners) {
-    const bound = await server.listen(listener.name, { host: listener.host || "0.0.0.0", port: listener.port }, attempt.deadline);
+    const address = { host: listener.host || "0.0.0.0", port: listener.port };
+    const bound = await server.listen(listener.name, address, attempt.deadline, tls.of(listener.name));
     all.push({ ...listener, bound });
   }
   return all;
@@ -419,12 +444,14 @@ async function createBootTopics({ settings, voters, topics = [], attempt }: Star
 /** Opens the whole HTTP API, and reports the node as ready. */
 function beginServing({ nodeId, logs = null }: StartContext, parts: NodeParts & Core, facts: FactCollector): void {
   const { services, storage, links, server, listeners, admin, readiness } = parts;
-  facts.started({ services, server, readiness, listeners });
+  const certificates = () => parts.tls.certificates();
+  facts.started({ services, server, readiness, listeners, certificates });
   admin?.serve({
     services,
     server,
     readiness,
     logs,
+    certificates,
     peerConnectionsCreated: () => links?.network.connectionsCreated ?? 0,
     followerLags: () => links?.replicator.lags() ?? [],
     verifyPart: (...part) => verifyPart(nodeId, storage, links?.replicator.remote ?? null, ...part),

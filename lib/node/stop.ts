@@ -10,6 +10,7 @@ import { toNumberOrInfinity } from "../protocol/mod.ts";
 import type { ReplicaSet } from "../replication/mod.ts";
 import type { Storage } from "../storage/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
+import type { NodeTls } from "./tls.ts";
 
 export interface BoundListener extends Listener {
   readonly bound: Address;
@@ -32,6 +33,7 @@ export interface NodeParts {
   readonly listeners: readonly BoundListener[];
   readonly admin: AdminNode | null;
   readonly readiness: Readiness;
+  readonly tls: NodeTls;
 }
 
 /** Maximum time to wait for other nodes to take over this node's partitions. */
@@ -67,6 +69,7 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
   const steps = [
     () => drain(parts, deadline),
     () => admin?.close(),
+    () => parts.tls.close(),
     () => replicas.close(),
     () => membership.close(),
     () => controller.close(),

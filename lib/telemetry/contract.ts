@@ -67,6 +67,20 @@ export const METRICS = {
     [],
     "`increase(barnabas_peer_connections_created_total[10m]) > 10`: the network between the nodes is unreliable",
   ),
+  certificateExpiry: gauge(
+    "tls_certificate_expiry_timestamp_seconds",
+    "seconds",
+    "Time since 1970 at which the certificate chain of a listener, or the last certificate of its trust store, expires",
+    ["listener"],
+    "`barnabas_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400`: renew the certificate",
+  ),
+  certificateRefused: gauge(
+    "tls_reload_refused",
+    "0 or 1",
+    "Whether the changed TLS files of a listener are invalid, so that the previous ones stay in use",
+    ["listener"],
+    "`barnabas_tls_reload_refused == 1` for 5 minutes: the log has the reason",
+  ),
 
   // ── requests ──
   requests: counter("requests_total", "requests", "Kafka requests with a supported version", ["api", "version"]),

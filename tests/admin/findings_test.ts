@@ -35,6 +35,7 @@ const HEALTHY: BrokerFacts = {
   unloadableTransactions: NONE,
   transactions: { idle: [], knownProducers: [], long: NONE },
   listeners: [],
+  certificates: [],
   hasServedRecords: false,
   metadata: METADATA,
 };
@@ -59,11 +60,18 @@ const DAMAGED = { count: 1, examples: [{ partition: "a:0", cause: "wrong checksu
 const IDLE = { transactions: { ...HEALTHY.transactions, idle: [{ partition: "a:0", producerId: 7 }] } };
 const knows = (knownProducers: number[] | null) => ({ transactions: { ...HEALTHY.transactions, knownProducers } });
 const long = (id: string) => ({ transactions: { ...HEALTHY.transactions, long: { count: 1, examples: [id] } } });
+const certificate = (days: number, refusal: string | null = null) => ({
+  certificates: [{ listener: "SSL", expiresAtMs: days * 86_400_000, refusal }],
+});
 
 /** Each finding is written as its severity, its id and its nodes. */
 const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ["a healthy node", cluster(node(1)), []],
   ["a healthy cluster", second({}), []],
+  ["a certificate with a month left", second(certificate(30)), []],
+  ["a certificate with a week left", second(certificate(7)), ["warning certificate-expires 2"]],
+  ["an expired certificate", second(certificate(-1)), ["error certificate-expires 2"]],
+  ["refused TLS files", second(certificate(30, "Cannot use it")), ["warning certificate-refused 2"]],
   ["one node down", cluster(node(1), node(2, {}, cutFrom(3)), silent(3)), ["warning node-unreachable 3"]],
   ["two nodes down", cluster(node(1, { ...unready("no_metadata_leader"), ...newer({ underReplicated: MANY }) }), silent(2), silent(3)), [
     "error no-majority 2,3",

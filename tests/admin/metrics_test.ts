@@ -106,7 +106,9 @@ describe("/metrics", () => {
     const served = new Set(rows.map((row) => ownerOf(row)!.name));
     // These have a row for each other node of a cluster. `cluster_test.ts` tests them.
     const ofOtherNodes = ["barnabas_replication_lag_records", "barnabas_replication_lag_bytes", "barnabas_raft_follower_lag_entries"];
-    expect([...contract.keys()].filter((name) => !served.has(name))).toEqual(ofOtherNodes);
+    // These have a row for each listener with TLS. `tls_node_test.ts` tests them.
+    const ofTls = ["barnabas_tls_certificate_expiry_timestamp_seconds", "barnabas_tls_reload_refused"];
+    expect([...contract.keys()].filter((name) => !served.has(name))).toEqual([...ofTls, ...ofOtherNodes]);
   });
 
   test("has no duplicate rows, and consistent histograms", async () => {

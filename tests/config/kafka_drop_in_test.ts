@@ -191,7 +191,7 @@ describe("what Apache Kafka is started with", () => {
     ["the controller of another cluster", "controller.quorum.bootstrap.servers=a:9093", "would not join that cluster"],
     ["an authorizer", "authorizer.class.name=org.example.Acl", 'accepted is "org.apache.kafka.metadata.authorizer.StandardAuthorizer"'],
     ["a protocol between nodes", "security.inter.broker.protocol=SSL", "only PLAINTEXT is served"],
-    ["an SSL listener", "listeners=SSL://:9093\nadvertised.listeners=SSL://a:9093", 'security protocol "SSL" is not served'],
+    ["a class for principals", "principal.builder.class=org.example.Builder", "Barnabas cannot load Java classes"],
     [
       "a SASL listener by the map",
       "listeners=OUT://:1\nadvertised.listeners=OUT://a:1\nlistener.security.protocol.map=OUT:SASL_SSL",

@@ -45,8 +45,6 @@ describe("parseListeners()", () => {
     ["an advertised name twice", [["A://:1"], ["A://h:1", "A://h:2"]], /advertised already/],
     ["one advertised address for two", [["A://:1", "B://:2"], ["A://h:9", "B://H:9"]], /for listeners A and B/],
     ["advertising what does not listen", [["A://h:1"], ["B://h:1"]], /no listener has this name, there is A/],
-    ["SASL while it is not served", [["SASL_PLAINTEXT://h:1"]], /not served/],
-    ["SSL by the map", [["A://h:1"], [], ["A:SSL"]], /take the listener out/],
     ["a protocol that nobody knows", [["A://h:1"], [], ["A:TLS"]], /write NAME:PLAINTEXT/],
     ["a name that the map has twice", [["A://h:1"], [], ["A:PLAINTEXT", "a:PLAINTEXT"]], /in it twice/],
   ];
@@ -57,7 +55,7 @@ describe("parseListeners()", () => {
     });
   }
   test("tells all problems at once", () => {
-    expect(problems(["A://:1", "SSL://h:2", "nonsense"], ["B://0.0.0.0:3"])).toHaveLength(5);
+    expect(problems(["A://:1", "SSL://h:2", "nonsense"], ["B://0.0.0.0:3"])).toHaveLength(4);
   });
   test("returns the advertised address of each listener", () => {
     expect(planned(["IN://127.0.0.1:0", "OUT://:9092"], ["OUT://kafka.example:19092"])).toMatchObject({

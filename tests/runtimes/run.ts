@@ -18,6 +18,7 @@ const FILES = [
   "tests/embed_test.ts",
   "tests/embed/*_test.ts",
   "tests/io/*_test.ts",
+  "tests/security/tls_*_test.ts",
   "tests/client/**/*_test.ts",
   "tests/broker/**/*_test.ts",
   "tests/protocol/records/*_test.ts",

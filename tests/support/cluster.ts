@@ -323,9 +323,9 @@ class Process {
     };
     return {
       ...net,
-      listen: async (address, accept, deadline) => {
+      listen: async (address, accept, deadline, tls) => {
         const isPeer = address.port === PEER_PORT;
-        const listener = await net.listen(isPeer ? { host: "127.0.0.1", port: 0 } : address, track(accept, isPeer), deadline);
+        const listener = await net.listen(isPeer ? { host: "127.0.0.1", port: 0 } : address, track(accept, isPeer), deadline, tls);
         if (isPeer) peerPorts.set(address.host, listener.address.port);
         const closing = {
           close: () => {
@@ -337,10 +337,15 @@ class Process {
         this.#listeners.add(closing);
         return { address: listener.address, close: closing.close };
       },
-      dial: (address, open, deadline) => {
+      dial: (address, open, deadline, tls) => {
         const port = address.port === PEER_PORT ? peerPorts.get(address.host) : address.port;
         if (port === undefined) return Promise.reject(new IoFailed("connect to", address.host, "ECONNREFUSED"));
-        return net.dial({ host: "127.0.0.1", port }, track(open, address.port === PEER_PORT), deadline);
+        return net.dial(
+          { host: "127.0.0.1", port },
+          track(open, address.port === PEER_PORT),
+          deadline,
+          tls && { serverName: address.host, ...tls },
+        );
       },
     };
   }

@@ -30,7 +30,12 @@ export const MODULES: Readonly<Record<string, Module>> = {
   },
   config: {
     imports: { protocol: "Kafka's names of errors and config sources" },
-    types: { state: "reads configs from the metadata image", storage: "converts topic settings to log settings" },
+    types: {
+      state: "reads configs from the metadata image",
+      storage: "converts topic settings to log settings",
+      io: "converts TLS settings to its options",
+    },
+    packages: { "re2js": "matches the subjects of certificates with mapping rules" },
   },
   raft: { imports: { protocol: "node ids", invariant: "checks its rules" } },
   state: { imports: { protocol: "records, ids and error names", invariant: "checks its decisions" } },
@@ -41,6 +46,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       "node:*": "the machine",
       "bun:*": "the machine",
       "@hono/node-server": "HTTP in Node.js and Deno",
+      "node-forge": "decrypts PKCS#12 stores and PKCS#8 keys",
       "core-js/*": "functions that Node.js lacks",
     },
   },

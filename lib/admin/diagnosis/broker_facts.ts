@@ -6,6 +6,7 @@ import type { PartitionImage, TopicImage } from "../../state/mod.ts";
 import { DiskSpace } from "../metrics/disk_space.ts";
 import {
   type BrokerFacts,
+  type CertificateFacts,
   ELECTIONS_WINDOW_MS,
   EXAMPLES_MAX,
   IDLE_TRANSACTION_MS,
@@ -25,6 +26,7 @@ export interface BrokerParts {
   readonly server: KafkaServer;
   readonly readiness: Readiness;
   readonly listeners: readonly Listener[];
+  readonly certificates: () => readonly CertificateFacts[];
 }
 
 /** Maximum number of elections that a node remembers. */
@@ -69,6 +71,7 @@ export class BrokerFactsReader {
       unloadableTransactions: problemsIn(TRANSACTIONS_TOPIC, transactions.stats().loadFailures),
       transactions: { idle: idleTransactions(services), ...coordinatedTransactions(services) },
       listeners: listenerFacts(this.#parts),
+      certificates: this.#parts.certificates(),
       hasServedRecords: server.stats.apis.some(({ name, requests }) => (name === "Produce" || name === "Fetch") && requests.some(Boolean)),
       metadata: metadataFacts(services),
     };
@@ -125,7 +128,7 @@ function coordinatedTransactions({ transactions, io }: Services): Omit<Transacti
 
 function listenerFacts({ services: { controller, nodeId }, listeners }: BrokerParts): readonly ListenerFacts[] {
   const endpoints = controller.image.brokers.get(nodeId)?.endpoints ?? [];
-  return listeners.flatMap(({ name, host: bound, isForwarding }) =>
+  return listeners.filter(({ securityProtocol }) => securityProtocol === "PLAINTEXT").flatMap(({ name, host: bound, isForwarding }) =>
     endpoints.filter(({ listener }) => listener === name).map(({ host, port }) => (
       { name, address: formatAddress(host, port), isForwarding, mayBePublished: isLoopback(host) && !isLoopback(bound) }
     ))

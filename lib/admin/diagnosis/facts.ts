@@ -73,10 +73,20 @@ export interface BrokerFacts {
   readonly unloadableGroups: Sample<PartitionProblem>;
   readonly unloadableTransactions: Sample<PartitionProblem>;
   readonly transactions: TransactionFacts;
+  /** The listeners without TLS or SASL. The others cannot be probed without credentials. */
   readonly listeners: readonly ListenerFacts[];
+  readonly certificates: readonly CertificateFacts[];
   /** Whether the node has received a Produce or Fetch request. Clients send these only to advertised addresses. */
   readonly hasServedRecords: boolean;
   readonly metadata: MetadataFacts;
+}
+
+export interface CertificateFacts {
+  readonly listener: string;
+  /** Milliseconds since 1970. */
+  readonly expiresAtMs: number;
+  /** The reason why the current files are not in use. Null if they are. */
+  readonly refusal: string | null;
 }
 
 export const ELECTIONS_WINDOW_MS = 600_000;

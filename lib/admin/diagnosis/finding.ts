@@ -22,6 +22,8 @@ export const FINDING_IDS = [
   "node-without-lease",
   "node-fenced",
   "clocks-differ",
+  "certificate-refused",
+  "certificate-expires",
   "address-shared",
   "address-misdirected",
   "address-unreachable",

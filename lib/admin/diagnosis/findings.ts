@@ -13,6 +13,8 @@ const SLOW_COMMIT_MS = 250;
 const FREE_SHARE_MIN = 0.15;
 /** Free space that is enough on any disk, as long as the partitions could also double in size. */
 const AMPLE_BYTES = 10 * 2 ** 30;
+/** Time before its expiry from which a certificate is reported. Tools that renew certificates do so 30 days ahead. */
+const EXPIRY_NOTICE_MS = 14 * 86_400_000;
 const INTERNAL_REPLICAS_MIN = 3;
 
 /** The facts, in the form that the rules need. */
@@ -35,7 +37,9 @@ export function findingsOf(facts: ClusterFacts): readonly Finding[] {
     ...[missingNodes, startingNodes, connections, controller, clocks, partitions, internalTopics, transactions].flatMap((rule) => [
       ...rule(cluster),
     ]),
-    ...[availability, diskState, diskLimits, damage].flatMap((rule) => brokers.flatMap((broker) => [...rule(broker, cluster)])),
+    ...[availability, diskState, diskLimits, damage, certificates].flatMap((rule) =>
+      brokers.flatMap((broker) => [...rule(broker, cluster)])
+    ),
   ]);
 }
 
@@ -528,3 +532,33 @@ function* transactions({ brokers, nodes }: Cluster): Iterable<Finding> {
 }
 
 const isPlainWord = (text: string): boolean => /^\w[\w.:@/+-]*$/.test(text);
+
+// ── TLS ─────────────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+function* certificates({ id, certificates }: Broker, { answered }: Cluster): Iterable<Finding> {
+  const { wallMs } = answered.find((node) => node.id === id)!.facts;
+  for (const { listener, expiresAtMs, refusal } of certificates) {
+    if (refusal !== null) {
+      yield {
+        id: "certificate-refused",
+        severity: "warning",
+        nodes: [id],
+        problem: `Node ${id} has refused the changed TLS files of listener ${listener}. ${refusal}`,
+        impact: "The node uses the previous files, but it could not start again",
+        fixes: [fix("Replace the files with valid ones. The node loads them within seconds")],
+      };
+    }
+    if (expiresAtMs - wallMs > EXPIRY_NOTICE_MS) continue;
+    const hasExpired = expiresAtMs < wallMs;
+    yield {
+      id: "certificate-expires",
+      severity: hasExpired ? "error" : "warning",
+      nodes: [id],
+      problem: `A certificate of listener ${listener} on node ${id} ${hasExpired ? "expired" : "expires"} at ${
+        new Date(expiresAtMs).toISOString()
+      }`,
+      impact: "New connections fail from then on",
+      fixes: [fix("Replace the files of the key store or trust store. The node loads them without a restart")],
+    };
+  }
+}

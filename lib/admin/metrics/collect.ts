@@ -47,8 +47,12 @@ function node(scrape: Scrape, { meter, readiness }: AdminContext): void {
   scrape.set(M.processStart, meter.startSeconds, {});
 }
 
-function requests(scrape: Scrape, { server, peerConnectionsCreated }: AdminContext): void {
+function requests(scrape: Scrape, { server, peerConnectionsCreated, certificates }: AdminContext): void {
   scrape.set(M.peerConnectionsCreated, peerConnectionsCreated(), {});
+  for (const { listener, expiresAtMs, refusal } of certificates()) {
+    scrape.set(M.certificateExpiry, expiresAtMs / 1000, { listener });
+    scrape.set(M.certificateRefused, refusal === null ? 0 : 1, { listener });
+  }
   const { listeners, refused, requestsInFlight, apis, peerEvents } = server.stats;
   for (const { name: listener, connections, accepted, receivedBytes, sentBytes } of listeners) {
     scrape.set(M.connections, connections, { listener });

@@ -10,6 +10,7 @@ const LINES_PER_PERIOD_MAX = 5;
 
 /** Reason for refusing or closing a connection. Also used as a label of the metric. */
 export type PeerEvent =
+  | "badTls"
   | "badFrame"
   | "badRequest"
   | "unknownApi"

@@ -4,7 +4,16 @@
  * - Closes if the client is too slow or does not speak the Kafka protocol.
  * Source: docs/internals/architecture.md "Produce", HAZARDS N2, N3, N7.
  */
-import type { BufferPool, ByteBudget, Io, Piece, Socket, SocketHandler, TimerHandle } from "../../io/mod.ts";
+import {
+  type BufferPool,
+  type ByteBudget,
+  type Io,
+  IoFailed,
+  type Piece,
+  type Socket,
+  type SocketHandler,
+  type TimerHandle,
+} from "../../io/mod.ts";
 import { FrameError, Produce, REQUEST_BYTES_MIN } from "../../protocol/mod.ts";
 import { FrameMemoryExceeded, FrameReader, type FrameSink } from "./frame_reader.ts";
 import { ANONYMOUS, type ConnectionInfo } from "../call.ts";
@@ -13,6 +22,7 @@ import { ReplyWriter, type UnsentTotal } from "./reply_writer.ts";
 import type { Origin, Router } from "../router.ts";
 import { UnansweredAppends } from "../produce/unanswered_appends.ts";
 import type { BrokerLimits } from "./limits.ts";
+import { type ListenerTls, unmappedSubject } from "./listener_tls.ts";
 import type { TurnLimit } from "./turn_limit.ts";
 
 /** Dependencies and limits that all connections of a broker share. */
@@ -58,6 +68,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   readonly #shared: SharedResources;
   readonly #socket: Socket;
   readonly #frames: FrameReader;
+  /** Set until the principal has been taken from the TLS session. */
+  #tls: ListenerTls | undefined;
   #isClosed = false;
   /** True after `drain`: no new requests start, and the connection closes after the last reply. */
   #isDraining = false;
@@ -76,7 +88,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   /** Callbacks that run when the connection closes. At most one per request in progress. */
   readonly #closeListeners = new Set<() => void>();
 
-  constructor(shared: SharedResources, socket: Socket, listener: string) {
+  constructor(shared: SharedResources, socket: Socket, listener: string, tls?: ListenerTls) {
+    this.#tls = tls;
     this.#shared = shared;
     this.#socket = socket;
     this.info = {
@@ -117,6 +130,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   // ── called by the socket ──
 
   onData(chunk: Uint8Array): void {
+    if (this.#tls !== undefined) this.#identify(this.#tls);
     this.#read(() => this.#frames.push(chunk));
   }
 
@@ -126,8 +140,11 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     this.replies.onDrain();
   }
 
-  onClose(_error: Error | null): void {
+  onClose(error: Error | null): void {
     if (this.#isClosed) return;
+    if (error instanceof IoFailed && error.code === "ETLS") {
+      this.#shared.router.peerLog.log("badTls", this.info.remote, "Closed a connection", error.reason);
+    }
     this.#isClosed = true;
     this.#idleTimer.cancel();
     this.#frameTimer?.cancel();
@@ -207,6 +224,14 @@ export class Connection implements SocketHandler, FrameSink, Origin {
 
   // ── reading ──
 
+  #identify(tls: ListenerTls): void {
+    this.#tls = undefined;
+    const session = this.#socket.tls!;
+    const principal = tls.principalOf(session);
+    if (principal === null) this.abort("badTls", unmappedSubject(session));
+    else this.info.principal = principal;
+  }
+
   #read(step: () => void): void {
     if (this.#isClosed) return;
     this.#activeAt = this.#shared.io.clock.mono();
@@ -222,8 +247,12 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   }
 
   #closeOn(error: unknown): void {
-    if (error instanceof FrameError) this.abort("badFrame", error.message);
-    else if (error instanceof FrameMemoryExceeded) this.abort("noMemory", error.message);
+    if (error instanceof FrameError) {
+      const advice = error.looksLike === "TLS"
+        ? `. Listener "${this.info.listener}" expects no TLS here: check the client's port and security.protocol`
+        : "";
+      this.abort("badFrame", error.message + advice);
+    } else if (error instanceof FrameMemoryExceeded) this.abort("noMemory", error.message);
     else throw error;
   }
 

@@ -14,6 +14,7 @@ import {
 import { Connection, type ConnectionState, type SharedResources } from "./connection.ts";
 import type { AnyHandler } from "../handler.ts";
 import { type BrokerLimits, DEFAULT_LIMITS } from "./limits.ts";
+import type { ListenerTls } from "./listener_tls.ts";
 import { type PeerEvent, PeerLog } from "./client_log.ts";
 import { type ApiCount, Router } from "../router.ts";
 import type { Services } from "../services.ts";
@@ -117,10 +118,10 @@ export class KafkaServer {
    * @param name for example `PLAINTEXT`.
    * @throws {IoFailed} if the address is not available.
    */
-  async listen(name: string, address: Address, deadline: Deadline): Promise<Address> {
+  async listen(name: string, address: Address, deadline: Deadline, tls?: ListenerTls): Promise<Address> {
     // Creates the counters before the first connection can arrive.
     this.#past.set(name, { accepted: 0, receivedBytes: 0, sentBytes: 0 });
-    const listener = await this.#io.net.listen(address, (socket) => this.#accept(socket, name), deadline);
+    const listener = await this.#io.net.listen(address, (socket) => this.#accept(socket, name, tls), deadline, tls?.server);
     this.#listeners.push(listener);
     return listener.address;
   }
@@ -223,7 +224,7 @@ export class KafkaServer {
     return [...stats.values()];
   }
 
-  #accept(socket: Socket, listener: string) {
+  #accept(socket: Socket, listener: string, tls: ListenerTls | undefined) {
     const reason = this.#refusalFor(socket.remote.host);
     if (reason !== null) {
       this.#refused++;
@@ -239,7 +240,7 @@ export class KafkaServer {
     }
     this.#past.get(listener)!.accepted++;
     this.#perIp.set(socket.remote.host, (this.#perIp.get(socket.remote.host) ?? 0) + 1);
-    const connection = new Connection(this.#shared, socket, listener);
+    const connection = new Connection(this.#shared, socket, listener, tls);
     this.#connections.add(connection);
     return connection;
   }

@@ -1,9 +1,25 @@
 /** `barnabas serve`: loads the settings, starts a broker, and stops it at a signal. */
-import { formatAddress, type NodeSettings, parseAddress, parseCluster } from "../../config/mod.ts";
+import {
+  adminProtocolOf,
+  formatAddress,
+  type NodeSettings,
+  parseAddress,
+  parseCluster,
+  parseListeners,
+  usesTls,
+} from "../../config/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
 import { createRealIo, realClock } from "../../io/real/mod.ts";
-import { DeadlineExceeded, IoFailed } from "../../io/mod.ts";
-import { NotController, RepairPostponed, type RunningNode, SettingsRefused, StartInterrupted, startNode } from "../../node/mod.ts";
+import { broken, DeadlineExceeded, IoFailed } from "../../io/mod.ts";
+import {
+  NotController,
+  RepairPostponed,
+  type RunningNode,
+  SettingsRefused,
+  StartInterrupted,
+  startNode,
+  tlsProblems,
+} from "../../node/mod.ts";
 import { slowChecksums, toNumberOrInfinity } from "../../protocol/mod.ts";
 import { CorruptLog, DataDirectoryRefused } from "../../storage/mod.ts";
 import { configureLog, type LogFormat, type LogLevel, logOf, LogRing } from "../../telemetry/mod.ts";
@@ -34,8 +50,9 @@ async function serve(host: HostProcess, flags: ServeFlags): Promise<void> {
   const settings = await serveSettings(host, flags);
   const { config, problems, exitCode } = settings;
   if (flags.check) {
-    await host.write(settingsReport(settings));
-    host.exit(problems.length > 0 ? exitCode : ExitCode.ok);
+    const all = problems.length > 0 ? problems : await storeProblems(config);
+    await host.write(settingsReport({ ...settings, problems: all }));
+    host.exit(all.length > 0 ? exitCode : ExitCode.ok);
   }
   if (problems.length > 0) {
     host.writeError(`${problems.join("\n")}\n${exitCode === ExitCode.usage ? "Try: barnabas serve --help\n" : ""}`);
@@ -86,6 +103,13 @@ async function serve(host: HostProcess, flags: ServeFlags): Promise<void> {
     host.exit(ExitCode.internal);
   }
   host.exit(0);
+}
+
+/** Loads the key stores and trust stores, and returns the reason why a start would refuse them. */
+async function storeProblems(config: NodeSettings): Promise<readonly string[]> {
+  const io = createRealIo({ onFatal: (_code, why) => broken(why) });
+  const planned = parseListeners(config.values);
+  return planned.ok ? await tlsProblems(io, config, planned.value, io.deadlines.in("check", 60_000)) : planned.problems;
 }
 
 /** A second stop signal within this time is ignored as a duplicate. Under `npm start`, a single Ctrl-C is delivered twice. */
@@ -188,14 +212,19 @@ const wantsKafkaLines = ({ loaded }: ServeSettings): boolean =>
  * Prints the listener addresses, followed by "Barnabas is ready". Uses a single write, because later writes would fail if output is piped
  * to a program such as `head -1`.
  */
-function announce(host: HostProcess, { services: { nodeId }, listeners, adminAddress }: RunningNode, withKafkaLines: boolean): void {
+function announce(
+  host: HostProcess,
+  { services: { nodeId, settings }, listeners, adminAddress }: RunningNode,
+  withKafkaLines: boolean,
+): void {
   const lines = listeners.map(({ name, bound, advertised }) => {
     const address = advertised && formatAddress(advertised.host, advertised.port || bound.port);
     return `Listening for Kafka clients on ${name}://${formatAddress(bound.host, bound.port)}${
       address ? `, advertised as ${address}` : ""
     }`;
   });
-  if (adminAddress) lines.push(`HTTP admin on http://${formatAddress(adminAddress.host, adminAddress.port)}`);
+  const scheme = usesTls(adminProtocolOf(settings)) ? "https" : "http";
+  if (adminAddress) lines.push(`HTTP admin on ${scheme}://${formatAddress(adminAddress.host, adminAddress.port)}`);
   if (withKafkaLines) {
     lines.push(
       `[BrokerServer id=${nodeId}] Transitioning from RECOVERY to RUNNING`,

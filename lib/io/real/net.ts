@@ -6,40 +6,59 @@ import { lookup } from "node:dns/promises";
 import type { Deadline, Deadlines } from "../deadline.ts";
 import { DeadlineExceeded } from "../errors.ts";
 import type { Address, Net } from "../io.ts";
+import type { TlsClient, TlsServer } from "../tls/types.ts";
 import type { MemoryRelief } from "./garbage.ts";
 import { defaultGateways } from "./gateways.ts";
+import { HostNames } from "./host_names.ts";
 import { listenHttp } from "./http.ts";
 import { openFilesLimit } from "./proc.ts";
 import { isBun } from "./runtime.ts";
-import { failed, isIpAddress } from "./tcp.ts";
+import { type Accept, failed, isIpAddress } from "./tcp.ts";
 import { bunTcp } from "./tcp_bun.ts";
 import { nodeTcp } from "./tcp_node.ts";
+import { readKeyFile } from "./tls_files.ts";
 
 export function createRealNet(deadlines: Deadlines, relief: MemoryRelief | null): Net {
-  const tcp = isBun ? bunTcp(relief) : nodeTcp();
+  const ids = { next: 1 };
+  const hostNames = new HostNames();
+  const node = nodeTcp(relief, ids, isBun ? hostNames : null);
+  const tcp = isBun ? bunTcp(relief, hostNames, ids) : node;
+  const acceptorOf = async (tls: TlsServer) => new (await import("./tls.ts")).TlsAcceptor(tls);
+  const dialTls = async (address: Address, open: Accept, tls: TlsClient, abandoned: AbortSignal) => {
+    const { connectTls } = await import("./tls.ts");
+    abandoned.throwIfAborted();
+    return await node.dialTls(address, open, (net) => connectTls(net, address.host, tls), abandoned);
+  };
   return {
     socketsMax: openFilesLimit() ?? Infinity,
     get gateways() {
       return defaultGateways();
     },
 
-    async listen(address, accept, deadline) {
-      await checkHost(address, deadline, deadlines);
-      return await tcp.listen(address, accept);
+    tls: {
+      readFile: (path, deadline) => deadlines.guard(deadline, path, readKeyFile(path)),
+      check: async (server) => void await acceptorOf(server),
     },
 
-    dial(address, open, deadline) {
-      let isAbandoned = false;
-      const dialing = tcp.dial(address, open, () => isAbandoned);
+    async listen(address, accept, deadline, tls) {
+      await checkHost(address, deadline, deadlines);
+      return await (tls === undefined ? tcp.listen(address, accept) : node.listen(address, accept, await acceptorOf(tls)));
+    },
+
+    dial(address, open, deadline, tls) {
+      const abandon = new AbortController();
+      const { signal } = abandon;
+      const dialing = tls === undefined ? tcp.dial(address, open, () => signal.aborted) : dialTls(address, open, tls, signal);
       return deadlines.guard(deadline, `${address.host}:${address.port}`, dialing).catch((error) => {
-        isAbandoned = error instanceof DeadlineExceeded;
+        if (error instanceof DeadlineExceeded) abandon.abort();
         throw error;
       });
     },
 
-    async listenHttp(address, serve, deadline) {
+    async listenHttp(address, serve, deadline, tls) {
       await checkHost(address, deadline, deadlines);
-      return await listenHttp(address, serve);
+      if (tls === undefined) return await listenHttp(address, serve);
+      return await (await import("./http_node.ts")).listenWithTls(address, serve, await acceptorOf(tls), tls.onFailure);
     },
   };
 }

@@ -1,6 +1,8 @@
 /** The TCP interface that `net.ts` uses. `tcp_bun.ts` implements it for Bun, and `tcp_node.ts` for Node.js and Deno. */
+import type { Duplex } from "node:stream";
 import { IoFailed } from "../errors.ts";
 import type { Address, Listener, Socket, SocketHandler } from "../io.ts";
+import type { TlsSession } from "../tls/types.ts";
 
 /** Creates the handler of a new connection. */
 export type Accept = (socket: Socket) => SocketHandler;
@@ -10,6 +12,16 @@ export interface Tcp {
   listen(address: Address, accept: Accept): Promise<Listener>;
   /** Connects to an address, then calls `accept`. Drops the connection instead if `isAbandoned` returns true. @throws {IoFailed} */
   dial(address: Address, accept: Accept, isAbandoned: () => boolean): Promise<Socket>;
+}
+
+/** A connection after its TLS handshake. */
+export interface Secured {
+  readonly stream: Duplex;
+  readonly session: TlsSession;
+  /** Starts or stops reading from the network, where pausing the stream is not enough. */
+  setReading(isReading: boolean): void;
+  /** Explains an error of the TLS layer. */
+  reasonOf(error: Error): string;
 }
 
 /** Interval of TCP keep-alive, which detects peers that disappeared without closing the connection (HAZARDS N1). */
@@ -22,6 +34,9 @@ export const isIpAddress = (host: string): boolean => host.includes(":") || /^\d
 export function plainIp(ip: string | undefined): string {
   return (ip ?? "").replace(/^::ffff:(?=\d+\.)/, "");
 }
+
+export const tlsFailed = (op: string, { host, port }: Address, reason: string): IoFailed =>
+  new IoFailed(op, `${host}:${port}`, "ETLS", { reason });
 
 export function failed(op: string, address: Address, error: unknown): IoFailed {
   // Bun reports errors of host names as DNS_ENOTFOUND, and Node.js as ENOTFOUND.

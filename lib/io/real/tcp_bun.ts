@@ -12,10 +12,9 @@ const ATTEMPTS_MAX = 4;
  */
 const FREED_BYTES_MIN = 16 * 1024;
 
-export function bunTcp(relief: MemoryRelief | null, hostNames = new HostNames()): Tcp {
-  let nextId = 1;
+export function bunTcp(relief: MemoryRelief | null, hostNames = new HostNames(), ids = { next: 1 }): Tcp {
   const attach = (bun: Bun.Socket<BunSocket>, accept: Accept): void => {
-    const socket = new BunSocket(nextId++, bun, relief);
+    const socket = new BunSocket(ids.next++, bun, relief);
     bun.data = socket;
     bun.setNoDelay(true);
     bun.setKeepAlive(true, KEEP_ALIVE_MS);

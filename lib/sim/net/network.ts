@@ -84,9 +84,11 @@ export class Network implements SimNet {
     host.powerUp();
     this.#hostOfProcess.set(owner, host);
     return {
-      listen: async (address, accept) => this.#listen(caller, address, { owner, accept, serve: null, backlog: 0 }),
-      listenHttp: async (address, serve) => this.#listen(caller, address, { owner, accept: null, serve, backlog: 0 }),
-      dial: (address, open, deadline) => this.#dial(caller, address, open, deadline, deadlines),
+      listen: async (address, accept, _deadline, tls) =>
+        tls ? refuseTls(address) : this.#listen(caller, address, { owner, accept, serve: null, backlog: 0 }),
+      listenHttp: async (address, serve, _deadline, tls) =>
+        tls ? refuseTls(address) : this.#listen(caller, address, { owner, accept: null, serve, backlog: 0 }),
+      dial: (address, open, deadline, tls) => tls ? refuseTls(address) : this.#dial(caller, address, open, deadline, deadlines),
     };
   }
 
@@ -340,3 +342,7 @@ export class Network implements SimNet {
 
 const hostsOf = ({ ends: [a, b] }: Connection): readonly [string, string] => [a.host, b.host];
 const textOf = ({ host, port }: Address): string => `${host}:${port}`;
+
+function refuseTls({ host, port }: Address): Promise<never> {
+  return Promise.reject(new IoFailed("use TLS at", `${host}:${port}`, "ETLS", { reason: "the simulated network has no TLS" }));
+}

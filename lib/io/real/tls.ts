@@ -1,0 +1,212 @@
+/**
+ * TLS handshakes through `node:tls`, on connections of `node:net`. One implementation serves Bun, Node.js and Deno. Loaded on first use.
+ * Source: decision 45.
+ */
+import { createHash, X509Certificate } from "node:crypto";
+import type { Socket as NetSocket } from "node:net";
+import { checkServerIdentity, connect, createServer, type Server, type TLSSocket } from "node:tls";
+import { InvalidCredentials } from "../errors.ts";
+import { altNamesOf, subjectOf } from "../tls/subject.ts";
+import type { TlsClient, TlsCredentials, TlsServer, TlsSession } from "../tls/types.ts";
+import { deno } from "./runtime.ts";
+import { isIpAddress, type Secured } from "./tcp.ts";
+import { contextOptions } from "./tls_options.ts";
+
+/** Time from the accept to the end of the handshake. */
+const HANDSHAKE_MS = 10_000;
+/** A handshake takes 2 to 13 ms of the event loop. Without a limit, a burst would delay heartbeats until the node is fenced. */
+export const HANDSHAKES_PER_TURN = 8;
+/** Maximum number of unfinished handshakes of a listener. Further connections are closed. */
+const HANDSHAKES_MAX = 10_000;
+/** Maximum number of client certificates that may resume a session on Deno. The least recently used one is forgotten first. */
+const VERIFIED_MAX = 10_000;
+const HANDSHAKE_RECORD = 22;
+const RECORD_HEADER_BYTES = 5;
+
+/** Receives the connection after the handshake, or the reason of the failure. Null means that the client left without sending anything. */
+type Done = (result: Secured | string | null) => void;
+
+/** Runs the server's side of the handshakes of one listener. */
+export class TlsAcceptor {
+  readonly #options: TlsServer;
+  readonly #handshakeMs: number;
+  #current: { readonly credentials: TlsCredentials; readonly server: Server };
+  readonly #unfinished = new Map<NetSocket, Done>();
+  /** Connections whose first record has arrived, oldest first. */
+  readonly #waiting = new Set<NetSocket>();
+  #isTurnScheduled = false;
+  /**
+   * Hashes of the client certificates that passed a full handshake. Deno cannot turn resumption off, shares its tickets between all
+   * listeners, and reports every resumed session as authorized.
+   */
+  readonly #verified = new Set<string>();
+
+  /** @throws {InvalidCredentials} */
+  constructor(options: TlsServer, handshakeMs = HANDSHAKE_MS) {
+    this.#options = options;
+    this.#handshakeMs = handshakeMs;
+    this.#current = this.#serverFor(options.credentials);
+  }
+
+  /** Calls `done` exactly once. Closes the connection if the handshake fails. */
+  accept(tcp: NetSocket, done: Done): void {
+    const timer = setTimeout(() => this.#finish(tcp, `the handshake did not finish within ${this.#handshakeMs} ms`), this.#handshakeMs);
+    this.#unfinished.set(tcp, (result) => {
+      clearTimeout(timer);
+      done(result);
+    });
+    let hello = Buffer.alloc(0);
+    const onLeft = () =>
+      this.#finish(tcp, hello.length === 0 ? null : "the client closed the connection. It may not trust the certificate");
+    // Waits for the whole first record, so that the expensive step of the handshake happens in the turn that starts it.
+    const onData = (chunk: Buffer) => {
+      hello = Buffer.concat([hello, chunk]);
+      if (hello[0] !== HANDSHAKE_RECORD) {
+        return this.#finish(tcp, "the client does not use TLS. Set its security.protocol to SSL or SASL_SSL, or use https:// for HTTP");
+      }
+      if (hello.length < RECORD_HEADER_BYTES || hello.length < RECORD_HEADER_BYTES + hello.readUInt16BE(3)) return;
+      tcp.off("data", onData).pause().unshift(hello);
+      this.#waiting.add(tcp);
+      this.#scheduleTurn();
+    };
+    // An error of the TLS layer follows the close event, and has the better reason.
+    tcp.on("data", onData).on("error", onLeft).on("end", onLeft).on("close", () => setImmediate(onLeft));
+    if (this.#unfinished.size > HANDSHAKES_MAX) this.#finish(tcp, `${HANDSHAKES_MAX} other handshakes are unfinished`);
+  }
+
+  /** Closes the connections whose handshake is unfinished. */
+  abort(): void {
+    for (const tcp of this.#unfinished.keys()) this.#finish(tcp, null);
+  }
+
+  #scheduleTurn(): void {
+    if (this.#isTurnScheduled || this.#waiting.size === 0) return;
+    this.#isTurnScheduled = true;
+    setImmediate(() => {
+      this.#isTurnScheduled = false;
+      for (const tcp of this.#waiting.values().take(HANDSHAKES_PER_TURN).toArray()) {
+        this.#waiting.delete(tcp);
+        if (!tcp.destroyed) this.#server().emit("connection", tcp);
+      }
+      this.#scheduleTurn();
+    });
+  }
+
+  #server(): Server {
+    const { credentials } = this.#options;
+    if (credentials !== this.#current.credentials) {
+      if (this.#current.credentials.trusted.some((one) => !credentials.trusted.includes(one))) this.#verified.clear();
+      this.#current = this.#serverFor(credentials);
+    }
+    return this.#current.server;
+  }
+
+  /** Returns a server that never listens: it is given the connections. */
+  #serverFor(credentials: TlsCredentials) {
+    const { clientAuth } = this.#options;
+    if (credentials.identity === null) throw new InvalidCredentials("Cannot serve TLS without a key store");
+    // Without trusted certificates, the runtimes would accept those of all public authorities.
+    if (clientAuth !== "none" && credentials.trusted.length === 0) {
+      throw new InvalidCredentials("Cannot verify the certificates of clients without a trust store");
+    }
+    const own = new X509Certificate(credentials.identity.certificate).raw;
+    const server = createServer({
+      ...contextOptions(this.#options),
+      requestCert: clientAuth !== "none",
+      rejectUnauthorized: clientAuth === "required",
+      allowHalfOpen: true,
+    });
+    server.on("tlsClientError", (error, socket) => this.#finish(tcpOf(socket), reasonOf(socket.authorizationError ?? error)));
+    server.on("secureConnection", (socket) => {
+      const tcp = tcpOf(socket);
+      socket.on("error", (error) => this.#finish(tcp, reasonOf(error)));
+      const certificate = clientAuth === "none" ? null : this.#trustedCertificate(socket, credentials);
+      const isRefused = !this.#unfinished.has(tcp) || (clientAuth === "required" && certificate === null);
+      if (isRefused) socket.destroy();
+      this.#finish(tcp, isRefused ? "the client has no trusted certificate" : secured(socket, tcp, certificate, own));
+    });
+    return { credentials, server };
+  }
+
+  #trustedCertificate(socket: TLSSocket, credentials: TlsCredentials): Uint8Array | null {
+    const { raw, valid_to: validTo } = socket.getPeerCertificate() ?? {};
+    if (!socket.authorized || raw === undefined) return null;
+    if (deno === undefined) return raw;
+    const hash = sha256(raw).toString("base64");
+    const isKnown = this.#verified.delete(hash);
+    if (socket.isSessionReused() && !(isKnown && Date.parse(validTo) >= Date.now())) return null;
+    if (isKnown || credentials === this.#current.credentials) this.#verified.add(hash);
+    if (this.#verified.size > VERIFIED_MAX) this.#verified.delete(this.#verified.values().next().value!);
+    return raw;
+  }
+
+  #finish(tcp: NetSocket, result: Parameters<Done>[0]): void {
+    const done = this.#unfinished.get(tcp);
+    this.#unfinished.delete(tcp);
+    this.#waiting.delete(tcp);
+    done?.(result);
+    if (done !== undefined && (result === null || typeof result === "string")) tcp.destroy();
+  }
+}
+
+/** Runs the client's side of a handshake. Rejects with an error whose message is the reason. The caller closes `tcp` in that case. */
+export function connectTls(tcp: NetSocket, host: string, options: TlsClient): Promise<Secured> {
+  const { verify, serverName = host } = options;
+  return new Promise((resolve, reject) => {
+    const socket = connect({
+      ...contextOptions(options),
+      socket: tcp,
+      host: serverName,
+      ...isIpAddress(serverName) ? {} : { servername: serverName },
+      rejectUnauthorized: verify !== "none",
+      checkServerIdentity: (_host, certificate) => verify === "host" ? checkServerIdentity(serverName, certificate) : undefined,
+    });
+    const closed = "the server closed the connection during the TLS handshake. Check that this port uses TLS";
+    socket.on("error", (error: NodeJS.ErrnoException) => reject(new Error(error.code === "ECONNRESET" ? closed : reasonOf(error))));
+    socket.once("close", () => reject(new Error(closed)));
+    socket.once("secureConnect", () => {
+      const { raw } = socket.getPeerCertificate() ?? {};
+      if (raw === undefined) reject(new Error("the server has sent no certificate"));
+      else resolve(secured(socket, tcp, socket.authorized ? raw : null, raw));
+    });
+  });
+}
+
+/** All three runtimes have this property, but none documents it. */
+const tcpOf = (socket: TLSSocket): NetSocket => (socket as unknown as { readonly _parent: NetSocket })._parent;
+
+const sha256 = (bytes: Uint8Array): Buffer => createHash("sha256").update(bytes).digest();
+
+function secured(stream: TLSSocket, tcp: NetSocket, trusted: Uint8Array | null, ofServer: Uint8Array): Secured {
+  const session: TlsSession = { peer: trusted === null ? null : namesOf(trusted), binding: () => new Uint8Array(sha256(ofServer)) };
+  // Deno keeps reading while a TLS socket is paused, and buffers any amount.
+  const handle = deno === undefined ? null : (tcp as unknown as { readonly _handle: { readStart(): void; readStop(): void } })._handle;
+  return { stream, session, reasonOf, setReading: (isReading) => isReading ? handle?.readStart() : handle?.readStop() };
+}
+
+/** Returns null for a certificate that the runtime accepts although it is not in DER format. Such a certificate has no certain name. */
+function namesOf(certificate: Uint8Array): TlsSession["peer"] {
+  try {
+    return { subject: subjectOf(certificate), altNames: altNamesOf(certificate) };
+  } catch {
+    return null;
+  }
+}
+
+const EXPLANATIONS: readonly (readonly [RegExp, string])[] = [
+  [/CERTIFICATE_REQUIRED|DID_NOT_RETURN_A_CERT|CertificateRequired|sent no certificates/, "a client certificate is required"],
+  [/ALERT_(?:UNKNOWN_CA|BAD_CERT|CERTIFICATE_UNKNOWN)/, "the other end does not accept our certificate"],
+  [
+    /UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED|SIGNATURE_FAILURE/,
+    "the other end's certificate is not signed by a trusted authority",
+  ],
+  [/CERT_HAS_EXPIRED/, "the other end's certificate has expired"],
+  [/PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL|NO_SHARED_CIPHER/, "the two ends have no TLS version or cipher suite in common"],
+];
+
+/** @param error is a string if the verification of a client's certificate has failed. */
+function reasonOf(error: NodeJS.ErrnoException & { readonly reason?: string } | string): string {
+  const [code, text] = typeof error === "string" ? [error, "the certificate is refused"] : [error.code, error.reason ?? error.message];
+  const explanation = EXPLANATIONS.find(([pattern]) => pattern.test(`${code} ${text}`))?.[1] ?? text.trim();
+  return code === undefined ? explanation : `${explanation} (${code})`;
+}

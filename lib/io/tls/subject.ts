@@ -1,0 +1,69 @@
+/**
+ * The names in a certificate. The subject has the form of Java's `X500Principal.getName()` (RFC 2253), because Kafka's ACLs and mapping
+ * rules refer to that text. The runtimes' own texts differ from it and from each other.
+ */
+import { childrenOf, type Element, elementAt, oidOf } from "./der.ts";
+
+/** Java writes all other attributes, such as the email address, as OID=#HEX. */
+const KEYWORDS: Readonly<Record<string, string>> = {
+  "2.5.4.3": "CN",
+  "2.5.4.6": "C",
+  "2.5.4.7": "L",
+  "2.5.4.8": "ST",
+  "2.5.4.9": "STREET",
+  "2.5.4.10": "O",
+  "2.5.4.11": "OU",
+  "0.9.2342.19200300.100.1.1": "UID",
+  "0.9.2342.19200300.100.1.25": "DC",
+};
+/** Encodings of the string types by tag: UTF8String, PrintableString, T61String, IA5String, GeneralString, BMPString. */
+const ENCODINGS: Readonly<Record<number, "utf8" | "latin1" | "utf16le">> = {
+  12: "utf8",
+  19: "latin1",
+  20: "latin1",
+  22: "latin1",
+  27: "latin1",
+  30: "utf16le",
+};
+const TAGS = { version: 0xa0, extensions: 0xa3, dnsName: 0x82, uri: 0x86, ipAddress: 0x87 };
+const ALT_NAMES_OID = "2.5.29.17";
+
+const fieldsOf = (certificate: Uint8Array): readonly Element[] =>
+  childrenOf(childrenOf(elementAt(certificate))[0]!).filter(({ tag }) => tag !== TAGS.version);
+
+/** @param certificate in DER format. */
+export function subjectOf(certificate: Uint8Array): string {
+  return childrenOf(fieldsOf(certificate)[4]!).reverse().map((part) => childrenOf(part).map(attributeText).join("+")).join(",");
+}
+
+function attributeText(attribute: Element): string {
+  const [type, value] = childrenOf(attribute) as [Element, Element];
+  const keyword = KEYWORDS[oidOf(type)];
+  const text = keyword === undefined ? null : textOf(value);
+  if (text === null) return `${keyword ?? oidOf(type)}=#${Buffer.from(value.encoded).toString("hex")}`;
+  const escaped = text.replace(/[,=+<>#;"\\]/g, "\\$&").replaceAll("\0", "\\00");
+  return `${keyword}=${escaped.replace(/^[ \r]+|(?<![ \r])[ \r]+$/g, (spaces) => spaces.replace(/[ \r]/g, "\\$&"))}`;
+}
+
+/** Returns null unless the value is valid text. Replacement characters would give different subjects the same name. */
+function textOf({ tag, content }: Element): string | null {
+  const encoding = ENCODINGS[tag];
+  if (encoding === undefined || (encoding === "utf16le" && content.length % 2 === 1)) return null;
+  const bytes = encoding === "utf16le" ? Buffer.from(content).swap16() : Buffer.from(content);
+  const text = bytes.toString(encoding);
+  return text.isWellFormed() && Buffer.from(text, encoding).equals(bytes) ? text : null;
+}
+
+/** Returns the host names, URIs and IP addresses of the subjectAltName extension, without a prefix for their type. */
+export function altNamesOf(certificate: Uint8Array): readonly string[] {
+  const extensions = fieldsOf(certificate).find(({ tag }) => tag === TAGS.extensions);
+  const all = extensions === undefined ? [] : childrenOf(elementAt(extensions.content)).map(childrenOf);
+  const names = all.find(([id]) => oidOf(id!) === ALT_NAMES_OID)?.at(-1);
+  return (names === undefined ? [] : childrenOf(elementAt(names.content))).flatMap(({ tag, content }) => {
+    const bytes = Buffer.from(content);
+    if (tag === TAGS.dnsName || tag === TAGS.uri) return [bytes.toString("latin1")];
+    if (tag !== TAGS.ipAddress) return [];
+    if (bytes.length === 4) return [bytes.join(".")];
+    return bytes.length === 16 ? [new URL(`http://[${bytes.toString("hex").match(/..../g)!.join(":")}]`).hostname.slice(1, -1)] : [];
+  });
+}

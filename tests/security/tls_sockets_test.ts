@@ -1,0 +1,313 @@
+/** TLS of `Net`. Also runs in Node.js and Deno, whose `node:tls` differs in ways that matter for security. */
+import { afterEach, expect, test } from "bun:test";
+import { execFile } from "node:child_process";
+import { createConnection, createServer, type Socket as NetSocket } from "node:net";
+import { connect, type ConnectionOptions } from "node:tls";
+import { promisify } from "node:util";
+import { type Address, nextTurn, type TlsClient, type TlsServer } from "../../lib/io/mod.ts";
+import { deno, isBun } from "../../lib/io/real/runtime.ts";
+import { bind } from "../../lib/io/real/tcp_node.ts";
+import { HANDSHAKES_PER_TURN, TlsAcceptor } from "../../lib/io/real/tls.ts";
+import { TestAuthority } from "./certificates.ts";
+import { atEnd, closeAll, dial, End, io, isServed, LOOPBACK, soon } from "./tls_setup.ts";
+
+afterEach(closeAll);
+
+const ca = new TestAuthority();
+const other = new TestAuthority("Other CA");
+const anonymous: TlsClient = { credentials: ca.credentials(), verify: "host" };
+const holding = (identity: TlsClient["credentials"]["identity"]): TlsClient => ({
+  ...anonymous,
+  credentials: { ...ca.credentials(), identity },
+});
+const VERSIONS = ["TLSv1.2", "TLSv1.3"] as const;
+
+/** Starts a server that answers each chunk with the subject of the client. */
+async function serve(options: Partial<TlsServer> = {}, isAnswering = true) {
+  const tls = { credentials: ca.credentials("server"), clientAuth: "none" as const, ...options };
+  const ends: End[] = [];
+  const first = Promise.withResolvers<End>();
+  const listener = await io.net.listen(
+    LOOPBACK,
+    (socket) => {
+      const end = new End(socket);
+      ends.push(end);
+      first.resolve(end);
+      const answer = () => void socket.write(Buffer.from(socket.tls!.peer?.subject ?? "anonymous"));
+      return isAnswering ? { onData: answer, onDrain() {}, onClose: (error) => end.onClose(error) } : end;
+    },
+    soon(),
+    tls,
+  );
+  atEnd(() => listener.close());
+  return { address: listener.address, tls, ends, first: first.promise };
+}
+
+async function seenAs(address: Address, tls: TlsClient): Promise<string> {
+  const end = await dial(address, tls);
+  return await end.isAnswered() ? end.text : "refused";
+}
+
+test.each([...VERSIONS])("both ends see each other's names and the same binding with %s", async (version) => {
+  const { address, first } = await serve({ clientAuth: "required", versions: [version] });
+  const client = await dial({ ...address, host: "localhost" }, holding(ca.issue("alice", { altNames: ["node-1"] })));
+  await client.isAnswered();
+  const { socket } = await first;
+  expect(socket.tls!.peer).toEqual({ subject: "CN=alice", altNames: ["node-1"] });
+  expect(client.socket.tls!.peer).toEqual({ subject: "CN=server", altNames: ["localhost", "127.0.0.1"] });
+  expect(client.socket.tls!.binding()).toEqual(socket.tls!.binding());
+  expect(client.socket.local).toEqual(socket.remote);
+  expect((await dial((await serve()).address, anonymous)).socket.tls!.binding()).not.toEqual(socket.tls!.binding());
+});
+
+test("a client verifies the chain and the host as far as it is told", async () => {
+  const foreign = await serve({ credentials: other.credentials("server") });
+  const misnamed = await serve({ credentials: ca.credentials("server", { altNames: ["elsewhere"] }) });
+  await expect(dial(foreign.address, anonymous)).rejects.toThrow(/not signed by a trusted authority/);
+  await expect(dial(foreign.address, { ...anonymous, verify: "chain" })).rejects.toThrow(/not signed by a trusted authority/);
+  await expect(dial(misnamed.address, { verify: "chain", credentials: { identity: null, trusted: [] } })).rejects.toThrow(/not signed/);
+  await expect(dial(misnamed.address, anonymous)).rejects.toThrow(/ERR_TLS_CERT_ALTNAME_INVALID/);
+  expect((await dial(foreign.address, { ...anonymous, verify: "none" })).socket.tls!.peer).toBeNull();
+  expect(await isServed(misnamed.address, { ...anonymous, verify: "chain" })).toBe(true);
+  expect(await isServed(misnamed.address, { ...anonymous, serverName: "elsewhere" })).toBe(true);
+});
+
+const UNTRUSTED = [null, other.issue("mallory"), ca.issue("mallory", { days: -1 }), new TestAuthority().issue("mallory")];
+
+test.each([...VERSIONS])("missing, foreign, expired and forged client certificates prove nothing with %s", async (version) => {
+  const required = await serve({ clientAuth: "required", versions: [version] });
+  const requested = await serve({ clientAuth: "requested", versions: [version] });
+  for (const identity of UNTRUSTED) {
+    expect(await isServed(required.address, holding(identity))).toBe(false);
+    expect((await required.ends.at(-1)!.closed)?.message).toMatch(/certificate is required|not signed|expired|no trusted certificate/);
+    expect(await seenAs(requested.address, holding(identity))).toBe("anonymous");
+  }
+  expect(await seenAs(requested.address, holding(ca.issue("alice")))).toBe("CN=alice");
+});
+
+test("a chain with an intermediate authority is accepted", async () => {
+  const intermediate = new TestAuthority("Intermediate", ca);
+  const { certificate, key } = intermediate.issue("alice");
+  const { address } = await serve({ clientAuth: "required" });
+  expect(await seenAs(address, holding({ certificate: certificate + intermediate.certificate, key }))).toBe("CN=alice");
+  const narrow = await serve({ clientAuth: "required", credentials: { identity: ca.issue("s"), trusted: [intermediate.certificate] } });
+  expect(await seenAs(narrow.address, holding({ certificate, key }))).toBe("CN=alice");
+  expect(await isServed(narrow.address, holding(ca.issue("bob")))).toBe(false);
+});
+
+test("listen() refuses options that would leave clients unverified", async () => {
+  await expect(serve({ credentials: ca.credentials() })).rejects.toThrow(/without a key store/);
+  await expect(serve({ clientAuth: "requested", credentials: { identity: ca.issue("s"), trusted: [] } })).rejects.toThrow(/trust store/);
+});
+
+test("new credentials apply to new connections, and open ones stay", async () => {
+  const { address, tls } = await serve();
+  const old = await dial(address, anonymous);
+  tls.credentials = ca.credentials("renewed");
+  expect((await dial(address, anonymous)).socket.tls!.peer!.subject).toBe("CN=renewed");
+  expect(await old.isAnswered()).toBe(true);
+});
+
+/** Runs in Node.js, because the client of Deno cannot resume sessions, renegotiate or offer weak ciphers. Prints the server's reply. */
+const NODE_CLIENT = `
+const { session, renegotiates, ...options } = JSON.parse(process.argv[1]);
+let ticket, reply = "refused";
+const socket = require("node:tls").connect({ ...options, session: session && Buffer.from(session, "base64") }, () => {
+  if (renegotiates) socket.renegotiate({}, (error) => error ? socket.destroy() : socket.write("ping"));
+  else socket.write("ping");
+});
+socket.on("session", (bytes) => ticket = bytes.toString("base64")).on("error", () => socket.destroy());
+socket.on("data", (bytes) => (reply = String(bytes), socket.destroy()));
+socket.on("close", () => console.log(JSON.stringify({ reply, session: ticket })));`;
+
+async function nodeClient(address: Address, options: object): Promise<{ readonly reply: string; readonly session?: string }> {
+  const argument = JSON.stringify({ ...address, ca: ca.certificate, ...options });
+  return JSON.parse((await promisify(execFile)("node", ["-e", NODE_CLIENT, argument], { timeout: 30_000 })).stdout);
+}
+
+test.each([...VERSIONS])("a resumed session proves no more than a full handshake with %s", async (maxVersion) => {
+  const optionsOf = ({ certificate, key }: { certificate: string; key: string }) => ({ cert: certificate, key, maxVersion });
+  const { address, tls } = await serve({ clientAuth: "requested" });
+  const mallory = optionsOf(other.issue("mallory"));
+  const { session } = await nodeClient(address, mallory);
+  expect((await nodeClient(address, { ...mallory, session })).reply).toBe("anonymous");
+
+  const alice = optionsOf(ca.issue("alice"));
+  const resuming = { ...alice, session: (await nodeClient(address, alice)).session };
+  expect((await nodeClient(address, resuming)).reply).toBe("CN=alice");
+  tls.credentials = { ...tls.credentials, trusted: [other.certificate] };
+  expect((await nodeClient(address, resuming)).reply).toBe("anonymous");
+  const second = await serve({ clientAuth: "required", credentials: tls.credentials });
+  expect((await nodeClient(second.address, resuming)).reply).toBe("refused");
+});
+
+test("old versions, CBC and renegotiation are refused by default", async () => {
+  const { address } = await serve();
+  const replyTo = async (options: object) => (await nodeClient(address, { maxVersion: "TLSv1.2", ...options })).reply;
+  expect(await replyTo({})).toBe("anonymous");
+  expect(await replyTo({ minVersion: "TLSv1", maxVersion: "TLSv1.1", ciphers: "ALL:@SECLEVEL=0" })).toBe("refused");
+  expect(await replyTo({ ciphers: "ECDHE-ECDSA-AES128-SHA:ECDHE-ECDSA-AES128-SHA256" })).toBe("refused");
+  expect(await replyTo({ renegotiates: true })).toBe("refused");
+});
+
+test("versions and cipher suites are followed, or refused where the runtime would ignore them", async () => {
+  expect(await isServed((await serve({ versions: ["TLSv1.3"] })).address, { ...anonymous, versions: ["TLSv1.2"] })).toBe(false);
+  await expect(serve({ ciphers: ["TLS_RSA_WITH_RC4_128_SHA"] })).rejects.toThrow(/unknown or insecure/);
+  await expect(serve({ versions: [] })).rejects.toThrow(/none is available/);
+  const modern = serve({ ciphers: ["TLS_AES_256_GCM_SHA384"] });
+  if (isBun || deno !== undefined) await expect(modern).rejects.toThrow(/cannot turn off TLS_AES_128_GCM_SHA256/);
+  else expect((await nodeClient((await modern).address, { ciphers: "TLS_AES_128_GCM_SHA256" })).reply).toBe("refused");
+
+  const older = serve({ ciphers: ["TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256", "TLS_DHE_RSA_WITH_AES_128_GCM_SHA256"] });
+  if (deno !== undefined) return await expect(older).rejects.toThrow(/cannot turn off/);
+  const { address } = await older;
+  expect(await isServed(address, { ...anonymous, ciphers: ["ECDHE-ECDSA-CHACHA20-POLY1305"] })).toBe(true);
+  expect(await isServed(address, { ...anonymous, ciphers: ["TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"] })).toBe(false);
+  expect(await isServed(address, { ...anonymous, versions: ["TLSv1.3"] })).toBe(false);
+});
+
+test.each(["client", "server"])("a paused %s stops the sender, and end() loses nothing", async (paused) => {
+  const { address, first } = await serve({}, false);
+  const ends = [await dial(address, anonymous), await first] as const;
+  const [receiver, sender] = paused === "client" ? ends : [ends[1], ends[0]];
+  receiver.socket.pause();
+  const block = Uint8Array.from({ length: 251 * 4096 }, (_, at) => at % 251);
+  const total = 40 * block.length;
+  let sent = 0;
+  const pump = () => {
+    for (let taken = 1; taken > 0 && sent < total; sent += taken) taken = sender.socket.write(block.subarray(sent % block.length));
+    if (sent === total) sender.socket.end();
+  };
+  (sender.onDrain = pump)();
+  for (let before = -1; before !== sent;) {
+    before = sent;
+    for (let turn = 0; turn < 200; turn++) await nextTurn(io);
+  }
+  expect(sent).toBeLessThan(total);
+  receiver.socket.resume();
+  expect(await receiver.closed).toBeNull();
+  expect(Buffer.concat(receiver.chunks).equals(Buffer.concat(Array(40).fill(block)))).toBe(true);
+});
+
+test("accept is called before the handshake, and a client without TLS gets a reason in the log", async () => {
+  const { address, first } = await serve();
+  const client = await dial(address);
+  const end = await first;
+  expect(end.socket.tls).toBeUndefined();
+  expect(await client.isAnswered(new Uint8Array([0, 0, 0, 10]))).toBe(false);
+  expect((await end.closed)?.message).toMatch(/the client does not use TLS/);
+});
+
+test("a connection that is closed before its handshake reports no error", async () => {
+  const { address, first } = await serve();
+  (await dial(address)).socket.end();
+  expect(await (await first).closed).toBeNull();
+  const closed = Promise.withResolvers<Error | null>();
+  const refusing = await io.net.listen(
+    LOOPBACK,
+    (socket) => {
+      socket.destroy();
+      return { onData() {}, onDrain() {}, onClose: closed.resolve };
+    },
+    soon(),
+    { credentials: ca.credentials("s"), clientAuth: "none" },
+  );
+  atEnd(() => refusing.close());
+  await expect(dial(refusing.address, anonymous)).rejects.toThrow(/closed the connection during the TLS handshake|ECONNRESET/);
+  expect(await closed.promise).toBeNull();
+});
+
+async function tcpServer(accept: (socket: NetSocket) => void): Promise<Address> {
+  const server = createServer((socket) => {
+    atEnd(() => socket.destroy());
+    accept(socket.on("error", () => socket.destroy()));
+  });
+  atEnd(() => server.close());
+  return await bind(server, LOOPBACK);
+}
+
+test("dial() closes the connection at its deadline if the server does not answer the handshake", async () => {
+  const closed = Promise.withResolvers<void>();
+  const address = await tcpServer((socket) => socket.resume().on("close", () => closed.resolve()));
+  await expect(io.net.dial(address, (socket) => new End(socket), io.deadlines.in("dial", 300), anonymous)).rejects.toThrow(/Deadline/);
+  await closed.promise;
+});
+
+test("an unfinished handshake ends at its deadline", async () => {
+  const acceptor = new TlsAcceptor({ credentials: ca.credentials("s"), clientAuth: "none" }, 20);
+  const result = Promise.withResolvers<unknown>();
+  const client = await dial(await tcpServer((socket) => acceptor.accept(socket, result.resolve)));
+  expect(await client.isAnswered(new Uint8Array([22, 3]))).toBe(false);
+  expect(await result.promise).toMatch(/did not finish within 20 ms/);
+});
+
+async function clientHello(options: ConnectionOptions = {}): Promise<Buffer> {
+  const hello = Promise.withResolvers<Buffer>();
+  const address = await tcpServer((socket) => socket.once("data", hello.resolve));
+  const client = connect({ ...address, ...options }).on("error", () => client.destroy());
+  atEnd(() => client.destroy());
+  return await hello.promise;
+}
+
+test("a burst of handshakes is spread over the turns of the event loop", async () => {
+  const hello = await clientHello();
+  const { address, tls } = await serve();
+  const clients = await Promise.all(Array.from({ length: 5 * HANDSHAKES_PER_TURN }, () => dial(address)));
+  // The listener reads the credentials once for each handshake that it starts.
+  const { credentials } = tls;
+  let [inTurn, most] = [0, 0];
+  Object.defineProperty(tls, "credentials", {
+    get() {
+      if (inTurn === 0) queueMicrotask(() => inTurn = 0);
+      most = Math.max(most, ++inTurn);
+      return credentials;
+    },
+  });
+  expect(await Promise.all(clients.map((client) => client.isAnswered(hello)))).not.toContain(false);
+  expect(most).toBeLessThanOrEqual(HANDSHAKES_PER_TURN);
+});
+
+test("mutated handshakes are closed, and the listener keeps working", async () => {
+  const hellos = [await clientHello(), await clientHello({ maxVersion: "TLSv1.2" })];
+  const { address, ends } = await serve({ clientAuth: "requested" });
+  let seed = 38;
+  const below = (limit: number) => (seed = seed * 48_271 % 2_147_483_647) % limit;
+  for (let round = 0; round < 150; round++) {
+    const bytes = Buffer.concat([hellos[round % 2]!, Buffer.from(round % 3 === 0 ? [20 + below(4), 3, 3, 0, 2, below(256), 1] : [])]);
+    for (let edits = below(4); edits > 0; edits--) bytes[below(round % 5 === 0 ? 50 : bytes.length)] = below(256);
+    const socket = createConnection(address).on("error", () => socket.destroy()).resume();
+    await new Promise((resolve) => socket.on("close", resolve).end(round % 7 === 0 ? bytes.subarray(0, below(bytes.length)) : bytes));
+  }
+  await Promise.all(ends.map(({ closed }) => closed));
+  expect(ends.filter(({ socket }) => socket.tls !== undefined)).toEqual([]);
+  expect(await isServed(address, anonymous)).toBe(true);
+});
+
+test("listenHttp() passes the session, follows new credentials, reports failures and closes idle connections", async () => {
+  const failure = Promise.withResolvers<string>();
+  const tls = {
+    credentials: ca.credentials("server"),
+    clientAuth: "required" as const,
+    onFailure: (_: Address, why: string) => failure.resolve(why),
+  };
+  const listener = await io.net.listenHttp(
+    LOOPBACK,
+    async (request, remote, session) => {
+      return new Response(`${session?.peer?.subject} ${remote?.host} ${(await request.text()).length}.`);
+    },
+    soon(),
+    tls,
+  );
+  atEnd(() => listener.close());
+  expect(await (await dial(listener.address)).isAnswered("GET / HTTP/1.1\r\n\r\n")).toBe(false);
+  expect(await failure.promise).toMatch(/https:/);
+  tls.credentials = ca.credentials("renewed");
+  const client = await dial(listener.address, holding(ca.issue("alice")));
+  expect(client.socket.tls!.peer!.subject).toBe("CN=renewed");
+  for (const length of [200_000, 3]) {
+    client.socket.write(Buffer.from(`POST / HTTP/1.1\r\nHost: a\r\nContent-Length: ${length}\r\n\r\n${"x".repeat(length)}`));
+    expect(await client.until(() => client.text.includes(`CN=alice 127.0.0.1 ${length}.`))).toBe(true);
+  }
+  listener.close();
+  await client.closed;
+});

@@ -171,6 +171,11 @@ export interface Net {
   dial(address: Address, open: (socket: Socket) => SocketHandler, deadline: Deadline, tls?: TlsClient): Promise<Socket>;
   /** Serves HTTP/1.1 for the admin API. `serve` is a Fetch API handler. */
   listenHttp(address: Address, serve: HttpHandler, deadline: Deadline, tls?: TlsServer): Promise<Listener>;
+  /**
+   * Sends an HTTP request, or reads a `file:` URL, and resolves when the whole response has arrived. Follows no redirects.
+   * @throws {IoFailed} also if the response is larger than 1 MiB.
+   */
+  fetch(request: Request, deadline: Deadline): Promise<Response>;
 }
 
 export type HttpHandler = (request: Request, remote: Address | null, tls?: TlsSession) => Response | Promise<Response>;

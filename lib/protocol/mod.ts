@@ -13,6 +13,7 @@ export * from "./peer_versions.ts";
 export * from "./int64.ts";
 export * from "./messages/mod.ts";
 export * from "./records/mod.ts";
+export * from "./sasl/mod.ts";
 export * from "./schema/mod.ts";
 export * from "./topics.ts";
 export * from "./transaction_states.ts";

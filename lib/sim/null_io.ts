@@ -18,6 +18,6 @@ export const NO_FILES: Disk = {
   lock: refuse,
 };
 
-const NO_SOCKETS: Net = { listen: refuse, dial: refuse, listenHttp: refuse };
+const NO_SOCKETS: Net = { listen: refuse, dial: refuse, listenHttp: refuse, fetch: refuse };
 
 export const NO_NET: SimNet = { attach: () => NO_SOCKETS, detach: () => {}, apply: refuse, heal: () => {} };

@@ -105,6 +105,7 @@ export function fakePort(handlers: readonly AnyHandler[], limits: Partial<Broker
         return Promise.resolve({ address, close() {} });
       },
       dial: () => Promise.reject(new Error("not dialled in this test")),
+      fetch: () => Promise.reject(new Error("not used in this test")),
       listenHttp: () => Promise.reject(new Error("not used in this test")),
     },
   };

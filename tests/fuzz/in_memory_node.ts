@@ -42,6 +42,7 @@ export async function startInMemory(): Promise<InMemoryNode> {
         accept = taken;
         return listening(address);
       },
+      fetch: () => Promise.reject(new Error("The fuzzer has no network")),
       dial: () => Promise.reject(new Error("outgoing connections are not supported")),
       listenHttp: (address, taken) => {
         serve = taken;

@@ -25,6 +25,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       "@node-rs/crc32": "fast CRC-32C",
       "snappyjs": "snappy compression",
       "node:zlib": "gzip and zstd with a limit on their output",
+      "node:crypto": "the hashes of SCRAM",
       "node:module": "loads the packages above on first use",
     },
   },

@@ -55,6 +55,8 @@ export function createRealNet(deadlines: Deadlines, relief: MemoryRelief | null)
       });
     },
 
+    fetch: async (request, deadline) => (await import("./fetch.ts")).fetchWhole(request, deadline, deadlines),
+
     async listenHttp(address, serve, deadline, tls) {
       await checkHost(address, deadline, deadlines);
       if (tls === undefined) return await listenHttp(address, serve);

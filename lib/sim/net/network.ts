@@ -88,6 +88,7 @@ export class Network implements SimNet {
         tls ? refuseTls(address) : this.#listen(caller, address, { owner, accept, serve: null, backlog: 0 }),
       listenHttp: async (address, serve, _deadline, tls) =>
         tls ? refuseTls(address) : this.#listen(caller, address, { owner, accept: null, serve, backlog: 0 }),
+      fetch: ({ url }) => Promise.reject(new IoFailed("fetch", url, "ENETUNREACH")),
       dial: (address, open, deadline, tls) => tls ? refuseTls(address) : this.#dial(caller, address, open, deadline, deadlines),
     };
   }

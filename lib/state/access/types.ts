@@ -1,17 +1,7 @@
 /** Users, ACLs and quotas as the metadata stores them. Source: KIP-554, KIP-801, KIP-546. */
-import type { Acl, ResourceType } from "../../protocol/mod.ts";
+import type { Acl, ResourceType, ScramCredential, ScramMechanism } from "../../protocol/mod.ts";
 
-/** The index of a mechanism is its code on the wire and on disk, minus 1. */
-export const SCRAM_MECHANISMS = ["SCRAM-SHA-256", "SCRAM-SHA-512"] as const;
-export type ScramMechanism = (typeof SCRAM_MECHANISMS)[number];
-
-/** What a server needs to check a password, without the password (RFC 5802). All bytes are in base64. */
-export interface ScramCredential {
-  readonly salt: string;
-  readonly iterations: number;
-  readonly storedKey: string;
-  readonly serverKey: string;
-}
+export { SCRAM_MECHANISMS, type ScramCredential, type ScramMechanism } from "../../protocol/mod.ts";
 
 /** The clients to which a quota applies. Null stands for the default of all names, and an absent field for no restriction. */
 export interface QuotaEntity {

@@ -35,6 +35,7 @@ export async function listenWithTls(
   });
   const bound = await bind(tcp, address);
   http.emit("listening"); // Starts the timeouts for slow requests, and the tracking of idle connections.
+  Object.defineProperty(http, "listening", { get: () => tcp.listening }); // Otherwise Deno closes each connection after one request.
   return {
     address: bound,
     close() {

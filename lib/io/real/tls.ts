@@ -8,7 +8,7 @@ import { checkServerIdentity, connect, createServer, type Server, type TLSSocket
 import { InvalidCredentials } from "../errors.ts";
 import { altNamesOf, subjectOf } from "../tls/subject.ts";
 import type { TlsClient, TlsCredentials, TlsServer, TlsSession } from "../tls/types.ts";
-import { deno } from "./runtime.ts";
+import { deno, isBun } from "./runtime.ts";
 import { isIpAddress, type Secured } from "./tcp.ts";
 import { contextOptions } from "./tls_options.ts";
 
@@ -25,6 +25,9 @@ const RECORD_HEADER_BYTES = 5;
 
 /** Receives the connection after the handshake, or the reason of the failure. Null means that the client left without sending anything. */
 type Done = (result: Secured | string | null) => void;
+
+/** The method is missing before Node.js 20.18. A trust store must then contain the root. */
+type NodeServer = { readonly _sharedCreds: { readonly context: { setAllowPartialTrustChain?(): void } } };
 
 /** Runs the server's side of the handshakes of one listener. */
 export class TlsAcceptor {
@@ -55,6 +58,7 @@ export class TlsAcceptor {
       clearTimeout(timer);
       done(result);
     });
+    tcp.allowHalfOpen = false; // Otherwise a client that leaves during the handshake is noticed only at the deadline.
     let hello = Buffer.alloc(0);
     const onLeft = () =>
       this.#finish(tcp, hello.length === 0 ? null : "the client closed the connection. It may not trust the certificate");
@@ -114,11 +118,13 @@ export class TlsAcceptor {
       ...contextOptions(this.#options),
       requestCert: clientAuth !== "none",
       rejectUnauthorized: clientAuth === "required",
-      allowHalfOpen: true,
     });
+    // The server of Node.js does not pass the option `allowPartialTrustChain` on.
+    if (!isBun && deno === undefined) (server as unknown as NodeServer)._sharedCreds.context.setAllowPartialTrustChain?.();
     server.on("tlsClientError", (error, socket) => this.#finish(tcpOf(socket), reasonOf(socket.authorizationError ?? error)));
     server.on("secureConnection", (socket) => {
       const tcp = tcpOf(socket);
+      tcp.allowHalfOpen = socket.allowHalfOpen = true;
       socket.on("error", (error) => this.#finish(tcp, reasonOf(error)));
       const certificate = clientAuth === "none" ? null : this.#trustedCertificate(socket, credentials);
       const isRefused = !this.#unfinished.has(tcp) || (clientAuth === "required" && certificate === null);

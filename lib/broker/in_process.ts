@@ -5,6 +5,7 @@ import { apiFamilyOf, kafkaErrorOf } from "./error_mapping.ts";
 import { OWN_CONNECTION_ID } from "./forwarding/messages.ts";
 import type { AnyHandler, RequestContext } from "./handler.ts";
 import { UnansweredAppends } from "./produce/unanswered_appends.ts";
+import { Throttle } from "./quotas/throttle.ts";
 import type { Services } from "./services.ts";
 
 const CONNECTION = {
@@ -19,7 +20,10 @@ const CONNECTION = {
   clientId: null,
 } as const;
 
-/** Returns `Services.execute`. Requests with `acks=0` are not supported, because every call needs a response. */
+/**
+ * Returns `Services.execute`. Requests with `acks=0` are not supported, because every call needs a response. There is no connection to
+ * pause, so a caller that is over its quota for bytes gets THROTTLING_QUOTA_EXCEEDED.
+ */
 export function inProcess(services: Services, handlers: readonly AnyHandler[]): Execute {
   const { io } = services;
   const byKey = new Map(handlers.map((handler) => [handler.api.key, handler]));
@@ -31,6 +35,11 @@ export function inProcess(services: Services, handlers: readonly AnyHandler[]): 
     let isGone = false;
     const problem = Promise.withResolvers<unknown>();
     const handler = byKey.get(api.key)!;
+    const throttle = new Throttle(services.quotas, io.clock, caller);
+    const waitMs = Math.ceil(throttle.waitMs(api.key));
+    if (waitMs > 0) {
+      return read(handler.refuse(request, "THROTTLING_QUOTA_EXCEEDED", `The user's quota is used up: try again in ${waitMs} ms`));
+    }
     const context: RequestContext = {
       connection: { ...CONNECTION, principal: caller.principal, remote: caller.remote },
       clientId: null,
@@ -52,8 +61,9 @@ export function inProcess(services: Services, handlers: readonly AnyHandler[]): 
       },
     };
     try {
-      const work = Promise.race([problem.promise, handler.handle(request, context)]);
-      return read(await io.deadlines.guard(deadline, api.name, work, (late) => "failed" in late && stopIfBroken(io, late.failed)));
+      const work = Promise.race([problem.promise, handler.handle(throttle.begin(api.key, request), context)]);
+      const response = await io.deadlines.guard(deadline, api.name, work, (late) => "failed" in late && stopIfBroken(io, late.failed));
+      return read(throttle.end(api.key, response));
     } finally {
       isGone = true;
       for (const bufferRef of held) bufferRef.release();

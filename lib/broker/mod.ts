@@ -34,3 +34,5 @@ export { PendingFailovers } from "./metadata/pending_failovers.ts";
 export { StoppedBrokers } from "./metadata/stopped_brokers.ts";
 export { TransactionPartitions } from "./produce/transaction_partitions.ts";
 export { type ListenerTls, unmappedSubject } from "./connections/listener_tls.ts";
+export { Quotas } from "./quotas/quotas.ts";
+export { topicChanges } from "./quotas/topic_changes.ts";

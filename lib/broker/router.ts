@@ -20,6 +20,7 @@ import { type CountErrors, errorCounterOf } from "./connections/reply_errors.ts"
 import { type AnyHandler, type ConnectionInfo, NO_REPLY, type RequestContext } from "./handler.ts";
 import type { PeerEvent, PeerLog } from "./connections/client_log.ts";
 import type { ReplySlot, ReplyWriter } from "./connections/reply_writer.ts";
+import type { Throttle } from "./quotas/throttle.ts";
 import type { Services } from "./services.ts";
 import type { UnansweredAppends } from "./produce/unanswered_appends.ts";
 import { type WaitingProducer, WaitingProducers } from "./connections/waiting_producers.ts";
@@ -39,6 +40,8 @@ export interface Origin extends WaitingProducer {
   readonly budgetMs: number;
   readonly isClosed: boolean;
   readonly unansweredAppends: UnansweredAppends;
+  /** Null for a forwarded request, which counts on the node that has received it from the client. */
+  readonly throttle: Throttle | null;
   /** API key of the latest request that was started. -1 before the first one. */
   latestApiKey: number;
   /** Calls `fire` once when the connection closes, or at once if it has already closed. */
@@ -104,6 +107,8 @@ export class Router {
 
   /** Decodes a request and starts its handler. Takes ownership of `frame`. Does not throw if the input is invalid or the handler fails. */
   route(frame: Piece, origin: Origin): void {
+    const throttle = origin.throttle?.isOn === true ? origin.throttle : null;
+    const startedAt = throttle === null ? 0 : this.services.io.clock.mono();
     let request: ActiveRequest | null = null;
     try {
       request = this.#open(frame, origin);
@@ -112,7 +117,8 @@ export class Router {
       else this.stop(error);
     }
     if (request === null) frame.release();
-    else request.start();
+    else request.start(throttle);
+    throttle?.worked(origin.latestApiKey, startedAt);
   }
 
   /** Stops the node after a broken invariant. */
@@ -191,6 +197,7 @@ class ActiveRequest implements RequestContext {
   /** True after the request was answered. A later result of the handler is ignored. */
   #isAnswered = false;
   readonly #startedAt: number;
+  #throttle: Throttle | null = null;
 
   constructor(
     readonly router: Router,
@@ -214,11 +221,16 @@ class ActiveRequest implements RequestContext {
     this.#held.push(bufferRef);
   }
 
-  /** Calls the handler, which runs synchronously up to its first `await`. */
-  start(): void {
+  /**
+   * Calls the handler, which runs synchronously up to its first `await`.
+   * @param throttle null if no quota can apply.
+   */
+  start(throttle: Throttle | null): void {
+    const { handler } = this.route;
+    this.#throttle = throttle;
     let outcome: unknown;
     try {
-      outcome = this.route.handler.handle(this.request, this);
+      outcome = handler.handle(throttle?.begin(handler.api.key, this.request) ?? this.request, this);
     } catch (error) {
       this.#fail(error);
       return this.#releaseHeld();
@@ -236,7 +248,9 @@ class ActiveRequest implements RequestContext {
     });
     outcome.then((response) => {
       timer.cancel();
+      const startedAt = throttle === null ? 0 : this.services.io.clock.mono();
       this.#answer(response);
+      throttle?.worked(handler.api.key, startedAt);
       this.#releaseHeld();
     }, (error) => {
       timer.cancel();
@@ -255,7 +269,8 @@ class ActiveRequest implements RequestContext {
     }
     const { handler: { api }, countErrors } = this.route;
     try {
-      const chunks = encodeResponse(api, this.apiVersion, this.correlationId, response, this.router.writer);
+      const throttled = this.#throttle?.end(api.key, response) ?? response;
+      const chunks = encodeResponse(api, this.apiVersion, this.correlationId, throttled, this.router.writer);
       this.#isAnswered = true;
       countErrors(response);
       this.#countTime();

@@ -17,6 +17,7 @@ import type { NodeRequests } from "./forwarding/node_requests.ts";
 import type { PendingFailovers } from "./metadata/pending_failovers.ts";
 import type { StoppedBrokers } from "./metadata/stopped_brokers.ts";
 import type { TransactionPartitions } from "./produce/transaction_partitions.ts";
+import type { Quotas } from "./quotas/quotas.ts";
 
 export interface Services {
   readonly io: Io;
@@ -27,6 +28,7 @@ export interface Services {
   readonly nodeSettings: NodeSettings;
   readonly controller: Controller;
   readonly authorizer: Authorizer;
+  readonly quotas: Quotas;
   readonly partitions: Partitions;
   readonly storage: Storage;
   readonly groups: GroupCoordinator;

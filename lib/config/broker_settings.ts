@@ -17,6 +17,7 @@ import {
 } from "./no_effect.ts";
 import { aclSettings } from "./security/acl_settings.ts";
 import { tlsSettings } from "./security/tls_settings.ts";
+import { quotaSettings } from "./security/quota_settings.ts";
 import type { Setting } from "./setting.ts";
 
 const HOUR = 3_600_000;
@@ -406,6 +407,7 @@ export const brokerSettings = [
   ...transactions,
   ...tlsSettings,
   ...aclSettings,
+  ...quotaSettings,
 ] as const;
 
 /** All broker settings, grouped by chapter of the reference page. */
@@ -422,6 +424,7 @@ export const brokerChapters: readonly { readonly title: string; readonly setting
   { title: "Transactions", settings: transactions },
   { title: "TLS", settings: tlsSettings },
   { title: "ACLs", settings: aclSettings },
+  { title: "Quotas", settings: quotaSettings },
 ];
 
 export type BrokerValues = Values<typeof brokerSettings>;

@@ -144,7 +144,7 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
   },
   { names: /^max\.connections\.per\.ip\.overrides$/, group: "sockets", why: "max.connections.per.ip is the same for all addresses" },
   { names: /^listener\.name\./, group: "listeners", why: "settings are the same for all listeners" },
-  { names: /^(?:quota\.|client\.quota\.)/, group: "quotas", why: "clients are not throttled by quota" },
+  { names: /^client\.quota\./, group: "quotas", why: "Java classes cannot be loaded. Set quotas with barnabas quota" },
   {
     names: /^(?:max\.request\.partition\.size\.limit|server\.max\.startup|unstable\.|config\.providers)/,
     group: "others",

@@ -98,6 +98,12 @@ export const METRICS = {
     ["api", "error"],
     '`rate(barnabas_request_errors_total{error=~"KAFKA_STORAGE_ERROR|UNKNOWN_SERVER_ERROR|NOT_ENOUGH_REPLICAS"}[5m]) > 0`',
   ),
+  quotaExceeded: counter(
+    "quota_exceeded_total",
+    "requests",
+    "Requests after which a client had to pause, by the name of the quota. The log names the clients",
+    ["quota"],
+  ),
   requestFailures: counter(
     "request_failures_total",
     "requests",

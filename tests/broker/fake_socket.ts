@@ -1,9 +1,10 @@
 /** A simulated socket, clock and commit queue, to test connections step by step. */
 import type { AnyHandler } from "../../lib/broker/handler.ts";
-import { type BrokerLimits, KafkaServer, PeerLog, type Services } from "../../lib/broker/mod.ts";
+import { type BrokerLimits, KafkaServer, PeerLog, Quotas, type Services } from "../../lib/broker/mod.ts";
 import { NodeSettings } from "../../lib/config/mod.ts";
 import { createDeadlines, type Io, type Socket, type SocketHandler } from "../../lib/io/mod.ts";
 import { createRealIo } from "../../lib/io/real/mod.ts";
+import { AccessState } from "../../lib/state/access/mod.ts";
 import type { Backpressure } from "../../lib/storage/types.ts";
 import { ManualTime } from "../io/manual_time.ts";
 
@@ -82,6 +83,7 @@ export interface FakePort {
   readonly time: ManualTime;
   readonly backpressure: FakeBackpressure;
   readonly server: KafkaServer;
+  readonly access: AccessState;
   readonly lines: string[];
   readonly fatal: string[];
   connect(host?: string): FakeSocket;
@@ -109,10 +111,14 @@ export function fakePort(handlers: readonly AnyHandler[], limits: Partial<Broker
       listenHttp: () => Promise.reject(new Error("not used in this test")),
     },
   };
+  const settings = new NodeSettings().values;
+  const access = new AccessState();
+  const controller = { image: { features: new Map(), index: 1, access } } as unknown as Services["controller"];
   const services = {
     io,
-    settings: new NodeSettings().values,
-    controller: { image: { features: new Map(), index: 1 } },
+    settings,
+    controller,
+    quotas: new Quotas(time.clock, controller, settings),
     storage: { backpressure },
   } as unknown as Services;
   const server = new KafkaServer(services, handlers, {
@@ -128,6 +134,7 @@ export function fakePort(handlers: readonly AnyHandler[], limits: Partial<Broker
     time,
     backpressure,
     server,
+    access,
     lines,
     fatal,
     connect(host = "10.0.0.1") {

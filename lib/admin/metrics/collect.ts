@@ -47,7 +47,7 @@ function node(scrape: Scrape, { meter, readiness }: AdminContext): void {
   scrape.set(M.processStart, meter.startSeconds, {});
 }
 
-function requests(scrape: Scrape, { server, peerConnectionsCreated, certificates }: AdminContext): void {
+function requests(scrape: Scrape, { server, services, peerConnectionsCreated, certificates }: AdminContext): void {
   scrape.set(M.peerConnectionsCreated, peerConnectionsCreated(), {});
   for (const { listener, expiresAtMs, refusal } of certificates()) {
     scrape.set(M.certificateExpiry, expiresAtMs / 1000, { listener });
@@ -62,6 +62,7 @@ function requests(scrape: Scrape, { server, peerConnectionsCreated, certificates
   }
   scrape.set(M.connectionsRefused, refused, {});
   for (const [event, count] of peerEvents) scrape.set(M.peerEvents, count, { event });
+  for (const [quota, count] of services.quotas.exceeded) scrape.set(M.quotaExceeded, count, { quota });
   scrape.set(M.requestsInFlight, requestsInFlight, {});
   for (const { name: api, requests, failures, errors, seconds } of apis) {
     requests.forEach((count, version) => count > 0 && scrape.set(M.requests, count, { api, version: String(version) }));

@@ -1,6 +1,7 @@
 /**
  * A client connection. Passes requests to the router and sends the replies in request order.
  * - Pauses reading while too many requests are in progress, or while requests or unsent replies use too much memory.
+ * - Starts no request while the client is over a quota.
  * - Closes if the client is too slow or does not speak the Kafka protocol.
  * Source: docs/internals/architecture.md "Produce", HAZARDS N2, N3, N7.
  */
@@ -18,12 +19,16 @@ import { FrameError, Produce, REQUEST_BYTES_MIN } from "../../protocol/mod.ts";
 import { FrameMemoryExceeded, FrameReader, type FrameSink } from "./frame_reader.ts";
 import { ANONYMOUS, type ConnectionInfo } from "../call.ts";
 import type { PeerEvent } from "./client_log.ts";
+import { Throttle } from "../quotas/throttle.ts";
 import { ReplyWriter, type UnsentTotal } from "./reply_writer.ts";
 import type { Origin, Router } from "../router.ts";
 import { UnansweredAppends } from "../produce/unanswered_appends.ts";
 import type { BrokerLimits } from "./limits.ts";
 import { type ListenerTls, unmappedSubject } from "./listener_tls.ts";
 import type { TurnLimit } from "./turn_limit.ts";
+
+/** A throttled connection checks this often whether its quota has been raised. */
+const THROTTLE_CHECK_MS = 1_000;
 
 /** Dependencies and limits that all connections of a broker share. */
 export interface SharedResources {
@@ -59,6 +64,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   readonly info: ConnectionInfo;
   readonly budgetMs = Infinity;
   readonly replies: ReplyWriter;
+  readonly throttle: Throttle;
   readonly unansweredAppends = new UnansweredAppends(() => this.replies.open());
   latestApiKey = -1;
   /** True once the client has sent a Produce request on this connection. */
@@ -85,6 +91,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   #drainTimer: TimerHandle | null = null;
   /** Timer that disconnects a client that is slow to finish sending a request while other connections are waiting for memory. */
   #contendedTimer: TimerHandle | null = null;
+  /** Timer that resumes reading after a quota was exceeded. */
+  #throttleTimer: TimerHandle | null = null;
   /** Callbacks that run when the connection closes. At most one per request in progress. */
   readonly #closeListeners = new Set<() => void>();
 
@@ -104,6 +112,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
       clientSoftwareVersion: "",
       clientId: null,
     };
+    this.throttle = new Throttle(shared.router.services.quotas, shared.io.clock, this.info);
     this.replies = new ReplyWriter(socket, shared.scratch, shared.unsent, () => this.#onProgress());
     this.#frames = new FrameReader(shared.pool, shared.budget, shared.limits.frameBytesMax, this);
     this.#activeAt = shared.io.clock.mono();
@@ -150,6 +159,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     this.#frameTimer?.cancel();
     this.#drainTimer?.cancel();
     this.#contendedTimer?.cancel();
+    this.#throttleTimer?.cancel();
     this.#frames.close();
     this.replies.close();
     this.#shared.budget.forget(this);
@@ -170,7 +180,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     const { apiKey } = this.#frames;
     return this.#isClosed || this.#isDraining || this.replies.unanswered >= this.#shared.limits.requestsInFlightMax ||
       this.replies.unsentBytes > this.#unsentBytesMax ||
-      (apiKey !== null && (!this.#shared.router.mayStart(apiKey, this) || this.#shared.turnLimit.mustWait(this)));
+      (apiKey !== null &&
+        (!this.#shared.router.mayStart(apiKey, this) || this.#isThrottled(apiKey) || this.#shared.turnLimit.mustWait(this)));
   }
 
   onRoom(): void {
@@ -268,6 +279,17 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     this.#continueIfRoom();
     this.#watchFrame();
     this.#watchDrain();
+  }
+
+  /** Returns true if the next request must wait because of a quota. In that case, reading resumes later. */
+  #isThrottled(apiKey: number): boolean {
+    const waitMs = this.throttle.isOn ? this.throttle.waitMs(apiKey) : 0;
+    if (waitMs === 0) return false;
+    this.#throttleTimer ??= this.#shared.io.timers.after(Math.min(Math.ceil(waitMs), THROTTLE_CHECK_MS), () => {
+      this.#throttleTimer = null;
+      this.#continueIfRoom();
+    });
+    return true;
   }
 
   /**

@@ -216,3 +216,7 @@ function emptyRow(target: FetchTarget, partition: Partition, reader: Reader, div
     chunks: NO_CHUNKS,
   };
 }
+
+/** Returns the size of the `records` field of a request or response. */
+export const byteLengthOf = (records: Uint8Array | readonly Uint8Array[] | null): number =>
+  records === null ? 0 : records instanceof Uint8Array ? records.length : records.reduce((sum, { length }) => sum + length, 0);

@@ -5,6 +5,7 @@
  * Records that this node has in its own replicas are read locally, and the leader only confirms them (`local_reads.ts`).
  */
 import { errorCode, errorName, type FetchRequest, type FetchResponse, INT64_MAX, ZERO_UUID } from "../../protocol/mod.ts";
+import { byteLengthOf } from "../fetch/fetch_read.ts";
 import type { FetchOutcome, FetchTarget } from "../fetch/fetch_session.ts";
 import { NO_REPLY, type RequestContext } from "../handler.ts";
 import { errorTopics, sessionRequest } from "../handlers/fetch.ts";
@@ -134,9 +135,6 @@ const responsesOf = (outcomes: readonly Outcome[]): readonly TopicResponse[] =>
 
 const keyOf = ({ topic, topicId }: { readonly topic: string; readonly topicId: string }, partition: number): string =>
   `${topicId === ZERO_UUID ? topic : topicId}\n${partition}`;
-
-const byteLengthOf = (records: Row["records"]): number =>
-  records === null ? 0 : records instanceof Uint8Array ? records.length : records.reduce((sum, { length }) => sum + length, 0);
 
 /** Groups consecutive items of the same topic. Keeps the order. */
 function groupByTopic<Item, Partition>(

@@ -118,6 +118,7 @@ class ForwardedRequest implements Origin {
   readonly info: ConnectionInfo;
   readonly replies = { unanswered: 0, open: (): ReplySlot => this.#open() };
   readonly unansweredAppends = new UnansweredAppends(() => this.#open());
+  readonly throttle = null;
   latestApiKey = -1;
   isClosed = false;
   readonly budgetMs: number;

@@ -5,13 +5,14 @@
  */
 import { CreatePartitions, type CreatePartitionsRequest, type CreatePartitionsResponse, errorCode } from "../../protocol/mod.ts";
 import { handler } from "../handler.ts";
+import { topicChanges } from "../quotas/topic_changes.ts";
 import { duplicates } from "../duplicates.ts";
 
 export const createPartitions = handler<CreatePartitionsRequest, CreatePartitionsResponse>({
   api: CreatePartitions,
   budgetMs: ({ timeoutMs }) => timeoutMs,
 
-  async handle(request, { services, deadline }) {
+  async handle(request, { services, deadline, apiVersion, connection }) {
     const repeated = duplicates(request.topics.map(({ name }) => name));
     const topics = request.topics.filter(({ name }) => !repeated.has(name));
     const requests = topics.map(({ name, count, assignments }) => ({
@@ -19,7 +20,8 @@ export const createPartitions = handler<CreatePartitionsRequest, CreatePartition
       totalCount: count,
       assignments: assignments?.map(({ brokerIds }) => brokerIds) ?? null,
     }));
-    const rows = requests.length === 0 ? [] : await services.controller.createPartitions(requests, request.validateOnly, deadline);
+    const changes = topicChanges(services, connection, apiVersion >= 3);
+    const rows = requests.length === 0 ? [] : await changes.createPartitions(requests, request.validateOnly, deadline);
     return {
       results: [
         ...rows.map((row, at) => ({

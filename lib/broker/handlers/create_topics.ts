@@ -15,6 +15,7 @@ import {
 } from "../../protocol/mod.ts";
 import type { TopicImage } from "../../state/mod.ts";
 import { handler, type RequestContext } from "../handler.ts";
+import { topicChanges } from "../quotas/topic_changes.ts";
 import { duplicates } from "../duplicates.ts";
 
 type RequestedTopic = CreateTopicsRequest["topics"][number];
@@ -24,11 +25,12 @@ export const createTopics = handler<CreateTopicsRequest, CreateTopicsResponse>({
   api: CreateTopics,
   budgetMs: ({ timeoutMs }) => timeoutMs,
 
-  async handle(request, { services, deadline }) {
+  async handle(request, { services, deadline, apiVersion, connection }) {
     const { topics, validateOnly } = request;
     const repeated = duplicates(topics.map(({ name }) => name));
     const valid = topics.filter(({ name }) => !repeated.has(name));
-    const rows = valid.length === 0 ? [] : await services.controller.createTopics(valid.map(toCreate), validateOnly, deadline);
+    const changes = topicChanges(services, connection, apiVersion >= 6);
+    const rows = valid.length === 0 ? [] : await changes.createTopics(valid.map(toCreate), validateOnly, deadline);
     const configsOf = describeOnce(services);
     return {
       topics: [

@@ -13,6 +13,7 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import { handler } from "../handler.ts";
+import { topicChanges } from "../quotas/topic_changes.ts";
 
 type RequestedTopic = DeleteTopicsRequest["topics"][number];
 type ResponseRow = DeleteTopicsResponse["responses"][number];
@@ -21,7 +22,7 @@ export const deleteTopics = handler<DeleteTopicsRequest, DeleteTopicsResponse>({
   api: DeleteTopics,
   budgetMs: ({ timeoutMs }) => timeoutMs,
 
-  async handle(request, { services, deadline, apiVersion }) {
+  async handle(request, { services, deadline, apiVersion, connection }) {
     if (!services.settings.deleteTopicEnable) {
       // Clients before v3 do not know TOPIC_DELETION_DISABLED.
       const error = apiVersion < 3 ? "INVALID_REQUEST" : "TOPIC_DELETION_DISABLED";
@@ -30,7 +31,8 @@ export const deleteTopics = handler<DeleteTopicsRequest, DeleteTopicsResponse>({
     const { image } = services.controller;
     const responses: ResponseRow[] = [];
     const keys = validKeys(requestedTopics(request), responses, (id) => image.topicById(id)?.name ?? null);
-    const rows = keys.length === 0 ? [] : await services.controller.deleteTopics(keys, deadline);
+    const changes = topicChanges(services, connection, apiVersion >= 5);
+    const rows = keys.length === 0 ? [] : await changes.deleteTopics(keys, deadline);
     for (const [at, row] of rows.entries()) {
       const key = keys[at]!;
       if (row.ok) responses.push({ name: row.value.name, topicId: row.value.topicId, errorCode: 0 });

@@ -40,7 +40,7 @@ export const metadata = handler<MetadataRequest, MetadataResponse>({
     let problems: ReadonlyMap<string, KafkaErrorName> = new Map();
     if ("names" in selection && request.allowAutoTopicCreation && services.settings.autoCreateTopicsEnable) {
       const missing = selection.names.filter((name) => !services.controller.image.topics.has(name) && topicNameProblem(name) === null);
-      if (missing.length > 0) problems = await autoCreate(services, missing, context.deadline);
+      if (missing.length > 0) problems = await autoCreate(services, context.connection, missing, context.deadline);
     }
     // On a forwarding listener, the response is the same for every leader.
     if (services.pendingFailovers !== null && context.connection.onlyBroker === null) {

@@ -30,6 +30,7 @@ import { metadataDelta, metadataImage, topicId, topicImage } from "../../replica
 import { batch, NODE } from "../../replication/partition_setup.ts";
 import { RawClient } from "../harness.ts";
 import { BROKER } from "./broker_setup.ts";
+import { NO_QUOTAS } from "../../support/no_quotas.ts";
 
 const ORDERS = topicImage("orders", 1, 4);
 
@@ -56,6 +57,7 @@ class DataPort implements AsyncDisposable {
       settings: config.values,
       config,
       controller: { image, current: async () => true },
+      quotas: NO_QUOTAS,
       partitions,
       storage,
       fetchSessions: new FetchSessions(io.clock, io.random("fetch.session")),

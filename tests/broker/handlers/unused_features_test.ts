@@ -2,11 +2,10 @@
  * Requests for features that this broker does not have. The differential in tests/compat compares the replies with Apache Kafka's; these tests
  * need no Kafka, and check that a write without an effect is refused.
  */
-import { describe, expect, test } from "bun:test";
+import { expect, test } from "bun:test";
 import type { AnyHandler } from "../../../lib/broker/handler.ts";
 import { acls } from "../../../lib/broker/handlers/acls.ts";
 import { alterReplicaLogDirs } from "../../../lib/broker/handlers/alter_replica_log_dirs.ts";
-import { clientQuotas } from "../../../lib/broker/handlers/client_quotas.ts";
 import { delegationTokens } from "../../../lib/broker/handlers/delegation_tokens.ts";
 import { newerGroups } from "../../../lib/broker/handlers/newer_groups.ts";
 import { offsetCommit } from "../../../lib/broker/handlers/offset_commit.ts";
@@ -47,19 +46,6 @@ test("ACL requests get SECURITY_DISABLED, one error for each row", async () => {
 
 test("delegation tokens need an authenticated connection", async () => {
   for (const handler of delegationTokens) expect(await errors(handler, {})).toEqual(["DELEGATION_TOKEN_REQUEST_NOT_ALLOWED"]);
-});
-
-describe("AlterClientQuotas", () => {
-  const alter = (...ops: object[]) =>
-    errors(named(clientQuotas, "AlterClientQuotas"), { entries: [{ entity: [{ entityType: "user", entityName: "me" }], ops }] });
-
-  test("removes quotas, because none is set", async () => {
-    expect(await alter({ key: "producer_byte_rate", value: 0, remove: true })).toEqual(["NONE"]);
-  });
-
-  test("refuses to set a quota that would have no effect", async () => {
-    expect(await alter({ key: "producer_byte_rate", value: 1_000, remove: false })).toEqual(["INVALID_REQUEST"]);
-  });
 });
 
 test("AlterUserScramCredentials refuses credentials that nobody can log in with", async () => {

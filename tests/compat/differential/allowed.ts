@@ -136,11 +136,6 @@ export const ALLOWED: readonly Allowed[] = [
 
   // ── features that are not in use ──
   {
-    where: /^AlterClientQuotas .*: (set one|negative value)/,
-    barnabas: /^(42|".*no quotas")$/,
-    reason: `${UNLIKE}: a quota would have no effect`,
-  },
-  {
     where: /^AlterUserScramCredentials .*: (set one|too few iterations)/,
     barnabas: /^33$/,
     reason: `${UNLIKE}: nobody can log in with the credentials`,

@@ -66,6 +66,7 @@ export async function peek(services: Services, partition: Partition, request: Pe
   // An empty page also needs a read, because the caller sees the offsets of the partition only if the Fetch handler accepts the request.
   for (let reads = 0; reads === 0 || reads < READS_MAX && offset < end; reads++) {
     const read = await readBatches(services, { ...range, from: offset }, call);
+    if (!read.ok && read.error === "THROTTLING_QUOTA_EXCEEDED" && reads > 0) break;
     if (!read.ok) throw new Refused(read.error, read.message);
     if (read.value.length === 0) break;
     for (const { baseOffset, nextOffset, bytes: visible } of read.value) {

@@ -154,6 +154,7 @@ async function quotas(peer: Peer): Promise<void> {
   await alter("negative value", me, [{ key: "producer_byte_rate", value: -1, remove: false }]);
   await alter("set one, validate only", me, [{ key: "producer_byte_rate", value: 1000, remove: false }], true);
   await alter("set one", me, [{ key: "producer_byte_rate", value: 1000, remove: false }]);
+  await alter("fraction", me, [{ key: "producer_byte_rate", value: 1.5, remove: false }]);
   await peer.every("nothing", AlterClientQuotas, () => ({ entries: [], validateOnly: false }));
 }
 

@@ -27,6 +27,8 @@ ${PRECEDENCE}. Settings marked as live can also be changed on a running broker. 
 - **File**: \`--config FILE\`, a \`server.properties\` with Java's syntax.
 - **Installation**: \`--default NAME=VALUE\`, for images and packages.
 
+Passwords and keys are refused in flags. They can [come from files](security.md#secrets).
+
 The broker validates every value before it starts, including overridden ones, and reports all problems together. It refuses unknown flags, and logs
 unknown names from other sources as ignored.
 `;

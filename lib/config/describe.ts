@@ -46,7 +46,7 @@ export function describeTopicConfigs({ configs, partitions }: TopicImage, settin
 }
 
 function row(setting: Setting, readOnly: boolean, sources: readonly SourcedValue[]): ConfigRow {
-  const synonyms = sources.map((one) => ({ ...one, value: normalizeValue(setting, one.value) }));
+  const synonyms = sources.map((one) => ({ ...one, value: setting.sensitive ? "" : normalizeValue(setting, one.value) }));
   const [effective] = synonyms;
   const { name, type, doc, sensitive = false, noEffect = null } = setting;
   return {

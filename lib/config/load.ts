@@ -7,6 +7,7 @@ import { controllerProtocolProblems } from "./listeners.ts";
 import { brokerSettingByName, brokerSettingOf, suggestion, topicSettingByName } from "./names.ts";
 import { NodeSettings } from "./node_settings.ts";
 import { settingProblems, settingWarnings } from "./relations.ts";
+import { isSecret } from "./security/secrets.ts";
 import { parseValue } from "./setting.ts";
 import { clusterDefaults } from "./voters.ts";
 import { type ConfiguredValue, readSources, type SettingTexts } from "./sources.ts";
@@ -40,6 +41,16 @@ export interface LoadedSettings {
   readonly warnings: readonly string[];
   /** Reasons why the broker cannot start. */
   readonly errors: readonly string[];
+  /** Paths of the files that values refer to. */
+  readonly paths: readonly string[];
+}
+
+/** Like `loadSettings`, but first gets the files that values refer to from `read`. */
+export async function loadWithFiles(texts: SettingTexts, read: (path: string) => Promise<string>): Promise<LoadedSettings> {
+  const loaded = loadSettings(texts);
+  if (loaded.paths.length === 0) return loaded;
+  const files = await Promise.all(loaded.paths.map(async (path) => [path, await read(path).catch((error: Error) => error)] as const));
+  return loadSettings({ ...texts, files: new Map(files) });
 }
 
 export function loadSettings(texts: SettingTexts): LoadedSettings {
@@ -54,6 +65,7 @@ export function loadSettings(texts: SettingTexts): LoadedSettings {
   for (const [name, all] of configured) {
     const [counts] = all;
     const { value, where } = counts!;
+    const shown = isSecret(name) ? "…" : value.trim();
     const setting = brokerSettingOf(name);
     const rule = setting ? null : unsupportedRule(name);
     if (setting) {
@@ -65,16 +77,16 @@ export function loadSettings(texts: SettingTexts): LoadedSettings {
       if (refused.length > 0) continue;
       given.set(name, value.trim());
       const note = setting.noEffect === undefined ? {} : { note: `no effect: ${setting.noEffect}` };
-      understood.push({ name, value: setting.sensitive ? "…" : value.trim(), where, ...note });
+      understood.push({ name, value: shown, where, ...note });
     } else if (rule) {
       const verdict = rule.judge?.(value, name, final) ?? { kind: "ignored" };
       if (verdict.kind === "refused") errors.push(`${verdict.message} (in ${where})`);
-      else if (verdict.kind === "met") understood.push({ name, value: value.trim(), where, note: rule.why });
+      else if (verdict.kind === "met") understood.push({ name, value: shown, where, note: rule.why });
       else ignored.push({ name, where, group: rule.group, why: rule.why });
     } else if (all.some(({ source }) => source === "flags")) {
       // Refuse to start: the user has just typed this flag, so its name is probably misspelled.
       errors.push(`Unknown setting "${counts!.written}" in ${where}${hint(name) || ': "barnabas config explain" lists all settings'}`);
-    } else ignored.push({ name: counts!.written, where, group: "unknown", why: `no such setting${hint(name)}` });
+    } else ignored.push({ name: withoutKeyLine(counts!.written), where, group: "unknown", why: `no such setting${hint(name)}` });
   }
   const controllerNames = (final("controller.listener.names") ?? "").split(",").map((word) => word.trim().toUpperCase());
   const controllerAddress = removeControllerListeners(given, controllerNames);
@@ -94,8 +106,12 @@ export function loadSettings(texts: SettingTexts): LoadedSettings {
     ignored,
     warnings: [...sources.warnings, ...settingWarnings(values)],
     errors: [...errors, ...problems],
+    paths: sources.paths,
   };
 }
+
+/** Hides a line of an inline key. In a properties file, such a line becomes a name if the line before it lacks its backslash. */
+const withoutKeyLine = (name: string): string => /^[A-Za-z0-9+/]{24,}$/.test(name) ? "…" : name;
 
 function hint(name: string): string {
   const broker = topicSettingByName.get(name)?.synonyms?.[0]?.name;

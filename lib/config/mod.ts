@@ -23,12 +23,13 @@ export {
   usesSasl,
   usesTls,
 } from "./listeners.ts";
-export { type Ignored, type LoadedSettings, loadSettings, type Understood } from "./load.ts";
+export { type Ignored, type LoadedSettings, loadSettings, loadWithFiles, type Understood } from "./load.ts";
 export { suggestion } from "./names.ts";
 export { type BrokerSettings, CONFIG_SOURCE_CODES, type ConfigSource, NodeSettings, type SourcedValue } from "./node_settings.ts";
 export { STANDARD_AUTHORIZER } from "./security/acl_settings.ts";
 export { nameMappingOf } from "./security/principal_rules.ts";
 export { tlsOptionsOf, tlsSourcesOf } from "./security/tls.ts";
+export { revealsSecret } from "./security/secrets.ts";
 export { parseProperties } from "./properties.ts";
 export { type ConfiguredValue, settingNameOf, type SettingsSource, type SettingTexts, variableOf } from "./sources.ts";
 export {

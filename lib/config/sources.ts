@@ -4,6 +4,7 @@
  */
 import { brokerSettings } from "./broker_settings.ts";
 import { parseProperties } from "./properties.ts";
+import { type FileTexts, fromFileForm, resolveReferences } from "./security/secrets.ts";
 import type { Setting } from "./setting.ts";
 
 export interface SettingTexts {
@@ -14,6 +15,8 @@ export interface SettingTexts {
   readonly properties?: string;
   /** Defaults of a container image or package. All other sources override them. */
   readonly installation?: ReadonlyMap<string, string>;
+  /** The files that values refer to. */
+  readonly files?: FileTexts;
 }
 
 /** Sources of settings, the one with the lowest precedence first. */
@@ -44,6 +47,8 @@ export interface Sources {
   readonly others: readonly OtherVariable[];
   readonly warnings: readonly string[];
   readonly errors: readonly string[];
+  /** Paths of the files that values refer to. */
+  readonly paths: readonly string[];
 }
 
 const CANONICAL: ReadonlyMap<string, string> = new Map(
@@ -77,7 +82,7 @@ const LOG4J_LEVELS: ReadonlyMap<string, string> = new Map([
   ["all", "debug"],
 ]);
 
-export function readSources({ flags, env = {}, properties = "", installation }: SettingTexts): Sources {
+export function readSources({ flags, env = {}, properties = "", installation, files }: SettingTexts): Sources {
   const others: OtherVariable[] = [];
   const file = parseProperties(properties);
   const layers: readonly (readonly ConfiguredValue[])[] = [
@@ -87,21 +92,20 @@ export function readSources({ flags, env = {}, properties = "", installation }: 
     variables(env, "BARNABAS_", others),
     listed(flags, "flags", "the flags"),
   ];
+  const { values, errors, paths } = resolveReferences(layers.flatMap(ownNamesLast), env, files);
   return {
-    values: layers.flatMap(ownNamesLast),
+    values,
+    paths,
     others,
     warnings: layers.flatMap(contradictions),
-    errors: file.problems.map((problem) => `Cannot read the properties file: ${problem}`),
+    errors: [...file.problems.map((problem) => `Cannot read the properties file: ${problem}`), ...errors],
   };
 }
 
-const configuredValue = (written: string, value: string, source: SettingsSource, where: string): ConfiguredValue => ({
-  name: canonical(written),
-  written,
-  value,
-  source,
-  where,
-});
+function configuredValue(written: string, text: string, source: SettingsSource, where: string): ConfiguredValue {
+  const [name, value] = fromFileForm(canonical(written), text);
+  return { name, written, value, source, where };
+}
 
 const listed = (texts: ReadonlyMap<string, string> = new Map(), source: SettingsSource, where: string): readonly ConfiguredValue[] =>
   [...texts].map(([name, value]) => configuredValue(name, value, source, where));
@@ -110,7 +114,8 @@ const listed = (texts: ReadonlyMap<string, string> = new Map(), source: Settings
 function variables(env: Readonly<Record<string, string | undefined>>, prefix: string, others: OtherVariable[]): readonly ConfiguredValue[] {
   const found: ConfiguredValue[] = [];
   for (const [variable, value = ""] of Object.entries(env)) {
-    if (value === "") continue;
+    // Only for this setting, Kafka's compose files use an empty value on purpose.
+    if (value === "" && !variable.endsWith("_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM")) continue;
     if (prefix === "KAFKA_" && variable === "CLUSTER_ID") found.push(configuredValue("cluster.id", value, "environment", variable));
     if (!variable.startsWith(prefix)) continue;
     const known = VARIABLES.find(([pattern]) => pattern.test(variable));

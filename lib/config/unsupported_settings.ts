@@ -4,6 +4,7 @@
  */
 import { isLoopback, isWildcard, parseAddress } from "./listeners.ts";
 import { isMisspelled, suggestion } from "./names.ts";
+import { isSecret } from "./security/secrets.ts";
 
 /** Function that returns the configured value of another setting. */
 export type Given = (name: string) => string | undefined;
@@ -29,7 +30,7 @@ const met: SettingSupport = { kind: "met" };
 const ignored: SettingSupport = { kind: "ignored" };
 const refused = (name: string, value: string, why: string): SettingSupport => ({
   kind: "refused",
-  message: `Cannot start with "${name}=${value}": ${why}`,
+  message: `Cannot start with "${name}=${isSecret(name) ? "…" : value}": ${why}`,
 });
 const always = (): SettingSupport => met;
 const words = (value: string): readonly string[] => value.split(",").map((word) => word.trim()).filter((word) => word !== "");
@@ -146,7 +147,13 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
   { names: /^listener\.name\./, group: "listeners", why: "settings are the same for all listeners" },
   { names: /^client\.quota\./, group: "quotas", why: "Java classes cannot be loaded. Set quotas with barnabas quota" },
   {
-    names: /^(?:max\.request\.partition\.size\.limit|server\.max\.startup|unstable\.|config\.providers)/,
+    names: /^config\.providers/,
+    group: "others",
+    why: "the providers for files, directories and variables are always on, and only for startup settings",
+    judge: always,
+  },
+  {
+    names: /^(?:max\.request\.partition\.size\.limit|server\.max\.startup|unstable\.)/,
     group: "others",
     why: "Barnabas has no feature that this setting could change",
   },

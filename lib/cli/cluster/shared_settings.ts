@@ -1,5 +1,5 @@
 /** Checks the `--set` flags of `barnabas cluster start`, which apply to all nodes. */
-import { loadSettings } from "../../config/mod.ts";
+import { loadSettings, loadWithFiles } from "../../config/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
 import { CommandFailed, ExitCode, UsageError } from "../framework/exit.ts";
 import { assignments } from "../serve/serve_flags.ts";
@@ -34,10 +34,12 @@ export async function checkSharedSettings(host: HostProcess, directory: string, 
     return advice === undefined ? [] : [`Cannot set "${written}": this command chooses it for each node. ${advice}`];
   });
   if (reserved.length > 0) throw new CommandFailed(reserved.join("\n"), ExitCode.config);
-  const errors = (await plannedProperties(host, directory)).flatMap((properties) => {
+  const errors: string[] = [];
+  for (const properties of await plannedProperties(host, directory)) {
     // A node reports the errors that the flags do not cause. That message names its properties file.
-    const others = loadSettings({ env: host.env, properties }).errors;
-    return loadSettings({ flags, env: host.env, properties }).errors.filter((error) => !others.includes(error));
-  });
+    const others = (await loadWithFiles({ env: host.env, properties }, host.readText)).errors;
+    const all = (await loadWithFiles({ flags, env: host.env, properties }, host.readText)).errors;
+    errors.push(...all.filter((error) => !others.includes(error)));
+  }
   if (errors.length > 0) throw new CommandFailed([...new Set(errors)].join("\n"), ExitCode.config);
 }

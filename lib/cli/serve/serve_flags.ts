@@ -1,5 +1,5 @@
 /** The flags of `serve` and their settings. `lib/config` validates the values. */
-import { brokerSettings, type Setting } from "../../config/mod.ts";
+import { brokerSettings, revealsSecret, type Setting, variableOf } from "../../config/mod.ts";
 import type { BootTopic } from "../../node/mod.ts";
 import type { Flags, FlagValues } from "../framework/declare.ts";
 
@@ -86,13 +86,17 @@ export function settingFlags(given: FlagValues<typeof SETTING_FLAGS>): SettingFl
   return { configFile: given.config, settings, installation: assignments("default", given.default, problems), problems };
 }
 
-/** Parses the values of a NAME=VALUE flag. Adds a message to `problems` for each malformed one. */
+/** Parses the values of a NAME=VALUE flag. Adds a message to `problems` for each malformed one, and for each secret. */
 export function assignments(flag: string, given: readonly string[], problems: string[]): Map<string, string> {
   const found = new Map<string, string>();
   for (const assignment of given) {
     const at = assignment.indexOf("=");
+    const [name, value] = [assignment.slice(0, at), assignment.slice(at + 1)];
     if (at < 1) problems.push(`Invalid "--${flag} ${assignment}": write --${flag} NAME=VALUE`);
-    else found.set(assignment.slice(0, at), assignment.slice(at + 1));
+    else if (revealsSecret(name, value)) {
+      const others = `--${flag} ${name}.file=PATH, the variable ${variableOf(name, "BARNABAS_")} or the properties file`;
+      problems.push(`Cannot take "${name}" from a flag, because all users of this machine can read flags. Use ${others}`);
+    } else found.set(name, value);
   }
   return found;
 }

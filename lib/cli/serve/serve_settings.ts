@@ -3,7 +3,7 @@ import {
   formatAddress,
   isLoopback,
   type LoadedSettings,
-  loadSettings,
+  loadWithFiles,
   NodeSettings,
   parseAddress,
   parseCluster,
@@ -55,7 +55,7 @@ export async function loadFor(
       unread.push(`Cannot read the settings in "${configFile}": ${(error as Error).message}`);
     }
   }
-  const loaded = loadSettings({ flags: settings, env: host.env, properties, installation });
+  const loaded = await loadWithFiles({ flags: settings, env: host.env, properties, installation }, host.readText);
   return { loaded, problems: [...problems, ...unread, ...loaded.errors] };
 }
 

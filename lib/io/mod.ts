@@ -41,5 +41,5 @@ export type {
   Timers,
   WriteOptions,
 } from "./io.ts";
-export { loadCredentials, watchCredentials, type WatchedCredentials } from "./tls/credentials.ts";
+export { createAuthority, loadCredentials, watchCredentials, type WatchedCredentials } from "./tls/credentials.ts";
 export type * from "./tls/types.ts";

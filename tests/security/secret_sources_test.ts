@@ -74,7 +74,8 @@ test("loadWithFiles() understands the variables of Kafka's images, and _FILE for
 
 test("loadSettings() hides secrets of unsupported settings, and the lines of a broken inline key", () => {
   const secret = "MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0w";
-  const properties = `delegation.token.secret.key=${secret}\nconfig.providers.x.param.password=${secret}\nssl.keystore.key=-----\n${secret}`;
+  const properties =
+    `delegation.token.secret.key=${secret}\nconfig.providers.x.param.password=${secret}\nssl.keystore.key=-----\n${secret}`;
   const { understood, ignored, warnings, errors } = loadSettings({ properties });
   expect(understood.length + ignored.length + errors.length).toBe(4);
   expect(JSON.stringify([understood, ignored, warnings, errors])).not.toContain(secret);
@@ -91,7 +92,9 @@ test("NATS CVE-2026-33247: flags take references to secrets, but no secrets", ()
 });
 
 test("CVE-2025-27817: no API can change a secret or the path of a file", () => {
-  const guarded = (brokerSettings as readonly Setting[]).filter(({ name, sensitive }) => sensitive || /\.(?:location|url|dirs?)$/.test(name));
+  const guarded = (brokerSettings as readonly Setting[]).filter(({ name, sensitive }) =>
+    sensitive || /\.(?:location|url|dirs?)$/.test(name)
+  );
   expect(guarded.length).toBeGreaterThan(5);
   for (const { name } of guarded) {
     expect(checkConfig("broker", name, "${file:/run/whole}")).toStartWith(`Cannot change "${name}" on a running broker`);

@@ -23,7 +23,8 @@ const IMAGE_SECRETS = "/etc/kafka/secrets";
 
 /** Returns whether the value of a setting must be hidden. Judges the settings that Barnabas does not have by their names. */
 export const isSecret = (name: string): boolean =>
-  brokerSettingOf(name)?.sensitive ?? (brokerSettingOf(name) === undefined && /(?:password|passphrase|secret|jaas\.config|\.key)$/.test(name));
+  brokerSettingOf(name)?.sensitive ??
+    (brokerSettingOf(name) === undefined && /(?:password|passphrase|secret|jaas\.config|\.key)$/.test(name));
 
 /** Returns whether a value contains a secret itself, and not a reference to one. */
 export const revealsSecret = (name: string, value: string): boolean => isSecret(name) && value !== "" && value.search(REFERENCE) < 0;

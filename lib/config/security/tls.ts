@@ -13,6 +13,7 @@ export function tlsSourcesOf(values: BrokerSettings): TlsSources {
     ],
     trustStore: [...files(values.sslTruststoreLocation), ...inline(values.sslTruststoreCertificates)],
     ...values.sslKeystorePassword === "" ? {} : { keyStorePassword: values.sslKeystorePassword },
+    ...values.sslIssuedNames.length === 0 ? {} : { issuedNames: values.sslIssuedNames },
     ...values.sslKeyPassword === "" ? {} : { keyPassword: values.sslKeyPassword },
     ...values.sslTruststorePassword === "" ? {} : { trustStorePassword: values.sslTruststorePassword },
   };

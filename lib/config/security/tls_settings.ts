@@ -28,6 +28,12 @@ export const tlsSettings = [
     ...perListener,
     own: true,
   }),
+  list(
+    "ssl.issued.names",
+    [],
+    "If set, the key store holds a certificate authority. The node issues its own certificate for these hosts, and renews it every 30 days",
+    { ...perListener, own: true },
+  ),
   password("ssl.keystore.password", "", "Password of the key store", perListener),
   password("ssl.key.password", "", "Password of the private key, if it differs from that of the key store", perListener),
   password("ssl.keystore.key", "", "Private key in PEM format, instead of a file", perListener),

@@ -52,7 +52,8 @@ export async function watchCredentials(
     const content = stores instanceof InvalidCredentials ? stores.message : contentOf(stores);
     unchangedChecks = content === seen ? unchangedChecks + 1 : 0;
     seen = content;
-    if (content === loaded || unchangedChecks % RETRY_CHECKS !== 1) return;
+    const isCurrent = content === loaded && io.clock.wall() < watched.renewAt;
+    if (isCurrent || unchangedChecks % RETRY_CHECKS !== 1) return;
     loaded = null; // After a refusal, restoring the previous files counts as a reload.
     const result = stores instanceof InvalidCredentials ? stores : await parse(io, sources, stores).catch(asRefusal);
     if (isClosed) return;
@@ -75,6 +76,11 @@ export async function watchCredentials(
 
   if ([...sources.keyStore, ...sources.trustStore].some((source) => "path" in source)) schedule();
   return watched;
+}
+
+/** Returns the certificate and key of a new certificate authority. */
+export async function createAuthority({ clock }: Pick<Io, "clock">, name: string): Promise<NonNullable<TlsCredentials["identity"]>> {
+  return (await import("./issue.ts")).createAuthority(name, clock.wall());
 }
 
 type Stores = readonly [keyStore: readonly StoreFile[], trustStore: readonly StoreFile[]];

@@ -10,6 +10,8 @@ export interface TlsSources {
   readonly keyStorePassword?: string;
   /** Default: `keyStorePassword`. */
   readonly keyPassword?: string;
+  /** If present, the key store holds a certificate authority. The credentials get a certificate that it issues for these hosts. */
+  readonly issuedNames?: readonly string[];
   /** Certificates of the trusted authorities. If empty, a client trusts the public ones, and a server none. */
   readonly trustStore: readonly KeySource[];
   readonly trustStorePassword?: string;

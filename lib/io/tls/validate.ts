@@ -9,20 +9,29 @@ import type { StoreEntries, StoreFile, TlsCredentials, TlsSources } from "./type
 
 /** Time by which the clock of a certificate's issuer may be ahead. */
 const CLOCK_SKEW_MS = 300_000;
+const ISSUED_DAYS = 90;
+/** An issued certificate is replaced long before the doctor would warn of its expiry. */
+const RENEW_AFTER_MS = 30 * 86_400_000;
 const JCEKS_MAGIC = 0xcececece;
 
 /** @throws {InvalidCredentials} */
 export async function credentialsOf(
   keyStore: readonly StoreFile[],
   trustStore: readonly StoreFile[],
-  { keyStorePassword, keyPassword = keyStorePassword, trustStorePassword }: TlsSources,
+  { keyStorePassword, keyPassword = keyStorePassword, trustStorePassword, issuedNames }: TlsSources,
   nowMs: number,
-): Promise<{ readonly credentials: TlsCredentials; readonly expiresAt: number }> {
+): Promise<{ readonly credentials: TlsCredentials; readonly expiresAt: number; readonly renewAt: number }> {
   const own = keyStore.length === 0 ? null : await naming(keyStore, async () => {
     const stores = await Promise.all(keyStore.map(({ bytes }) => entriesOf(bytes, keyStorePassword)));
     const keys = stores.flatMap(({ keys }) => keys);
     if (keys.length !== 1) throw new Error(`it must contain one private key, but contains ${keys.length}`);
-    return identityOf(privateKeyOf(await keys[0]!(keyPassword)), stores.flatMap(({ certificates }) => certificates.map(parsed)), nowMs);
+    const certificates = stores.flatMap(({ certificates }) => certificates.map(parsed));
+    const stored = identityOf(privateKeyOf(await keys[0]!(keyPassword)), certificates, nowMs);
+    if (issuedNames === undefined) return usable(stored);
+    const request = { subject: "Barnabas node", altNames: issuedNames, days: ISSUED_DAYS };
+    const { certificate, key } = (await import("./issue.ts")).issueCertificate(stored.identity, request, nowMs);
+    const issued = identityOf(privateKeyOf(key), [new X509Certificate(certificate), ...certificates], nowMs);
+    return usable({ ...issued, expiresAt: Math.min(issued.expiresAt, stored.expiresAt) });
   });
   const trusted = (await Promise.all(trustStore.map((file) =>
     naming([file], async () => {
@@ -34,6 +43,7 @@ export async function credentialsOf(
   ))).flat();
   return {
     credentials: { identity: own?.identity ?? null, trusted: trusted.map(String) },
+    renewAt: issuedNames === undefined ? Infinity : nowMs + RENEW_AFTER_MS,
     expiresAt: Math.min(own?.expiresAt ?? Infinity, trusted.length === 0 ? Infinity : Math.max(...trusted.map(expiryOf))),
   };
 }
@@ -87,8 +97,13 @@ function identityOf(key: KeyObject, certificates: readonly X509Certificate[], no
   }
   for (const certificate of chain) checkDates(certificate, nowMs);
   const identity = { certificate: chain.map(String).join(""), key: String(key.export({ format: "pem", type: "pkcs8" })) };
-  createSecureContext({ cert: identity.certificate, key: identity.key }); // Throws for keys that the runtime cannot use.
   return { identity, expiresAt: Math.min(...chain.map(expiryOf)) };
+}
+
+/** Returns its argument. @throws {Error} if the runtime cannot use the key for TLS. */
+function usable(own: ReturnType<typeof identityOf>) {
+  createSecureContext({ cert: own.identity.certificate, key: own.identity.key });
+  return own;
 }
 
 const expiryOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);

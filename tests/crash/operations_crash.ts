@@ -52,7 +52,7 @@ async function serve(directory: string, ...more: readonly string[]): Promise<Nod
   const node: Node = {
     child,
     bootstrap,
-    admin: /HTTP admin on (http:\/\/\S+)/.exec(said)![1]!,
+    admin: /HTTP admin on (https?:\/\/\S+)/.exec(said)![1]!,
     kafka: new Kafka({ brokers: [bootstrap], logLevel: logLevel.NOTHING }),
     async stop() {
       child.kill("SIGTERM");
@@ -376,4 +376,27 @@ describe("directories", () => {
     expect(await refused(data)).toMatchObject({ code: 78, text: expect.stringContaining("it has format 99") });
     expect(await files()).toEqual(before);
   });
+});
+
+test("a broker with Java's key stores serves kafkajs and HTTP through mutual TLS", async () => {
+  const golden = (name: string) => join(root, "tests/golden/tls", name);
+  const settings = [
+    "listener.security.protocol.map=PLAINTEXT:SSL,ADMIN:SSL",
+    `ssl.keystore.location=${golden("rsa-keytool.p12")}`,
+    "ssl.keystore.password=secret",
+    `ssl.truststore.location=${golden("trust-keytool.jks")}`,
+    "ssl.client.auth=required",
+    "ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/U",
+  ];
+  await writeFile(join(folder, "tls.properties"), settings.join("\n"));
+  const node = await serve(join(folder, "tls"), "--config", "tls.properties");
+  const [ca, own] = await Promise.all([readFile(golden("ca.pem"), "utf8"), readFile(golden("ec-traditional.pem"), "utf8")]);
+  const tls = { ca, cert: own, key: own };
+  const admin = new Kafka({ brokers: [node.bootstrap], ssl: tls, logLevel: logLevel.NOTHING }).admin();
+  await admin.connect();
+  expect(await admin.createTopics({ topics: [{ topic: "secured" }] })).toBe(true);
+  expect(await (await fetch(`${node.admin}/v1/connections`, { tls })).text()).toContain('"principal":"User:EC"');
+  await expect(fetch(`${node.admin}/healthz`, { tls: { ca } })).rejects.toThrow();
+  await admin.disconnect();
+  expect((await node.stop()).code).toBe(0);
 });

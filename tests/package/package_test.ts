@@ -95,6 +95,16 @@ describe("the npm package", () => {
     expect(await run(project, "node", "checksum.cjs", "old")).toEqual({ code: 0, text: "1 false\n" });
   });
 
+  test("reads PKCS#12 in Node.js, and serve --check refuses a wrong password", async () => {
+    const check = async (password: string) => {
+      const store = `ssl.keystore.location=${join(root, "tests/golden/tls/ec-keytool.p12")}\nssl.keystore.password=${password}`;
+      await writeFile(join(project, "tls.properties"), `listeners=SSL://127.0.0.1:9093\n${store}`);
+      return await run(project, "node", "node_modules/barnabas/barnabas.mjs", "serve", "--check", "--config", "tls.properties");
+    };
+    expect(await check("secret")).toMatchObject({ code: 0 });
+    expect(await check("other")).toMatchObject({ code: 78, text: expect.stringContaining("the password is wrong") });
+  });
+
   test("prints the names of its errors as in the source", async () => {
     const script = `import { KafkaError, SettingsRefused } from "barnabas";
       console.log(new KafkaError("INVALID_CONFIG", "one"), KafkaError.name, SettingsRefused.name);`;

@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { createConnection, createServer, type Socket as NetSocket } from "node:net";
 import { connect, type ConnectionOptions } from "node:tls";
 import { promisify } from "node:util";
-import { type Address, nextTurn, type TlsClient, type TlsServer } from "../../lib/io/mod.ts";
+import { type Address, loadCredentials, nextTurn, type TlsClient, type TlsServer } from "../../lib/io/mod.ts";
 import { deno, isBun } from "../../lib/io/real/runtime.ts";
 import { bind } from "../../lib/io/real/tcp_node.ts";
 import { HANDSHAKES_PER_TURN, TlsAcceptor } from "../../lib/io/real/tls.ts";
@@ -148,6 +148,15 @@ test("old versions, CBC and renegotiation are refused by default", async () => {
   expect(await replyTo({ minVersion: "TLSv1", maxVersion: "TLSv1.1", ciphers: "ALL:@SECLEVEL=0" })).toBe("refused");
   expect(await replyTo({ ciphers: "ECDHE-ECDSA-AES128-SHA:ECDHE-ECDSA-AES128-SHA256" })).toBe("refused");
   expect(await replyTo({ renegotiates: true })).toBe("refused");
+});
+
+test("an RSA key is used only with forward secrecy by default", async () => {
+  const keyStore = [{ path: `${import.meta.dir}/../golden/tls/rsa-traditional.pem` }];
+  const { address } = await serve({ credentials: await loadCredentials(io, { keyStore, trustStore: [] }, soon()) });
+  const replyTo = async (ciphers: string) =>
+    (await nodeClient(address, { maxVersion: "TLSv1.2", rejectUnauthorized: false, ciphers })).reply;
+  expect(await replyTo("ECDHE-RSA-AES128-GCM-SHA256")).toBe("anonymous");
+  expect(await replyTo("AES128-GCM-SHA256")).toBe("refused");
 });
 
 test("versions and cipher suites are followed, or refused where the runtime would ignore them", async () => {

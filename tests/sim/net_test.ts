@@ -540,3 +540,13 @@ describe("HTTP", () => {
     expect(answered).toEqual(["/x for client1"]);
   });
 });
+
+test("the simulated network refuses TLS instead of ignoring it", async () => {
+  const { net, deadlines } = new TwoMachines(1).serverIo;
+  const [address, deadline] = [{ host: "node1", port: PORT }, deadlines.in("test", 1000)];
+  const tls = { credentials: { identity: null, trusted: [] }, clientAuth: "none", verify: "host" } as const;
+  const open = (socket: Socket) => new End(socket, new Uint8Array(0));
+  await expect(net.listen(address, open, deadline, tls)).rejects.toThrow(/has no TLS/);
+  await expect(net.listenHttp(address, () => new Response(), deadline, tls)).rejects.toThrow(/has no TLS/);
+  await expect(net.dial(address, open, deadline, tls)).rejects.toThrow(/has no TLS/);
+});

@@ -26,6 +26,11 @@ export interface Secured {
 
 /** Interval of TCP keep-alive, which detects peers that disappeared without closing the connection (HAZARDS N1). */
 export const KEEP_ALIVE_MS = 60_000;
+/**
+ * On Bun, received chunks of at least this size are freed right after use, without waiting for the garbage collector. This lets the
+ * next chunk reuse the memory, which is faster than getting new memory from the kernel.
+ */
+export const FREED_BYTES_MIN = 16 * 1024;
 
 /** Returns whether the host is an IP address. Does not use `isIP` from `node:net`, because loading that module adds 10 ms to startup. */
 export const isIpAddress = (host: string): boolean => host.includes(":") || /^\d+(?:\.\d+){3}$/.test(host);

@@ -2,15 +2,10 @@
 import type { Address, Socket, SocketHandler } from "../io.ts";
 import type { MemoryRelief } from "./garbage.ts";
 import { HostNames } from "./host_names.ts";
-import { type Accept, failed, isIpAddress, KEEP_ALIVE_MS, plainIp, type Tcp } from "./tcp.ts";
+import { type Accept, failed, FREED_BYTES_MIN, isIpAddress, KEEP_ALIVE_MS, plainIp, type Tcp } from "./tcp.ts";
 
 /** Maximum number of IP addresses that `dial` tries in parallel for one host name. Bun uses the same limit. */
 const ATTEMPTS_MAX = 4;
-/**
- * Received chunks of at least this size are freed right after use, without waiting for the garbage collector. This lets the next chunk
- * reuse the memory, which is faster than getting new memory from the kernel.
- */
-const FREED_BYTES_MIN = 16 * 1024;
 
 export function bunTcp(relief: MemoryRelief | null, hostNames = new HostNames(), ids = { next: 1 }): Tcp {
   const attach = (bun: Bun.Socket<BunSocket>, accept: Accept): void => {

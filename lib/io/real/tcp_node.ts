@@ -6,8 +6,8 @@ import type { Address, Listener, Socket, SocketHandler } from "../io.ts";
 import type { TlsSession } from "../tls/types.ts";
 import type { MemoryRelief } from "./garbage.ts";
 import type { HostNames } from "./host_names.ts";
-import { deno } from "./runtime.ts";
-import { type Accept, failed, KEEP_ALIVE_MS, plainIp, type Secured, type Tcp, tlsFailed } from "./tcp.ts";
+import { deno, isBun } from "./runtime.ts";
+import { type Accept, failed, FREED_BYTES_MIN, KEEP_ALIVE_MS, plainIp, type Secured, type Tcp, tlsFailed } from "./tcp.ts";
 import type { TlsAcceptor } from "./tls.ts";
 
 /** Maximum number of bytes queued for sending on one socket. Without this limit, `node:net` would queue any amount. */
@@ -175,7 +175,10 @@ class NodeSocket implements Socket {
 
   #listen(): void {
     // Passes a plain Uint8Array instead of a Buffer, so that applications get the same type in every runtime.
-    this.#net.on("data", ({ buffer, byteOffset, length }: Uint8Array) => this.onData(new Uint8Array(buffer, byteOffset, length)));
+    this.#net.on("data", ({ buffer, byteOffset, length }: Uint8Array) => {
+      this.onData(new Uint8Array(buffer, byteOffset, length));
+      if (isBun && length >= FREED_BYTES_MIN && length === buffer.byteLength && buffer instanceof ArrayBuffer) buffer.transfer(0);
+    });
     this.#net.on("end", () => this.#onPeerEnd());
     this.#net.on("close", () => this.#closed());
   }

@@ -206,6 +206,9 @@ const EXPLANATIONS: readonly (readonly [RegExp, string])[] = [
     /UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED|SIGNATURE_FAILURE/,
     "the other end's certificate is not signed by a trusted authority",
   ],
+  // In TLS 1.3, OpenSSL sends its alert unencrypted.
+  [/BAD_PACKET_LENGTH|BAD_DECRYPT|BAD_RECORD_MAC/, "a record cannot be decrypted. The other end may not trust our certificate"],
+  [/ECONNRESET/, "the other end closed the connection. It may not trust our certificate"],
   [/CERT_HAS_EXPIRED/, "the other end's certificate has expired"],
   [/PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL|NO_SHARED_CIPHER/, "the two ends have no TLS version or cipher suite in common"],
 ];

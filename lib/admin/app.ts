@@ -5,6 +5,7 @@
 import { Hono } from "hono";
 import { stopIfBroken } from "../io/mod.ts";
 import { VERSION } from "../version.ts";
+import { checkPermission, Denied } from "./denial.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
 import type { App } from "./forwarding.ts";
 import { browserGuard } from "./guard.ts";
@@ -16,7 +17,7 @@ import type { RequestEnv } from "./requests_in_progress.ts";
 const DOCS = "/v1/docs";
 
 export function adminApp(needs: AdminContext): Hono {
-  const { controller, io } = needs.services;
+  const { authorizer, controller, io } = needs.services;
   const app = new Hono();
   app.use(browserGuard(needs.boundTo, function* () {
     for (const { endpoints } of controller.image.brokers.values()) for (const { host } of endpoints) yield host;
@@ -26,7 +27,9 @@ export function adminApp(needs: AdminContext): Hono {
     const reasons = needs.readiness.reasons().map(({ message }) => message);
     return reasons.length === 0 ? context.json({ status: "ok" }) : context.json({ status: "unavailable", reasons }, 503);
   });
-  app.get("/metrics", async () => {
+  app.get("/metrics", async ({ env }) => {
+    // Metrics contain the names of all topics and groups.
+    checkPermission(authorizer, (env as RequestEnv).caller, "describe", "cluster");
     const { contentType, body } = await (await collect(needs)).render();
     return new Response(body, { headers: { "content-type": contentType } });
   });
@@ -46,6 +49,7 @@ export function adminApp(needs: AdminContext): Hono {
     return problem("method-not-allowed", `"${path}" does not support ${method}: use GET`, { headers: { Allow: "GET, HEAD" } });
   });
   app.onError((error) => {
+    if (error instanceof Denied) return error.response();
     stopIfBroken(io, error);
     return problem("internal-error", error.message);
   });

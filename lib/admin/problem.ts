@@ -40,6 +40,8 @@ export const HTTP_PROBLEMS = {
     meaning: "The request is invalid; `errors` lists every problem",
   },
   "invalid-json": { status: 400, title: "Invalid JSON", meaning: "The body is not valid JSON" },
+  "login-required": { status: 401, title: "Login required", meaning: "The request has no credentials, or wrong ones" },
+  "not-authorized": { status: 403, title: "Not authorized", meaning: "The ACLs do not allow the request" },
   "host-not-allowed": {
     status: 403,
     title: "Host not allowed",

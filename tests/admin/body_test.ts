@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { Hono } from "hono";
 import { BODY_BYTES_MAX, jsonBody } from "../../lib/admin/v1/body.ts";
 
-const app = new Hono().post("/", jsonBody, async ({ req, text }) => text(await req.text()));
+const app = new Hono().post("/", jsonBody(false), async ({ req, text }) => text(await req.text()));
 const post = (body: string | Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array>) =>
   app.request("/", { method: "POST", headers: { "content-type": "application/json" }, body });
 

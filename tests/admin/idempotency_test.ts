@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { Hono } from "hono";
 import { IdempotencyKeys } from "../../lib/admin/v1/idempotency.ts";
 import { problem } from "../../lib/admin/problem.ts";
 
@@ -7,21 +6,19 @@ import { problem } from "../../lib/admin/problem.ts";
 function setup() {
   const clock = { now: 0, mono: () => clock.now, wall: () => clock.now };
   const keys = new IdempotencyKeys(clock);
-  const app = new Hono();
   const done: string[] = [];
   const world = {
     clock,
     done,
     answer: (): Response | Promise<Response> => Response.json({ done: done.length }),
     async ask(key: string, body = "{}"): Promise<readonly [status: number, body: unknown, replayed: string | null]> {
-      const reply = await app.request("/write", { method: "POST", body, headers: { "idempotency-key": key } });
+      const reply = await keys.once("User:alice", key, body, async () => {
+        done.push(body);
+        return await world.answer();
+      });
       return [reply.status, await reply.json(), reply.headers.get("idempotency-replayed")];
     },
   };
-  app.post("/write", keys.middleware, async (context) => {
-    done.push(await context.req.text());
-    return await world.answer();
-  });
   return world;
 }
 
@@ -65,9 +62,10 @@ test("above 1,000 keys or 8 MiB, the oldest key is removed", async () => {
   for (let at = 0; at <= 1000; at++) await world.ask(`k${at}`);
   expect((await world.ask("k1"))[2]).toBe("true");
   expect((await world.ask("k0"))[2]).toBeNull();
-  for (let at = 0; at < 5; at++) await world.ask(`large${at}`, `"${"x".repeat(2 << 20)}"`);
-  expect((await world.ask("large0", `"${"x".repeat(2 << 20)}"`))[2]).toBeNull();
-  expect((await world.ask("large4", `"${"x".repeat(2 << 20)}"`))[2]).toBe("true");
+  world.answer = () => Response.json("x".repeat(2 << 20));
+  for (let at = 0; at < 5; at++) await world.ask(`large${at}`);
+  expect((await world.ask("large0"))[2]).toBeNull();
+  expect((await world.ask("large4"))[2]).toBe("true");
 });
 
 test("an unexpected error is stored as an unknown outcome", async () => {

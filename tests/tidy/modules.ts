@@ -137,6 +137,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       config: "settings and addresses",
       io: "the HTTP listener",
       protocol: "ids, error names, record batches, assignments of members",
+      state: "the metadata image, the keys of quotas",
       telemetry: "metrics and logs",
       version: "shows the version",
     },
@@ -144,12 +145,12 @@ export const MODULES: Readonly<Record<string, Module>> = {
       controller: "metadata changes, facts of other nodes",
       coordinator: "groups",
       replication: "state of partitions",
-      state: "the metadata image",
     },
     packages: {
       "hono": "routes",
       "hono/*": "routes",
       "@hono/zod-openapi": "validation and the OpenAPI document",
+      "node:crypto": "hashes of requests with an idempotency key",
     },
   },
   cli: {

@@ -1,16 +1,18 @@
 /** The API below `/v1`: its operations, the OpenAPI document, the documentation page and responses for unknown paths. */
 import { HTTPException } from "hono/http-exception";
 import { isUnexpected, kafkaErrorOf, type Services } from "../../broker/mod.ts";
-import { DeadlineExceeded, InvariantBroken, stopIfBroken } from "../../io/mod.ts";
+import { DeadlineExceeded, InvariantBroken, type Io, stopIfBroken } from "../../io/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { VERSION } from "../../version.ts";
 import type { AdminContext } from "../context.ts";
+import { Denied } from "../denial.ts";
 import type { App } from "../forwarding.ts";
 import { problem } from "../problem.ts";
 import { docsPage } from "./docs_page.ts";
 import { IdempotencyKeys } from "./idempotency.ts";
 import { Missing } from "./missing.ts";
 import { Api } from "./operation.ts";
+import { aclRoutes } from "./routes/acls.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
 import { configRoutes } from "./routes/configs.ts";
 import { diagnosisRoutes } from "./routes/diagnosis.ts";
@@ -19,6 +21,7 @@ import { leaderRoutes } from "./routes/leaders.ts";
 import { logRoutes } from "./routes/logs.ts";
 import { nodeRoutes } from "./routes/node.ts";
 import { partitionRoutes } from "./routes/partitions.ts";
+import { quotaRoutes } from "./routes/quotas.ts";
 import { recordRoutes } from "./routes/records.ts";
 import { topicRoutes } from "./routes/topics.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
@@ -46,10 +49,18 @@ const ABOUT = {
     { name: "groups", description: "Consumer groups with their members and offsets" },
     { name: "transactions", description: "Transactions of producers" },
     { name: "configs", description: "Settings of topics and brokers" },
+    { name: "security", description: "Users, ACLs and quotas" },
     { name: "node", description: "The node that receives the request" },
   ],
+  // The empty entry stands for nodes that need no login, and for client certificates.
+  security: [{ password: [] }, { token: [] }, {}],
   servers: [{ url: "/", description: "This node" }],
 };
+
+const LOGINS = {
+  password: { type: "http", scheme: "basic", description: "A user of the cluster, as for SASL PLAIN and SCRAM" },
+  token: { type: "http", scheme: "bearer", bearerFormat: "JWT", description: "A token, as for SASL OAUTHBEARER" },
+} as const;
 
 export function v1App(context: AdminContext): App {
   const api = apiOf(context.services);
@@ -64,9 +75,12 @@ export function v1App(context: AdminContext): App {
   groupRoutes(api, context.services);
   transactionRoutes(api, context.services);
   configRoutes(api, context.services);
+  aclRoutes(api, context.services);
+  quotaRoutes(api, context.services);
   nodeRoutes(api, context);
 
   const { app } = api;
+  for (const [name, scheme] of Object.entries(LOGINS)) app.openAPIRegistry.registerComponent("securitySchemes", name, scheme);
   const missing = new Missing(api.paths);
   let made: ReturnType<typeof app.getOpenAPI31Document> | null = null;
   // Creates the OpenAPI document when it is first requested. Creating this large document earlier would delay other requests.
@@ -91,30 +105,32 @@ export function forwardedApp(services: Services): App {
 /** Returns an API without operations, which converts exceptions to problems. */
 function apiOf(services: Services): Api {
   const { io } = services;
-  const log = logOf("admin");
-  const api = new Api({
+  return new Api({
     deadlines: io.deadlines,
+    authorizer: services.authorizer,
     defaultTimeoutMs: () => services.settings.requestTimeoutMs,
     idempotencyKeys: new IdempotencyKeys(io.clock),
     nodeRequests: services.nodeRequests,
     updateMetadata: (deadline) => services.controller.current(shortWait(io, deadline)),
     onLateError: (error) => stopIfBroken(io, error),
+    errorResponse: (error) => errorResponse(io, error),
   });
-  api.app.onError((error) => {
-    if (error instanceof Refused) return kafkaProblemReply(error.problem);
-    if (error instanceof HTTPException) return problem("invalid-request", error.message);
-    if (error instanceof DeadlineExceeded) return problem("timed-out", `${error.message}; check the current state before you retry`);
-    if (error instanceof InvariantBroken) {
-      stopIfBroken(io, error);
-      return problem("internal-error", "The node has detected an internal error and stops: see its log");
-    }
-    if (!isUnexpected(error)) {
-      const name = kafkaErrorOf(error);
-      // Report a thrown CORRUPT_MESSAGE as a storage error: it means that the broker's log is damaged, not the records in the request.
-      return kafkaProblemReply(kafkaProblem(name === "CORRUPT_MESSAGE" ? "KAFKA_STORAGE_ERROR" : name, error.message));
-    }
-    log("error", "Cannot handle a request", { error: error.stack ?? error.message });
-    return problem("internal-error", `${error.message}: this is a bug in Barnabas, please report it`);
-  });
-  return api;
+}
+
+function errorResponse(io: Io, error: Error): Response {
+  if (error instanceof Denied) return error.response();
+  if (error instanceof Refused) return kafkaProblemReply(error.problem);
+  if (error instanceof HTTPException) return problem("invalid-request", error.message);
+  if (error instanceof DeadlineExceeded) return problem("timed-out", `${error.message}; check the current state before you retry`);
+  if (error instanceof InvariantBroken) {
+    stopIfBroken(io, error);
+    return problem("internal-error", "The node has detected an internal error and stops: see its log");
+  }
+  if (!isUnexpected(error)) {
+    const name = kafkaErrorOf(error);
+    // Report a thrown CORRUPT_MESSAGE as a storage error: it means that the broker's log is damaged, not the records in the request.
+    return kafkaProblemReply(kafkaProblem(name === "CORRUPT_MESSAGE" ? "KAFKA_STORAGE_ERROR" : name, error.message));
+  }
+  logOf("admin")("error", "Cannot handle a request", { error: error.stack ?? error.message });
+  return problem("internal-error", `${error.message}: this is a bug in Barnabas, please report it`);
 }

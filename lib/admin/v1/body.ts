@@ -2,7 +2,7 @@
 import type { MiddlewareHandler } from "hono";
 import { jsonProblem } from "../../protocol/mod.ts";
 import { problem } from "../problem.ts";
-import { sentence } from "./validation.ts";
+import { invalidRequest } from "./validation.ts";
 
 /** Maximum size of a request body in the `/v1` API (HAZARDS S3). The HTTP server has its own, higher limit. */
 export const BODY_BYTES_MAX = 1024 * 1024;
@@ -10,8 +10,11 @@ export const BODY_BYTES_MAX = 1024 * 1024;
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 const JSON_TYPE = /^application\/json\s*(?:;\s*charset\s*=\s*"?utf-?8"?\s*)?$/i;
 
-/** Middleware that rejects a request unless its body is valid JSON within the size limit. */
-export const jsonBody: MiddlewareHandler = async ({ req }, next) => {
+/**
+ * Returns a middleware that rejects a request unless its body is valid JSON within the size limit.
+ * @param isSecret keeps errors from quoting the body.
+ */
+export const jsonBody = (isSecret: boolean): MiddlewareHandler => async ({ req }, next) => {
   const type = req.header("content-type") ?? "";
   if (!JSON_TYPE.test(type)) {
     return problem(
@@ -27,16 +30,14 @@ export const jsonBody: MiddlewareHandler = async ({ req }, next) => {
     text = utf8.decode(bytes);
     JSON.parse(text);
   } catch (error) {
+    if (isSecret) return problem("invalid-json", "Cannot read the body as JSON: check its quotes and commas");
     const why = bytes.length === 0 ? "it is empty" : error instanceof Error ? error.message : String(error);
     return problem("invalid-json", `Cannot read the body as JSON: ${why}`, {
       errors: [{ in: "body", path: "", accepted: "a JSON document", got: text.slice(0, 100) }],
     });
   }
   const inexact = jsonProblem(text);
-  if (inexact !== null) {
-    const errors = [{ in: "body", path: "", ...inexact }] as const;
-    return problem("invalid-request", sentence(errors), { errors });
-  }
+  if (inexact !== null) return invalidRequest([{ in: "body", path: "", ...inexact }], isSecret);
   // The body of the original request can be read only once.
   req.raw = new Request(req.url, { method: req.method, headers: req.raw.headers, body: text });
   return await next();

@@ -1,22 +1,20 @@
 /**
  * Implements the `Idempotency-Key` header (IETF draft): a retried write request gets the stored response instead of running again.
- * Responses are kept in memory, limited by number, size and age.
+ * Responses are kept in memory, limited by number, size and age. Each principal has its own keys.
  * - Reusing a key for a different request returns status 422. Retrying while the first attempt is still running returns 409.
  * - If a request is rejected (4xx, 503), its response is not stored, so a retry runs again.
  * - If a request may have taken effect (500, 504), its response is stored.
  */
-import type { MiddlewareHandler } from "hono";
+import { createHash } from "node:crypto";
 import type { Clock } from "../../io/mod.ts";
 import { problem } from "../problem.ts";
 
-export const KEY_CHARACTERS_MAX = 200;
-const KEY = /^[\x21-\x7e]{1,200}$/;
 const KEYS_MAX = 1_000;
 const KEPT_BYTES_MAX = 8 * 1024 * 1024;
 const KEPT_MS = 10 * 60_000;
 
 interface StoredResponse {
-  /** Method, path, query and body of the request. Used to detect when a client reuses a key for a different request. */
+  /** Hash of the request. Used to detect when a client reuses a key for a different request. */
   readonly fingerprint: string;
   readonly keptAt: number;
   /** Stored response, replayed when the client retries. Null while the first attempt is in progress. */
@@ -26,7 +24,7 @@ interface StoredResponse {
 
 export class IdempotencyKeys {
   readonly #clock: Clock;
-  /** Stored responses by key, oldest first. */
+  /** Stored responses by key and principal, oldest first. */
   readonly #kept = new Map<string, StoredResponse>();
   #bytes = 0;
 
@@ -35,25 +33,13 @@ export class IdempotencyKeys {
   }
 
   /**
-   * Middleware that replays the stored response if a request repeats an `Idempotency-Key`. Install it between the `jsonBody` middleware and
-   * the route's handler.
+   * Runs a request, or replays its stored response. The caller must have authorized the request.
+   * @param request method, path, query and body.
    */
-  readonly middleware: MiddlewareHandler = async (context, next) => {
-    const { req } = context;
-    const key = req.header("idempotency-key");
-    if (key === undefined) return await next();
-    if (!KEY.test(key)) {
-      return problem("invalid-request", `Header "Idempotency-Key" must be 1 to ${KEY_CHARACTERS_MAX} visible ASCII characters`, {
-        errors: [{
-          in: "header",
-          path: "Idempotency-Key",
-          accepted: `1 to ${KEY_CHARACTERS_MAX} visible ASCII characters`,
-          got: JSON.stringify(key.slice(0, 100)),
-        }],
-      });
-    }
-    const url = new URL(req.url);
-    const fingerprint = `${req.method} ${url.pathname}${url.search}\n${await req.text()}`;
+  async once(principal: string, givenKey: string, request: string, run: () => Promise<Response>): Promise<Response> {
+    // A key contains no spaces.
+    const key = `${givenKey} ${principal}`;
+    const fingerprint = createHash("sha256").update(request).digest("base64");
     this.#forgetOld();
     const known = this.#kept.get(key);
     if (known !== undefined) {
@@ -75,12 +61,13 @@ export class IdempotencyKeys {
     this.#bytes += entry.bytes;
     let isKept = false;
     try {
-      await next();
-      isKept = await this.#keep(key, entry, context.res);
+      const response = await run();
+      isKept = await this.#keep(key, entry, response);
+      return response;
     } finally {
       if (!isKept) this.#forget(key, entry);
     }
-  };
+  }
 
   async #keep(key: string, entry: StoredResponse, reply: Response): Promise<boolean> {
     const wasDone = reply.ok || (reply.status >= 500 && reply.status !== 503);

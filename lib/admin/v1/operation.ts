@@ -1,21 +1,24 @@
 /**
  * Defines each HTTP operation in one place: its path, request schemas, documentation and handler. Requests are validated before the handler
- * runs. Each handler has a caller and a deadline. A handler that throws `OnOtherNode` runs again on that node.
+ * runs, and so are the caller's permissions. Each handler has a caller and a deadline.
+ * A handler that throws `OnOtherNode` runs again on that node.
  */
 import { createRoute, OpenAPIHono, type RouteConfig, z } from "@hono/zod-openapi";
-import type { MiddlewareHandler } from "hono";
-import type { Call, NodeRequests } from "../../broker/mod.ts";
+import type { Context } from "hono";
+import { auditChange, type Authorizer, type Call, type NodeRequests } from "../../broker/mod.ts";
 import { type Deadline, DeadlineExceeded, type Deadlines, InvariantBroken } from "../../io/mod.ts";
+import type { Properties } from "../../telemetry/mod.ts";
+import { Denied } from "../denial.ts";
 import { forwardHttp, type ValidRequest } from "../forwarding.ts";
 import { problem } from "../problem.ts";
 import type { RequestEnv } from "../requests_in_progress.ts";
+import { type Access, accessText, checkAccess } from "./access.ts";
 import { jsonBody, noBody } from "./body.ts";
 import type { IdempotencyKeys } from "./idempotency.ts";
-import { KEY_CHARACTERS_MAX } from "./idempotency.ts";
 import { integerParam } from "./params.ts";
 import { ProblemBody } from "./schemas.ts";
 import { OnOtherNode, Refused } from "./status.ts";
-import { fieldErrors, sentence } from "./validation.ts";
+import { fieldErrors, invalidRequest } from "./validation.ts";
 
 type Shape = z.core.$ZodLooseShape;
 
@@ -31,6 +34,12 @@ export interface Operation<P extends Shape, Q extends Shape, B extends z.ZodType
   readonly params?: P;
   readonly query?: Q;
   readonly body?: B;
+  /** Checked on the node that receives the request, and again on a node to which the request is forwarded. */
+  readonly access: NoInfer<Access<OperationRequest<P, Q, B>>>;
+  /** Returns details for the audit line of a change, which already has the URL. Null means no line. Must not return secrets. */
+  readonly audited?: NoInfer<(request: OperationRequest<P, Q, B>) => Properties | null>;
+  /** Whether the body contains a password, so that errors must not quote the body. */
+  readonly hasSecretBody?: true;
   readonly answer: A;
   /** Description of each status with which the operation can succeed. */
   readonly answers: Readonly<Record<number, string>>;
@@ -55,10 +64,12 @@ export interface Reply<A extends z.ZodType> {
 type ReadonlyDeep<T> = T extends object ? { readonly [K in keyof T]: ReadonlyDeep<T[K]> } : T;
 
 export const TIMEOUT_MS_MAX = 300_000;
+const KEY_FORM = "1 to 200 visible ASCII characters";
 
 const PROBLEM_TEXTS: Readonly<Record<number, string>> = {
   400: "The request is invalid",
-  403: "The host or origin is not allowed",
+  401: "The request needs a login, or its credentials are wrong",
+  403: "The caller lacks a permission, or the host or origin is not allowed",
   404: "The path names something that does not exist",
   409: "Conflicts with the current state, or the idempotency key is in use",
   413: "The body or a record is too large",
@@ -69,10 +80,11 @@ const PROBLEM_TEXTS: Readonly<Record<number, string>> = {
   504: "The request timed out: its outcome is unknown",
   507: "The disk has failed or is nearly full",
 };
-const ALWAYS = [400, 403, 500, 503, 504];
+const ALWAYS = [400, 401, 403, 500, 503, 504];
 
 export interface ApiOptions {
   readonly deadlines: Deadlines;
+  readonly authorizer: Authorizer;
   readonly defaultTimeoutMs: () => number;
   readonly idempotencyKeys: IdempotencyKeys;
   /** Null on a single node. */
@@ -81,69 +93,83 @@ export interface ApiOptions {
   readonly updateMetadata: (deadline: Deadline) => Promise<unknown>;
   /** Receives the error of a handler that fails after the client has received status 504. */
   readonly onLateError: (error: unknown) => void;
+  /** Converts an exception to a response. */
+  readonly errorResponse: (error: Error) => Response;
 }
 
 /** Collects the operations of the application. */
 export class Api {
-  readonly app: OpenAPIHono;
+  readonly app = new OpenAPIHono();
   /** Supported HTTP methods by path. Used to build helpful 404 and 405 responses. */
   readonly paths = new Map<string, string[]>();
   readonly #options: ApiOptions;
 
   constructor(options: ApiOptions) {
     this.#options = options;
-    this.app = new OpenAPIHono({
-      defaultHook: (result) => {
-        if (result.success) return;
-        const where = result.target === "json"
-          ? "body"
-          : result.target === "param"
-          ? "path"
-          : result.target === "query"
-          ? "query"
-          : "header";
-        const errors = fieldErrors(result.error.issues, "data" in result ? result.data : undefined, where);
-        return problem("invalid-request", sentence(errors), { errors });
-      },
-    });
+    this.app.onError(options.errorResponse);
   }
 
   add<P extends Shape, Q extends Shape, B extends z.ZodType, A extends z.ZodType>(
     operation: Operation<P, Q, B, A>,
     handle: (asked: OperationRequest<P, Q, B>) => Reply<A> | Promise<Reply<A>>,
   ): void {
-    const { deadlines, defaultTimeoutMs, updateMetadata, onLateError } = this.#options;
-    const { id, method, path } = operation;
-    const verbs = this.paths.get(path);
-    if (verbs === undefined) this.paths.set(path, [method]);
-    else verbs.push(method);
-    this.app.openapi(this.#route(operation), async ({ req, env }) => {
-      const { caller, forwardedUntil } = env as RequestEnv;
-      const { timeoutMs, ...query } = req.valid("query" as never) as { timeoutMs?: number };
-      const op = `admin.${id}`;
-      const deadline = forwardedUntil === undefined
-        ? deadlines.in(op, timeoutMs ?? Math.min(defaultTimeoutMs(), TIMEOUT_MS_MAX))
-        : { op, at: forwardedUntil.at };
-      const asked = {
-        params: req.valid("param" as never),
-        query,
-        body: operation.body === undefined ? undefined : req.valid("json" as never),
-        caller,
-        deadline,
-      } as OperationRequest<P, Q, B>;
-      const updated = operation.skipsMetadataUpdate ? Promise.resolve() : updateMetadata(deadline);
-      const work = updated.then(() => handle(asked));
-      try {
-        const { status, body } = await deadlines.guard(deadline, req.path, work, (late) => {
-          if ("failed" in late) onLateError(late.failed);
-        });
-        return Response.json(body, { status, headers: { "cache-control": "no-store" } });
-      } catch (error) {
-        if (!(error instanceof OnOtherNode) || forwardedUntil !== undefined) throw error;
-        const body = operation.body === undefined ? "" : await req.text();
-        return await this.#forward(error, { method: method.toUpperCase(), url: req.url, body }, asked);
-      }
+    const { authorizer, idempotencyKeys, updateMetadata, errorResponse } = this.#options;
+    const { id, method, path, audited = () => ({}) } = operation;
+    this.paths.set(path, [...this.paths.get(path) ?? [], method]);
+    this.app.openapi(this.#route(operation), async (context) => {
+      const { req } = context;
+      const { caller, isLate, forwardedUntil } = context.env as RequestEnv;
+      const asked = this.#validated(id, context) as OperationRequest<P, Q, B>;
+      if (!operation.skipsMetadataUpdate && !isLate) await updateMetadata(asked.deadline);
+      checkAccess(authorizer, caller, operation.access, asked);
+      const { pathname, search } = new URL(req.url);
+      const request = { method: method.toUpperCase(), url: req.url, body: operation.body === undefined ? "" : await req.text() };
+      const run = async (): Promise<Response> => {
+        if (isLate) return stopping();
+        const outcome = await this.#execute(request, asked, async () => await handle(asked), forwardedUntil === undefined)
+          .catch((error: Error) => error);
+        const response = outcome instanceof Error ? errorResponse(outcome) : outcome;
+        const details = method === "get" || forwardedUntil !== undefined || outcome instanceof Denied ? null : audited(asked);
+        if (details !== null) auditChange(caller, id, { path: pathname + search, ...details, status: response.status });
+        return response;
+      };
+      const key = acceptsKey(method) ? req.header("idempotency-key") : undefined;
+      // A repeated request gets its first response, also while the node is stopping.
+      return await (key === undefined
+        ? run()
+        : idempotencyKeys.once(caller.principal, key, `${method} ${pathname}${search}\n${request.body}`, run));
+    }, (result) => {
+      if (result.success) return;
+      const where = result.target === "json" ? "body" : result.target === "param" ? "path" : result.target === "query" ? "query" : "header";
+      const errors = fieldErrors(result.error.issues, "data" in result ? result.data : undefined, where);
+      return invalidRequest(errors, where === "body" && operation.hasSecretBody === true);
     });
+  }
+
+  /** Returns the validated parts of a request, with its caller and deadline. */
+  #validated(id: string, { req, env }: Context): OperationRequest<Shape, Shape, z.ZodType> {
+    const { deadlines, defaultTimeoutMs } = this.#options;
+    const { caller, forwardedUntil } = env as RequestEnv;
+    const { timeoutMs, ...query } = req.valid("query" as never) as { timeoutMs?: number };
+    const op = `admin.${id}`;
+    const deadline = forwardedUntil === undefined
+      ? deadlines.in(op, timeoutMs ?? Math.min(defaultTimeoutMs(), TIMEOUT_MS_MAX))
+      : { op, at: forwardedUntil.at };
+    return { params: req.valid("param" as never), query, body: req.valid("json" as never), caller, deadline };
+  }
+
+  /** Runs a handler until the deadline. Forwards the request if the handler names another node. */
+  async #execute(request: ValidRequest, call: Call, handle: () => Promise<Reply<z.ZodType>>, mayForward: boolean): Promise<Response> {
+    const { deadlines, onLateError } = this.#options;
+    try {
+      const { status, body } = await deadlines.guard(call.deadline, new URL(request.url).pathname, handle(), (late) => {
+        if ("failed" in late) onLateError(late.failed);
+      });
+      return Response.json(body, { status, headers: { "cache-control": "no-store" } });
+    } catch (error) {
+      if (!(error instanceof OnOtherNode) || !mayForward) throw error;
+      return await this.#forward(error, request, call);
+    }
   }
 
   async #forward(target: OnOtherNode, request: ValidRequest, call: Call): Promise<Response> {
@@ -158,9 +184,9 @@ export class Api {
     }
   }
 
-  #route(operation: Operation<Shape, Shape, z.ZodType, z.ZodType>) {
+  #route<P extends Shape, Q extends Shape, B extends z.ZodType>(operation: Operation<P, Q, B, z.ZodType>) {
     const { method, path, id, tag, summary, description, params = {}, query = {}, body, answer, answers, problems = [] } = operation;
-    const takesKey = method === "post" || method === "patch";
+    const takesKey = acceptsKey(method);
     const statuses = [...ALWAYS, ...problems, ...(body === undefined ? [] : [413, 415]), ...(takesKey ? [409, 422] : [])];
     const responses: Record<string, RouteConfig["responses"][string]> = {};
     for (const [status, description] of Object.entries(answers)) {
@@ -175,8 +201,8 @@ export class Api {
       operationId: id,
       tags: [tag],
       summary,
-      description,
-      middleware: [body === undefined ? noBody : jsonBody, ...(takesKey ? [this.#options.idempotencyKeys.middleware] : []), refuseIfLate],
+      description: `${description} ${accessText(operation.access)}`,
+      middleware: [body === undefined ? noBody : jsonBody(operation.hasSecretBody ?? false)],
       request: {
         params: z.strictObject(params),
         query: z.strictObject({ ...query, timeoutMs }),
@@ -188,20 +214,12 @@ export class Api {
   }
 }
 
-/**
- * Refuses a request that arrived while the node was stopping. Runs after the check of the idempotency key, because a repeated request that
- * has been executed must get its first response.
- */
-const refuseIfLate: MiddlewareHandler = async ({ env }, next) => {
-  if (!(env as RequestEnv).isLate) return await next();
-  return problem(
-    "stopping",
-    "The node is stopping and has not executed this request: send it to another node, or retry after the restart",
-    {
-      headers: { "retry-after": "1" },
-    },
-  );
-};
+const acceptsKey = (method: string): boolean => method === "post" || method === "patch";
+
+const stopping = (): Response =>
+  problem("stopping", "The node is stopping and has not executed this request: send it to another node, or retry after the restart", {
+    headers: { "retry-after": "1" },
+  });
 
 const timeoutMs = integerParam(
   { min: 1, max: TIMEOUT_MS_MAX, example: 5000 },
@@ -209,9 +227,8 @@ const timeoutMs = integerParam(
 )
   .optional();
 
-const idempotencyKey = z.string().regex(/^[\x21-\x7e]{1,200}$/).optional().openapi({
-  description:
-    `A new key for each request, of at most ${KEY_CHARACTERS_MAX} visible ASCII characters. If the same request is repeated with the same key ` +
+const idempotencyKey = z.string().regex(/^[\x21-\x7e]{1,200}$/, KEY_FORM).optional().openapi({
+  description: `A new key for each request, of ${KEY_FORM}. If the same caller repeats the request with the same key ` +
     "within ten minutes, it gets the first response and is not executed again",
   example: "7f1c8f3a-create-orders",
 });

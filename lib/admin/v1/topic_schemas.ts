@@ -106,13 +106,12 @@ export function partitionView(topic: string, image: PartitionImage, services: Se
 }
 
 /** Returns the topic with this name. @throws {Refused} if it does not exist. */
-export function topicNamed(name: string, { controller }: Services): TopicImage {
+export function topicNamed(name: string, { controller, authorizer }: Services): TopicImage {
   const topic = controller.image.topics.get(name);
   if (topic !== undefined) return topic;
-  throw new Refused(
-    "UNKNOWN_TOPIC_OR_PARTITION",
-    `There is no topic "${name}"${suggestion(name, controller.image.topics.keys()) || ": list them at /v1/topics"}`,
-  );
+  // A suggestion could reveal a topic that the caller may not describe.
+  const similar = authorizer.isOn ? "" : suggestion(name, controller.image.topics.keys());
+  throw new Refused("UNKNOWN_TOPIC_OR_PARTITION", `There is no topic "${name}"${similar || ": list them at /v1/topics"}`);
 }
 
 /** Returns the broker with this id. @throws {Refused} if it does not exist. */

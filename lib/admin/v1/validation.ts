@@ -1,6 +1,6 @@
 /** Turns schema errors into readable problems: the field, the accepted values and the given value. */
 import type { z } from "@hono/zod-openapi";
-import type { FieldError } from "../problem.ts";
+import { type FieldError, problem } from "../problem.ts";
 
 type Issue = z.core.$ZodIssue;
 
@@ -13,8 +13,14 @@ export function fieldErrors(issues: readonly Issue[], given: unknown, where: Fie
   return issues.flatMap((issue) => fromIssue(issue, given, where)).slice(0, ERRORS_MAX);
 }
 
+/** @param isSecret hides the rejected values. */
+export function invalidRequest(given: readonly FieldError[], isSecret: boolean): Response {
+  const errors = given.map((error) => isSecret && error.got !== undefined ? { ...error, got: "[hidden]" } : error);
+  return problem("invalid-request", sentence(errors), { errors });
+}
+
 /** Returns the first error as a sentence. */
-export function sentence(errors: readonly FieldError[]): string {
+function sentence(errors: readonly FieldError[]): string {
   const [first] = errors;
   if (first === undefined) return "The request is invalid";
   const subject = first.in === "body"

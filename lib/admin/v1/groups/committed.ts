@@ -3,6 +3,7 @@ import { type Call, type Committed, committedOffsets, type Services } from "../.
 import type { GroupCoordinator } from "../../../coordinator/types.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { ConsumerProtocolAssignment, decodeVersionedOrNull, type KafkaErrorName, OFFSETS_TOPIC } from "../../../protocol/mod.ts";
+import { visibleTopic } from "../access.ts";
 import { confirmCoordinator, notCoordinator } from "../responsible_node.ts";
 import { Refused } from "../status.ts";
 
@@ -84,10 +85,11 @@ export async function groupNamed(services: Services, groupId: string, deadline: 
 }
 
 /**
- * Returns the committed offsets of a group. Empty if the group does not exist. Call `groupOf` first, which checks the lease.
+ * Returns the committed offsets of a group in the topics that the caller may describe. Empty if the group does not exist.
+ * Call `groupOf` first, which checks the lease.
  * @throws {Refused} if this node does not coordinate the group, or is still loading it.
  */
 export async function committedOf(services: Services, groupId: string, call: Call): Promise<readonly Committed[]> {
   const { error, offsets } = await committedOffsets(services, groupId, call);
-  return isThere(services, groupId, error) ? offsets : [];
+  return isThere(services, groupId, error) ? offsets.filter(visibleTopic(services.authorizer, call.caller)) : [];
 }

@@ -5,6 +5,7 @@ import type { FollowerLag } from "../../../replication/mod.ts";
 import type { BrokerImage, MetadataImage } from "../../../state/mod.ts";
 import { VERSION } from "../../../version.ts";
 import type { AdminContext } from "../../context.ts";
+import { onCluster } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { brokerParam, count, field, flag, text } from "../params.ts";
 import { shortWait } from "../short_wait.ts";
@@ -80,6 +81,7 @@ export function clusterRoutes(api: Api, { services, followerLags }: AdminContext
     tag,
     summary: "Show the cluster",
     description: "Id, nodes and size of the cluster.",
+    access: [onCluster("describe")],
     answer: Cluster,
     answers: { 200: "The cluster" },
   }, () => {
@@ -108,6 +110,7 @@ export function clusterRoutes(api: Api, { services, followerLags }: AdminContext
     summary: "Show a broker",
     description: "A node and the addresses that clients connect to.",
     params: { broker: brokerParam },
+    access: [onCluster("describe")],
     answer: Broker,
     answers: { 200: "The node" },
     problems: [404],
@@ -122,6 +125,7 @@ export function clusterRoutes(api: Api, { services, followerLags }: AdminContext
     description:
       "The Raft group that stores the cluster's metadata, as its leader knows it. If the leader does not respond within one second, " +
       "the node returns its own state, with -1 for the other voters.",
+    access: [onCluster("describe")],
     answer: Quorum,
     answers: { 200: "The quorum" },
     skipsMetadataUpdate: true,

@@ -4,6 +4,7 @@ import { type Services, settingsOf } from "../../../broker/mod.ts";
 import { CONFIG_SOURCE_CODES, CONFIG_TYPE_CODES, type ConfigRow, isDefault } from "../../../config/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import type { ConfigOperation, ConfigResourceType } from "../../../state/mod.ts";
+import { onCluster, onTopic } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
 import { booleanParam, brokerParam, field, flag, text, topicName, validateOnly } from "../params.ts";
@@ -83,6 +84,10 @@ const ofBroker = (services: Services, { broker }: { readonly broker: number }): 
   return { type: "broker", name: String(id) };
 };
 
+/** Omits the values, which may be secret. */
+const audited = ({ body }: { readonly body: z.output<typeof ConfigChange> }) =>
+  body.validateOnly ? null : { set: Object.keys(body.set ?? {}), remove: body.remove ?? [] };
+
 export function configRoutes(api: Api, services: Services): void {
   topicConfigRoutes(api, services);
   brokerConfigRoutes(api, services);
@@ -99,6 +104,7 @@ function topicConfigRoutes(api: Api, services: Services): void {
     description: "All settings with their value, its source, lower-priority values, and a description.",
     params: topicParams,
     query,
+    access: [onTopic("describe-configs")],
     answer: ConfigPage,
     answers: { 200: "A page of settings" },
     problems: [404],
@@ -113,6 +119,8 @@ function topicConfigRoutes(api: Api, services: Services): void {
     description: changes,
     params: topicParams,
     body: ConfigChange,
+    access: [onTopic("alter-configs")],
+    audited,
     answer: ConfigPage,
     answers: { 200: "The changed settings" },
     problems: [404, 507],
@@ -129,6 +137,7 @@ function brokerConfigRoutes(api: Api, services: Services): void {
     description: "All settings with their value, its source, lower-priority values, and a description. The broker must be running.",
     params: brokerParams,
     query,
+    access: [onCluster("describe-configs")],
     answer: ConfigPage,
     answers: { 200: "A page of settings" },
     problems: [404],
@@ -143,6 +152,8 @@ function brokerConfigRoutes(api: Api, services: Services): void {
     description: `Only settings that are not \`readOnly\`; the others need a restart. The broker must be running. ${changes}`,
     params: brokerParams,
     body: ConfigChange,
+    access: [onCluster("alter-configs")],
+    audited,
     answer: ConfigPage,
     answers: { 200: "The changed settings" },
     problems: [404, 507],
@@ -158,6 +169,7 @@ function clusterConfigRoutes(api: Api, services: Services): void {
     summary: "List settings of all brokers",
     description: "Settings for all brokers of the cluster. A broker's own settings take precedence.",
     query,
+    access: [onCluster("describe-configs")],
     answer: ConfigPage,
     answers: { 200: "A page of settings" },
   }, ({ query }) => ({ status: 200, body: listed(services, { type: "broker", name: "" }, query) }));
@@ -170,6 +182,8 @@ function clusterConfigRoutes(api: Api, services: Services): void {
     summary: "Set and remove settings of all brokers",
     description: `Applies to all brokers without a value of their own. ${changes}`,
     body: ConfigChange,
+    access: [onCluster("alter-configs")],
+    audited,
     answer: ConfigPage,
     answers: { 200: "The changed settings" },
     problems: [507],

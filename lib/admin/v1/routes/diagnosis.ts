@@ -4,6 +4,7 @@ import { OUTCOMES } from "../../diagnosis/addresses.ts";
 import { FINDING_IDS, SEVERITIES } from "../../diagnosis/finding.ts";
 import { diagnoser } from "../../diagnosis/mod.ts";
 import type { AdminContext } from "../../context.ts";
+import { onCluster } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { field, flag, text } from "../params.ts";
 
@@ -65,6 +66,7 @@ export function diagnosisRoutes(api: Api, { facts }: Pick<AdminContext, "facts">
     summary: "List what is wrong",
     description: "Problems of all nodes, with their impact and the commands that fix them, as `barnabas doctor` prints them. Also works " +
       "without a majority, and while the node starts. If there is a problem, the node checks again after a second, and reports that result.",
+    access: [onCluster("describe")],
     answer: Diagnosis,
     answers: { 200: "The diagnosis, also if there are problems" },
     skipsMetadataUpdate: true,

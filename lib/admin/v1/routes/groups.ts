@@ -2,8 +2,10 @@
 import { errorName, int64ToJson, ListGroups, totalLag } from "../../../protocol/mod.ts";
 import { z } from "@hono/zod-openapi";
 import { type Services, withLag } from "../../../broker/mod.ts";
+import { checkPermission } from "../../denial.ts";
 import { committedOf, groupNamed, groupOf } from "../groups/committed.ts";
 import { applyReset, hasMembers, planReset } from "../groups/reset.ts";
+import { onGroup, visibleTopic } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery, partitionSortKey } from "../paging.ts";
 import {
@@ -163,6 +165,7 @@ function listGroupsRoute(api: Api, services: Services): void {
       prefix: idPrefix,
       ...pageQuery,
     },
+    access: "filtered",
     answer: GroupPage,
     answers: { 200: "A page of groups" },
   }, async ({ query: { state, prefix = "", ...page }, ...call }) => {
@@ -192,6 +195,7 @@ function getGroupRoute(api: Api, services: Services): void {
     summary: "Show a group",
     description: "State, members, assigned partitions and total lag of a group.",
     params: { group: groupId },
+    access: [onGroup("describe")],
     answer: GroupDetail,
     answers: { 200: "The group" },
     problems: [404],
@@ -214,7 +218,7 @@ function getGroupRoute(api: Api, services: Services): void {
           instanceId,
           clientId,
           clientHost,
-          assignment,
+          assignment: assignment?.filter(visibleTopic(services.authorizer, caller)) ?? null,
         })),
       },
     };
@@ -230,6 +234,7 @@ function deleteGroupRoute(api: Api, services: Services): void {
     summary: "Delete a group",
     description: "Deletes a group and its offsets. The group must have no members.",
     params: { group: groupId },
+    access: [onGroup("delete")],
     answer: DeletedGroup,
     answers: { 200: "The deleted group" },
     problems: [404, 409, 507],
@@ -255,6 +260,7 @@ function listGroupOffsetsRoute(api: Api, services: Services): void {
       topic: topicName.optional().openapi({ description: "Only offsets of this topic", example: "orders" }),
       ...pageQuery,
     },
+    access: [onGroup("describe")],
     answer: GroupOffsets,
     answers: { 200: "A page of offsets" },
     problems: [404],
@@ -287,6 +293,7 @@ function deleteGroupOffsetsRoute(api: Api, services: Services): void {
     description: "Deletes the committed offsets of a topic. The group must not be subscribed to it.",
     params: { group: groupId },
     query: { topic: topicName, partition: partitionParam.optional() },
+    access: [onGroup("delete"), { operation: "read", type: "topic", namesIn: ({ query }) => [query.topic] }],
     answer: DeletedOffsets,
     answers: { 200: "The deleted offsets. Missing ones are ignored" },
     problems: [404, 409, 507],
@@ -321,6 +328,8 @@ function resetGroupOffsetsRoute(api: Api, services: Services): void {
       "changed or none. If the group does not exist, it is created for the given topics.",
     params: { group: groupId },
     body: Reset,
+    access: [onGroup("read"), { operation: "read", type: "topic", namesIn: ({ body }) => body.topics?.map(({ topic }) => topic) ?? [] }],
+    audited: ({ body: { to, topics, dryRun } }) => dryRun ? null : { to: to.kind, topics: topics?.map(({ topic }) => topic) ?? "all" },
     answer: ResetResult,
     answers: { 200: "The changes, or the planned ones" },
     problems: [404, 409, 507],
@@ -332,6 +341,9 @@ function resetGroupOffsetsRoute(api: Api, services: Services): void {
       throw new Refused("GROUP_ID_NOT_FOUND", `There is no group "${id}": set "topics" to create offsets for it`);
     }
     const steps = await planReset(services, id, { to: body.to, topics: body.topics ?? null }, { caller, deadline });
+    // The access rule has checked only the topics that the request names.
+    const others = new Set(body.topics === undefined ? steps.map(({ topic }) => topic) : []);
+    for (const topic of others) checkPermission(services.authorizer, caller, "read", "topic", topic);
     if (!body.dryRun) {
       const { error } = await services.groups.locate(id, deadline);
       if (error !== "NONE") throw new Refused(error, "There is no coordinator yet: retry in a moment");

@@ -1,6 +1,7 @@
 /** Operations on the leaders and in-sync replicas of all partitions: find partitions with missing replicas, and hold elections. */
 import { z } from "@hono/zod-openapi";
 import type { AdminContext } from "../../context.ts";
+import { onCluster, visibleTopic } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery, partitionSortKey } from "../paging.ts";
 import { field, flag, orNull, partitionIndex, topicName } from "../params.ts";
@@ -51,12 +52,13 @@ export function leaderRoutes(api: Api, { services }: AdminContext): void {
     summary: "List partitions with missing replicas",
     description: "Partitions with a replica that is not in sync. Contains all partitions without a leader. Empty in a healthy cluster.",
     query: pageQuery,
+    access: "filtered",
     answer: UnderReplicatedPage,
     answers: { 200: "A page of partitions" },
-  }, ({ query }) => {
+  }, ({ query, caller }) => {
     const found = [...controller.image.topics.values()].flatMap(({ name: topic, partitions }) =>
       partitions.filter(({ isr, replicas }) => isr.length < replicas.length).map((partition) => ({ topic, partition }))
-    );
+    ).filter(visibleTopic(services.authorizer, caller));
     const { rows, nextCursor } = pageByText(
       found,
       ({ topic, partition }) => partitionSortKey(topic, partition.partition),
@@ -77,6 +79,8 @@ export function leaderRoutes(api: Api, { services }: AdminContext): void {
       "again. With `loseRecords`, elects leaders for partitions that have none, which loses acknowledged records: use this only if the other " +
       "replicas cannot return.",
     body: NewElections,
+    access: [onCluster("alter")],
+    audited: ({ body }) => ({ partitionCount: body.partitions?.length ?? "all", loseRecords: body.loseRecords ?? false }),
     answer: Elections,
     answers: { 200: "All requested elections were held", 207: "Some partitions had no election; see their rows" },
     problems: [404, 507],

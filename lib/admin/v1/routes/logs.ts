@@ -1,6 +1,7 @@
 /** Returns the latest log lines of the node, for users who cannot read its standard error. */
 import { z } from "@hono/zod-openapi";
 import type { AdminContext } from "../../context.ts";
+import { onCluster } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { field, text } from "../params.ts";
 
@@ -21,7 +22,8 @@ export function logRoutes(api: Api, { logs }: Pick<AdminContext, "logs">): void 
     id: "getLogs",
     tag: "cluster",
     summary: "Show the last log lines",
-    description: "The latest log lines of this node.",
+    description: "The latest log lines of this node, including its audit log.",
+    access: [onCluster("alter")],
     answer: Logs,
     answers: { 200: "The lines" },
     skipsMetadataUpdate: true,

@@ -3,6 +3,7 @@ import { z } from "@hono/zod-openapi";
 import type { ConnectionState } from "../../../broker/mod.ts";
 import { formatAddress } from "../../../config/mod.ts";
 import type { AdminContext } from "../../context.ts";
+import { onCluster } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByNumber, pageByText, pageQuery, partitionSortKey } from "../paging.ts";
 import { count, field, partitionIndex, text, topicName } from "../params.ts";
@@ -58,6 +59,7 @@ export function nodeRoutes(api: Api, { services, server }: AdminContext): void {
     summary: "Show the data directory",
     description: "Path and free space of the data directory, and the size of each log.",
     query: pageQuery,
+    access: [onCluster("describe")],
     answer: LogDirs,
     answers: { 200: "The data directory with a page of its logs" },
     problems: [507],
@@ -86,6 +88,7 @@ export function nodeRoutes(api: Api, { services, server }: AdminContext): void {
     summary: "List connections",
     description: "Kafka clients that are connected to this node.",
     query: pageQuery,
+    access: [onCluster("describe")],
     answer: ConnectionPage,
     answers: { 200: "A page of connections" },
     skipsMetadataUpdate: true,

@@ -3,6 +3,7 @@ import { int64ToJson } from "../../../protocol/mod.ts";
 import { z } from "@hono/zod-openapi";
 import { deleteRecordsBefore, LATEST, type Services } from "../../../broker/mod.ts";
 import { checkEndIsKnown, led } from "../responsible_node.ts";
+import { onTopic } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByNumber, pageQuery } from "../paging.ts";
 import { count, field, int64, offset, OFFSET_MAX, partitionIndex, partitionParam, topicName } from "../params.ts";
@@ -42,6 +43,7 @@ export function partitionRoutes(api: Api, services: Services): void {
     description: "Idempotent producers that have written to a partition. The broker uses this state to detect duplicate batches.",
     params,
     query: pageQuery,
+    access: [onTopic("read")],
     answer: ProducerPage,
     answers: { 200: "A page of producers" },
     problems: [404],
@@ -73,6 +75,7 @@ export function partitionRoutes(api: Api, services: Services): void {
         example: "1042",
       }),
     },
+    access: [onTopic("delete")],
     answer: DeletedRecords,
     answers: { 200: "The new first offset" },
     problems: [404, 507],

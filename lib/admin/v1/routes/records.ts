@@ -5,6 +5,7 @@ import type { Deadline } from "../../../io/mod.ts";
 import { COMPRESSION_TYPES, type CompressionType, type Int64, int64ToJson } from "../../../protocol/mod.ts";
 import type { Partition } from "../../../replication/types.ts";
 import { checkEndIsKnown, led } from "../responsible_node.ts";
+import { onTopic } from "../access.ts";
 import type { Api } from "../operation.ts";
 import {
   field,
@@ -154,6 +155,7 @@ function listRecordsRoute(api: Api, services: Services): void {
       keyFormat: formatParam("keys"),
       valueFormat: formatParam("values and headers' values"),
     },
+    access: [onTopic("read")],
     answer: RecordPage,
     answers: { 200: "A page of records" },
     problems: [404, 413, 507],
@@ -196,6 +198,9 @@ function produceRecordsRoute(api: Api, services: Services): void {
       "Any node accepts the request, and forwards the records to the leaders.",
     params: { topic: topicName },
     body: Produce,
+    access: [onTopic("write")],
+    // Records are data, as with Kafka's Produce API.
+    audited: () => null,
     answer: ProducedRecords,
     answers: { 200: "All records were written", 207: "Some records were rejected or have an unknown outcome; see their rows" },
     problems: [404, 413, 507],

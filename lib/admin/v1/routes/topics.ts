@@ -2,9 +2,11 @@
 import { z } from "@hono/zod-openapi";
 import { invariant } from "../../../io/mod.ts";
 import type { TopicImage } from "../../../state/mod.ts";
-import type { Services } from "../../../broker/mod.ts";
+import { type Caller, type Services, topicChanges } from "../../../broker/mod.ts";
+import { checkPermission } from "../../denial.ts";
+import { onTopic } from "../access.ts";
 import type { Api } from "../operation.ts";
-import { nextCursor, pageByNumber, pageByText, pageQuery } from "../paging.ts";
+import { nextCursor, pageByNumber, pageByText, pageQuery, type PageRequest } from "../paging.ts";
 import { booleanParam, field, orNull, topicName, validateOnly } from "../params.ts";
 import { ProblemBody } from "../schemas.ts";
 import { kafkaProblem, Refused } from "../status.ts";
@@ -53,7 +55,8 @@ const DeletedTopic = TopicSummary.pick({ name: true, topicId: true }).openapi("D
 
 const Topic = TopicSummary.extend({
   configs: configValues.openapi({
-    description: "Settings of this topic that differ from the defaults. `/v1/topics/{topic}/configs` lists all settings",
+    description: "Settings of this topic that differ from the defaults; empty without the permission `describe-configs`. " +
+      "`/v1/topics/{topic}/configs` lists all settings",
     examples: [{ "retention.ms": "86400000" }],
   }),
   partitions: field(z.array(PartitionView), "A page of the partitions, ordered by index", []),
@@ -82,11 +85,13 @@ function listTopicsRoute(api: Api, services: Services): void {
       internal: booleanParam(false, "Includes internal topics"),
       ...pageQuery,
     },
+    access: "filtered",
     answer: TopicPage,
     answers: { 200: "A page of topics" },
-  }, ({ query: { prefix = "", internal, ...page } }) => {
+  }, ({ query: { prefix = "", internal, ...page }, caller }) => {
     const wanted = [...services.controller.image.topics.values()].filter((topic) =>
-      topic.name.startsWith(prefix) && (internal || !topic.internal)
+      topic.name.startsWith(prefix) && (internal || !topic.internal) &&
+      services.authorizer.allowsQuietly(caller, "describe", "topic", topic.name)
     );
     const { rows, nextCursor } = pageByText(wanted, ({ name }) => name, page);
     return { status: 200, body: { topics: rows.map((topic) => topicSummary(topic, services)), nextCursor } };
@@ -104,6 +109,8 @@ function createTopicsRoute(api: Api, services: Services): void {
       "Creates one or more topics. If some are invalid, the others are still created. If the request has only one topic and it is " +
       "invalid, the response is its problem. Topics can be used when the response arrives.",
     body: CreateTopics,
+    access: [{ operation: "create", type: "topic", namesIn: ({ body }) => body.topics.map(({ name }) => name), orOnCluster: true }],
+    audited: ({ body }) => body.validateOnly ? null : { topics: body.topics.map(({ name }) => name) },
     answer: CreatedTopics,
     answers: {
       200: "All topics are valid. With `validateOnly`, none was created",
@@ -111,8 +118,8 @@ function createTopicsRoute(api: Api, services: Services): void {
       207: "Some topics were rejected; see their rows",
     },
     problems: [507],
-  }, async ({ body, deadline }) => {
-    const rows = await services.controller.createTopics(body.topics.map(toNewTopic), body.validateOnly, deadline);
+  }, async ({ body, caller, deadline }) => {
+    const rows = await topicChanges(services, caller).createTopics(body.topics.map(toNewTopic), body.validateOnly, deadline);
     const only = rows.length === 1 ? rows[0]! : null;
     if (only?.ok === false) throw new Refused(only.error, only.message);
     const results = rows.map((row, at) => ({
@@ -135,10 +142,11 @@ function getTopicRoute(api: Api, services: Services): void {
     description: "The topic with a page of its partitions: leaders, replicas, sizes and offsets.",
     params: { topic: topicName },
     query: pageQuery,
+    access: [onTopic("describe")],
     answer: Topic,
     answers: { 200: "The topic" },
     problems: [404],
-  }, ({ params, query }) => ({ status: 200, body: shown(services, topicNamed(params.topic, services), query) }));
+  }, ({ params, query, caller }) => ({ status: 200, body: shown(services, caller, topicNamed(params.topic, services), query) }));
 }
 
 function ensureTopicRoute(api: Api, services: Services): void {
@@ -153,23 +161,27 @@ function ensureTopicRoute(api: Api, services: Services): void {
       "and `detail` lists the differences.",
     params: { topic: topicName },
     body: WantedTopic,
+    access: [{ ...onTopic("create"), orOnCluster: true }],
     answer: Topic,
     answers: {
       200: "The topic already existed as requested",
       201: "The topic was created",
     },
     problems: [409, 507],
-  }, async ({ params, body, deadline }) => {
+  }, async ({ params, body, caller, deadline }) => {
     const existing = services.controller.image.topics.get(params.topic);
     if (existing === undefined) {
-      const row = first(await services.controller.createTopics([toNewTopic({ ...body, name: params.topic })], false, deadline));
-      if (row.ok) return { status: 201, body: shown(services, row.value, {}) };
+      const row = first(await topicChanges(services, caller).createTopics([toNewTopic({ ...body, name: params.topic })], false, deadline));
+      if (row.ok) return { status: 201, body: shown(services, caller, row.value, {}) };
       if (row.error !== "TOPIC_ALREADY_EXISTS") throw new Refused(row.error, row.message);
     }
+    // The response reveals the existing topic, and the settings that the request names.
+    checkPermission(services.authorizer, caller, "describe", "topic", params.topic);
+    if (body.configs !== undefined) checkPermission(services.authorizer, caller, "describe-configs", "topic", params.topic);
     const topic = topicNamed(params.topic, services);
     const differences = differing(topic, toNewTopic({ ...body, name: params.topic }));
     if (differences.length > 0) throw new Refused("TOPIC_ALREADY_EXISTS", `Topic "${topic.name}" exists with ${differences.join(" and ")}`);
-    return { status: 200, body: shown(services, topic, {}) };
+    return { status: 200, body: shown(services, caller, topic, {}) };
   });
 }
 
@@ -193,18 +205,20 @@ function setPartitionCountRoute(api: Api, services: Services): void {
       ),
       validateOnly,
     }).openapi("PartitionCount"),
+    access: [onTopic("alter")],
+    audited: ({ body }) => body.validateOnly ? null : { count: body.count },
     answer: Topic,
     answers: { 200: "The changed topic" },
     problems: [404, 507],
-  }, async ({ params, body, deadline }) => {
+  }, async ({ params, body, caller, deadline }) => {
     const topic = topicNamed(params.topic, services);
     if (topic.partitions.length === body.count && endsWith(topic, body.replicas ?? [])) {
-      return { status: 200, body: shown(services, topic, {}) };
+      return { status: 200, body: shown(services, caller, topic, {}) };
     }
     const request = { topic: topic.name, totalCount: body.count, assignments: body.replicas ?? null };
-    const row = first(await services.controller.createPartitions([request], body.validateOnly, deadline));
+    const row = first(await topicChanges(services, caller).createPartitions([request], body.validateOnly, deadline));
     if (!row.ok) throw new Refused(row.error, row.message);
-    return { status: 200, body: shown(services, row.value, {}) };
+    return { status: 200, body: shown(services, caller, row.value, {}) };
   });
 }
 
@@ -217,25 +231,26 @@ function deleteTopicRoute(api: Api, services: Services): void {
     summary: "Delete a topic",
     description: "Deletes a topic with its records and committed offsets. Its files are removed in the background.",
     params: { topic: topicName },
+    access: [{ ...onTopic("delete"), orOnCluster: true }],
     answer: DeletedTopic,
     answers: { 200: "The deleted topic" },
     problems: [404, 507],
-  }, async ({ params, deadline }) => {
+  }, async ({ params, caller, deadline }) => {
     const { name } = topicNamed(params.topic, services);
     if (!services.settings.deleteTopicEnable) {
       throw new Refused("TOPIC_DELETION_DISABLED", 'Cannot delete topics: "delete.topic.enable" is false');
     }
-    const row = first(await services.controller.deleteTopics([{ name }], deadline));
+    const row = first(await topicChanges(services, caller).deleteTopics([{ name }], deadline));
     if (!row.ok) throw new Refused(row.error, row.message);
     return { status: 200, body: { name, topicId: row.value.topicId } };
   });
 }
 
-function shown(services: Services, topic: TopicImage, page: { readonly limit?: number | undefined; readonly cursor?: string | undefined }) {
+function shown(services: Services, caller: Caller, topic: TopicImage, page: PageRequest) {
   const { rows, nextCursor } = pageByNumber(topic.partitions, ({ partition }) => partition, page);
   return {
     ...topicSummary(topic, services),
-    configs: Object.fromEntries(topic.configs),
+    configs: services.authorizer.allowsQuietly(caller, "describe-configs", "topic", topic.name) ? Object.fromEntries(topic.configs) : {},
     partitions: rows.map((partition) => partitionView(topic.name, partition, services)),
     nextCursor,
   };

@@ -5,6 +5,7 @@ import type { Deadline } from "../../../io/mod.ts";
 import { DescribeTransactions, errorName, ListTransactions, TRANSACTION_STATES, TRANSACTIONS_TOPIC } from "../../../protocol/mod.ts";
 import type { StoredTransaction } from "../../../state/transactions/mod.ts";
 import { confirmCoordinator, notCoordinator } from "../responsible_node.ts";
+import { onTransaction, visibleTopic } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
 import { field, idPrefix, partitionIndex, text, topicName, transactionalId } from "../params.ts";
@@ -54,6 +55,7 @@ function listTransactionsRoute(api: Api, services: Services): void {
       prefix: idPrefix,
       ...pageQuery,
     },
+    access: "filtered",
     answer: TransactionPage,
     answers: { 200: "A page of transactions" },
   }, async ({ query: { state, prefix = "", ...page }, ...call }) => {
@@ -92,12 +94,14 @@ function getTransactionRoute(api: Api, services: Services): void {
     summary: "Show a transaction",
     description: "State and partitions of the latest transaction of a producer.",
     params: { transactionalId },
+    access: [onTransaction("describe")],
     answer: TransactionDetail,
     answers: { 200: "The transaction" },
     problems: [404],
-  }, async ({ params, deadline }) => {
+  }, async ({ params, caller, deadline }) => {
     const found = await stored(services, params.transactionalId, deadline);
-    const partitions = Array.from(found.partitions, ([topic, partitions]) => ({ topic, partitions: [...partitions] }));
+    const partitions = Array.from(found.partitions, ([topic, partitions]) => ({ topic, partitions: [...partitions] }))
+      .filter(visibleTopic(services.authorizer, caller));
     return { status: 200, body: { ...viewOf(params.transactionalId, found), partitions } };
   });
 }
@@ -111,6 +115,7 @@ function abortTransactionRoute(api: Api, services: Services): void {
     summary: "Abort a transaction",
     description: "Aborts the open transaction of a producer. The producer is fenced: it gets an error, and must be started again.",
     params: { transactionalId },
+    access: [onTransaction("write")],
     answer: Aborted,
     answers: { 200: "The transaction is aborted, or there was none" },
     problems: [404, 507],

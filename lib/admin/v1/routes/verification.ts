@@ -2,6 +2,7 @@
 import { z } from "@hono/zod-openapi";
 import type { TopicImage } from "../../../state/mod.ts";
 import type { AdminContext } from "../../context.ts";
+import { onCluster } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { decodeCursor, encodeCursor, nextCursor, pageQuery, unreadable } from "../paging.ts";
 import { count, field, partitionIndex, text, topicName } from "../params.ts";
@@ -55,6 +56,7 @@ export function verificationRoutes(api: Api, { services, verifyPart }: AdminCont
       "differ by design, so they are only checked for damage. A request works for about a second: repeat it with `cursor` until " +
       "`nextCursor` is null.",
     query: { topic: topicName.optional(), cursor: pageQuery.cursor },
+    access: [onCluster("alter")],
     answer: Verification,
     answers: { 200: "The result of this part, also if there are findings" },
     problems: [404],

@@ -1,0 +1,12 @@
+/** Stores changes of users, ACLs and quotas. */
+import type { Services } from "../../broker/mod.ts";
+import type { Deadline } from "../../io/mod.ts";
+import type { AccessRecord } from "../../state/mod.ts";
+import { Refused } from "./status.ts";
+
+/** Applies all changes or none. @throws {Refused} */
+export async function changeAccess({ controller }: Services, changes: readonly AccessRecord[], deadline: Deadline): Promise<void> {
+  if (changes.length === 0) return;
+  const row = await controller.changeAccess(changes, deadline);
+  if (!row.ok) throw new Refused(row.error, row.message);
+}

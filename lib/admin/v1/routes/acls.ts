@@ -1,0 +1,169 @@
+/** Operations on ACLs: list, create, delete, and explain a decision. */
+import { z } from "@hono/zod-openapi";
+import type { Services } from "../../../broker/mod.ts";
+import {
+  type Acl as StoredAcl,
+  ACL_OPERATIONS,
+  type AclFilter,
+  CLUSTER_RESOURCE,
+  matchesFilter,
+  RESOURCE_TYPES,
+  WILDCARD,
+} from "../../../protocol/mod.ts";
+import { onCluster } from "../access.ts";
+import { changeAccess } from "../change_access.ts";
+import type { Api } from "../operation.ts";
+import { nextCursor, pageByText, pageQuery } from "../paging.ts";
+import { field, flag, orNull } from "../params.ts";
+import { Refused } from "../status.ts";
+
+const tag = "security";
+const ACLS_AT_ONCE_MAX = 1_000;
+
+const name = z.string().min(1).max(1_024);
+const fields = {
+  principal: name.regex(/^[A-Za-z]+:.+$/, "a principal such as User:alice").openapi({
+    description: "`User:NAME`. In an ACL, `User:*` means all users",
+    example: "User:alice",
+  }),
+  host: name.openapi({ description: "IP address of the client. In an ACL, `*` means all addresses", example: "*" }),
+  operation: z.enum(ACL_OPERATIONS).exclude(["unknown", "any"]).openapi({ description: "Kafka's operation", example: "read" }),
+  resourceType: z.enum(RESOURCE_TYPES).exclude(["unknown", "any"]).openapi({ description: "Type of the resource", example: "topic" }),
+  resourceName: name.openapi({
+    description: `Name of the resource; \`${CLUSTER_RESOURCE}\` for the cluster. In an ACL, \`*\` means all names`,
+    example: "orders",
+  }),
+  patternType: z.enum(["literal", "prefixed"]).openapi({ description: "Whether `resourceName` is a name or a prefix", example: "literal" }),
+  permission: z.enum(["allow", "deny"]).openapi({ description: "`deny` wins over `allow`", example: "allow" }),
+};
+
+const Acl = z.object(fields).openapi("Acl");
+const NewAcl = z.strictObject({
+  ...fields,
+  host: fields.host.default(WILDCARD),
+  patternType: fields.patternType.default("literal"),
+  permission: fields.permission.default("allow"),
+}).refine(({ resourceType, resourceName }) => resourceType !== "cluster" || resourceName === CLUSTER_RESOURCE, {
+  path: ["resourceName"],
+  message: `"${CLUSTER_RESOURCE}" for the cluster`,
+}).openapi("NewAcl");
+const Acls = z.object({ acls: field(z.array(Acl), "The ACLs", []) }).openapi("Acls");
+const AclPage = z.object({ acls: field(z.array(Acl), "Ordered by resource and principal", []), nextCursor }).openapi("AclPage");
+
+const Decision = z.object({
+  isAllowed: flag("Whether the ACLs allow the operation"),
+  reason: field(
+    z.enum(["super-user", "acl", "no-match", "no-acls"]),
+    "`no-match`: the resource has ACLs, but none applies. `no-acls`: it has none, so `allow.everyone.if.no.acl.found` decides",
+    "acl",
+  ),
+  acl: orNull(Acl, "The ACL that decides; null for the other reasons"),
+  isEnforced: flag("False if ACLs are off or denials are only logged. The operation is then possible in any case"),
+}).openapi("AclDecision");
+
+const filter = {
+  ...z.object(fields).partial().shape,
+  patternType: z.enum(["literal", "prefixed", "match"]).optional().openapi({
+    description: "`match` selects all ACLs that apply to `resourceName`, including prefixes and wildcards",
+    example: "match",
+  }),
+};
+
+export function aclRoutes(api: Api, services: Services): void {
+  listAclsRoute(api, services);
+  changeAclsRoutes(api, services);
+  checkAclsRoute(api, services);
+}
+
+function listAclsRoute(api: Api, services: Services): void {
+  api.add({
+    method: "get",
+    path: "/v1/acls",
+    id: "listAcls",
+    tag,
+    summary: "List ACLs",
+    description: "ACLs whose fields equal the given parameters.",
+    query: { ...filter, ...pageQuery },
+    access: [onCluster("describe")],
+    answer: AclPage,
+    answers: { 200: "A page of ACLs" },
+  }, ({ query: { limit, cursor, ...wanted } }) => {
+    const { rows, nextCursor } = pageByText(matching(services, wanted as AclFilter), sortKey, { limit, cursor });
+    return { status: 200, body: { acls: rows, nextCursor } };
+  });
+}
+
+function changeAclsRoutes(api: Api, services: Services): void {
+  api.add({
+    method: "post",
+    path: "/v1/acls",
+    id: "createAcls",
+    tag,
+    summary: "Create ACLs",
+    description: "Creates all ACLs or none. Existing ones are no error. They have an effect only if `authorizer.class.name` is set.",
+    body: z.strictObject({
+      acls: field(z.array(NewAcl).min(1).max(ACLS_AT_ONCE_MAX), "ACLs to create", [
+        { principal: "User:alice", operation: "read", resourceType: "topic", resourceName: "orders" },
+      ]),
+    }).openapi("CreateAcls"),
+    access: [onCluster("alter")],
+    audited: ({ body: { acls } }) => ({ acls }),
+    answer: Acls,
+    answers: { 200: "The ACLs exist" },
+    problems: [507],
+  }, async ({ body: { acls }, deadline }) => {
+    await changeAccess(services, acls.map((acl) => ({ type: "aclChanged", acl, isPresent: true })), deadline);
+    return { status: 200, body: { acls } };
+  });
+
+  api.add({
+    method: "delete",
+    path: "/v1/acls",
+    id: "deleteAcls",
+    tag,
+    summary: "Delete ACLs",
+    description: "Deletes the ACLs that a list with the same parameters shows. Needs `principal` or `resourceName`.",
+    query: filter,
+    access: [onCluster("alter")],
+    answer: Acls,
+    answers: { 200: "The deleted ACLs" },
+    problems: [507],
+  }, async ({ query, deadline }) => {
+    if (query.principal === undefined && query.resourceName === undefined) {
+      throw new Refused("INVALID_REQUEST", 'Cannot delete the ACLs of all principals and resources: give "principal" or "resourceName"');
+    }
+    // With outdated metadata, an ACL could survive a successful request.
+    if (!await services.controller.current(deadline)) {
+      throw new Refused("NOT_CONTROLLER", "Cannot find the ACLs, because the metadata of this node may be outdated: ask another node");
+    }
+    const acls = matching(services, query as AclFilter);
+    await changeAccess(services, acls.map((acl) => ({ type: "aclChanged", acl, isPresent: false })), deadline);
+    return { status: 200, body: { acls } };
+  });
+}
+
+function checkAclsRoute(api: Api, { authorizer, settings }: Services): void {
+  const { principal, host, operation, resourceType, resourceName } = fields;
+  api.add({
+    method: "get",
+    path: "/v1/acls/check",
+    id: "checkAcls",
+    tag,
+    summary: "Explain a decision",
+    description: "Whether the ACLs allow a principal an operation, and why. Without `host`, only ACLs for all hosts apply. " +
+      `The default of \`resourceName\` is \`${CLUSTER_RESOURCE}\`.`,
+    query: { principal, host: host.optional(), operation, resourceType, resourceName: resourceName.optional() },
+    access: [onCluster("describe")],
+    answer: Decision,
+    answers: { 200: "The decision, also if it is a denial" },
+  }, ({ query: { host = WILDCARD, resourceName = CLUSTER_RESOURCE, ...request } }) => {
+    const decision = authorizer.decide({ ...request, host, resourceName });
+    return { status: 200, body: { acl: null, ...decision, isEnforced: authorizer.isOn && !settings.authorizerLogOnly } };
+  });
+}
+
+const matching = ({ controller }: Services, wanted: AclFilter): StoredAcl[] =>
+  [...controller.image.access.acls()].filter((acl) => matchesFilter(acl, wanted));
+
+const sortKey = ({ resourceType, resourceName, patternType, principal, host, operation, permission }: StoredAcl): string =>
+  JSON.stringify([resourceType, resourceName, patternType, principal, host, operation, permission]);

@@ -16,6 +16,7 @@ import {
   ZSTD_LEVEL,
 } from "./no_effect.ts";
 import { aclSettings } from "./security/acl_settings.ts";
+import { peerSettings } from "./security/peer_settings.ts";
 import { tlsSettings } from "./security/tls_settings.ts";
 import { quotaSettings } from "./security/quota_settings.ts";
 import type { Setting } from "./setting.ts";
@@ -408,6 +409,7 @@ export const brokerSettings = [
   ...tlsSettings,
   ...aclSettings,
   ...quotaSettings,
+  ...peerSettings,
 ] as const;
 
 /** All broker settings, grouped by chapter of the reference page. */
@@ -425,6 +427,7 @@ export const brokerChapters: readonly { readonly title: string; readonly setting
   { title: "TLS", settings: tlsSettings },
   { title: "ACLs", settings: aclSettings },
   { title: "Quotas", settings: quotaSettings },
+  { title: "Security between nodes", settings: peerSettings },
 ];
 
 export type BrokerValues = Values<typeof brokerSettings>;

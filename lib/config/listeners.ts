@@ -112,21 +112,16 @@ export function parseListeners(settings: ListenerSettings): PlannedListeners {
   return problems.length > 0 ? { ok: false, problems } : { ok: true, value: found };
 }
 
-/** Returns an error for each controller listener that asks for encryption or authentication, which connections between nodes lack. */
-export function controllerProtocolProblems(names: readonly string[], map: readonly string[]): readonly string[] {
-  const protocols = protocolsOf(map, []);
-  return names.filter((name) => protocolOf(name, protocols) !== "PLAINTEXT").map((name) => {
-    const why = `security protocol "${protocolOf(name, protocols)}" is not served, only PLAINTEXT`;
-    return `Cannot connect the nodes through listener "${name}": ${why}. On a trusted network, write ${name}:PLAINTEXT in "listener.security.protocol.map"`;
-  });
-}
+/** Returns the protocol of a listener, also if it is not in "listeners". */
+export const listenerProtocolOf = (name: string, settings: Pick<ListenerSettings, "listenerSecurityProtocolMap">): SecurityProtocol =>
+  protocolOf(name, protocolsOf(settings.listenerSecurityProtocolMap, []));
 
 /** Name of the HTTP listener in "listener.security.protocol.map" and "listener.name.*". */
 export const ADMIN_LISTENER = "ADMIN";
 
 /** Returns the protocol of the HTTP listener: SSL means HTTPS, and SASL means logins. */
 export const adminProtocolOf = (settings: Pick<ListenerSettings, "listenerSecurityProtocolMap">): SecurityProtocol =>
-  protocolOf(ADMIN_LISTENER, protocolsOf(settings.listenerSecurityProtocolMap, []));
+  listenerProtocolOf(ADMIN_LISTENER, settings);
 
 /** Returns an error for each listener that asks for logins. It would otherwise be open to everyone. */
 export function unservedLogins(settings: ListenerSettings & { readonly adminListener: string }): readonly string[] {

@@ -3,11 +3,11 @@
  * Precedence, highest first: flags, environment, properties file, defaults of the container image or package, built-in defaults.
  */
 import { unsupportedRule } from "./unsupported_settings.ts";
-import { controllerProtocolProblems } from "./listeners.ts";
 import { brokerSettingByName, brokerSettingOf, suggestion, topicSettingByName } from "./names.ts";
 import { NodeSettings } from "./node_settings.ts";
 import { settingProblems, settingWarnings } from "./relations.ts";
 import { isSecret } from "./security/secrets.ts";
+import { peerSecurityProblems } from "./security/peers.ts";
 import { parseValue } from "./setting.ts";
 import { clusterDefaults } from "./voters.ts";
 import { type ConfiguredValue, readSources, type SettingTexts } from "./sources.ts";
@@ -93,9 +93,10 @@ export function loadSettings(texts: SettingTexts): LoadedSettings {
   const voters = (given.get("controller.quorum.voters") ?? "").split(",").length;
   if (voters > 1 && controllerAddress !== null && !given.has("peer.listener")) given.set("peer.listener", controllerAddress);
   for (const [name, value] of clusterDefaults(voters)) if (!given.has(name)) given.set(name, value);
-  const { values } = new NodeSettings(given);
+  const config = new NodeSettings(given);
+  const { values } = config;
   const problems = settingProblems(values);
-  if (voters > 1) errors.push(...controllerProtocolProblems(controllerNames, values.listenerSecurityProtocolMap));
+  if (voters > 1) errors.push(...peerSecurityProblems(config));
   if (voters > 1 && !given.has("node.id") && problems.length === 0) {
     errors.push('Cannot start a node of a cluster without its id: set "node.id" (--node-id) to its id in "controller.quorum.voters"');
   }

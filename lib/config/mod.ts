@@ -27,6 +27,7 @@ export { type Ignored, type LoadedSettings, loadSettings, loadWithFiles, type Un
 export { suggestion } from "./names.ts";
 export { type BrokerSettings, CONFIG_SOURCE_CODES, type ConfigSource, NodeSettings, type SourcedValue } from "./node_settings.ts";
 export { STANDARD_AUTHORIZER } from "./security/acl_settings.ts";
+export { arePeersAuthenticated, peerSecurityOf, peerSecurityProblems } from "./security/peers.ts";
 export { nameMappingOf } from "./security/principal_rules.ts";
 export { tlsOptionsOf, tlsSourcesOf } from "./security/tls.ts";
 export { revealsSecret } from "./security/secrets.ts";

@@ -54,7 +54,7 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
     judge: controllers,
   },
   {
-    names: /^(?:controller\.listener\.names|inter\.broker\.listener\.name|early\.start\.listeners)$/,
+    names: /^early\.start\.listeners$/,
     group: "nodes",
     why: "nodes connect to each other at the addresses in controller.quorum.voters",
     judge: always,
@@ -73,12 +73,6 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
   },
 
   // ── security ──
-  {
-    names: /^security\.inter\.broker\.protocol$/,
-    group: "security",
-    why: "nodes connect to each other without encryption",
-    judge: protocol,
-  },
   {
     names: /^(?:sasl|delegation\.token|security|connections\.max\.reauth|connection\.failed\.authentication|password\.encoder)\b/,
     group: "security",
@@ -244,8 +238,4 @@ function roles(value: string, name: string): SettingSupport {
     ? "Remove the nodes that are only controllers, and name the others in controller.quorum.voters"
     : "Write broker,controller, and name all brokers in controller.quorum.voters instead of separate controllers";
   return refused(name, value, `a node is always broker and controller. ${advice}`);
-}
-
-function protocol(value: string, name: string): SettingSupport {
-  return value.trim().toUpperCase() === "PLAINTEXT" ? met : refused(name, value, "only PLAINTEXT is served: leave it out");
 }

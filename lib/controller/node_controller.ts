@@ -255,6 +255,11 @@ export class NodeController implements Controller, RaftHost {
     return await this.#commands.run({ kind: "changeConfigs", changes }, deadline, validateOnly);
   }
   async changeAccess(changes: readonly AccessRecord[], deadline: Deadline): Promise<Row<null>> {
+    const older = this.#remote?.votersWithoutAccessRecords() ?? [];
+    if (older.length > 0) {
+      const message = `Cannot change users, ACLs or quotas while nodes run an older version: upgrade node ${older.join(" and node ")}`;
+      return { ok: false, error: "UNSUPPORTED_VERSION", message };
+    }
     return (await this.#commands.run({ kind: "changeAccess", changes }, deadline))[0];
   }
   async registerBroker(broker: BrokerRegistration, deadline: Deadline, onCommitted?: (brokerEpoch: number) => void): Promise<number> {

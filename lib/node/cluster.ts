@@ -11,7 +11,7 @@ import {
   RemoteCommands,
   sameVoters,
 } from "../controller/mod.ts";
-import { type LocalNode, PeerNetwork, peerSettingsFor, type RoundTrips } from "../peers/mod.ts";
+import { type LocalNode, PeerNetwork, type PeerSecurity, peerSettingsFor, type RoundTrips } from "../peers/mod.ts";
 import type { Io } from "../io/mod.ts";
 import { OutdatedCheck, type OutdatedDirectory } from "./repair.ts";
 import { StartWait } from "./start_wait.ts";
@@ -55,6 +55,7 @@ export interface ClusterLinksOptions {
   readonly settings: BrokerSettings;
   readonly storage: NodeStorage;
   readonly cluster: ClusterAddresses;
+  readonly security: PeerSecurity;
   /** Null if this node does not know the cluster id yet. */
   readonly clusterId: Uuid | null;
   /** Called if another node shows during the start that the data directory is an old copy. */
@@ -79,12 +80,13 @@ export class ClusterLinks {
   readonly outgoing: OutgoingRequests;
   #controller: NodeController | null = null;
 
-  constructor({ io, settings, storage, cluster, clusterId, onOutdated, tuning }: ClusterLinksOptions) {
+  constructor({ io, settings, storage, cluster, security, clusterId, onOutdated, tuning }: ClusterLinksOptions) {
     const controller = () => this.#controller;
     this.disk = new OutdatedCheck(io, storage, controller, onOutdated);
     const local = {
       nodeId: nodeId(settings.nodeId),
       disk: this.disk,
+      security,
       clusterId: () => {
         const current = this.#controller?.image.clusterId ?? ZERO_UUID;
         return current === ZERO_UUID ? clusterId : current;

@@ -266,7 +266,7 @@ async function openDataDirectory(context: StartContext, repair: DirectoryRepair 
   const open = (repair: DirectoryRepair | null) => openStorage(io, { ...options, log: topicNames.log, repair }, directory, false);
   const network = async () => {
     const identity = await readIdentity(io, directory, io.deadlines.in("start", START_MS));
-    return peerNetwork(io, { nodeId, clusterId: () => identity?.clusterId ?? null }, cluster!, settings);
+    return peerNetwork(io, { nodeId, security: context.tls.ofPeers(), clusterId: () => identity?.clusterId ?? null }, cluster!, settings);
   };
   const storage = await (cluster === null ? open(null) : openOrRepair({ directory, open, network, interrupted }, repair));
   attempt.onFailure(() => storage.close(attempt.deadline));
@@ -282,6 +282,7 @@ async function connectToCluster(context: StartContext, storage: NodeStorage, fac
     settings,
     storage,
     cluster,
+    security: context.tls.ofPeers(),
     clusterId: clusterId ?? storage.identity.clusterId,
     onOutdated: (error) => attempt.interrupt(error),
     tuning: tuning?.replication ?? {},

@@ -7,6 +7,8 @@ import {
   type Listener,
   nameMappingOf,
   type NodeSettings,
+  parseCluster,
+  peerSecurityOf,
   type SecurityProtocol,
   tlsOptionsOf,
   tlsSourcesOf,
@@ -22,6 +24,7 @@ import {
   watchCredentials,
   type WatchedCredentials,
 } from "../io/mod.ts";
+import type { PeerSecurity } from "../peers/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 
 const log = logOf("node");
@@ -37,11 +40,13 @@ export class NodeTls {
     this.#config = config;
   }
 
-  /** Loads the stores of those Kafka listeners that use TLS, and of the HTTP listener. @throws {InvalidCredentials} */
+  /** Loads the stores of all listeners that use TLS: for Kafka clients, HTTP and other nodes. @throws {InvalidCredentials} */
   async load(listeners: readonly Listener[], deadline: Deadline): Promise<void> {
     const { values } = this.#config;
     const admin = values.adminListener === "none" ? [] : [{ name: ADMIN_LISTENER, securityProtocol: adminProtocolOf(values) }];
-    for (const { name, securityProtocol } of [...listeners, ...admin]) {
+    const cluster = parseCluster(values);
+    const peers = cluster.ok && cluster.value !== null ? peerSecurityOf(this.#config).tls : null;
+    for (const { name, securityProtocol } of [...listeners, ...admin, ...peers === null ? [] : [peers]]) {
       if (!usesTls(securityProtocol) || this.#listeners.has(name)) continue;
       try {
         this.#listeners.set(name, await this.#open(name, securityProtocol, deadline));
@@ -55,6 +60,26 @@ export class NodeTls {
   /** Returns undefined for a listener without TLS. */
   of(listener: string): ListenerTls | undefined {
     return this.#listeners.get(listener);
+  }
+
+  /** Returns the protection of the connections between nodes. Call this after `load`. */
+  ofPeers(): PeerSecurity {
+    const { peerSecretStage, peerTlsStage } = this.#config.values;
+    const { tls, secrets, checksCertificates } = peerSecurityOf(this.#config);
+    const provesSecret = secrets.length > 0 && peerSecretStage !== "accept";
+    const plain = { secrets, provesSecret, requiresSecret: provesSecret && peerSecretStage === "require", checksCertificates };
+    if (tls === null) return plain;
+    const { server } = this.#listeners.get(tls.name)!;
+    const verify = this.#config.ofListener(tls.name).sslEndpointIdentificationAlgorithm === "" ? "chain" : "host";
+    const options = {
+      ...server,
+      verify,
+      allowsPlaintext: peerTlsStage !== "require",
+      get credentials() {
+        return server.credentials;
+      },
+    } as const;
+    return { ...plain, listen: options, ...peerTlsStage !== "accept" && { dial: options } };
   }
 
   /** Loads credentials and reloads them until `close`. They appear in the metrics and in the diagnosis. @throws {InvalidCredentials} */

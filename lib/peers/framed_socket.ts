@@ -8,14 +8,17 @@ import {
   ChunkQueue,
   EXIT_SOFTWARE,
   type Io,
+  IoFailed,
   type Piece,
   releaseAll,
   type Socket,
   type SocketHandler,
   type Timer,
+  type TlsSession,
   unpooled,
 } from "../io/mod.ts";
 import { DecodeError, FrameError, FrameSplitter } from "../protocol/mod.ts";
+import { tlsProblem } from "./unreachable.ts";
 
 export interface FrameHandler {
   /**
@@ -76,6 +79,9 @@ export class FramedSocket implements SocketHandler {
   get remote(): string {
     const { host, port } = this.#socket.remote;
     return `${host}:${port}`;
+  }
+  get tls(): TlsSession | undefined {
+    return this.#socket.tls;
   }
   get isClosed(): boolean {
     return this.#isClosed;
@@ -169,6 +175,8 @@ export class FramedSocket implements SocketHandler {
   }
 
   onClose(error: Error | null): void {
+    // The other process may well run after an error of TLS.
+    if (error instanceof IoFailed && error.code === "ETLS") return this.#closed(tlsProblem(error), false);
     const code = (error as { readonly code?: string } | null)?.code;
     this.#closed(code ?? "closed by the other side", code !== "ETIMEDOUT");
   }

@@ -1,5 +1,6 @@
 /** Decides whether two nodes may connect to each other. Both sides check the same rules. The message is `Hello` in `messages.ts`. */
 import { type NodeId, PEER_VERSIONS, type Uuid } from "../protocol/mod.ts";
+import type { PeerSecurity } from "./authentication.ts";
 import type { RoundTrips } from "./round_trips.ts";
 
 /** Name that identifies Raft connections in the handshake between nodes. */
@@ -37,6 +38,8 @@ export interface LocalNode {
   readonly probeDisk?: (done: () => void) => void;
   /** Absent if the node has no usable data directory. */
   readonly disk?: LocalDisk;
+  /** Default: no encryption and no authentication. */
+  readonly security?: PeerSecurity;
 }
 
 /** One process of a node, with its data directory. */
@@ -81,6 +84,8 @@ export class Identity {
    * from connecting to two different clusters.
    */
   #firstClusterId: string | null = null;
+  /** The highest protocol version of each node at its latest handshake. */
+  readonly #maxVersions = new Map<number, number>();
 
   /** @param nodes returns the current list of nodes. */
   constructor(local: LocalNode, nodes: () => readonly NodeId[], roundTrips: RoundTrips) {
@@ -103,10 +108,16 @@ export class Identity {
     return problemBetween(this.introduce(), other, this.voters, this.#nodes());
   }
 
-  /** Remembers the cluster and the round-trip limit of the other node. Call this after each successful handshake. */
-  accepted({ nodeId, clusterId, roundTripMaxMs }: Introduction): void {
+  /** Remembers the cluster, the version and the round-trip limit of the other node. Call this after each successful handshake. */
+  accepted({ nodeId, clusterId, maxVersion, roundTripMaxMs }: Introduction): void {
+    this.#maxVersions.set(nodeId, maxVersion);
     this.#firstClusterId ??= clusterId;
     this.#roundTrips.announced(nodeId, roundTripMaxMs);
+  }
+
+  /** Returns the voters that did not support a version of the protocol at their latest handshake with this process. */
+  votersBefore(version: number): readonly NodeId[] {
+    return this.voters.ids.filter((id) => (this.#maxVersions.get(id) ?? version) < version);
   }
 }
 

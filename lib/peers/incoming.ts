@@ -1,6 +1,6 @@
 /**
- * An incoming connection from another node. Handles the handshake and pings, and passes all other requests to the handler for the
- * connection's purpose (such as `raft`).
+ * An incoming connection from another node. Handles the authentication, the handshake and pings, and passes all other requests to
+ * the handler for the connection's purpose (such as `raft`).
  */
 import { type BufferPool, type BufferRef, invariant, type Socket } from "../io/mod.ts";
 import {
@@ -18,10 +18,12 @@ import {
   type RequestPrefix,
   type Uuid,
   Writer,
+  ZERO_UUID,
 } from "../protocol/mod.ts";
+import { DialerCheck, newNonce, WRONG_SECRET } from "./authentication.ts";
 import { FramedSocket, type FrameHandler } from "./framed_socket.ts";
 import { commonVersion, type Introduction } from "./handshake.ts";
-import { Hello, Ping } from "./messages.ts";
+import { Challenge, Hello, Ping, Proof } from "./messages.ts";
 import type { PeerContext } from "./outgoing.ts";
 import { longestPingInterval } from "./pings.ts";
 
@@ -61,22 +63,37 @@ interface Opened {
 }
 
 interface IncomingOwner {
-  /** Called when the handshake request arrives. The implementation must respond by calling `open` or `reject` on the connection. */
+  /** Called with the handshake request of an authenticated node. Must respond by calling `open` or `reject` on the connection. */
   greeted(hello: HelloRequest): void;
+  /** Called if the other end has failed to authenticate. It has been sent the response. */
+  refused(why: string): void;
   closed(why: string, byPeer: boolean): void;
 }
+
+/** The introduction for an end that has not authenticated. It reveals nothing about this node. */
+const NO_INTRODUCTION: Introduction = {
+  clusterId: null,
+  nodeId: -1,
+  incarnationId: ZERO_UUID,
+  voters: [],
+  minVersion: 0,
+  maxVersion: 0,
+  roundTripMaxMs: 0,
+};
 
 export class IncomingConnection implements FrameHandler {
   readonly socket: FramedSocket;
   readonly #context: PeerContext;
   readonly #owner: IncomingOwner;
   readonly #writer = new Writer(1024);
+  readonly #check: DialerCheck;
   #greetingId: number | null = null;
   #opened: Opened | null = null;
 
   constructor(context: PeerContext, socket: Socket, owner: IncomingOwner) {
     this.#context = context;
     this.#owner = owner;
+    this.#check = new DialerCheck(context.security);
     this.socket = new FramedSocket(context.io, socket, { bytesMin: REQUEST_BYTES_MIN, bytesMax: HELLO_BYTES_MAX }, this);
   }
 
@@ -143,12 +160,31 @@ export class IncomingConnection implements FrameHandler {
 
   #greet({ apiKey, apiVersion, correlationId }: RequestPrefix, reader: Reader): void {
     if (this.#greetingId !== null) throw new DecodeError("request", "apiKey", "follows before the handshake is complete", 0);
-    if (apiKey !== Hello.key || apiVersion !== 0) {
+    if (![Challenge.key, Proof.key, Hello.key].includes(apiKey) || apiVersion !== 0) {
       return this.socket.close("it looks like a Kafka client. Clients must connect to another listener of this broker");
     }
     readClientId(reader, true);
+    if (apiKey === Challenge.key) return this.#challenge(correlationId, reader);
+    if (apiKey === Proof.key) return this.#verify(correlationId, reader);
     this.#greetingId = correlationId;
-    this.#owner.greeted(decode(Hello.request, 0, reader));
+    const hello = decode(Hello.request, 0, reader);
+    const problem = this.#check.problemAs(hello.nodeId, this.#context.hostOf(hello.nodeId), this.socket.tls);
+    if (problem === null) return this.#owner.greeted(hello);
+    this.reject(NO_INTRODUCTION, problem);
+    this.#owner.refused(problem);
+  }
+
+  #challenge(correlationId: number, reader: Reader): void {
+    const { io, identity } = this.#context;
+    const own = { nodeId: identity.nodeId, nonce: newNonce(io.random("peer nonce")) };
+    this.#check.challenge(decode(Challenge.request, 0, reader), own, this.socket.tls);
+    this.socket.write(this.#encode(Challenge, 0, correlationId, own));
+  }
+
+  #verify(correlationId: number, reader: Reader): void {
+    const proof = this.#check.verify(decode(Proof.request, 0, reader).proofs.map(({ code }) => code));
+    this.socket.write(this.#encode(Proof, 0, correlationId, { proof }));
+    if (proof === null) this.#owner.refused(WRONG_SECRET);
   }
 
   onWritable(): void {}

@@ -5,6 +5,7 @@ import type { FramedSocket } from "./framed_socket.ts";
 import { duplicate, type Introduction, oldCopy, RAFT_PURPOSE, wrongNode } from "./handshake.ts";
 import { type HelloRequest, IncomingConnection, type PurposeHandler } from "./incoming.ts";
 import type { PeerContext } from "./outgoing.ts";
+import { handshakeMs } from "./settings.ts";
 
 export class PeerListener {
   readonly #context: PeerContext;
@@ -28,7 +29,8 @@ export class PeerListener {
 
   /** @throws {IoFailed} if the address cannot be used. */
   async listen(address: Address, deadline: Deadline): Promise<Address> {
-    this.#listener = await this.#context.io.net.listen(address, (socket) => this.#accept(socket), deadline);
+    const { io, security } = this.#context;
+    this.#listener = await io.net.listen(address, (socket) => this.#accept(socket), deadline, security.listen);
     return this.#listener.address;
   }
 
@@ -44,13 +46,15 @@ export class PeerListener {
   }
 
   #accept(socket: Socket): FramedSocket {
-    const { settings } = this.#context;
+    const { settings, security } = this.#context;
     const connection = new IncomingConnection(this.#context, socket, {
       greeted: (hello) => this.#greeted(connection, hello),
+      refused: (why) => this.#logRejected(connection, why),
       closed: (why, byPeer) => this.#closed(connection, why, byPeer),
     });
     this.#all.add(connection);
-    connection.socket.closeAfter(settings.helloMs, `no handshake within ${settings.helloMs} ms`);
+    const limitMs = handshakeMs(settings, security);
+    connection.socket.closeAfter(limitMs, `no handshake within ${limitMs} ms`);
     if (this.#all.size - this.#identified.size > settings.unidentifiedMax) {
       // Close the oldest one. Otherwise silent connections could keep the other nodes from connecting.
       this.#all.values().find(({ isOpen }) => !isOpen)!.socket.close("too many connections without a handshake");

@@ -1,11 +1,12 @@
 /**
  * The messages of the transport itself. Each user of the transport declares its own. All use Kafka's framing and request headers, but
- * custom API keys. All messages except `Hello` use the version negotiated in the handshake.
+ * custom API keys. The messages up to `Hello` have version 0. Later ones use the version negotiated in the handshake.
  */
 import {
   api,
   array,
   bool,
+  bytes,
   explanation,
   int32,
   int64,
@@ -22,6 +23,24 @@ import { BASE_ROUND_TRIP_MAX_MS } from "./round_trips.ts";
 
 const HELLO_KEY = 10_000;
 const PING_KEY = 10_001;
+const CHALLENGE_KEY = 10_050;
+const PROOF_KEY = 10_051;
+
+const party = { nodeId: int32, nonce: uuid };
+
+/** The first request of a node that has a cluster secret. Exchanges the inputs of the proofs (`authentication.ts`). */
+export const Challenge = api(
+  "PeerChallenge",
+  message({ name: "PeerChallengeRequest", apiKey: CHALLENGE_KEY, versions: [0, 0], flexible: 0, fields: party }),
+  message({ name: "PeerChallengeResponse", apiKey: CHALLENGE_KEY, versions: [0, 0], flexible: 0, fields: party }),
+);
+
+/** Follows `Challenge`. The response has no proof if the request had no right one. */
+export const Proof = api(
+  "PeerProof",
+  message({ name: "PeerProofRequest", apiKey: PROOF_KEY, versions: [0, 0], flexible: 0, fields: { proofs: array({ code: bytes }) } }),
+  message({ name: "PeerProofResponse", apiKey: PROOF_KEY, versions: [0, 0], flexible: 0, fields: { proof: nullable(bytes) } }),
+);
 
 /** Fields with which a node introduces itself. */
 const introduction = {
@@ -40,8 +59,8 @@ const introduction = {
 const roundTripMaxMs = tagged(2, 0, int32, BASE_ROUND_TRIP_MAX_MS);
 
 /**
- * The first request on a connection. It always has version 0, because the nodes do not know each other's versions yet. To extend it, add
- * tagged fields.
+ * The first request after the authentication. It always has version 0, because the nodes do not know each other's versions yet. To extend
+ * it, add tagged fields.
  */
 export const Hello = api(
   "PeerHello",

@@ -15,13 +15,14 @@ import {
   Writer,
   ZERO_UUID,
 } from "../protocol/mod.ts";
+import { certificateProblem, newNonce, type PeerSecurity, Proofs, WRONG_SECRET } from "./authentication.ts";
 import type { RoundTrips } from "./round_trips.ts";
 import type { ConnectionLog } from "./connection_log.ts";
 import { FramedSocket, type FrameHandler } from "./framed_socket.ts";
 import { commonVersion, type Identity, wrongNode } from "./handshake.ts";
-import { Hello, Ping } from "./messages.ts";
+import { Challenge, Hello, Ping, Proof } from "./messages.ts";
 import { PingSchedule } from "./pings.ts";
-import type { PeerSettings } from "./settings.ts";
+import { handshakeMs, type PeerSettings } from "./settings.ts";
 import { isRefused, saysNotRunning, whyUnreachable } from "./unreachable.ts";
 
 /** Settings and objects that all connections with other nodes share. */
@@ -29,6 +30,9 @@ export interface PeerContext {
   readonly io: Io;
   readonly settings: PeerSettings;
   readonly identity: Identity;
+  readonly security: PeerSecurity;
+  /** Returns the host of another node in the list of nodes. */
+  readonly hostOf: (node: number) => string | undefined;
   readonly log: ConnectionLog;
   readonly roundTrips: RoundTrips;
   readonly probeDisk: (done: () => void) => void;
@@ -130,11 +134,11 @@ export class OutgoingConnection implements FrameHandler {
 
   connect(): void {
     if (this.#isStopped) return;
-    const { io, settings } = this.#context;
-    const deadline = io.deadlines.in("peer.connect", settings.connectMs);
+    const { io, settings, security: { dial: tls } } = this.#context;
+    const deadline = io.deadlines.in("peer.connect", settings.connectMs * (tls === undefined ? 1 : 2));
     this.#retry = null;
     const address = this.#address;
-    io.net.dial(address, (socket) => this.#greet(socket, address), deadline).catch((error: unknown) => {
+    io.net.dial(address, (socket) => this.#greet(socket, address), deadline, tls).catch((error: unknown) => {
       // After a change of the address, the node may still run at the other one.
       if (!this.#isStopped && (this.#hasOpened || !this.#hasMoved)) {
         this.isPeerRunning = !saysNotRunning(error);
@@ -217,7 +221,7 @@ export class OutgoingConnection implements FrameHandler {
   }
 
   #greet(socket: Socket, address: Address): FramedSocket {
-    const { io, settings, identity } = this.#context;
+    const { io, settings, security } = this.#context;
     const framed = this.#socket = new FramedSocket(io, socket, { bytesMin: RESPONSE_BYTES_MIN, bytesMax: HELLO_BYTES_MAX }, this);
     if (this.#isStopped || address !== this.#address) {
       framed.close(this.#isStopped ? "the connection is no longer needed" : MOVED);
@@ -225,7 +229,30 @@ export class OutgoingConnection implements FrameHandler {
     }
     this.created++;
     this.isPeerRunning = true;
-    framed.closeAfter(settings.helloMs, `no response to the handshake within ${settings.helloMs} ms`);
+    const limitMs = handshakeMs(settings, security);
+    framed.closeAfter(limitMs, `no response to the handshake within ${limitMs} ms`);
+    const problem = certificateProblem(security, this.peerId, address.host, framed.tls);
+    if (problem !== null) this.#refuse(framed, problem);
+    else if (security.provesSecret) this.#proveSecret(framed);
+    else this.#introduce(framed);
+    return framed;
+  }
+
+  #proveSecret(framed: FramedSocket): void {
+    const { io, identity, security } = this.#context;
+    const own = { nodeId: identity.nodeId, nonce: newNonce(io.random("peer nonce")) };
+    this.#request(Challenge, 0, own, (other) => {
+      if (other.nodeId !== this.peerId) return this.#refuse(framed, wrongNode(this.peerId, other.nodeId));
+      const proofs = new Proofs(security.secrets, own, other, framed.tls);
+      this.#request(Proof, 0, { proofs: proofs.ofDialer().map((code) => ({ code })) }, ({ proof }) => {
+        if (proof !== null && proofs.isOfListener(proof)) this.#introduce(framed);
+        else this.#refuse(framed, WRONG_SECRET);
+      }, NOTHING);
+    }, NOTHING);
+  }
+
+  #introduce(framed: FramedSocket): void {
+    const { identity } = this.#context;
     const { directoryId, recoveredSequence } = identity.disk ?? { directoryId: ZERO_UUID, recoveredSequence: 0 };
     const introduction = { ...identity.introduce(), purpose: this.#purpose, receiverId: this.peerId, directoryId, recoveredSequence };
     this.#request(Hello, 0, introduction, (other) => {
@@ -239,10 +266,13 @@ export class OutgoingConnection implements FrameHandler {
         identity.accepted(other);
         return this.#opened(framed, commonVersion(own, other));
       }
-      this.#log("warn", "Cannot connect to another node", problem);
-      framed.close(problem);
+      this.#refuse(framed, problem);
     }, NOTHING);
-    return framed;
+  }
+
+  #refuse(framed: FramedSocket, problem: string): void {
+    this.#log("warn", "Cannot connect to another node", problem);
+    framed.close(problem);
   }
 
   #opened(socket: FramedSocket, version: number): void {
@@ -295,8 +325,14 @@ export class OutgoingConnection implements FrameHandler {
       this.#owner.onClose?.(byPeer);
     }
     for (const { onLost } of lost.values()) onLost();
-    const hint = this.#hasOpened ? "" : ". If this address is for Kafka clients, replace it by the one for other nodes";
-    this.#failed(wasOpen || !byPeer ? why : `${why} during the handshake${hint}`);
+    this.#failed(wasOpen || !byPeer ? why : `${why} during the handshake${this.#hint()}`);
+  }
+
+  /** Returns the likely reasons why the other side has closed the connection during the handshake. */
+  #hint(): string {
+    if (this.#context.security.dial !== undefined) return ". That node may not accept this node's certificate: see its log";
+    if (this.#hasOpened) return "";
+    return ". If this address is for Kafka clients, replace it by the one for other nodes. Otherwise that node may require TLS, or need an upgrade";
   }
 
   /** Schedules the next attempt to connect. Logs the failure if there has been no connection for some time. */

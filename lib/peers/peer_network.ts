@@ -6,6 +6,7 @@
  */
 import { type Address, invariant, type Io } from "../io/mod.ts";
 import type { NodeId } from "../protocol/mod.ts";
+import { NO_SECURITY } from "./authentication.ts";
 import { RoundTrips } from "./round_trips.ts";
 import { ConnectionLog } from "./connection_log.ts";
 import { Identity, type LocalNode } from "./handshake.ts";
@@ -49,6 +50,8 @@ export class PeerNetwork {
       io,
       identity: new Identity(local, () => [local.nodeId, ...this.others], roundTrips),
       settings: all,
+      security: local.security ?? NO_SECURITY,
+      hostOf: (node) => this.#addresses.get(node as NodeId)?.host,
       roundTrips,
       probeDisk: local.probeDisk ?? ((done) => done()),
       log: new ConnectionLog(io.clock),

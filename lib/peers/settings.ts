@@ -1,5 +1,6 @@
 /** Timeouts and limits of the connections between nodes. */
 
+import type { PeerSecurity } from "./authentication.ts";
 import { BASE_ROUND_TRIP_MAX_MS } from "./round_trips.ts";
 
 export interface PeerSettings {
@@ -58,6 +59,11 @@ export const defaultPeerSettings: PeerSettings = {
   snapshotBytesMax: 1 << 30,
   unidentifiedMax: 64,
 };
+
+/** Returns the timeout from the opening of a connection to the end of the handshake. TLS and the proofs take up to four round trips. */
+export function handshakeMs({ helloMs, connectMs }: PeerSettings, { secrets, listen }: PeerSecurity): number {
+  return helloMs + connectMs * (Number(secrets.length > 0) + Number(listen !== undefined));
+}
 
 /** Returns the timeouts for a network with round trips of up to `roundTripMaxMs`. Up to 500 ms, these are the default timeouts. */
 export function peerSettingsFor(roundTripMaxMs: number): Partial<PeerSettings> {

@@ -18,11 +18,14 @@ export const isRefused = (error: unknown): boolean => error instanceof IoFailed 
 export const saysNotRunning = (error: unknown): boolean =>
   error instanceof IoFailed && (error.code === "ECONNREFUSED" || error.code === "ENOTFOUND");
 
+export const tlsProblem = ({ reason }: IoFailed): string =>
+  `TLS has failed: ${reason}. Compare the TLS settings and certificates of both nodes`;
+
 /** Turns the error of a failed connection attempt into an explanation for the operator. */
 export function whyUnreachable(error: unknown): string {
   if (error instanceof DeadlineExceeded) {
     return `no response within ${Math.round(error.budgetMs)} ms. Check the address, and firewalls between the nodes`;
   }
-  if (error instanceof IoFailed) return CAUSES[error.code] ?? error.message;
+  if (error instanceof IoFailed) return error.code === "ETLS" ? tlsProblem(error) : CAUSES[error.code] ?? error.message;
   return String(error);
 }

@@ -190,7 +190,7 @@ describe("what Apache Kafka is started with", () => {
     ["several controllers", "controller.quorum.bootstrap.servers=a:9093,b:9093", "it names several nodes"],
     ["the controller of another cluster", "controller.quorum.bootstrap.servers=a:9093", "would not join that cluster"],
     ["an authorizer", "authorizer.class.name=org.example.Acl", 'accepted is "org.apache.kafka.metadata.authorizer.StandardAuthorizer"'],
-    ["a protocol between nodes", "security.inter.broker.protocol=SSL", "only PLAINTEXT is served"],
+    ["an unknown protocol between nodes", "security.inter.broker.protocol=TLS", "PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL or nothing"],
     ["a class for principals", "principal.builder.class=org.example.Builder", "Barnabas cannot load Java classes"],
     [
       "a SASL listener by the map",
@@ -198,9 +198,9 @@ describe("what Apache Kafka is started with", () => {
       'security protocol "SASL_SSL" is not served',
     ],
     [
-      "an SSL listener for the other nodes",
-      `${WITH_CONTROLLER}\ncontroller.quorum.voters=1@a:9093,2@b:9093,3@c:9093\nlistener.security.protocol.map=CONTROLLER:SSL`,
-      'security protocol "SSL" is not served',
+      "logins between nodes without a secret",
+      `${WITH_CONTROLLER}\ncontroller.quorum.voters=1@a:9093,2@b:9093,3@c:9093\nlistener.security.protocol.map=CONTROLLER:SASL_SSL`,
+      'Give all nodes the same "cluster.secret"',
     ],
     ["several directories", "log.dirs=/a,/b", "Barnabas stores all data in one directory"],
     ["tiered storage", "remote.log.storage.system.enable=true", "Barnabas has no remote storage"],

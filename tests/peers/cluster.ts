@@ -1,7 +1,7 @@
 /** Nodes that exchange Raft messages over the simulated network, without a Raft core. */
 import { resetSync } from "@logtape/logtape";
 import { createMemoryDisk } from "../../lib/io/memory/mod.ts";
-import { PeerNetwork, type PeerNode, type PeerSettings } from "../../lib/peers/mod.ts";
+import { PeerNetwork, type PeerNode, type PeerSecurity, type PeerSettings } from "../../lib/peers/mod.ts";
 import { RaftPeers, sameVoters } from "../../lib/controller/mod.ts";
 import { type NodeId, nodeId, type Uuid, uuidFromBytes } from "../../lib/protocol/mod.ts";
 import type { Message } from "../../lib/raft/mod.ts";
@@ -38,6 +38,7 @@ export interface NodeOptions {
   /** Machine for each node id in the list of nodes. Default: the voters. */
   readonly nodes?: Readonly<Record<number, number>>;
   readonly settings?: Partial<PeerSettings>;
+  readonly security?: PeerSecurity;
 }
 
 export class TestNode {
@@ -56,6 +57,8 @@ export class Cluster {
   readonly log: { readonly event: string; readonly cause?: string }[] = [];
   readonly #machines = new Map<number, Machine>();
   #incarnations = 0;
+  /** Number of machines that `Stranger` has used. */
+  strangers = 0;
 
   constructor() {
     configureLog({ level: "debug", format: "json", write: (line) => this.log.push(JSON.parse(line) as { event: string }) });
@@ -68,13 +71,13 @@ export class Cluster {
   /** Starts a process on a machine. @param number the machine has the name `node<number>`. */
   start(
     number: number,
-    { id = number, clusterId = null, voters = { 1: 1, 2: 2, 3: 3 }, nodes = voters, settings }: NodeOptions = {},
+    { id = number, clusterId = null, voters = { 1: 1, 2: 2, 3: 3 }, nodes = voters, settings, security }: NodeOptions = {},
   ): TestNode {
     const machine = this.machine(number);
     const io = machine.start();
     const ids = Object.keys(voters).map((voter) => nodeId(Number(voter)));
     const local = { nodeId: nodeId(id), incarnationId: uuidOf(++this.#incarnations), clusterId: () => clusterId, voters: sameVoters(ids) };
-    const peers = new RaftPeers(new PeerNetwork(io, local, nodesAt(nodes), settings));
+    const peers = new RaftPeers(new PeerNetwork(io, { ...local, ...security && { security } }, nodesAt(nodes), settings));
     void peers.network.start({ host: machine.name, port: PORT });
     return new TestNode(machine, peers);
   }

@@ -28,7 +28,7 @@ export async function listenWithTls(
     tls.accept(socket, (result) => {
       if (result === null) return;
       if (typeof result === "string") return onFailure?.(remote, result);
-      sessions.set(result.stream, result.session);
+      if (result.session !== undefined) sessions.set(result.stream, result.session);
       result.stream.on("pause", () => result.setReading(false)).on("resume", () => result.setReading(true));
       http.emit("connection", result.stream);
     });

@@ -17,7 +17,8 @@ export interface Tcp {
 /** A connection after its TLS handshake. */
 export interface Secured {
   readonly stream: Duplex;
-  readonly session: TlsSession;
+  /** Absent for a connection without TLS (`TlsServer.allowsPlaintext`). */
+  readonly session?: TlsSession;
   /** Starts or stops reading from the network, where pausing the stream is not enough. */
   setReading(isReading: boolean): void;
   /** Explains an error of the TLS layer. */

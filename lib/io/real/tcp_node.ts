@@ -165,7 +165,7 @@ class NodeSocket implements Socket {
   #secure(secured: Secured): void {
     this.#secured = secured;
     this.#net = secured.stream;
-    this.tls = secured.session;
+    if (secured.session !== undefined) this.tls = secured.session;
     // In TLS 1.3, a client learns only after its handshake that the server has refused its certificate.
     secured.stream.on("error", (error: NodeJS.ErrnoException) => {
       this.#error ??= /^E[A-Z]+$/.test(error.code ?? "") ? error : tlsFailed("use TLS with", this.remote, secured.reasonOf(error));

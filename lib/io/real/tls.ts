@@ -65,6 +65,10 @@ export class TlsAcceptor {
     // Waits for the whole first record, so that the expensive step of the handshake happens in the turn that starts it.
     const onData = (chunk: Buffer) => {
       hello = Buffer.concat([hello, chunk]);
+      if (hello[0] !== HANDSHAKE_RECORD && this.#options.allowsPlaintext) {
+        this.#finish(tcp, { stream: tcp.off("data", onData), reasonOf, setReading() {} });
+        return void tcp.unshift(hello);
+      }
       if (hello[0] !== HANDSHAKE_RECORD) {
         return this.#finish(tcp, "the client does not use TLS. Set its security.protocol to SSL or SASL_SSL, or use https:// for HTTP");
       }

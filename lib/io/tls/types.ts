@@ -31,11 +31,13 @@ export interface TlsServer {
   readonly versions?: readonly ("TLSv1.2" | "TLSv1.3")[];
   /** Names as in Java or OpenSSL. Default: the suites with forward secrecy and authenticated encryption. */
   readonly ciphers?: readonly string[];
+  /** Whether `listen` also accepts connections that do not begin with a TLS handshake. Their sockets have no `tls`. */
+  readonly allowsPlaintext?: boolean;
   /** Called by `listenHttp` for each failed handshake. `listen` reports it to the socket's `onClose` instead. */
   readonly onFailure?: (remote: { readonly host: string; readonly port: number }, reason: string) => void;
 }
 
-export interface TlsClient extends Omit<TlsServer, "clientAuth" | "onFailure"> {
+export interface TlsClient extends Omit<TlsServer, "clientAuth" | "allowsPlaintext" | "onFailure"> {
   /** `host`: the certificate must be trusted and name the host. `chain`: it must be trusted. `none`: any certificate is accepted. */
   readonly verify: "host" | "chain" | "none";
   /** Name to send and to verify. Default: the host of the address. */

@@ -9,6 +9,7 @@ import { http } from "./http.ts";
 import { logs } from "./logs.ts";
 import { messages } from "./messages.ts";
 import { payloads } from "./payloads.ts";
+import { peerHandshake } from "./peer_handshake.ts";
 import { peers } from "./peers.ts";
 import { replies } from "./replies.ts";
 import { settings } from "./settings.ts";
@@ -24,6 +25,7 @@ export const TARGETS: readonly Target[] = [
   commands,
   replies,
   peers,
+  peerHandshake,
   connections,
   http,
 ];

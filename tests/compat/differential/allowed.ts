@@ -111,6 +111,23 @@ export const ALLOWED: readonly Allowed[] = [
     reason: `${SETTINGS}: it has a default in Barnabas`,
   },
   {
+    where: /^DescribeConfigs .*: broker.* configs (ssl|sasl|principal)\.\S+ readOnly$/,
+    kafka: /^false$/,
+    reason: `${SETTINGS}: settings of security cannot be changed through an API`,
+  },
+  {
+    where: /^DescribeConfigs .*: broker.* configs (ssl|sasl)\.\S+ (value|synonyms \S+)$/,
+    kafka: /^(null|absent)$/,
+    barnabas: /^""$|"value":(""|null),"source":5/,
+    reason: `${SETTINGS}: the default is empty in Barnabas, and null in Kafka`,
+  },
+  {
+    where: /^DescribeConfigs .*: broker.* configs \S+\.class configType$/,
+    kafka: /^8$/,
+    barnabas: /^2$/,
+    reason: `${SETTINGS}: the name of a Java class is only text for Barnabas`,
+  },
+  {
     where: /^DescribeConfigs .*: one of an unknown type results .* errorCode$/,
     kafka: /^42$/,
     reason: `${UNLIKE}: only the invalid resource fails`,

@@ -21,6 +21,7 @@ export async function cliPage(): Promise<string> {
 - Colours and progress appear only on terminals. \`--no-color\` or \`NO_COLOR\` disables colours.
 - Commands that delete data ask for confirmation on a terminal. Without a terminal they need \`--yes\`.
 - \`--bootstrap\` or \`BARNABAS_BOOTSTRAP\` selects the cluster.
+- Commands that connect take TLS and logins from \`--command-config FILE\`, \`--profile NAME\` and \`--command-property NAME=VALUE\`: see [secured clusters](security/clients.md).
 - Every command has \`--help\`. \`barnabas completion SHELL\` prints a completion script.
 
 This page is generated from the source code by \`scripts/cli_page.ts\`.
@@ -55,7 +56,7 @@ function page(path: string, command: Command): string {
 }
 
 /** What every command has. */
-const SAID_ABOVE = new Set(["help", "quiet", "no-color"]);
+const SAID_ABOVE = new Set(["help", "quiet", "no-color", "command-config", "profile", "command-property"]);
 
 const sentence = (text: string): string => `${text[0]!.toUpperCase()}${text.slice(1)}.`;
 const cell = (text: string): string => text.replaceAll("|", "\\|").replaceAll("<", "&lt;").replaceAll("*", "\\*");

@@ -13,12 +13,14 @@ export interface KafkaNode {
   readonly controllers: readonly { readonly id: number; readonly port: number }[];
   /** Size of the Java heap, for example "1g". */
   readonly heap: string;
+  /** Further lines of server.properties. They override the others. */
+  readonly settings?: readonly string[];
 }
 
 export const READY = /Kafka Server started/;
 
 /** Formats the data directory. Returns the command that starts the node, which prints `READY` when it serves clients. */
-export async function prepareKafka({ id, directory, port, controllers, heap }: KafkaNode): Promise<readonly string[]> {
+export async function prepareKafka({ id, directory, port, controllers, heap, settings = [] }: KafkaNode): Promise<readonly string[]> {
   const classPath = await javaTools();
   const properties = join(directory, "server.properties");
   const controllerPort = controllers.find((controller) => controller.id === id)!.port;
@@ -42,6 +44,7 @@ export async function prepareKafka({ id, directory, port, controllers, heap }: K
       "group.initial.rebalance.delay.ms=0",
       // Kafka's default. The differential test sets it in Barnabas, and compares the sources of all settings.
       "max.connection.creation.rate=2147483647",
+      ...settings,
     ].join("\n"),
   );
   // By default log4j logs only errors, so the "ready" message would be missing.

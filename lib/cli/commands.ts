@@ -18,6 +18,12 @@ export const COMMANDS: CommandTable = {
     summary: "show and change settings of topics, brokers and groups",
     load: async () => (await import("./config/mod.ts")).configGroup,
   },
+  user: {
+    summary: "list, create and delete users, and change their passwords",
+    load: async () => (await import("./access/user.ts")).userGroup,
+  },
+  acl: { summary: "list, add, remove and check ACLs", load: async () => (await import("./access/acl.ts")).aclGroup },
+  quota: { summary: "list, set and remove client quotas", load: async () => (await import("./access/quota.ts")).quotaGroup },
   cluster: {
     summary: "try out a cluster; show its brokers, quorum, disks, producers and supported APIs",
     load: async () => (await import("./cluster/mod.ts")).clusterGroup,

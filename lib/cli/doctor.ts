@@ -1,6 +1,6 @@
 /** `barnabas doctor`: prints the diagnosis of a node, after it has also checked the advertised addresses from this machine. */
 import { type Diagnosis, type Finding, type Fix, fix, nodesText, withOwnProbes } from "../admin/diagnosis/mod.ts";
-import { ADMIN_URL_FLAG, chosenAdminUrl } from "./admin_url.ts";
+import { ADMIN_URL_FLAG, chosenAdminUrl, getAdmin, LOGIN_ADVICE, problemIn } from "./admin_url.ts";
 import type { Context } from "./framework/context.ts";
 import { command, type CommandTable, isGroup } from "./framework/declare.ts";
 import { causeOf } from "./framework/errors.ts";
@@ -16,6 +16,7 @@ export const doctorCommand = (commands: CommandTable) =>
 Run it where your clients run: it also checks the advertised addresses from this machine.
 
 The exit code is 0 if nothing is wrong, 1 if there are errors or warnings, and 69 if the node does not answer.`,
+    authenticates: true,
     json: "nodes (those that have answered), findings (id, severity, nodes, problem, impact, fixes), notes",
     flags: {
       "url": ADMIN_URL_FLAG,
@@ -27,8 +28,8 @@ The exit code is 0 if nothing is wrong, 1 if there are errors or warnings, and 6
       { command: "barnabas doctor --url kafka-2.example:9644 --json", does: "through another node, for a script" },
     ],
     async run(context, { flags }) {
-      const { io, out, host } = context;
-      const answer = await ask(context, chosenAdminUrl(flags.url, host.env, "restart the node with --admin HOST:PORT"), flags.timeout);
+      const { io, out } = context;
+      const answer = await ask(context, chosenAdminUrl(flags.url, context, "restart the node with --admin HOST:PORT"), flags.timeout);
       if ("problem" in answer) {
         await out.result({ nodes: [], findings: [answer], notes: [] }, () => findingText(out, answer));
         throw new CommandFailed("", ExitCode.unreachable);
@@ -47,8 +48,9 @@ The exit code is 0 if nothing is wrong, 1 if there are errors or warnings, and 6
   });
 
 /** Returns the node's diagnosis, or a finding that explains why there is none. */
-async function ask({ host }: Context, url: string, timeoutMs: number): Promise<Diagnosis | Finding> {
+async function ask(context: Context, url: string, timeoutMs: number): Promise<Diagnosis | Finding> {
   const otherUrl = fix("Give the address of the HTTP admin API (admin.listener) of any node that runs", "barnabas doctor --url HOST:PORT");
+  const logIn = fix(`If the node is secured, ${LOGIN_ADVICE}`, "barnabas doctor --command-config FILE");
   const noAnswer = (problem: string, fixes: readonly Fix[]): Finding => (
     {
       id: "no-answer",
@@ -60,8 +62,9 @@ async function ask({ host }: Context, url: string, timeoutMs: number): Promise<D
     }
   );
   try {
-    const { status, text } = await host.getHttp(`${url}/v1/diagnosis`, timeoutMs);
+    const { status, text } = await getAdmin(context, `${url}/v1/diagnosis`, timeoutMs);
     if (status === 200 && text.startsWith('{"nodeId":')) return JSON.parse(text) as Diagnosis;
+    if (status === 401 || status === 403) return noAnswer(`${url} refuses the request: ${problemIn(status, text) ?? status}`, [logIn]);
     return noAnswer(`${url} answers with status ${status}, but not with a diagnosis: ${text.slice(0, 300).trim()}`, [otherUrl]);
   } catch (error) {
     const cause = causeOf(error);
@@ -73,7 +76,9 @@ async function ask({ host }: Context, url: string, timeoutMs: number): Promise<D
       "If the node hangs or does not start, collect facts for a bug report",
       "barnabas debug bundle --admin none --data DIRECTORY",
     );
-    if (cause === "ECONNRESET") return noAnswer(`${url} has closed the connection. It may be the address for Kafka clients`, [otherUrl]);
+    if (cause === "ECONNRESET") {
+      return noAnswer(`${url} has closed the connection. It may be the address for Kafka clients, or need TLS`, [otherUrl, logIn]);
+    }
     return noAnswer(`No node answers at ${url}: ${cause}`, cause === "ECONNREFUSED" ? [start, otherUrl, report] : [otherUrl, report]);
   }
 }

@@ -1,5 +1,5 @@
 /** `barnabas health`: a readiness check for containers and scripts. Uses HTTP by default, or the Kafka protocol with --bootstrap. */
-import { ADMIN_URL_FLAG, chosenAdminUrl } from "./admin_url.ts";
+import { ADMIN_URL_FLAG, chosenAdminUrl, getAdmin } from "./admin_url.ts";
 import type { Context } from "./framework/context.ts";
 import { command } from "./framework/declare.ts";
 import { causeOf, isKafkaError, unreachable } from "./framework/errors.ts";
@@ -13,6 +13,7 @@ export const healthCommand = command({
   details:
     `Uses the HTTP admin API of a Barnabas node. With --bootstrap, uses the Kafka protocol, which works with any Kafka cluster: the cluster
 is healthy if it responds, has a controller, and all partitions have a leader.`,
+  authenticates: true,
   json: "status (ok or unavailable), reasons",
   flags: {
     "url": ADMIN_URL_FLAG,
@@ -25,7 +26,7 @@ is healthy if it responds, has a controller, and all partitions have a leader.`,
     { command: "barnabas health --bootstrap kafka.example:9092", does: "any Kafka cluster" },
   ],
   async run(context, { flags }) {
-    const url = () => chosenAdminUrl(flags.url, context.host.env, "check the broker with --bootstrap");
+    const url = () => chosenAdminUrl(flags.url, context, "check the broker with --bootstrap");
     const reasons = flags.bootstrap === null ? await byHttp(context, url(), flags.timeout) : await byWire(context);
     const { out } = context;
     await out.result({ status: reasons.length === 0 ? "ok" : "unavailable", reasons }, () => reasons.length === 0 ? "ok\n" : "");
@@ -35,15 +36,30 @@ is healthy if it responds, has a controller, and all partitions have a leader.`,
 });
 
 /** Queries `/readyz` and returns the reasons why the broker is not ready. An empty list means that it is ready. */
-async function byHttp({ host }: Context, url: string, timeoutMs: number): Promise<readonly string[]> {
+async function byHttp(context: Context, url: string, timeoutMs: number): Promise<readonly string[]> {
   const address = `${url}/readyz`;
   try {
-    const { status, text } = await host.getHttp(address, timeoutMs);
+    const { status, text } = await getReadiness(context, address, timeoutMs);
     return status === 200 ? [] : reasonsIn(text) ?? [`"${address}" answers ${status}: is this the admin listener of a Barnabas node?`];
   } catch (error) {
     const cause = causeOf(error);
     const advice = cause === "ECONNRESET" ? "the connection was closed. If this is the Kafka port," : "start the broker, or";
     return [`Cannot reach "${address}": ${cause}: ${advice} set the address of the admin listener with --url`];
+  }
+}
+
+/**
+ * Tries HTTPS too if a node on this machine closes the connection, so that the health check of a container needs no client properties.
+ * That request carries no secret, and does not verify the certificate.
+ */
+async function getReadiness(context: Context, url: string, timeoutMs: number) {
+  try {
+    return await getAdmin(context, url, timeoutMs);
+  } catch (error) {
+    const isClosed = ["ECONNRESET", "UND_ERR_SOCKET"].includes(causeOf(error));
+    if (!isClosed || !/^http:\/\/(?:127\.0\.0\.1|localhost|\[::1\]):/.test(url)) throw error;
+    const unverified = { ...context, clientOptions: { ssl: { verify: "none" } } } as const;
+    return await getAdmin(unverified, url.replace("http:", "https:"), timeoutMs).catch(() => Promise.reject(error));
   }
 }
 

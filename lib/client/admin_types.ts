@@ -1,5 +1,5 @@
 /** Public types of the admin client: its operations with their options and results. */
-import type { Int64 } from "../protocol/mod.ts";
+import type { Acl, AclFilter, Int64, ScramMechanism } from "../protocol/mod.ts";
 import type { KafkaError } from "./errors.ts";
 import type { ClusterNode, OffsetAndMetadata, Position, TopicPartition, TopicView } from "./types.ts";
 
@@ -135,6 +135,29 @@ export interface QuorumDescription {
   readonly observers: readonly QuorumVoter[];
 }
 
+export type { Acl, AclFilter };
+
+/** An ACL to create. By default, the pattern type is `literal`, the host is `*` and the permission is `allow`. */
+export type NewAcl = Pick<Acl, "resourceType" | "resourceName" | "principal" | "operation"> & Partial<Acl>;
+
+export interface User {
+  readonly name: string;
+  readonly credentials: readonly { readonly mechanism: ScramMechanism; readonly iterations: number }[];
+}
+
+/** The clients to which a quota applies. Null stands for each name that has no quota of its own. Only Apache Kafka supports `ip`. */
+export interface QuotaEntity {
+  readonly user?: string | null;
+  readonly clientId?: string | null;
+  readonly ip?: string | null;
+}
+
+export interface Quota {
+  readonly entity: QuotaEntity;
+  /** The limits by Kafka's names, for example `producer_byte_rate`. */
+  readonly values: Readonly<Record<string, number>>;
+}
+
 export interface AdminApi extends AsyncDisposable {
   createTopics(
     topics: readonly NewTopic[],
@@ -215,5 +238,18 @@ export interface AdminApi extends AsyncDisposable {
   ): Promise<readonly PartitionOutcome<readonly PartitionTransaction[]>[]>;
   /** Aborts a hanging transaction in one partition. Never use it for other transactions: their other partitions would stay open. */
   abortTransaction(transaction: PartitionTransaction): Promise<Outcome<void>>;
+  /** Lists the users that have SCRAM credentials. */
+  listUsers(): Promise<readonly User[]>;
+  /** Sets the password for both SCRAM mechanisms. Creates the user if necessary. */
+  setPassword(user: string, password: string): Promise<void>;
+  /** Deletes all credentials of the users. Their ACLs and quotas stay. */
+  deleteUsers(names: readonly string[]): Promise<ReadonlyMap<string, Outcome<void>>>;
+  listAcls(filter?: AclFilter): Promise<readonly Acl[]>;
+  createAcls(acls: readonly NewAcl[]): Promise<readonly Outcome<void>[]>;
+  /** Deletes the ACLs that match each filter, and returns them. An empty filter matches all. */
+  deleteAcls(filters: readonly AclFilter[]): Promise<readonly Outcome<readonly Acl[]>[]>;
+  listQuotas(): Promise<readonly Quota[]>;
+  /** Sets limits, and removes those whose value is null. Other limits of the entity stay. */
+  alterQuotas(entity: QuotaEntity, values: Readonly<Record<string, number | null>>): Promise<void>;
   close(): Promise<void>;
 }

@@ -11,6 +11,7 @@ import { Connection, type ConnectionOwner } from "./connection.ts";
 import { KafkaError } from "./errors.ts";
 import { addressText, type ClientSettings } from "./options.ts";
 import { backoffMs } from "./retry.ts";
+import type { ClientCredentials } from "./security/credentials.ts";
 import type { CallOptions } from "./types.ts";
 import { commonVersion } from "./versions.ts";
 
@@ -22,6 +23,7 @@ const QUEUED_MAX = 10_000;
 export interface ChannelContext {
   readonly io: Io;
   readonly settings: ClientSettings;
+  readonly credentials: ClientCredentials;
   readonly softwareVersion: string;
   readonly log: Log;
   /** Called when a connection cannot be opened or was closed. The broker's address may have changed. */
@@ -31,6 +33,7 @@ export interface ChannelContext {
 export class BrokerChannel implements ConnectionOwner {
   readonly io: Io;
   readonly clientId: string;
+  readonly credentials: ClientCredentials;
   readonly softwareVersion: string;
   readonly #context: ChannelContext;
   readonly #settings: ClientSettings;
@@ -60,6 +63,7 @@ export class BrokerChannel implements ConnectionOwner {
     this.io = context.io;
     this.#settings = context.settings;
     this.clientId = context.settings.clientId;
+    this.credentials = context.credentials;
     this.softwareVersion = context.softwareVersion;
     this.#label = label;
     this.#address = address;
@@ -98,7 +102,7 @@ export class BrokerChannel implements ConnectionOwner {
       return await this.io.deadlines.guard(deadline, this.#name, this.#open());
     } catch (error) {
       if (!(error instanceof DeadlineExceeded)) throw error;
-      throw connectFailure(this.#name, this.#isAdvertised, error);
+      throw connectFailure(this.#name, this.#isAdvertised, error, this.credentials.usesTls);
     }
   }
 
@@ -155,6 +159,7 @@ export class BrokerChannel implements ConnectionOwner {
     }
     const now = this.io.clock.mono();
     if (now < this.#throttledUntil) return;
+    if (connection.needsLogin(now)) return connection.logInAgain(this.#settings.connectTimeoutMs);
     for (const call of this.#queued) {
       if (connection.inFlight >= IN_FLIGHT_MAX || connection.isBackedUp) return;
       this.#queued.delete(call);
@@ -225,7 +230,7 @@ export class BrokerChannel implements ConnectionOwner {
       this.#backOff();
       this.#context.onUnreachable();
       if (cause instanceof KafkaError && !cause.retriable) throw cause;
-      throw connectFailure(name, this.#isAdvertised, cause);
+      throw connectFailure(name, this.#isAdvertised, cause, this.credentials.usesTls);
     }
     if (this.#closed !== null) {
       connection.close(this.#closed);

@@ -4,10 +4,28 @@
  */
 import type { Deadline, TimerHandle } from "../io/mod.ts";
 import { type Api, decodeResponse, EncodeError, encodeRequest, type Writer } from "../protocol/mod.ts";
-import type { Connection, PendingRequest } from "./connection.ts";
 import { KafkaError } from "./errors.ts";
 import type { CallOptions } from "./types.ts";
-import { commonVersion } from "./versions.ts";
+import { commonVersion, type ServedVersions } from "./versions.ts";
+
+/** A request that waits for its response. */
+export interface PendingRequest {
+  /** API name and version for error messages: `Produce v11`. */
+  readonly title: string;
+  /**
+   * Decodes the response. `frame` excludes the length prefix. The buffer is not reused, so the decoded response may contain views of it.
+   * @throws {DecodeError} if the response is malformed; the connection is then closed.
+   */
+  onReply(frame: Uint8Array, correlationId: number): void;
+  /** Called if the connection closes before the response arrives. The broker may have executed the request. */
+  onLost(why: KafkaError): void;
+}
+
+/** The part of an open connection that a call uses. */
+interface Connection {
+  readonly versions: ServedVersions;
+  send(encode: (correlationId: number, writer: Writer) => readonly Uint8Array[], pending: PendingRequest | null): void;
+}
 
 /** The part of a `Call` that does not depend on the API. */
 export interface AnyCall {

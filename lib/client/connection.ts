@@ -4,30 +4,28 @@
  */
 import { type Address, type Deadline, type Io, type Socket, type SocketHandler } from "../io/mod.ts";
 import { ApiVersions, encodeRequest, FrameSplitter, readInt32, RESPONSE_BYTES_MIN, Writer } from "../protocol/mod.ts";
+import { Call, type PendingRequest } from "./call.ts";
 import { KafkaError } from "./errors.ts";
 import { RequestWriter } from "./request_writer.ts";
+import type { ClientCredentials } from "./security/credentials.ts";
+import { logIn, type LoginContext } from "./security/login.ts";
+import type { SaslSettings } from "./security/settings.ts";
 import { type BrokerVersions, negotiate, type ServedVersions } from "./versions.ts";
 
 /** Minimum and maximum length of a response in bytes. Any other length closes the connection, because the data must be malformed. */
 const REPLY_FRAMES = { bytesMin: RESPONSE_BYTES_MIN, bytesMax: 128 * 1024 * 1024 };
-
-/** A request that waits for its response. */
-export interface PendingRequest {
-  /** API name and version for error messages: `Produce v11`. */
-  readonly title: string;
-  /**
-   * Decodes the response. `frame` excludes the length prefix. The buffer is not reused, so the decoded response may contain views of it.
-   * @throws {DecodeError} if the response is malformed; the connection is then closed.
-   */
-  onReply(frame: Uint8Array, correlationId: number): void;
-  /** Called if the connection closes before the response arrives. The broker may have executed the request. */
-  onLost(why: KafkaError): void;
-}
+/** Share of a session's lifetime after which the client logs in again, as in Java's client. */
+const SESSION_SHARE = 0.85;
+/** Leaves time for requests between the logins of very short sessions. */
+const LOGIN_INTERVAL_MS_MIN = 100;
+const LOGIN_HINT =
+  ` before the first response. If the listener requires a login, set "sasl" (security.protocol SASL_SSL or SASL_PLAINTEXT)`;
 
 export interface ConnectionOwner {
   readonly io: Io;
   readonly clientId: string;
   readonly softwareVersion: string;
+  readonly credentials: ClientCredentials;
   /** Called when the connection can accept more requests. */
   onProgress(): void;
   onClosed(connection: Connection, why: KafkaError): void;
@@ -45,6 +43,11 @@ export class Connection {
   #nextCorrelationId = 0;
   #closed: KafkaError | null = null;
   #versions: BrokerVersions = { apis: new Map(), features: new Map() };
+  /** Monotonic time from which the next request needs a new login (KIP-368). */
+  #loginDueAt = Infinity;
+  #isLoggingIn = false;
+  /** Whether the connection is open for requests, has no login, and the broker has answered none of them. */
+  #mayLackLogin = false;
 
   private constructor(owner: ConnectionOwner, name: string, socket: Socket) {
     this.#owner = owner;
@@ -55,31 +58,35 @@ export class Connection {
   }
 
   /**
-   * Connects and negotiates API versions.
+   * Connects, negotiates API versions and logs in.
    * @throws {KafkaError} `NETWORK_EXCEPTION`, or the error code of the broker.
    * @throws {IoFailed}
    * @throws {DeadlineExceeded}
    */
   static async open(owner: ConnectionOwner, address: Address, name: string, deadline: Deadline): Promise<Connection> {
     let connection: Connection | null = null;
-    await owner.io.net.dial(address, (socket): SocketHandler => {
+    const { credentials } = owner;
+    const tls = credentials.usesTls ? await credentials.tls(deadline) : undefined;
+    const accept = (socket: Socket): SocketHandler => {
       const opened = connection = new Connection(owner, name, socket);
       return {
         onData: (chunk) => opened.#onData(chunk),
         onDrain: () => opened.#writer.onDrain(),
-        onClose: (error) =>
-          opened.close(new KafkaError("NETWORK_EXCEPTION", `Connection to ${name} was closed`, { cause: error ?? undefined })),
+        onClose: (error) => opened.#onClose(error),
       };
-    }, deadline);
+    };
+    await owner.io.net.dial(address, accept, deadline, tls);
     const opened = connection as Connection | null;
     if (opened === null) throw new KafkaError("NETWORK_EXCEPTION", `Cannot connect to ${name}: the socket did not open`);
     try {
       opened.#versions = await owner.io.deadlines.guard(deadline, name, negotiate((version) => opened.#requestVersions(version)));
+      if (credentials.sasl === null) opened.#mayLackLogin = true;
+      else await opened.#logIn(credentials.sasl, deadline);
       // The owner does not know this connection yet, so it has ignored `onClosed`.
       if (opened.#closed !== null) throw opened.#closed;
       return opened;
     } catch (error) {
-      opened.close(new KafkaError("NETWORK_EXCEPTION", `Cannot negotiate API versions with ${name}`, { cause: error }));
+      opened.close(new KafkaError("NETWORK_EXCEPTION", `Cannot open the connection to ${name}`, { cause: error }));
       throw error;
     }
   }
@@ -103,6 +110,24 @@ export class Connection {
 
   get isBackedUp(): boolean {
     return this.#writer.isBackedUp;
+  }
+
+  /** Returns whether requests must wait for `logInAgain`, because the session ends soon. */
+  needsLogin(nowMs: number): boolean {
+    return nowMs >= this.#loginDueAt;
+  }
+
+  /**
+   * Starts a new login if no request is in flight. Calls the owner's `onProgress` afterward. A failure closes the connection. The login of
+   * the next connection then shows whether the failure is permanent.
+   */
+  logInAgain(timeoutMs: number): void {
+    if (this.#isLoggingIn || this.#inFlight.size > 0) return;
+    this.#isLoggingIn = true;
+    this.#logIn(this.#owner.credentials.sasl!, this.#owner.io.deadlines.in("log in", timeoutMs)).then(() => {
+      this.#isLoggingIn = false;
+      this.#owner.onProgress();
+    }, (cause) => this.close(new KafkaError("NETWORK_EXCEPTION", `Cannot renew the login to ${this.#name}: ${cause}`, { cause })));
   }
 
   /**
@@ -131,6 +156,25 @@ export class Connection {
     this.#owner.onClosed(this, why);
   }
 
+  async #logIn(sasl: SaslSettings, deadline: Deadline): Promise<void> {
+    const { io, credentials, clientId } = this.#owner;
+    const name = this.#name;
+    const call: LoginContext["call"] = (api, draft, options) => {
+      if (this.#closed !== null) return Promise.reject(this.#closed);
+      const request = new Call(api, draft, options, true, () => {});
+      request.sendOn(this, name, clientId, io.clock.mono());
+      return request.result;
+    };
+    const lifetimeMs = await io.deadlines.guard(deadline, name, logIn({ io, credentials, name, deadline, call }, sasl));
+    this.#loginDueAt = lifetimeMs > 0 ? io.clock.mono() + Math.max(LOGIN_INTERVAL_MS_MIN, lifetimeMs * SESSION_SHARE) : Infinity;
+  }
+
+  #onClose(error: Error | null): void {
+    // A listener with SASL answers ApiVersions, and closes the connection at the first other request.
+    const hint = this.#mayLackLogin && this.#inFlight.size > 0 ? LOGIN_HINT : "";
+    this.close(new KafkaError("NETWORK_EXCEPTION", `Connection to ${this.#name} was closed${hint}`, { cause: error ?? undefined }));
+  }
+
   #onData(chunk: Uint8Array): void {
     try {
       this.#reader.push(chunk);
@@ -146,6 +190,7 @@ export class Connection {
     // Remove the request only after its response was decoded. If decoding throws, the request fails together with the others.
     pending.onReply(frame, correlationId);
     this.#inFlight.delete(correlationId);
+    this.#mayLackLogin = false;
     this.#owner.onProgress();
   }
 

@@ -10,13 +10,17 @@ export interface Candidate {
   connect(deadline: Deadline): Promise<unknown>;
 }
 
-/** Returns the candidate that connects first. @throws {KafkaError} if all candidates fail: the error of the one that failed last. */
+/**
+ * Returns the candidate that connects first.
+ * @throws {KafkaError} if all candidates fail: an error that is not retriable, such as a wrong password, or else the last error.
+ */
 export function firstConnected<C extends Candidate>(timers: Timers, candidates: readonly C[], deadline: Deadline): Promise<C> {
   return new Promise((resolve, reject) => {
     let started = 0;
     let failed = 0;
     let timer: Timer | null = null;
     let isDone = false;
+    let refusal: KafkaError | null = null;
     const finish = (settle: () => void) => {
       isDone = true;
       timer?.cancel();
@@ -33,7 +37,8 @@ export function firstConnected<C extends Candidate>(timers: Timers, candidates: 
         (error) => {
           failed++;
           if (isDone) return;
-          if (failed === candidates.length) return finish(() => reject(error));
+          if (error instanceof KafkaError && !error.retriable) refusal = error;
+          if (failed === candidates.length) return finish(() => reject(refusal ?? error));
           startNext();
         },
       );

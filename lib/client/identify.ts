@@ -1,6 +1,6 @@
 /** Finds out which broker answers at an address. Never follows the metadata, which could lead to another broker. */
 import { DeadlineExceeded, type Io } from "../io/mod.ts";
-import { DescribeCluster, DescribeConfigs } from "../protocol/mod.ts";
+import { DescribeCluster, DescribeConfigs, errorName } from "../protocol/mod.ts";
 import { RESOURCE_TYPE } from "./admin/configs.ts";
 import { reasonOf } from "./connect_failure.ts";
 import { KafkaError } from "./errors.ts";
@@ -8,8 +8,8 @@ import { openCluster } from "./pool.ts";
 import type { Cluster } from "./types.ts";
 
 export type BrokerIdentity =
-  /** `nodeId` is null if the broker has none of the expected ids. */
-  | { readonly ok: true; readonly clusterId: string; readonly nodeId: number | null }
+  /** `nodeId` is null if the broker has none of the expected ids, and `hidden` if its ACLs deny the question. */
+  | { readonly ok: true; readonly clusterId: string; readonly nodeId: number | null | "hidden" }
   | { readonly ok: false; readonly cause: string };
 
 /**
@@ -30,6 +30,8 @@ export async function identifyBroker(io: Io, address: string, nodeIds: readonly 
     cluster = openCluster(io, { bootstrapServers: address, clientId: "barnabas-doctor", connectTimeoutMs: timeoutMs });
     const { clusterId } = await cluster.call("any", DescribeCluster, { includeClusterAuthorizedOperations: false }, options);
     const { results } = await cluster.call("any", DescribeConfigs, { resources }, options);
+    const isHidden = results.some(({ errorCode }) => errorName(errorCode) === "CLUSTER_AUTHORIZATION_FAILED");
+    if (isHidden) return { ok: true, clusterId, nodeId: "hidden" };
     const own = results.find(({ errorCode }) => errorCode === 0);
     return { ok: true, clusterId, nodeId: own === undefined ? null : Number(own.resourceName) };
   } catch (error) {

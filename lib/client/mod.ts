@@ -8,5 +8,7 @@ export { openCluster } from "./pool.ts";
 export { openProducer } from "./producer/mod.ts";
 export { murmur2, partitionOfHash } from "./producer/murmur2.ts";
 export { atController, atCoordinator } from "./routes.ts";
+export { ClientCredentials } from "./security/credentials.ts";
+export type * from "./security/types.ts";
 export type * from "./admin_types.ts";
 export type * from "./types.ts";

@@ -13,6 +13,7 @@ import { BrokerChannel, type ChannelContext } from "./broker_channel.ts";
 import { MetadataCache } from "./metadata.ts";
 import { addressOf, type ClientSettings, clientSettings } from "./options.ts";
 import { retry, type RetryClock } from "./retry.ts";
+import { ClientCredentials } from "./security/credentials.ts";
 import type { CallOptions, ClientOptions, Cluster, ClusterNode, Target, TopicView } from "./types.ts";
 
 /** First version of Metadata that can list topics without creating missing ones (KIP-204). */
@@ -22,7 +23,7 @@ type ChannelName = NonNullable<CallOptions["channel"]>;
 
 /** Creates the pool without connecting. The first request opens a connection. @throws {KafkaError} `INVALID_CONFIG` */
 export function openCluster(io: Io, options: ClientOptions): Cluster {
-  return new Pool(io, clientSettings(options));
+  return new Pool(io, clientSettings(options), new ClientCredentials(io, options));
 }
 
 class Pool implements Cluster {
@@ -39,13 +40,14 @@ class Pool implements Cluster {
   readonly #retryClock: RetryClock;
   #closed: KafkaError | null = null;
 
-  constructor(io: Io, settings: ClientSettings) {
+  constructor(io: Io, settings: ClientSettings, credentials: ClientCredentials) {
     this.#io = io;
     this.options = settings;
     this.#bootstrap = settings.bootstrapServers.map(addressOf);
     this.#context = {
       io,
       settings,
+      credentials,
       softwareVersion: VERSION,
       log: logOf("client"),
       onUnreachable: () => {
@@ -157,6 +159,7 @@ class Pool implements Cluster {
     for (const channel of this.#channels.values()) channel.close(this.#closed);
     for (const end of this.#pauses) end(this.#closed);
     this.#pauses.clear();
+    this.#context.credentials.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -5,10 +5,15 @@
 import type { Deadline } from "../io/deadline.ts";
 import type { KafkaError } from "./errors.ts";
 import type { Api, CompressionType, Int64, RecordHeader } from "../protocol/mod.ts";
+import type { SaslOptions, SslOptions } from "./security/types.ts";
 
 export interface ClientOptions {
   /** One or more `host:port`, as a list or separated by commas. */
   readonly bootstrapServers: string | readonly string[];
+  /** Encrypts the connections with TLS. `true` trusts the public authorities. */
+  readonly ssl?: boolean | SslOptions;
+  /** Logs in with a password or a token. */
+  readonly sasl?: SaslOptions;
   /** Name of the client in requests and broker logs. Default `"barnabas"`. */
   readonly clientId?: string;
   /** Timeout for each request. Also limits the total duration of an `Admin` call, including retries. Default 30 000. */
@@ -79,7 +84,7 @@ export interface CallOptions {
  * respects throttle times. Callers must check the error codes inside responses.
  */
 export interface Cluster extends AsyncDisposable {
-  readonly options: Required<Omit<ClientOptions, "bootstrapServers">> & { readonly bootstrapServers: readonly string[] };
+  readonly options: Required<Omit<ClientOptions, "bootstrapServers" | "ssl" | "sasl">> & { readonly bootstrapServers: readonly string[] };
   /** Number of connections so far that were lost or could not be opened. */
   readonly connectionFailures: number;
   /** Connects to any broker and loads the list of brokers. Retries until the deadline. @throws {KafkaError} */

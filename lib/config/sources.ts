@@ -68,8 +68,8 @@ const VARIABLES: readonly (readonly [RegExp, { readonly group: string; readonly 
   [/^KAFKA_(?:LOG4J_OPTS|LOG4J_LOGGERS|TOOLS_LOG4J_LOGLEVEL)$/, LOG4J],
   // Version and directory of an installed Kafka.
   [/^KAFKA_(?:VERSION|HOME)$/, null],
-  // Only the other `barnabas` commands use these addresses, not `serve`.
-  [/^BARNABAS_(?:BOOTSTRAP|ADMIN_URL)$/, null],
+  // Only the other `barnabas` commands use these variables, not `serve`.
+  [/^BARNABAS_(?:BOOTSTRAP|ADMIN_URL|COMMAND_CONFIG|PROFILE|CONFIG_DIR|PASSWORD)$/, null],
   // Kubernetes sets these variables for services with the name "kafka" or "barnabas".
   [/^(?:KAFKA|BARNABAS)(?:_\w+)?_(?:SERVICE_(?:HOST|PORT(?:_\w+)?)|PORT(?:_\d+_(?:TCP|UDP)(?:_(?:PROTO|PORT|ADDR))?)?)$/, null],
 ];

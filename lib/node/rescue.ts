@@ -29,6 +29,8 @@ export interface RescuePlan {
   readonly lostNodes: readonly number[];
   /** The addresses at which the lost nodes have served clients. */
   readonly lostAddresses: readonly string[];
+  /** The part of `lostAddresses` that needs TLS or a login. */
+  readonly securedAddresses: readonly string[];
   readonly partitions: readonly RescuedPartition[];
 }
 
@@ -53,7 +55,9 @@ export function planRescue(io: Io, directory: string): Promise<RescuePlan> {
     const lostNodes = storage.identity.voters!.filter((other) => other !== id);
     const endpoints = lostNodes.flatMap((other) => state.brokers.get(nodeId(other))?.endpoints ?? []);
     const lostAddresses = [...new Set(endpoints.map(({ host, port }) => formatAddress(host, port)))];
-    return { nodeId: id, clusterId: state.clusterId, lostNodes, lostAddresses, partitions };
+    const secured = endpoints.filter(({ securityProtocol }) => securityProtocol !== "PLAINTEXT");
+    const securedAddresses = [...new Set(secured.map(({ host, port }) => formatAddress(host, port)))];
+    return { nodeId: id, clusterId: state.clusterId, lostNodes, lostAddresses, securedAddresses, partitions };
   });
 }
 

@@ -129,9 +129,9 @@ export async function runWith(world: World, ...args: readonly string[]): Promise
     },
     close: async () => undefined,
   });
-  const open: OpenContext = ({ out, common, interrupted }) => {
+  const open: OpenContext = ({ out, common, clientOptions, interrupted }) => {
     const clients = clientsOf(common.bootstrap ?? "", common.timeout ?? 0);
-    return { host, io, out, common, interrupted, clientsOf, clients };
+    return { host, io, out, common, clientOptions, interrupted, clientsOf, clients };
   };
   const running = world.command === undefined
     ? commandLine(host, world.isReal ? undefined : open)

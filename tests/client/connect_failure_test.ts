@@ -7,7 +7,8 @@ import { type Script, ScriptedBroker, topicRow } from "./scripted_broker.ts";
 
 /** Much shorter than all other timeouts: `connect` may not wait for those. */
 const connectTimeoutMs = 1_000;
-const LISTENER = "Check that the port belongs to a Kafka listener without TLS and SASL";
+const LISTENER = String
+  .raw`Check that the port belongs to a Kafka listener\. If that uses TLS, set "ssl" \(security.protocol SSL or SASL_SSL\)`;
 
 // The errors describe how far a client has come when its time is over.
 let clock: Disposable;

@@ -49,7 +49,7 @@ export function probeOf({ node, clusterId, isForwarding }: Advertised, found: Br
   if (!found.ok) return { outcome: "unreachable", detail: `does not answer (${found.cause})` };
   if (found.clusterId !== clusterId) return { outcome: "misdirected", detail: `leads to another cluster, "${found.clusterId}"` };
   // On a forwarding listener, any node can serve the client.
-  if (found.nodeId === node || isForwarding) return { outcome: "ok", detail: "works" };
+  if (found.nodeId === node || found.nodeId === "hidden" || isForwarding) return { outcome: "ok", detail: "works" };
   return { outcome: "misdirected", detail: `leads to ${found.nodeId === null ? "another node" : `node ${found.nodeId}`}` };
 }
 

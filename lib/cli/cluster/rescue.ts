@@ -1,4 +1,6 @@
 /** `barnabas cluster rescue`: makes the last surviving node a working cluster. Works on the data directory of the stopped node. */
+import { parseAddress } from "../../config/mod.ts";
+import { DeadlineExceeded, type Io, IoFailed } from "../../io/mod.ts";
 import { planRescue, rescue as rescueDirectory, type RescuePlan } from "../../node/mod.ts";
 import { CorruptLog, DataDirectoryRefused } from "../../storage/mod.ts";
 import { confirm } from "../framework/confirm.ts";
@@ -23,7 +25,7 @@ acknowledged ones. Start it with the same settings as before, and the other node
 They copy its data, and then count as replicas and voters again. A node that returns with its old directory
 removes the records that the rescued node lacks.`,
   isDestructive: true,
-  json: "nodeId, clusterId, lostNodes, lostAddresses, and partitions with topic, partition, state and endOffset",
+  json: "nodeId, clusterId, lostNodes, lostAddresses, securedAddresses, and partitions with topic, partition, state and endOffset",
   flags: {
     "data": { type: "string", value: "DIRECTORY", default: "./data", help: "data directory of the surviving node", completes: "directory" },
     "dry-run": { type: "boolean", help: "only show what may be lost" },
@@ -59,8 +61,10 @@ async function run(context: Context, directory: string, isDryRun: boolean): Prom
 }
 
 /** Fails if another node of the cluster answers. It has data, and may belong to a working majority whose records a rescue would remove. */
-async function refuseIfOthersRun({ clientsOf }: Context, { lostAddresses, clusterId }: RescuePlan): Promise<void> {
+async function refuseIfOthersRun({ io, clientsOf }: Context, { lostAddresses, securedAddresses, clusterId }: RescuePlan): Promise<void> {
   const isRunning = async (address: string): Promise<boolean> => {
+    // Without credentials, a secured broker does not reveal its cluster.
+    if (securedAddresses.includes(address)) return await acceptsConnections(io, address);
     const clients = clientsOf(address, PROBE_MS);
     try {
       return (await (await clients.admin()).describeCluster()).clusterId === clusterId;
@@ -78,6 +82,18 @@ async function refuseIfOthersRun({ clientsOf }: Context, { lostAddresses, cluste
     `Cannot rescue: other nodes of this cluster still run, at ${running.join(", ")}. If they are a majority, just start this node. ` +
       "Otherwise stop them, and rescue the node with the most records",
   );
+}
+
+async function acceptsConnections(io: Io, address: string): Promise<boolean> {
+  const parsed = parseAddress(address);
+  if (!parsed.ok) return false;
+  try {
+    (await io.net.dial(parsed.value, () => ({ onData() {}, onDrain() {}, onClose() {} }), io.deadlines.in("probe", PROBE_MS))).destroy();
+    return true;
+  } catch (error) {
+    if (error instanceof IoFailed || error instanceof DeadlineExceeded) return false;
+    throw error;
+  }
 }
 
 function report(out: Output, { nodeId, clusterId, partitions }: RescuePlan): string {

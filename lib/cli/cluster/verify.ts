@@ -1,9 +1,7 @@
 /** `barnabas cluster verify`: compares the replicas of all partitions through the HTTP admin API. */
-import { ADMIN_URL_FLAG, chosenAdminUrl } from "../admin_url.ts";
-import type { Context } from "../framework/context.ts";
+import { ADMIN_URL_FLAG, chosenAdminUrl, getJson } from "../admin_url.ts";
 import { command } from "../framework/declare.ts";
-import { causeOf } from "../framework/errors.ts";
-import { CommandFailed, ExitCode } from "../framework/exit.ts";
+import { CommandFailed } from "../framework/exit.ts";
 import { counted } from "../framework/values.ts";
 
 interface Finding {
@@ -30,6 +28,7 @@ export const verify = command({
 by design, so they are only checked for damage. Uses the HTTP admin API of one node.
 
 The exit code is 0 if all replicas are intact and equal at the end, 1 if not, and 69 if the node does not answer.`,
+  authenticates: true,
   json: "partitions, offsets, findings (topic, partition, node, kind: repaired, damaged, different or unchecked, detail)",
   flags: {
     "url": ADMIN_URL_FLAG,
@@ -41,15 +40,15 @@ The exit code is 0 if all replicas are intact and equal at the end, 1 if not, an
     { command: "barnabas cluster verify orders --url kafka-2.example:9644", does: "one topic, through another node" },
   ],
   async run(context, { flags, args }) {
-    const { out, host } = context;
-    const url = chosenAdminUrl(flags.url, host.env, "restart the node with --admin HOST:PORT");
+    const { out } = context;
+    const url = chosenAdminUrl(flags.url, context, "restart the node with --admin HOST:PORT");
     const query = new URLSearchParams(args.topic === null ? {} : { topic: args.topic });
     let partitions = 0, offsets = 0;
     // A long partition may repeat a finding in each of its parts.
     const distinct = new Map<string, Finding>();
     for (let page: Page | null = null; page?.nextCursor !== null;) {
       if (page !== null) query.set("cursor", page.nextCursor);
-      page = await pageAt(context, `${url}/v1/verification?${query}`, flags.timeout);
+      page = await getJson<Page>(context, `${url}/v1/verification?${query}`, flags.timeout, "partitionCount");
       partitions += page.partitionCount;
       offsets += page.offsetCount;
       for (const finding of page.findings) distinct.set(JSON.stringify(finding), finding);
@@ -69,16 +68,3 @@ The exit code is 0 if all replicas are intact and equal at the end, 1 if not, an
     if (problems > 0) throw new CommandFailed("");
   },
 });
-
-async function pageAt({ host }: Context, url: string, timeoutMs: number): Promise<Page> {
-  const { origin } = new URL(url);
-  const { status, text } = await host.getHttp(url, timeoutMs).catch((error: unknown) => {
-    const advice = "start the broker, or set the address of the admin listener with --url";
-    throw new CommandFailed(`Cannot reach "${origin}": ${causeOf(error)}: ${advice}`, ExitCode.unreachable);
-  });
-  if (status === 200 && text.startsWith('{"partitionCount":')) return JSON.parse(text) as Page;
-  const detail = /"detail":("(?:[^"\\]|\\.)*")/.exec(text)?.[1];
-  throw new CommandFailed(
-    detail === undefined ? `"${origin}" answers ${status}: is this the admin listener of a Barnabas node?` : JSON.parse(detail) as string,
-  );
-}

@@ -4,7 +4,8 @@
  */
 import { brokerSettings, topicSettings } from "../../config/mod.ts";
 import type { AdminApi } from "../../client/mod.ts";
-import type { Context } from "../framework/context.ts";
+import { loadClientConfig } from "../framework/client_config.ts";
+import type { Clients, Context } from "../framework/context.ts";
 import { type Argument, type Command, type CommandTable, type Completes, type Flags, flagsOf, isGroup } from "../framework/declare.ts";
 
 export interface Candidates {
@@ -40,7 +41,7 @@ async function ofCommand(context: Context, command: Command, words: readonly str
   const flags = flagsOf(command);
   const typed = words.at(-1) ?? "";
   const before = walked(flags, words.slice(0, -1));
-  const ask: Ask = { context, bootstrap: before.given.get("bootstrap") };
+  const ask: Ask = { context, given: before.given };
   if (before.waiting !== null) return await ofFlag(ask, flags, before.waiting, "");
   const at = typed.indexOf("=");
   if (typed.startsWith("--") && at > 0) return await ofFlag(ask, flags, typed.slice(2, at), typed.slice(0, at + 1));
@@ -89,7 +90,7 @@ function argumentAt(all: readonly Argument[], index: number): Argument | undefin
 
 interface Ask {
   readonly context: Context;
-  readonly bootstrap: string | undefined;
+  readonly given: Walked["given"];
 }
 
 async function ofFlag(ask: Ask, flags: Flags, name: string, prefix: string): Promise<Candidates> {
@@ -123,14 +124,20 @@ async function ofKind(ask: Ask, kind: Completes, meaning: string, prefix: string
 }
 
 /** Runs a query against the cluster. Returns an empty list on failure, because tab completion must not print errors. */
-async function asked<T>({ context, bootstrap }: Ask, question: (admin: AdminApi) => Promise<readonly T[]>): Promise<readonly T[]> {
-  const clients = context.clientsOf(bootstrap ?? (context.host.env["BARNABAS_BOOTSTRAP"] || "127.0.0.1:9092"), CLUSTER_WAIT_MS);
+async function asked<T>({ context, given }: Ask, question: (admin: AdminApi) => Promise<readonly T[]>): Promise<readonly T[]> {
+  let clients: Clients | undefined;
   try {
+    // Completion must not ask for a password.
+    const { env, options } = await loadClientConfig({ ...context.host, isInTerminal: false }, {
+      "command-config": given.get("command-config") ?? null,
+      "profile": given.get("profile") ?? null,
+    });
+    clients = context.clientsOf(given.get("bootstrap") ?? (env["BARNABAS_BOOTSTRAP"] || "127.0.0.1:9092"), CLUSTER_WAIT_MS, options);
     return await question(await clients.admin());
   } catch (error) {
     if (error instanceof Error) return [];
     throw error;
   } finally {
-    await clients.close();
+    await clients?.close();
   }
 }

@@ -3,7 +3,7 @@
  * data directory directly, so the command also works if the broker hangs or does not start. The archive contains no records and no secrets.
  */
 import { NodeSettings, parseAddress } from "../../config/mod.ts";
-import { adminUrl } from "../admin_url.ts";
+import { adminUrl, getAdmin, givenUrl } from "../admin_url.ts";
 import type { Context } from "../framework/context.ts";
 import { listData } from "./data_listing.ts";
 import { command } from "../framework/declare.ts";
@@ -24,6 +24,7 @@ export const debugBundleCommand = command({
   summary: "collect information for troubleshooting in one archive",
   details: "Contains version, settings without secrets, diagnosis, metrics, recent log lines, topics and groups, if the node responds,\n" +
     "and names and sizes of the files in the data directory. Contains no records. Also works when the node is down.",
+  authenticates: true,
   json: "the archive's path, its files, and the information that is missing",
   flags: {
     "data": {
@@ -61,7 +62,7 @@ export const debugBundleCommand = command({
     const settings = await loadFor(context.host, { configFile: flags.config, settings: new Map(), installation: new Map(), problems: [] });
     const { adminListener, logDirs } = new NodeSettings(settings.loaded.given).values;
     const listener = parseAddress(adminListener);
-    const admin = flags.admin ?? (listener.ok ? adminUrl(listener.value) : "none");
+    const admin = flags.admin ?? (listener.ok ? adminUrl(context, listener.value) : "none");
     const directory = flags.data ?? logDirs;
     if (admin !== "none") await askNode(context, admin, flags.wait!, texts, problems);
     const answered = texts.size > 0;
@@ -118,11 +119,11 @@ async function writeArchive(
 }
 
 /** Queries the broker's HTTP API and adds the responses to `texts`. Skips endpoints for records and for individual topics or groups. */
-async function askNode({ host }: Context, admin: string, waitMs: number, texts: Map<string, string>, problems: string[]): Promise<void> {
-  const base = (/^https?:\/\//.test(admin) ? admin : `http://${admin}`).replace(/\/+$/, "");
+async function askNode(context: Context, admin: string, waitMs: number, texts: Map<string, string>, problems: string[]): Promise<void> {
+  const base = givenUrl(context, admin, "--admin");
   const get = async (path: string): Promise<string | null> => {
     try {
-      const { status, text } = await host.getHttp(`${base}${path}`, waitMs);
+      const { status, text } = await getAdmin(context, `${base}${path}`, waitMs);
       // Keep the response of `/readyz` with status 503 too: it contains the reasons why the broker is not ready.
       if (status === 200 || path === "/readyz") return text.slice(0, ANSWER_CHARS_MAX);
       problems.push(`${path}: the node answers ${status}`);
@@ -151,9 +152,9 @@ async function askNode({ host }: Context, admin: string, waitMs: number, texts: 
 
 function readable(document: string): readonly string[] {
   const { paths = {} } = JSON.parse(document) as { readonly paths?: Readonly<Record<string, object>> };
-  return Object.entries(paths).filter(([path, verbs]) => "get" in verbs && !/[{}]|records|openapi|diagnosis/.test(path)).map(([path]) =>
-    path
-  );
+  return Object.entries(paths).filter(([path, verbs]) => "get" in verbs && !/[{}]|records|openapi|diagnosis|check/.test(path)).map((
+    [path],
+  ) => path);
 }
 
 /**

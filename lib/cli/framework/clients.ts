@@ -1,8 +1,8 @@
 /** Creates clients of one cluster for a command. The client module is loaded on first use. */
 import type { AdminApi, ClientOptions, Cluster, ConsumerApi, ConsumerOptions, ProducerApi, ProducerOptions } from "../../client/mod.ts";
 import type { Io } from "../../io/mod.ts";
-import type { Clients } from "./context.ts";
-import { isKafkaError, unreachable } from "./errors.ts";
+import type { Clients, PropertyOptions } from "./context.ts";
+import { inPropertyTerms, isKafkaError, unreachable } from "./errors.ts";
 import { CommandFailed, ExitCode, UsageError } from "./exit.ts";
 
 export class RealClients implements Clients {
@@ -10,11 +10,13 @@ export class RealClients implements Clients {
   readonly timeoutMs: number;
   wasReached = false;
   readonly #io: Io;
+  readonly #properties: PropertyOptions;
   readonly #opened: { close(): Promise<void> }[] = [];
   #cluster: Promise<Cluster> | null = null;
 
-  constructor(io: Io, bootstrap: string, timeoutMs: number) {
+  constructor(io: Io, bootstrap: string, timeoutMs: number, properties: PropertyOptions) {
     this.#io = io;
+    this.#properties = properties;
     this.bootstrap = bootstrap;
     this.timeoutMs = timeoutMs;
   }
@@ -61,8 +63,11 @@ export class RealClients implements Clients {
       if (!isKafkaError(error)) throw error;
       if (error.error === "INVALID_CONFIG") {
         // The client's prefix refers to the options of the library, which a user of the command line does not see.
-        throw new UsageError(`Invalid "--bootstrap ${this.bootstrap}": ${error.message.replace("Cannot use the options: ", "")}`);
+        const why = error.message.replace("Cannot use the options: ", "");
+        if (/^"?bootstrap/.test(why)) throw new UsageError(`Invalid "--bootstrap ${this.bootstrap}": ${why}`);
+        throw new CommandFailed(`Cannot use the client properties: ${why}`, ExitCode.config);
       }
+      if (!error.retriable) throw new CommandFailed(inPropertyTerms(error.message));
       throw new CommandFailed(unreachable(this.bootstrap, error.message), ExitCode.unreachable);
     }
   }
@@ -71,6 +76,7 @@ export class RealClients implements Clients {
     return {
       bootstrapServers: this.bootstrap,
       clientId: "barnabas-cli",
+      ...this.#properties,
       requestTimeoutMs: this.timeoutMs,
       connectTimeoutMs: Math.min(this.timeoutMs, CONNECT_TIMEOUT_MS),
     };

@@ -11,9 +11,15 @@ export interface CommonValues {
   readonly help: boolean;
   readonly bootstrap: string;
   readonly timeout: number;
+  readonly "command-config": string | null;
+  readonly profile: string | null;
+  readonly "command-property": readonly string[];
   readonly yes: boolean;
   readonly json: boolean;
 }
+
+/** The options of a client that come from the client properties. */
+export type PropertyOptions = Pick<ClientOptions, "clientId" | "ssl" | "sasl">;
 
 /** Creates and owns a command's Kafka clients, configured by --bootstrap and --timeout. `close` closes all of them. */
 export interface Clients {
@@ -33,12 +39,13 @@ export interface Context {
   readonly io: Io;
   readonly out: Output;
   readonly common: CommonValues;
+  readonly clientOptions: PropertyOptions;
   /**
    * Clients for the cluster of this command. Creating a client throws `CommandFailed` with `ExitCode.unreachable` if no broker responds.
    */
   readonly clients: Clients;
   /** Creates clients for another cluster or with another timeout. The caller must close them. */
-  readonly clientsOf: (bootstrap: string, timeoutMs: number) => Clients;
+  readonly clientsOf: (bootstrap: string, timeoutMs: number, options?: PropertyOptions) => Clients;
   /** Aborted on Ctrl-C or SIGTERM. Commands that set `endsWhenInterrupted` watch this signal to stop cleanly. */
   readonly interrupted: AbortSignal;
 }

@@ -71,8 +71,10 @@ interface Declaration<F extends Flags, A extends Arguments> {
   readonly flags: F;
   readonly arguments: A;
   readonly examples: readonly Example[];
-  /** Whether the command connects to a cluster. Adds the flags --bootstrap and --timeout. */
+  /** Whether the command connects to a cluster. Adds the flags --bootstrap and --timeout, and those of `authenticates`. */
   readonly connects?: boolean;
+  /** Whether the command needs client properties for TLS and logins. Adds the flags that choose them, such as --profile. */
+  readonly authenticates?: boolean;
   /** Whether the command must answer soon during an outage, even if data is missing. Shortens the default of --timeout. */
   readonly hasShortTimeout?: boolean;
   /** Whether the command deletes data. If so, it gets a --yes flag for skipping the confirmation prompt. */
@@ -138,6 +140,17 @@ const CONNECT_FLAGS = {
   "timeout": { type: "duration", default: "30s", help: "timeout for requests to the cluster" },
 } as const satisfies Flags;
 
+const PROPERTY_FLAGS = {
+  "command-config": {
+    type: "string",
+    value: "FILE",
+    help: "client properties with TLS, login and addresses; default BARNABAS_COMMAND_CONFIG",
+    completes: "file",
+  },
+  "profile": { type: "string", value: "NAME", help: "use ~/.config/barnabas/profiles/NAME.properties; default BARNABAS_PROFILE" },
+  "command-property": { type: "list", short: "X", value: "NAME=VALUE", help: "a client property that is not secret" },
+} as const satisfies Flags;
+
 const SHORT_TIMEOUT_FLAG = { "timeout": { ...CONNECT_FLAGS.timeout, default: "5s" } } as const satisfies Flags;
 
 const YES_FLAG = { "yes": { type: "boolean", short: "y", help: "skip the confirmation; required without a terminal" } } as const;
@@ -146,13 +159,14 @@ const HELP_FLAG = { "help": COMMON_FLAGS.help } as const;
 
 /** Returns all flags of a command: first those that it declares, then the common ones such as --json. */
 export function flagsOf(
-  command: Pick<Command, "flags" | "connects" | "hasShortTimeout" | "isDestructive" | "json" | "ownsProcess">,
+  command: Pick<Command, "flags" | "connects" | "authenticates" | "hasShortTimeout" | "isDestructive" | "json" | "ownsProcess">,
 ): Flags {
   if (command.ownsProcess) return { ...command.flags, ...HELP_FLAG };
   return {
     ...command.flags,
     ...(command.isDestructive ? YES_FLAG : {}),
     ...(command.connects ? CONNECT_FLAGS : {}),
+    ...(command.connects || command.authenticates ? PROPERTY_FLAGS : {}),
     ...(command.hasShortTimeout ? SHORT_TIMEOUT_FLAG : {}),
     ...(command.json === undefined ? {} : { "json": { type: "boolean", help: `print JSON: ${command.json}` } as const }),
     ...COMMON_FLAGS,

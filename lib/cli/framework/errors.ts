@@ -9,6 +9,8 @@ export interface End {
   readonly exitCode: number;
 }
 
+const MISSING_ACL = 'the broker\'s log names the missing ACL, and an administrator can add it with "barnabas acl add"';
+
 /** Advice by error name, for Kafka errors whose message contains no advice. */
 const ADVICE: Readonly<Record<string, string>> = {
   UNKNOWN_TOPIC_OR_PARTITION: '"barnabas topic list" lists the existing ones',
@@ -19,6 +21,10 @@ const ADVICE: Readonly<Record<string, string>> = {
   NON_EMPTY_GROUP: 'stop its members first, or remove them with "barnabas group remove-member"',
   GROUP_SUBSCRIBED_TO_TOPIC: "stop its members first",
   INVALID_REPLICATION_FACTOR: '"barnabas cluster brokers" lists the brokers',
+  TOPIC_AUTHORIZATION_FAILED: MISSING_ACL,
+  GROUP_AUTHORIZATION_FAILED: MISSING_ACL,
+  CLUSTER_AUTHORIZATION_FAILED: MISSING_ACL,
+  TRANSACTIONAL_ID_AUTHORIZATION_FAILED: MISSING_ACL,
   UNSUPPORTED_VERSION: 'the brokers do not support this request; "barnabas cluster features" shows the supported versions',
 };
 
@@ -61,8 +67,13 @@ function missingPermission(error: Error): string {
 
 /** Returns the message for an unreachable cluster. @param why the client's error message. */
 export function unreachable(bootstrap: string, why: string): string {
-  const reason = why.replace(`Cannot connect to ${bootstrap}: `, "");
+  const reason = inPropertyTerms(why).replace(`Cannot connect to ${bootstrap}: `, "");
   return `Cannot reach a broker at "${bootstrap}": ${reason}. Set its address with --bootstrap or BARNABAS_BOOTSTRAP`;
+}
+
+/** Adapts the client's advice to the command line. The client names an option, and then its property: `"ssl.ca" (ssl.truststore.location)`. */
+export function inPropertyTerms(message: string): string {
+  return message.replace(/"(?:ssl|sasl)[\w.]*"(?: and "[\w.]+")? \(((?:ssl|security)\.[^)]+)\)/, "$1 in --command-config FILE");
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Runs one command: parses its arguments, creates its context, handles signals and returns the exit code. */
 import type { HostProcess } from "../../io/real/process.ts";
-import type { CommonValues, Context } from "./context.ts";
+import type { CommonValues, Context, PropertyOptions } from "./context.ts";
 import type { Command } from "./declare.ts";
 import { endOf } from "./errors.ts";
 import { CommandFailed, ExitCode } from "./exit.ts";
@@ -18,10 +18,16 @@ export async function runCommand(
   words: readonly string[],
   open?: OpenContext,
 ): Promise<number> {
-  const values = parseCommand(command, words, host.env);
+  let values = parseCommand(command, words, host.env);
   if (values.flags["help"] === true) {
     await host.write(commandHelp(path, command, host.columns()));
     return ExitCode.ok;
+  }
+  let clientOptions: PropertyOptions = {};
+  if (command.connects || command.authenticates) {
+    const config = await (await import("./client_config.ts")).loadClientConfig(host, values.flags);
+    // The client properties may contain the defaults of --bootstrap and --url.
+    [values, clientOptions] = [parseCommand(command, words, config.env), config.options];
   }
   const common = values.flags as unknown as CommonValues;
   const out = new Output(host, {
@@ -35,7 +41,7 @@ export async function runCommand(
   }
   const openContext = open ?? (await import("./open_context.ts")).openContext;
   const stopped = stopSignals(host, command.endsWhenInterrupted === true);
-  const context = openContext({ host, out, common, interrupted: stopped.signal });
+  const context = openContext({ host, out, common, clientOptions, interrupted: stopped.signal });
   try {
     await command.run(context, values);
     return stopped.exitCode() ?? ExitCode.ok;

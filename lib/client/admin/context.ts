@@ -22,6 +22,10 @@ export class AdminContext {
     return this.#io.clock.wall();
   }
 
+  randomBytes(length: number): Uint8Array {
+    return this.#io.random("salt").bytes(length);
+  }
+
   /** Returns the deadline for one admin operation, including all its retries. */
   deadline(op: string): Deadline {
     return this.#io.deadlines.in(op, this.cluster.options.requestTimeoutMs);

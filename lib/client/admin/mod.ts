@@ -3,14 +3,25 @@
  */
 import type { Io } from "../../io/mod.ts";
 import { openCluster } from "../pool.ts";
-import type { AdminApi, ConfigChange, ConfigResource, NewTopic, PartitionTransaction } from "../admin_types.ts";
+import type {
+  AclFilter,
+  AdminApi,
+  ConfigChange,
+  ConfigResource,
+  NewAcl,
+  NewTopic,
+  PartitionTransaction,
+  QuotaEntity,
+} from "../admin_types.ts";
 import type { ClientOptions, Cluster, OffsetAndMetadata, Position, TopicPartition } from "../types.ts";
+import { createAcls, deleteAcls, listAcls } from "./acls.ts";
 import { alterConfigs, describeConfigs } from "./configs.ts";
 import { AdminContext } from "./context.ts";
 import { electLeaders } from "./elections.ts";
 import { alterGroupOffsets, deleteGroupOffsets, listGroupOffsets } from "./group_offsets.ts";
 import { deleteGroups, describeGroups, listGroups, removeGroupMembers } from "./groups.ts";
 import { describeCluster, describeLogDirs, describeQuorum } from "./nodes.ts";
+import { alterQuotas, listQuotas } from "./quotas.ts";
 import { deleteRecords, describeProducers, listOffsets } from "./records.ts";
 import {
   abortTransaction,
@@ -21,6 +32,7 @@ import {
   type TransactionFilter,
 } from "./transactions.ts";
 import { createPartitions, createTopics, deleteTopics, describeTopics, listTopics } from "./topics.ts";
+import { deleteUsers, listUsers, setPassword } from "./users.ts";
 
 /**
  * Creates an admin client without connecting. Its first request opens a connection.
@@ -124,6 +136,30 @@ class Admin implements AdminApi {
   }
   abortTransaction(transaction: PartitionTransaction) {
     return abortTransaction(this.#context, transaction);
+  }
+  listUsers() {
+    return listUsers(this.#context);
+  }
+  setPassword(user: string, password: string) {
+    return setPassword(this.#context, user, password);
+  }
+  deleteUsers(names: readonly string[]) {
+    return deleteUsers(this.#context, names);
+  }
+  listAcls(filter: AclFilter = {}) {
+    return listAcls(this.#context, filter);
+  }
+  createAcls(acls: readonly NewAcl[]) {
+    return createAcls(this.#context, acls);
+  }
+  deleteAcls(filters: readonly AclFilter[]) {
+    return deleteAcls(this.#context, filters);
+  }
+  listQuotas() {
+    return listQuotas(this.#context);
+  }
+  alterQuotas(entity: QuotaEntity, values: Readonly<Record<string, number | null>>) {
+    return alterQuotas(this.#context, entity, values);
   }
   close(): Promise<void> {
     return this.#context.cluster.close();

@@ -2,6 +2,7 @@
 import { readFile, stat, writeFile } from "node:fs/promises";
 import { closeSync, createReadStream, openSync, readdirSync, readSync } from "node:fs";
 import { resolve } from "node:path";
+import type { TlsClient } from "../tls/types.ts";
 import type { ChildProgram } from "./child_program.ts";
 import { openFilesLimit, readProc } from "./proc.ts";
 import { bunJsc, isBun, runtimeName } from "./runtime.ts";
@@ -45,10 +46,15 @@ export interface HostProcess {
   writeText(path: string, text: string): Promise<void>;
   /** Starts this program again with other arguments. @param logFile receives its standard error. */
   startAgain(args: readonly string[], logFile: string): Promise<ChildProgram>;
-  /** Asks a question on the terminal. Returns null if the input ends. */
-  ask(question: string): Promise<string | null>;
+  /** Asks a question on the terminal. Returns null if the input ends. @param isSecret hides the answer. */
+  ask(question: string, isSecret?: boolean): Promise<string | null>;
   /** Sends an HTTP GET request. @throws {Error} with the reason if there is no response within `timeoutMs`. */
-  getHttp(url: string, timeoutMs: number): Promise<{ readonly status: number; readonly text: string }>;
+  getHttp(
+    url: string,
+    timeoutMs: number,
+    headers?: Readonly<Record<string, string>>,
+    tls?: TlsClient,
+  ): Promise<{ readonly status: number; readonly text: string }>;
   /** Calls `stop` for each SIGINT and SIGTERM. */
   onStopSignal(stop: (signal: string) => void): void;
   /** Calls `stop` when the user closes the terminal (SIGHUP). Does nothing if standard output is not a terminal, as with `nohup`. */
@@ -95,9 +101,14 @@ export const hostProcess: HostProcess = {
   writeNewFile: (path, bytes) => writeFile(path, bytes, { flag: "wx", mode: 0o600 }),
   writeText: (path, text) => writeFile(path, text, { mode: 0o600 }),
   startAgain: async (args, logFile) => (await import("./child_program.ts")).startAgain(args, logFile),
-  ask: async (question) => {
+  ask: async (question, isSecret = false) => {
     const { createInterface } = await import("node:readline");
-    const lines = createInterface({ input: process.stdin, output: process.stderr });
+    // In terminal mode without an output, nothing shows the typed characters.
+    const lines = createInterface({ input: process.stdin, ...isSecret ? { terminal: true } : { output: process.stderr } });
+    if (isSecret) {
+      process.stderr.write(question);
+      lines.on("close", () => process.stderr.write("\n"));
+    }
     return await new Promise((resolve) => {
       lines.on("close", () => resolve(null));
       // Readline takes over Ctrl-C. Send the signal again for the other listeners.
@@ -108,8 +119,10 @@ export const hostProcess: HostProcess = {
       });
     });
   },
-  getHttp: async (url, timeoutMs) => {
-    const reply = await fetch(url, { signal: AbortSignal.timeout(timeoutMs), redirect: "manual" });
+  getHttp: async (url, timeoutMs, headers = {}, tls) => {
+    const signal = AbortSignal.timeout(timeoutMs);
+    if (tls && url.startsWith("https:")) return await (await import("./https_get.ts")).getHttps(new URL(url), headers, tls, signal);
+    const reply = await fetch(url, { signal, headers, redirect: "manual" });
     return { status: reply.status, text: await reply.text() };
   },
   onStopSignal: (stop) => {

@@ -1,0 +1,177 @@
+/** Runs the CLI and the client library against a secured Apache Kafka 4.3.1: each mechanism, wrong credentials, users, ACLs and quotas. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type Rival, startKafkaWith } from "../../../bench/support/brokers.ts";
+import { openCluster } from "../../../lib/client/mod.ts";
+import { Admin, type ClientOptions } from "../../../mod.ts";
+import { io } from "../../client/setup.ts";
+import { TestAuthority } from "../../security/certificates.ts";
+import { freePort } from "../../support/free_ports.ts";
+import { executable } from "../support/broker.ts";
+import { run } from "../support/process.ts";
+
+const TEST_MS = 120_000;
+const SESSION_MS = 3_000;
+const folder = mkdtempSync(join(tmpdir(), "barnabas-secured-"));
+const authority = new TestAuthority();
+const ports = { PLAINTEXT: freePort(), LOGIN: freePort(), MUTUAL: freePort() };
+const address = (listener: keyof typeof ports) => `127.0.0.1:${ports[listener]}`;
+const ssl = { ca: authority.certificate };
+const admin = { mechanism: "PLAIN", username: "admin", password: "admin-secret" } as const;
+let kafka: Rival | undefined;
+
+function file(name: string, ...lines: readonly string[]): string {
+  writeFileSync(join(folder, name), lines.join("\n"));
+  return join(folder, name);
+}
+
+const ca = file("ca.pem", authority.certificate);
+const asAdmin = file(
+  "admin.properties",
+  `bootstrap.servers=${address("LOGIN")}`,
+  "security.protocol=SASL_SSL",
+  `ssl.truststore.location=${ca}`,
+  "ssl.truststore.type=PEM",
+  "sasl.mechanism=PLAIN",
+  'sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="admin-secret";',
+);
+
+beforeAll(async () => {
+  const { certificate, key } = authority.issue("broker");
+  const listeners = Object.entries(ports).map(([name, port]) => `${name}://127.0.0.1:${port}`).join();
+  const jaas = (mechanism: string, module: string, options = "") =>
+    `listener.name.login.${mechanism}.sasl.jaas.config=org.apache.kafka.common.security.${module}LoginModule required ${options};`;
+  kafka = await startKafkaWith(ports.PLAINTEXT, [
+    `listeners=${listeners}`,
+    `advertised.listeners=${listeners}`,
+    "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,LOGIN:SASL_SSL,MUTUAL:SSL",
+    "ssl.keystore.type=PEM",
+    `ssl.keystore.location=${file("broker.pem", key, certificate)}`,
+    "ssl.truststore.type=PEM",
+    `ssl.truststore.location=${ca}`,
+    "listener.name.mutual.ssl.client.auth=required",
+    "listener.name.login.sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
+    jaas("plain", "plain.Plain", 'user_admin="admin-secret"'),
+    jaas("scram-sha-256", "scram.Scram"),
+    jaas("scram-sha-512", "scram.Scram"),
+    jaas("oauthbearer", "oauthbearer.OAuthBearer", 'unsecuredLoginStringClaim_sub="broker"'),
+    `connections.max.reauth.ms=${SESSION_MS}`,
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users=User:ANONYMOUS;User:admin;User:CN=admin",
+  ]);
+}, TEST_MS);
+
+afterAll(async () => {
+  await kafka?.stop();
+  rmSync(folder, { recursive: true, force: true });
+}, TEST_MS);
+
+async function cli(config: string, ...args: readonly string[]) {
+  const { exitCode, stdout, stderr } = await run([executable, ...args, "--command-config", config], { timeoutMs: 60_000 });
+  return { code: exitCode, out: stdout, error: stderr };
+}
+
+/** Repeats a command until its result matches. Apache Kafka responds to a change before its brokers have applied the change. */
+async function eventually(expected: object, config: string, ...args: readonly string[]): Promise<void> {
+  for (let tries = 1;; tries++) {
+    const result = await cli(config, ...args);
+    if (Bun.deepMatch(expected, result) || tries === 20) return expect(result).toMatchObject(expected);
+  }
+}
+
+const json = (value: unknown) => ({ code: 0, out: `${JSON.stringify(value, null, 2)}\n` });
+
+/** Returns a token for Kafka's default validator, which accepts only unsigned ones. */
+function tokenOf(sub: string, seconds: number): string {
+  const part = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url");
+  return `${part({ alg: "none" })}.${part({ sub, exp: Date.now() / 1000 + seconds })}.`;
+}
+
+test("a new user logs in with both SCRAM mechanisms, and may do only what the ACLs allow", async () => {
+  expect(await cli(asAdmin, "topic", "create", "orders", "salaries")).toMatchObject({ code: 0 });
+  expect(await cli(asAdmin, "produce", "orders", "first")).toMatchObject({ code: 0 });
+  const created = await cli(asAdmin, "user", "create", "alice");
+  expect(created).toMatchObject({ code: 0, out: expect.stringMatching(/^\w{36}\n$/) });
+  await eventually({ out: "USER   MECHANISMS\nalice  SCRAM-SHA-256, SCRAM-SHA-512\n" }, asAdmin, "user", "list");
+  expect(await cli(asAdmin, "acl", "add", "alice", "topic/ord*", "group/billing", "--consumer")).toMatchObject({ code: 0 });
+  const [with256, with512] = ["256", "512"].map((bits) =>
+    file(
+      `alice-${bits}.conf`,
+      `bootstrap.servers=${address("LOGIN")}`,
+      "security.protocol=sasl_ssl",
+      `ssl.ca.location=${ca}`,
+      `sasl.mechanisms=SCRAM-SHA-${bits}`,
+      "sasl.username=alice",
+      `sasl.password=${created.out}`,
+    )
+  ) as [string, string];
+  await eventually({ code: 0, out: "first\n" }, with256, "consume", "orders");
+  await eventually({ code: 0, out: "first\n" }, with512, "consume", "orders", "--group", "billing");
+  const denied = (error: string) => ({ code: 1, error: expect.stringContaining(error) });
+  expect(await cli(with512, "consume", "salaries")).toMatchObject(denied("TOPIC_AUTHORIZATION_FAILED"));
+  expect(await cli(with512, "produce", "orders", "second")).toMatchObject(denied("_AUTHORIZATION_FAILED"));
+  expect(await cli(with512, "user", "list")).toMatchObject(denied("CLUSTER_AUTHORIZATION_FAILED"));
+  expect((await cli(asAdmin, "acl", "list", "topic/orders")).out).toBe(
+    "PRINCIPAL   PERMISSION  OPERATION  RESOURCE    HOST\n" +
+      "User:alice  allow       describe   topic/ord*  *\n" +
+      "User:alice  allow       read       topic/ord*  *\n",
+  );
+  expect(await cli(asAdmin, "acl", "remove", "alice", "--yes")).toMatchObject({ code: 0, error: "Removed 3 ACLs\n" });
+  await eventually(json([]), asAdmin, "acl", "list", "--json");
+  expect(await cli(asAdmin, "user", "delete", "alice", "--yes")).toMatchObject({ code: 0 });
+  await eventually(json([]), asAdmin, "user", "list", "--json");
+  expect(await cli(with512, "topic", "list")).toMatchObject(denied("SASL_AUTHENTICATION_FAILED"));
+}, TEST_MS);
+
+test("quota: set, list and unset", async () => {
+  const entity = ["--user", "bob", "--default-client-id"];
+  expect(await cli(asAdmin, "quota", "set", ...entity, "producer_byte_rate=1MiB")).toMatchObject({ code: 0 });
+  const out = 'CLIENTS                        QUOTA                 VALUE\nuser "bob", default client id  producer_byte_rate  1048576\n';
+  await eventually({ out }, asAdmin, "quota", "list");
+  expect(await cli(asAdmin, "quota", "unset", ...entity)).toMatchObject({ code: 0 });
+  await eventually(json([]), asAdmin, "quota", "list", "--json");
+}, TEST_MS);
+
+test("a client certificate and a token identify a user", async () => {
+  const { certificate, key } = authority.issue("admin");
+  const common = [`ssl.ca.location=${ca}`];
+  const mutual = [
+    `bootstrap.servers=${address("MUTUAL")}`,
+    "security.protocol=SSL",
+    `ssl.keystore.location=${file("admin.pem", key, certificate)}`,
+  ];
+  expect(await cli(file("mutual.properties", ...common, ...mutual), "acl", "list")).toMatchObject({ code: 0 });
+  const bearer = [`bootstrap.servers=${address("LOGIN")}`, "security.protocol=SASL_SSL", "sasl.mechanism=OAUTHBEARER"];
+  const source = `sasl.oauthbearer.token.endpoint.url=file://${file("token", tokenOf("admin", 600))}`;
+  expect(await cli(file("bearer.properties", ...common, ...bearer, source), "acl", "list")).toMatchObject({ code: 0 });
+}, TEST_MS);
+
+test("wrong credentials are not retried", async () => {
+  const { certificate: cert, key } = new TestAuthority().issue("admin");
+  const cases: readonly (readonly [keyof typeof ports, Partial<ClientOptions>, RegExp])[] = [
+    ["LOGIN", { ssl, sasl: { ...admin, password: "wrong" } }, /with PLAIN as "admin".*SASL_AUTHENTICATION_FAILED/],
+    ["LOGIN", { ssl, sasl: { mechanism: "OAUTHBEARER", token: tokenOf("admin", -600) } }, /invalid_token/],
+    ["LOGIN", { ssl: true, sasl: admin }, /not signed by a trusted authority/],
+    ["PLAINTEXT", { sasl: admin }, /the listener has no logins/],
+    ["MUTUAL", { ssl }, /Set "ssl.cert" and "ssl.key"/],
+    ["MUTUAL", { ssl: { ...ssl, cert, key } }, /Set "ssl.cert" and "ssl.key"/],
+  ];
+  for (const [listener, options, message] of cases) {
+    const failure = await Admin.connect({ bootstrapServers: address(listener), ...options }).then((one) => one.close(), (error) => error);
+    expect([failure?.message, failure?.retriable]).toEqual([expect.stringMatching(message), false]);
+  }
+}, TEST_MS);
+
+test("KIP-368: a connection outlives its first session", async () => {
+  let logins = 0;
+  const sasl = { mechanism: "OAUTHBEARER", token: () => (logins++, tokenOf("admin", 600)) } as const;
+  await using cluster = openCluster(io, { bootstrapServers: address("LOGIN"), ssl, sasl });
+  await cluster.allTopics(io.deadlines.in("list topics", 30_000));
+  // Only the broker's clock ends a session, so this test has to wait.
+  await Bun.sleep(SESSION_MS + 100);
+  await cluster.allTopics(io.deadlines.in("list topics", 30_000));
+  await cluster.allTopics(io.deadlines.in("list topics", 30_000));
+  expect({ logins, lost: cluster.connectionFailures }).toEqual({ logins: 2, lost: 0 });
+}, TEST_MS);

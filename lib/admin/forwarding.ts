@@ -2,7 +2,7 @@
  * Forwards an HTTP request to the node that has the state for it: a leader, a coordinator, or the broker whose settings it concerns. The
  * request travels like a forwarded Kafka request, with its caller and deadline (docs/decisions/41_one_set_of_operations.md).
  */
-import { type AnyHandler, type Call, handler, NO_REPLY, type NodeRequests, type Services } from "../broker/mod.ts";
+import { type AnyHandler, type Call, checkedByHandler, handler, NO_REPLY, type NodeRequests, type Services } from "../broker/mod.ts";
 import { api, array, bytes, int16, message, type NodeId, string } from "../protocol/mod.ts";
 import { problemOf } from "./problem.ts";
 import type { RequestEnv } from "./requests_in_progress.ts";
@@ -51,6 +51,8 @@ export function forwardedHttp(load: (services: Services) => Promise<App>): AnyHa
   let app: Promise<App> | null = null;
   return handler({
     api: PeerHttp,
+    // Each route has its own rule.
+    access: checkedByHandler(),
     // The deadline of the sender is the limit.
     budgetMs: () => Infinity,
     async handle({ method, pathAndQuery, body }, context) {

@@ -41,8 +41,22 @@ export interface RequestContext {
   closeConnection(why: string): void;
 }
 
+export type Outcome<Response> = Response | typeof NO_REPLY | Promise<Response | typeof NO_REPLY>;
+
+/**
+ * Checks the permissions of the caller, and passes the permitted part of the request to `next.handle`. A rule of a pipelined API must do so
+ * synchronously. `access/rules.ts` has the building blocks.
+ */
+export type Access<Request, Response> = (
+  request: Request,
+  context: RequestContext,
+  next: Pick<Handler<Request, Response>, "handle" | "refuse">,
+) => Outcome<Response>;
+
 export interface Handler<Request, Response> {
   readonly api: Api<Request, Response>;
+  /** The permissions that a request needs. Applied only if ACLs are on. */
+  readonly access: Access<NoInfer<Request>, NoInfer<Response>>;
   /**
    * True if consecutive requests of this API on one connection may run concurrently. By default, a request waits until all earlier ones
    * have been answered. Set this only if the handler applies requests in the order in which it receives them.
@@ -54,14 +68,14 @@ export interface Handler<Request, Response> {
   expectsNoReply?(request: Request): boolean;
   /** Returns the time limit for a request in milliseconds, usually based on a timeout in the request. Default: `request.timeout.ms`. */
   budgetMs?(request: Request): number;
-  handle(request: Request, context: RequestContext): Response | typeof NO_REPLY | Promise<Response | typeof NO_REPLY>;
+  handle(request: Request, context: RequestContext): Outcome<NoInfer<Response>>;
   /**
    * Returns the response to send, in version 0, if the request's version is unsupported. Only ApiVersions implements this (KIP-511). For
    * other APIs, an unsupported version closes the connection.
    */
   unsupportedVersion?(): Response;
   /** Returns a response with `error` for every item of the request. Used for exceptions and timeouts. */
-  refuse(request: Request, error: KafkaErrorName, message: string): Response;
+  refuse(request: Request, error: KafkaErrorName, message: string): NoInfer<Response>;
 }
 
 /** Returns the definition unchanged. Lets TypeScript infer the types of the request and the response. */
@@ -72,11 +86,13 @@ export function handler<Request, Response>(definition: Handler<Request, Response
 /** Creates a handler for an unsupported feature. It refuses every request with the error that `whyRefused` returns. */
 export function refusingHandler<Request, Response>(
   api: Api<Request, Response>,
+  access: Handler<Request, Response>["access"],
   whyRefused: (request: Request, context: RequestContext) => Pick<Refusal, "error" | "message">,
   refuse: Handler<Request, Response>["refuse"],
 ): Handler<Request, Response> {
   return {
     api,
+    access,
     handle(request, context) {
       const { error, message } = whyRefused(request, context);
       return refuse(request, error, message);

@@ -1,6 +1,8 @@
 /** Public interface of the module `broker`: the Kafka listeners and the handlers of all APIs. */
 export { auditChange, auditDenial } from "./access/audit.ts";
 export { Authorizer } from "./access/authorizer.ts";
+export { guarded } from "./access/guard.ts";
+export { checkedByHandler } from "./access/rules.ts";
 export { AdvertisedCheck } from "./metadata/advertised_check.ts";
 export { ANONYMOUS, type Call, type Caller, EMBEDDING_CALLER, NO_ADDRESS, NODE_CALLER } from "./call.ts";
 export { isUnexpected, kafkaErrorOf } from "./error_mapping.ts";

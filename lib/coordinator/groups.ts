@@ -36,7 +36,7 @@ import { OffsetExpiry } from "./offset_expiry.ts";
 import { Shards } from "./shards.ts";
 import { TopicDeletions } from "./topic_deletions.ts";
 import { TopicsOfGroups } from "./topics.ts";
-import type { Awaitable, CoordinatorSettings, FetchedOffsets, GroupCoordinator, GroupStats, RebalancedGroup } from "./types.ts";
+import type { Awaitable, CoordinatorSettings, FetchedOffsets, GroupCoordinator, GroupStats, MaySee, RebalancedGroup } from "./types.ts";
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -116,11 +116,11 @@ export class Groups implements GroupCoordinator {
     return { error: "NONE", nodeId: nodeId(leader) };
   }
 
-  join(request: Parameters<GroupCoordinator["join"]>[0], deadline: Deadline): Awaitable<JoinReply> {
+  join(request: Parameters<GroupCoordinator["join"]>[0], deadline: Deadline, maySee?: MaySee): Awaitable<JoinReply> {
     const newMemberId = memberId(request.instanceId ?? request.clientId, this.#random);
     return this.#request(
       request.groupId,
-      (requestId) => ({ ...request, kind: "join", requestId, newMemberId, clusterTopics: this.#topics }),
+      (requestId) => ({ ...request, kind: "join", requestId, newMemberId, clusterTopics: this.#topics.seenBy(maySee) }),
       (error): JoinReply => ({
         error,
         memberId: request.memberId,
@@ -147,12 +147,12 @@ export class Groups implements GroupCoordinator {
     );
   }
 
-  heartbeat(request: Parameters<GroupCoordinator["heartbeat"]>[0], deadline: Deadline): Awaitable<HeartbeatReply> {
+  heartbeat(request: Parameters<GroupCoordinator["heartbeat"]>[0], deadline: Deadline, maySee?: MaySee): Awaitable<HeartbeatReply> {
     // During loading, heartbeats succeed because sessions cannot expire yet.
     const errorReply = (error: KafkaErrorName): HeartbeatReply => ({ error: error === "COORDINATOR_LOAD_IN_PROGRESS" ? "NONE" : error });
     return this.#request(
       request.groupId,
-      (requestId) => ({ ...request, kind: "heartbeat", requestId, clusterTopics: this.#topics }),
+      (requestId) => ({ ...request, kind: "heartbeat", requestId, clusterTopics: this.#topics.seenBy(maySee) }),
       errorReply,
       "COORDINATOR_NOT_AVAILABLE",
       deadline,
@@ -170,13 +170,17 @@ export class Groups implements GroupCoordinator {
     );
   }
 
-  consumerHeartbeat(request: Parameters<GroupCoordinator["consumerHeartbeat"]>[0], deadline: Deadline): Awaitable<ConsumerHeartbeatReply> {
+  consumerHeartbeat(
+    request: Parameters<GroupCoordinator["consumerHeartbeat"]>[0],
+    deadline: Deadline,
+    maySee?: MaySee,
+  ): Awaitable<ConsumerHeartbeatReply> {
     const created = request.memberId === ""
       ? { ...request, memberId: memberId(request.instanceId ?? request.clientId, this.#random) }
       : request;
     return this.#request(
       request.groupId,
-      (requestId) => ({ ...created, kind: "consumerHeartbeat", requestId, clusterTopics: this.#topics }),
+      (requestId) => ({ ...created, kind: "consumerHeartbeat", requestId, clusterTopics: this.#topics.seenBy(maySee) }),
       heartbeatRefused,
       "COORDINATOR_NOT_AVAILABLE",
       deadline,

@@ -4,6 +4,7 @@ import type { Controller } from "../controller/types.ts";
 import type { Uuid } from "../protocol/ids.ts";
 import type { Topics } from "../state/groups/mod.ts";
 import type { MetadataDelta } from "../state/metadata/image.ts";
+import type { MaySee } from "./types.ts";
 
 /** Maximum number of cached regular expressions. When the cache is full, the oldest entry is evicted. */
 const REGEXES_MAX = 1_000;
@@ -20,6 +21,8 @@ interface Found {
 export class TopicsOfGroups implements Topics {
   readonly #controller: Controller;
   readonly #regexes = new Map<string, Found>();
+  /** The ACLs at the latest change of `version`. They decide which topics a regular expression matches. */
+  #access: { readonly image: unknown; readonly revision: number } | null = null;
   version = 0;
 
   constructor(controller: Controller) {
@@ -35,9 +38,19 @@ export class TopicsOfGroups implements Topics {
   }
 
   applied({ topicsCreated, topicsDeleted, topicsChanged }: MetadataDelta): void {
+    const { access } = this.#controller.image;
+    if (this.#access?.image !== access || this.#access.revision !== access.revision) {
+      this.#access = { image: access, revision: access.revision };
+      this.version++;
+    }
     if (topicsCreated.length + topicsDeleted.length + topicsChanged.length === 0) return;
     this.version++;
     if (topicsCreated.length + topicsDeleted.length > 0) { for (const found of this.#regexes.values()) found.topics = null; }
+  }
+
+  /** Returns a view in which regular expressions match only the topics that a client may see. */
+  seenBy(maySee: MaySee | undefined): Topics {
+    return maySee === undefined ? this : new VisibleTopics(this, maySee);
   }
 
   matching(regex: string): readonly string[] | null {
@@ -49,6 +62,26 @@ export class TopicsOfGroups implements Topics {
     const { matches } = found;
     if (matches === null) return null;
     return found.topics ??= [...this.byName.keys()].filter(matches).sort();
+  }
+}
+
+class VisibleTopics implements Topics {
+  constructor(readonly all: Topics, readonly maySee: MaySee) {}
+
+  get version(): number {
+    return this.all.version;
+  }
+
+  get byName(): Topics["byName"] {
+    return this.all.byName;
+  }
+
+  nameOf(topicId: Uuid): string | null {
+    return this.all.nameOf(topicId);
+  }
+
+  matching(regex: string): readonly string[] | null {
+    return this.all.matching(regex)?.filter(this.maySee) ?? null;
   }
 }
 

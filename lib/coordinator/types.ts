@@ -102,13 +102,17 @@ export interface GroupCoordinator {
   locate(groupId: string, deadline: Deadline): Promise<{ readonly error: KafkaErrorName; readonly nodeId: NodeId | null }>;
 
   /** Joins the group and waits for its rebalance. */
-  join(request: CommandInput<JoinCommand>, deadline: Deadline): Awaitable<JoinReply>;
+  join(request: CommandInput<JoinCommand>, deadline: Deadline, maySee?: MaySee): Awaitable<JoinReply>;
   /** Sends the assignment if this member is the group leader. Resolves with the member's own part of the assignment. */
   sync(request: CommandInput<SyncCommand>, deadline: Deadline): Awaitable<SyncReply>;
-  heartbeat(request: CommandInput<HeartbeatCommand>, deadline: Deadline): Awaitable<HeartbeatReply>;
+  heartbeat(request: CommandInput<HeartbeatCommand>, deadline: Deadline, maySee?: MaySee): Awaitable<HeartbeatReply>;
   leave(request: CommandInput<LeaveCommand>, deadline: Deadline): Awaitable<LeaveReply>;
   /** Handles a ConsumerGroupHeartbeat request, which members also use to join and leave the group (KIP-848). */
-  consumerHeartbeat(request: CommandInput<ConsumerHeartbeatCommand>, deadline: Deadline): Awaitable<ConsumerHeartbeatReply>;
+  consumerHeartbeat(
+    request: CommandInput<ConsumerHeartbeatCommand>,
+    deadline: Deadline,
+    maySee?: MaySee,
+  ): Awaitable<ConsumerHeartbeatReply>;
   /**
    * Commits offsets and waits until they are durable. A client outside the group (generation -1) can commit only while the group is empty.
    */
@@ -150,3 +154,6 @@ export interface GroupCoordinator {
   /** Calls `listener` when the end of a rebalance is durable. */
   onRebalanced(listener: (group: RebalancedGroup) => void): { cancel(): void };
 }
+
+/** Returns whether the client may see a topic. A request that resolves the regular expressions of a group uses only such topics. */
+export type MaySee = (topic: string) => boolean;

@@ -12,6 +12,7 @@ import {
   FetchBudget,
   FetchSessions,
   Forwarding,
+  guarded,
   HANDLERS,
   inProcess,
   KafkaServer,
@@ -364,7 +365,7 @@ function createBroker(context: StartContext, { storage, links, controller, repli
     settings,
     nodeSettings: config,
     controller,
-    authorizer: new Authorizer(controller, settings),
+    authorizer: new Authorizer(io.clock, controller, settings),
     quotas: new Quotas(io.clock, controller, settings),
     partitions: replicas,
     storage,
@@ -382,7 +383,7 @@ function createBroker(context: StartContext, { storage, links, controller, repli
     execute: (...request) => execute(...request),
   };
   const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
-  const handlers = forwarding?.wrap([...HANDLERS, forwardedHttpHandler()]) ?? HANDLERS;
+  const handlers = guarded(forwarding?.wrap([...HANDLERS, forwardedHttpHandler()]) ?? HANDLERS, services.authorizer);
   const execute = inProcess(services, handlers);
   return { services, forwarding, handlers };
 }

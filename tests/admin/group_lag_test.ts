@@ -5,10 +5,11 @@ import { OFFSETS_TOPIC, ZERO_UUID } from "../../lib/protocol/mod.ts";
 import { PARTITIONS, TestNode } from "../coordinator/setup.ts";
 import { ManualTime } from "../replication/manual_time.ts";
 import { topicImage } from "../replication/metadata.ts";
+import { NO_ACLS } from "../support/no_acls.ts";
 import { NO_QUOTAS } from "../support/no_quotas.ts";
 
 function servicesOf(parts: object): Services {
-  const services = { nodeId: 1, quotas: NO_QUOTAS, settings: { metricsGroupLagMax: 1_000 }, ...parts } as Services;
+  const services = { nodeId: 1, authorizer: NO_ACLS, quotas: NO_QUOTAS, settings: { metricsGroupLagMax: 1_000 }, ...parts } as Services;
   return { ...services, execute: inProcess(services, HANDLERS) };
 }
 

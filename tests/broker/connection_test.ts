@@ -8,6 +8,7 @@ import { encodeRequest, Produce, Writer } from "../../lib/protocol/mod.ts";
 import { EchoDesk, echoReplies, echoRequest } from "./echo.ts";
 import { type FakePort, fakePort, type FakeSocket } from "./fake_socket.ts";
 import { join } from "./harness.ts";
+import { anyone } from "../../lib/broker/access/rules.ts";
 
 function port(limits: Parameters<typeof fakePort>[1] = {}) {
   const desk = new EchoDesk();
@@ -704,7 +705,7 @@ function time({ time }: { readonly time: FakePort["time"] }, ms: number): void {
 test("KafkaServer.release() closes a connection after its next reply, but lets a producer catch up first", async () => {
   const desk = new EchoDesk();
   const response = { responses: [] };
-  const produce = handler({ api: Produce, handle: () => response, refuse: () => response });
+  const produce = handler({ api: Produce, access: anyone(), handle: () => response, refuse: () => response });
   const { server, time, connect } = fakePort([desk.handler, produce]);
   const header = { apiVersion: 9, correlationId: 0, clientId: null };
   const produceRequest = join(encodeRequest(Produce, header, { acks: -1, timeoutMs: 1_000, topicData: [] }, new Writer()));

@@ -17,6 +17,7 @@ import {
 } from "../../lib/protocol/mod.ts";
 import { InvariantBroken } from "../../lib/io/mod.ts";
 import { join } from "./harness.ts";
+import { anyone } from "../../lib/broker/access/rules.ts";
 
 function echoApi(name: string, apiKey: number) {
   const shape = { apiKey, versions: [1, 2], flexible: 2 } as const;
@@ -39,6 +40,7 @@ export class EchoDesk {
   buffersHeld = 0;
 
   readonly handler = handler({
+    access: anyone(),
     api: Echo,
     isPipelined: true,
     appendsRecords: true,

@@ -18,6 +18,8 @@ function target(partition: number, fetchOffset = 0): FetchTarget {
   return { topic: "t", topicId: ZERO_UUID, partition, fetchOffset, maxBytes: 100, currentLeaderEpoch: -1, lastFetchedEpoch: -1 };
 }
 
+const ALICE = "User:alice";
+
 function request(sessionId: number, sessionEpoch: number, targets: FetchTarget[], more: Partial<SessionRequest> = {}): SessionRequest {
   return { sessionId, sessionEpoch, usesTopicIds: false, targets, forgotten: [], ...more };
 }
@@ -34,7 +36,7 @@ function sessions(limits = FETCH_SESSION_LIMITS) {
 }
 
 function opened(cache: FetchSessions, asked: SessionRequest): SessionFetch {
-  const fetch = cache.open(asked);
+  const fetch = cache.open(asked, ALICE);
   if (typeof fetch === "string") throw new Error(fetch);
   return fetch;
 }
@@ -98,19 +100,19 @@ test("FetchSessions: an incremental fetch adds, changes and removes partitions, 
 
 describe("FetchSessions refuses", () => {
   test("an unknown session", () => {
-    expect(sessions().cache.open(request(99, 1, []))).toBe("FETCH_SESSION_ID_NOT_FOUND");
+    expect(sessions().cache.open(request(99, 1, []), ALICE)).toBe("FETCH_SESSION_ID_NOT_FOUND");
   });
   test("an unexpected epoch, but still accepts the expected one", () => {
     const { cache } = sessions();
     const id = create(cache, 1);
-    expect(cache.open(request(id, 2, []))).toBe("INVALID_FETCH_SESSION_EPOCH");
-    expect(typeof cache.open(request(id, 1, []))).toBe("object");
-    expect(cache.open(request(id, 1, []))).toBe("INVALID_FETCH_SESSION_EPOCH");
+    expect(cache.open(request(id, 2, []), ALICE)).toBe("INVALID_FETCH_SESSION_EPOCH");
+    expect(typeof cache.open(request(id, 1, []), ALICE)).toBe("object");
+    expect(cache.open(request(id, 1, []), ALICE)).toBe("INVALID_FETCH_SESSION_EPOCH");
   });
   test("topic ids in a session that uses names", () => {
     const { cache } = sessions();
     const id = create(cache, 1);
-    expect(cache.open(request(id, 1, [], { usesTopicIds: true }))).toBe("FETCH_SESSION_TOPIC_ID_ERROR");
+    expect(cache.open(request(id, 1, [], { usesTopicIds: true }), ALICE)).toBe("FETCH_SESSION_TOPIC_ID_ERROR");
   });
   test("to complete a fetch after a later fetch of the same session has started", () => {
     const { cache } = sessions();
@@ -166,8 +168,8 @@ describe("FetchSessions at its maximum", () => {
     opened(cache, request(fresh, 1, []));
     time.advance(200);
     expect(create(cache, 1)).toBeGreaterThan(0);
-    expect(cache.open(request(stale, 1, []))).toBe("FETCH_SESSION_ID_NOT_FOUND");
-    expect(typeof cache.open(request(fresh, 2, []))).toBe("object");
+    expect(cache.open(request(stale, 1, []), ALICE)).toBe("FETCH_SESSION_ID_NOT_FOUND");
+    expect(typeof cache.open(request(fresh, 2, []), ALICE)).toBe("object");
   });
 
   test("evicts the smallest old session only for a larger one", () => {
@@ -180,14 +182,14 @@ describe("FetchSessions at its maximum", () => {
     for (const id of [small, large]) opened(cache, request(id, 2, []));
     expect(create(cache, 2)).toBe(0);
     expect(create(cache, 3)).toBeGreaterThan(0);
-    expect(cache.open(request(small, 3, []))).toBe("FETCH_SESSION_ID_NOT_FOUND");
-    expect(typeof cache.open(request(large, 3, []))).toBe("object");
+    expect(cache.open(request(small, 3, []), ALICE)).toBe("FETCH_SESSION_ID_NOT_FOUND");
+    expect(typeof cache.open(request(large, 3, []), ALICE)).toBe("object");
   });
 
   test("deletes a session that exceeds the maximum number of partitions", () => {
     const { cache } = sessions(limits);
     const id = create(cache, 10);
-    expect(cache.open(request(id, 1, [target(11)]))).toBe("FETCH_SESSION_ID_NOT_FOUND");
+    expect(cache.open(request(id, 1, [target(11)]), ALICE)).toBe("FETCH_SESSION_ID_NOT_FOUND");
     expect(cache.size).toBe(0);
   });
 });
@@ -209,7 +211,7 @@ describe("FetchSessions at the maximum of partitions in all sessions", () => {
   test("deletes a session that grows", () => {
     const { cache } = sessions(limits);
     create(cache, 6);
-    expect(cache.open(request(create(cache, 6), 1, [target(6)]))).toBe("FETCH_SESSION_ID_NOT_FOUND");
+    expect(cache.open(request(create(cache, 6), 1, [target(6)]), ALICE)).toBe("FETCH_SESSION_ID_NOT_FOUND");
     expect([cache.size, cache.partitionCount]).toEqual([1, 6]);
   });
 
@@ -226,7 +228,7 @@ test("FetchSessions: a name that is too long for a topic is not cached", () => {
   const { cache } = sessions();
   const named = (length: number) => ({ targets: [{ ...target(0), topic: "t".repeat(length) }] });
   expect(create(cache, 1, named(250))).toBe(0);
-  expect(cache.open(request(create(cache, 1, named(249)), 1, named(250).targets))).toBe("FETCH_SESSION_ID_NOT_FOUND");
+  expect(cache.open(request(create(cache, 1, named(249)), 1, named(250).targets), ALICE)).toBe("FETCH_SESSION_ID_NOT_FOUND");
   expect([cache.size, cache.partitionCount]).toEqual([0, 0]);
 });
 

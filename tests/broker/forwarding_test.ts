@@ -12,6 +12,7 @@ import { FetchSessions, type Services } from "../../lib/broker/mod.ts";
 import { IoFailed, unpooled } from "../../lib/io/mod.ts";
 import { errorCode, type NodeId, nodeId, ZERO_UUID } from "../../lib/protocol/mod.ts";
 import { ManualTime } from "../replication/manual_time.ts";
+import { NO_ACLS } from "../support/no_acls.ts";
 
 interface Options {
   /** If false, node 1 has no connection to node 2. */
@@ -60,6 +61,7 @@ async function forward(handler: AnyHandler, request: unknown, answer: unknown, o
     storage: { health: { state: "ok" } },
     partitions: { byName: () => null },
     io: { clock: { wall: () => 0 }, coveragePoint() {} },
+    authorizer: NO_ACLS,
     fetchSessions: new FetchSessions(new ManualTime(), { float: () => 0, bytes: (length) => new Uint8Array(length) }),
   } as unknown as Services;
   const context = {

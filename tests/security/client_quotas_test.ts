@@ -1,5 +1,6 @@
 /** Client quotas: precedence and buckets, pauses of connections under a manual clock, and the APIs of a running broker. */
 import { describe, expect, test } from "bun:test";
+import { anyone } from "../../lib/broker/access/rules.ts";
 import { handler } from "../../lib/broker/handler.ts";
 import {
   AlterClientQuotas,
@@ -42,8 +43,9 @@ function throttledPort() {
   };
   const start = <Response>(name: string, response: Response): Response => (started.push(name), response);
   const port = fakePort([
-    handler({ api: Produce, isPipelined: true, handle: () => start("Produce", { responses: [] }), refuse }),
+    handler({ access: anyone(), api: Produce, isPipelined: true, handle: () => start("Produce", { responses: [] }), refuse }),
     handler({
+      access: anyone(),
       api: Fetch,
       handle: ({ maxBytes }) => {
         const partitions = [{
@@ -57,7 +59,12 @@ function throttledPort() {
       },
       refuse,
     }),
-    handler({ api: ListGroups, handle: () => (port.time.advance(500), start("ListGroups", { errorCode: 0, groups: [] })), refuse }),
+    handler({
+      access: anyone(),
+      api: ListGroups,
+      handle: () => (port.time.advance(500), start("ListGroups", { errorCode: 0, groups: [] })),
+      refuse,
+    }),
   ]);
   return {
     ...port,

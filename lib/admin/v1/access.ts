@@ -41,7 +41,7 @@ export const onCluster = (operation: AclOperation): Permission<unknown> => ({
 export function checkAccess<Request>(authorizer: Authorizer, caller: Caller, access: Access<Request>, request: Request): void {
   if (typeof access === "string") return;
   for (const { operation, type, namesIn, orOnCluster } of access) {
-    if (orOnCluster && authorizer.allowsQuietly(caller, operation, "cluster")) continue;
+    if (orOnCluster && authorizer.grants(caller, operation, "cluster")) continue;
     for (const name of namesIn(request)) checkPermission(authorizer, caller, operation, type, name);
   }
 }

@@ -1,10 +1,16 @@
 /** The one authorizer of Kafka requests, forwarded requests and the HTTP API. The rules themselves are in `state/access/authorize.ts`. */
 import type { BrokerSettings } from "../../config/mod.ts";
 import type { Controller } from "../../controller/types.ts";
+import type { Clock } from "../../io/mod.ts";
 import { type AclOperation, CLUSTER_RESOURCE, type ResourceType } from "../../protocol/mod.ts";
-import { type AccessDecision, type AccessRequest, type AccessRules, authorize, authorizeAny } from "../../state/mod.ts";
+import { type AccessDecision, type AccessImage, type AccessRequest, type AccessRules, authorize, authorizeAny } from "../../state/mod.ts";
 import { type Caller, EMBEDDING_CALLER, NODE_CALLER } from "../call.ts";
-import { auditDenial } from "./audit.ts";
+import { DenialLog } from "./denial_log.ts";
+
+/** Maximum number of cached decisions. A full cache is emptied. */
+const DECISIONS_MAX = 20_000;
+/** Decisions with a longer key are not cached. */
+const KEY_CHARACTERS_MAX = 512;
 
 export class Authorizer {
   /** False if `authorizer.class.name` is empty. Every caller may then do everything. */
@@ -12,11 +18,17 @@ export class Authorizer {
   readonly #controller: Pick<Controller, "image">;
   readonly #settings: BrokerSettings;
   readonly #rules: AccessRules;
+  readonly #denials: DenialLog;
+  /** Decisions for `#image` at `#revision`. */
+  readonly #decisions = new Map<string, boolean>();
+  #image: AccessImage | null = null;
+  #revision = 0;
 
-  constructor(controller: Pick<Controller, "image">, settings: BrokerSettings) {
+  constructor(clock: Clock, controller: Pick<Controller, "image">, settings: BrokerSettings) {
     this.isOn = settings.authorizerClassName !== "";
     this.#controller = controller;
     this.#settings = settings;
+    this.#denials = new DenialLog(clock);
     const superUsers = settings.superUsers.split(";").map((name) => name.trim());
     this.#rules = {
       superUsers: new Set([...superUsers.filter((name) => name !== ""), NODE_CALLER.principal, EMBEDDING_CALLER.principal]),
@@ -26,31 +38,53 @@ export class Authorizer {
 
   /** Returns whether the caller may perform an operation that it has requested. Logs a denial with the missing ACL. */
   allows(caller: Caller, operation: AclOperation, resourceType: ResourceType, resourceName = CLUSTER_RESOURCE): boolean {
-    if (!this.isOn) return true;
-    const decision = this.decide({ principal: caller.principal, host: caller.remote.host, operation, resourceType, resourceName });
-    if (decision.isAllowed) return true;
+    if (this.grants(caller, operation, resourceType, resourceName)) return true;
     const { authorizerLogOnly } = this.#settings;
-    const why = decision.reason === "acl"
-      ? { deniedBy: decision.acl }
-      : { missing: `allow ${operation} on ${resourceType} ${resourceName}` };
-    auditDenial(caller, authorizerLogOnly ? "Would deny" : "Denied", { operation, resource: `${resourceType}:${resourceName}`, ...why });
+    const request = { principal: caller.principal, host: caller.remote.host, operation, resourceType, resourceName };
+    this.#denials.log(caller, authorizerLogOnly ? "Would deny" : "Denied", request, () => this.decide(request));
     return authorizerLogOnly;
   }
 
-  /** Like `allows`, but logs nothing. For filtering lists, and for the first of two permissions of which one is enough. */
+  /** Like `allows`, but logs nothing. For filtering lists. */
   allowsQuietly(caller: Caller, operation: AclOperation, resourceType: ResourceType, resourceName = CLUSTER_RESOURCE): boolean {
-    if (!this.isOn || this.#settings.authorizerLogOnly) return true;
-    return this.decide({ principal: caller.principal, host: caller.remote.host, operation, resourceType, resourceName }).isAllowed;
+    return this.grants(caller, operation, resourceType, resourceName) || this.#settings.authorizerLogOnly;
   }
 
-  /** Returns whether the caller may perform an operation on at least one resource of a type. Logs nothing. */
-  allowsAny({ principal, remote }: Caller, operation: AclOperation, resourceType: ResourceType): boolean {
-    return !this.isOn ||
-      authorizeAny(this.#controller.image.access, this.#rules, { principal, host: remote.host, operation, resourceType });
+  /**
+   * Like `allowsQuietly`, but ignores `authorizer.log.only`. For the first of two permissions of which one is enough, so that the check of
+   * the second one logs the denial.
+   */
+  grants(caller: Caller, operation: AclOperation, resourceType: ResourceType, resourceName = CLUSTER_RESOURCE): boolean {
+    return !this.isOn || this.#cached(caller, operation, resourceType, resourceName);
+  }
+
+  /** Like `grants`, for at least one resource of a type. */
+  allowsAny(caller: Caller, operation: AclOperation, resourceType: ResourceType): boolean {
+    return !this.isOn || this.#cached(caller, operation, resourceType, null);
   }
 
   /** Returns the decision of the ACLs with its reason, also if they are not enforced. */
   decide(request: AccessRequest): AccessDecision {
     return authorize(this.#controller.image.access, this.#rules, request);
+  }
+
+  /** @param resourceName null for any resource. */
+  #cached({ principal, remote: { host } }: Caller, operation: AclOperation, resourceType: ResourceType, resourceName: string | null) {
+    const { access } = this.#controller.image;
+    if (access !== this.#image || access.revision !== this.#revision || this.#decisions.size >= DECISIONS_MAX) {
+      this.#decisions.clear();
+      this.#image = access;
+      this.#revision = access.revision;
+    }
+    // A principal and a name can contain any character. The length keeps them apart.
+    const key = `${operation} ${resourceType} ${host} ${resourceName?.length} ${resourceName}${principal}`;
+    const known = this.#decisions.get(key);
+    if (known !== undefined) return known;
+    const request = { principal, host, operation, resourceType };
+    const isAllowed = resourceName === null
+      ? authorizeAny(access, this.#rules, request)
+      : this.decide({ ...request, resourceName }).isAllowed;
+    if (key.length <= KEY_CHARACTERS_MAX) this.#decisions.set(key, isAllowed);
+    return isAllowed;
   }
 }

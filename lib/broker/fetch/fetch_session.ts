@@ -108,6 +108,8 @@ interface CachedPartition {
 
 interface FetchSession {
   readonly id: number;
+  /** Principal that created the session. For all others, the session does not exist. */
+  readonly owner: string;
   readonly usesTopicIds: boolean;
   readonly createdAt: number;
   lastUsedAt: number;
@@ -143,13 +145,14 @@ export class FetchSessions {
   }
 
   /** Looks up or creates the request's session, and updates its partition list. After an error, the client must start a new session. */
-  open(request: SessionRequest): SessionFetch | KafkaErrorName {
-    if (request.sessionEpoch === INITIAL_EPOCH || request.sessionEpoch === FINAL_EPOCH) {
-      this.#delete(request.sessionId);
-      return request.sessionEpoch === FINAL_EPOCH ? withoutSession(request.targets) : this.#full(request);
-    }
+  open(request: SessionRequest, principal: string): SessionFetch | KafkaErrorName {
     const session = this.#sessions.get(request.sessionId);
-    if (session === undefined) return "FETCH_SESSION_ID_NOT_FOUND";
+    const isOwn = session?.owner === principal;
+    if (request.sessionEpoch === INITIAL_EPOCH || request.sessionEpoch === FINAL_EPOCH) {
+      if (isOwn) this.#delete(request.sessionId);
+      return request.sessionEpoch === FINAL_EPOCH ? withoutSession(request.targets) : this.#full(request, principal);
+    }
+    if (!isOwn) return "FETCH_SESSION_ID_NOT_FOUND";
     if (session.epoch !== request.sessionEpoch) return "INVALID_FETCH_SESSION_EPOCH";
     if (session.usesTopicIds !== request.usesTopicIds) return "FETCH_SESSION_TOPIC_ID_ERROR";
     if (request.targets.some(hasLongName)) {
@@ -179,11 +182,11 @@ export class FetchSessions {
     return incremental(session);
   }
 
-  #full(request: SessionRequest): SessionFetch {
+  #full(request: SessionRequest, owner: string): SessionFetch {
     return {
       targets: request.targets,
       complete: (outcomes) => {
-        const session = this.#create(request, outcomes.length);
+        const session = this.#create(request, owner, outcomes.length);
         if (session !== null) {
           for (const { target, highWatermark, logStartOffset } of outcomes) {
             const key = keyOf(target);
@@ -196,12 +199,13 @@ export class FetchSessions {
     };
   }
 
-  #create(request: SessionRequest, size: number): FetchSession | null {
+  #create(request: SessionRequest, owner: string, size: number): FetchSession | null {
     if (size > this.#limits.partitionsMax || request.targets.some(hasLongName) || !this.#evictIdleFor(size)) return null;
     if (this.#sessions.size >= this.#limits.slots && !this.#evictFor(size)) return null;
     const now = this.#clock.mono();
     const session: FetchSession = {
       id: this.#newId(),
+      owner,
       usesTopicIds: request.usesTopicIds,
       createdAt: now,
       lastUsedAt: now,

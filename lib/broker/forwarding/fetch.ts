@@ -8,7 +8,8 @@ import { errorCode, errorName, type FetchRequest, type FetchResponse, INT64_MAX,
 import { byteLengthOf } from "../fetch/fetch_read.ts";
 import type { FetchOutcome, FetchTarget } from "../fetch/fetch_session.ts";
 import { NO_REPLY, type RequestContext } from "../handler.ts";
-import { errorTopics, sessionRequest } from "../handlers/fetch.ts";
+import { authorizeTargets, errorTopics, partitionResponse, sessionRequest } from "../handlers/fetch.ts";
+import { NO_LEADER } from "../metadata/leader_hints.ts";
 import { type LocalReads, readLocally } from "./local_reads.ts";
 import type { PartRunner } from "./part_runner.ts";
 
@@ -23,17 +24,21 @@ export async function forwardFetch(
   context: RequestContext,
   runner: PartRunner,
 ): Promise<FetchResponse | typeof NO_REPLY> {
-  const session = context.services.fetchSessions.open(sessionRequest(request, context.apiVersion >= TOPIC_IDS_SINCE));
+  const session = context.services.fetchSessions.open(
+    sessionRequest(request, context.apiVersion >= TOPIC_IDS_SINCE),
+    context.connection.principal,
+  );
   if (typeof session === "string") return { errorCode: errorCode(session), responses: [] };
 
+  const { permitted, denied } = authorizeTargets(session.targets, context);
   const totalBytesMax = Math.min(request.maxBytes, context.services.settings.fetchMaxBytes);
-  const local = await readLocally(request, session.targets, totalBytesMax, context);
+  const local = await readLocally(request, permitted, totalBytesMax, context);
   const whole: FetchRequest = {
     ...request,
     sessionId: 0,
     sessionEpoch: -1,
     forgottenTopicsData: [],
-    topics: topicsOf(session.targets.map((target) => local.targetForLeader(target))),
+    topics: topicsOf(permitted.map((target) => local.targetForLeader(target))),
     maxWaitMs: local.byteLength > 0 ? 0 : request.maxWaitMs,
   };
   const parts = runner.partsOf(whole, context);
@@ -58,8 +63,9 @@ export async function forwardFetch(
   // The client is being disconnected, because another node could not execute its request.
   if (response === NO_REPLY) return NO_REPLY;
 
-  const outcomes = limitRecords(outcomesOf(response, session.targets, local), session.targets, totalBytesMax);
-  const { error, sessionId, rows } = session.complete(outcomes);
+  const outcomes = limitRecords(outcomesOf(response, permitted, local), permitted, totalBytesMax);
+  const refusals = denied.map((row): Outcome => ({ ...row, row: partitionResponse(row, NO_LEADER) }));
+  const { error, sessionId, rows } = session.complete([...outcomes, ...refusals]);
   return { ...response, errorCode: response.errorCode || (error === null ? 0 : errorCode(error)), sessionId, responses: responsesOf(rows) };
 }
 

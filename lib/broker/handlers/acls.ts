@@ -1,22 +1,125 @@
 /**
- * DescribeAcls, CreateAcls and DeleteAcls, versions 1-3. This broker has no access control lists, so every request is refused with
- * SECURITY_DISABLED, as in Apache Kafka without an authorizer. Tools such as MirrorMaker 2 expect exactly this error.
+ * DescribeAcls, CreateAcls and DeleteAcls, versions 1-3 (KIP-140, KIP-290).
+ * - Without an authorizer, the error is SECURITY_DISABLED, as in Apache Kafka. Tools such as MirrorMaker 2 expect exactly this error.
+ * - All valid changes of a request are one metadata change. This node enforces them when it responds.
+ * - Creating an ACL that exists succeeds.
  */
-import { CreateAcls, DeleteAcls, DescribeAcls, errorCode } from "../../protocol/mod.ts";
-import { type AnyHandler, refusingHandler } from "../handler.ts";
+import {
+  type Acl,
+  type AclFilter,
+  CLUSTER_RESOURCE,
+  CreateAcls,
+  type CreateAclsRequest,
+  type CreateAclsResponse,
+  DeleteAcls,
+  type DeleteAclsRequest,
+  type DeleteAclsResponse,
+  DescribeAcls,
+  type DescribeAclsRequest,
+  type DescribeAclsResponse,
+  errorCode,
+  matchesFilter,
+} from "../../protocol/mod.ts";
+import { refused, type Row } from "../../state/mod.ts";
+import { aclFieldsOf, codedAcl } from "../access/acl_codes.ts";
+import { onCluster } from "../access/rules.ts";
+import { type AnyHandler, handler, type RequestContext } from "../handler.ts";
 
-const NO_AUTHORIZER = { error: "SECURITY_DISABLED", message: "No Authorizer is configured." } as const;
+const NO_AUTHORIZER = "No Authorizer is configured.";
+const OUTDATED = "Cannot read the ACLs: the metadata of this node may be outdated. Try again";
 
 export const acls: readonly AnyHandler[] = [
-  refusingHandler(
-    DescribeAcls,
-    () => ({ ...NO_AUTHORIZER, message: "No Authorizer is configured on the broker" }),
-    (_request, error, errorMessage) => ({ errorCode: errorCode(error), errorMessage, resources: [] }),
-  ),
-  refusingHandler(CreateAcls, () => NO_AUTHORIZER, ({ creations }, error, errorMessage) => ({
-    results: creations.map(() => ({ errorCode: errorCode(error), errorMessage })),
-  })),
-  refusingHandler(DeleteAcls, () => NO_AUTHORIZER, ({ filters }, error, errorMessage) => ({
-    filterResults: filters.map(() => ({ errorCode: errorCode(error), errorMessage, matchingAcls: [] })),
-  })),
+  handler<DescribeAclsRequest, DescribeAclsResponse>({
+    api: DescribeAcls,
+    access: onCluster("describe"),
+    async handle(request, { services: { authorizer, controller }, deadline }) {
+      if (!authorizer.isOn) return this.refuse(request, "SECURITY_DISABLED", "No Authorizer is configured on the broker");
+      const filter = filterOf(request);
+      if (!filter.ok) return this.refuse(request, filter.error, filter.message);
+      await controller.current(deadline);
+      const found = [...controller.image.access.acls()].filter((acl) => matchesFilter(acl, filter.value)).map(codedAcl);
+      const byPattern = Map.groupBy(
+        found,
+        ({ resourceType, patternType, resourceName }) => `${resourceType} ${patternType} ${resourceName}`,
+      );
+      return { errorCode: 0, errorMessage: "", resources: Array.from(byPattern.values(), (acls) => ({ ...acls[0]!, acls })) };
+    },
+    refuse: (_request, error, errorMessage) => ({ errorCode: errorCode(error), errorMessage, resources: [] }),
+  }),
+
+  handler<CreateAclsRequest, CreateAclsResponse>({
+    api: CreateAcls,
+    access: onCluster("alter"),
+    async handle(request, context) {
+      if (!context.services.authorizer.isOn) return this.refuse(request, "SECURITY_DISABLED", NO_AUTHORIZER);
+      const rows = request.creations.map(aclOf);
+      const changed = await change(rows.flatMap((row) => row.ok ? [row.value] : []), true, context);
+      return { results: rows.map((row) => resultOf(row.ok ? changed : row)) };
+    },
+    refuse: ({ creations }, error, message) => ({ results: creations.map(() => resultOf(refused(error, message))) }),
+  }),
+
+  handler<DeleteAclsRequest, DeleteAclsResponse>({
+    api: DeleteAcls,
+    access: onCluster("alter"),
+    async handle(request, context) {
+      const { authorizer, controller } = context.services;
+      if (!authorizer.isOn) return this.refuse(request, "SECURITY_DISABLED", NO_AUTHORIZER);
+      // With outdated metadata, an ACL could stay although the client gets no error.
+      if (!await controller.current(context.deadline)) return this.refuse(request, "REQUEST_TIMED_OUT", OUTDATED);
+      const all = [...controller.image.access.acls()];
+      const filters = request.filters.map(filterOf);
+      const matches = filters.map((filter) => filter.ok ? all.filter((acl) => matchesFilter(acl, filter.value)) : []);
+      const changed = await change([...new Set(matches.flat())], false, context);
+      return {
+        filterResults: filters.map((filter, at) => ({
+          ...resultOf(filter.ok ? changed : filter),
+          matchingAcls: changed.ok ? matches[at]!.map((acl) => ({ ...resultOf(changed), ...codedAcl(acl) })) : [],
+        })),
+      };
+    },
+    refuse: ({ filters }, error, message) => ({
+      filterResults: filters.map(() => ({ ...resultOf(refused(error, message)), matchingAcls: [] })),
+    }),
+  }),
 ];
+
+async function change(changed: readonly Acl[], isPresent: boolean, { services, deadline }: RequestContext): Promise<Row<null>> {
+  if (changed.length === 0) return { ok: true, value: null };
+  return await services.controller.changeAccess(changed.map((acl) => ({ type: "aclChanged", acl, isPresent })), deadline);
+}
+
+function resultOf(row: Row<unknown>) {
+  return row.ok ? { errorCode: 0, errorMessage: null } : { errorCode: errorCode(row.error), errorMessage: row.message };
+}
+
+const CODED_FIELDS = ["resourceType", "patternType", "operation", "permission"] as const;
+
+function aclOf(creation: CreateAclsRequest["creations"][number]): Row<Acl> {
+  const acl = aclFieldsOf({ ...creation, patternType: creation.resourcePatternType });
+  const invalid = (why: string) => refused("INVALID_REQUEST", `Cannot create the ACL: ${why}`);
+  const vague = CODED_FIELDS.find((field) => ["unknown", "any", "match"].includes(acl[field]));
+  if (vague !== undefined) return invalid(`its ${vague} is "${acl[vague]}"`);
+  if (acl.resourceName === "") return invalid('the resource name is empty. Use "*" for all resources');
+  if (acl.resourceType === "cluster" && acl.resourceName !== CLUSTER_RESOURCE) {
+    return invalid(`the name of the cluster resource must be "${CLUSTER_RESOURCE}"`);
+  }
+  if (!acl.principal.includes(":")) return invalid(`the principal must have a type, as in "User:${acl.principal}"`);
+  return { ok: true, value: acl as Acl };
+}
+
+function filterOf(filter: DescribeAclsRequest): Row<AclFilter> {
+  const fields = aclFieldsOf({
+    ...filter,
+    resourceType: filter.resourceTypeFilter,
+    resourceName: filter.resourceNameFilter,
+    patternType: filter.patternTypeFilter,
+    principal: filter.principalFilter,
+    host: filter.hostFilter,
+  });
+  const unknown = CODED_FIELDS.find((field) => fields[field] === "unknown");
+  if (unknown !== undefined) return refused("INVALID_REQUEST", `Cannot use the filter: its ${unknown} is unknown`);
+  const isOpen = (field: string, value: string | null) =>
+    value === null || value === "any" && CODED_FIELDS.some((coded) => coded === field);
+  return { ok: true, value: Object.fromEntries(Object.entries(fields).filter(([field, value]) => !isOpen(field, value))) };
+}

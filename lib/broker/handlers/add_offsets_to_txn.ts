@@ -6,11 +6,13 @@ import {
   errorCode,
   OFFSETS_TOPIC,
 } from "../../protocol/mod.ts";
+import { both, onGroup, onTransaction } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 import { fencedError } from "../error_mapping.ts";
 
 export const addOffsetsToTxn = handler<AddOffsetsToTxnRequest, AddOffsetsToTxnResponse>({
   api: AddOffsetsToTxn,
+  access: both(onTransaction(), onGroup("read")),
 
   async handle({ transactionalId, producerId, producerEpoch, groupId }, { services, deadline, apiVersion }) {
     const { error } = await services.transactions.addPartitions({

@@ -2,7 +2,7 @@
  * AddPartitionsToTxn, versions 0-5: adds partitions to a transaction (KIP-98).
  * - Producers send v0-3 before their first batch for a partition.
  * - Partition leaders send v4-5 to verify or add partitions. One such request can cover several transactions (KIP-890).
- * - If one partition of a transaction does not exist, none is added, and the existing ones get OPERATION_NOT_ATTEMPTED.
+ * - If one partition of a transaction does not exist or is denied, none is added, and the others get OPERATION_NOT_ATTEMPTED.
  */
 import {
   AddPartitionsToTxn,
@@ -12,6 +12,7 @@ import {
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
 import type { TransactionPartitions } from "../../state/transactions/mod.ts";
+import { denial, topicDenial } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { fencedError } from "../error_mapping.ts";
 
@@ -24,6 +25,19 @@ type ErrorOf = (topic: string, partition: number) => KafkaErrorName;
 
 export const addPartitionsToTxn = handler<AddPartitionsToTxnRequest, AddPartitionsToTxnResponse>({
   api: AddPartitionsToTxn,
+
+  access(request, context, next) {
+    const error = context.apiVersion >= MANY_SINCE
+      ? denial(context, "cluster-action", "cluster")
+      : denial(context, "write", "transactional-id", request.v3AndBelowTransactionalId);
+    if (error !== null) return next.refuse(request, error, "");
+    const topics = request.v3AndBelowTopics;
+    const denied = new Set(topics.map(({ name }) => name).filter((name) => topicDenial(context, "write", name) !== null));
+    if (denied.size === 0) return next.handle(request, context);
+    return {
+      resultsByTopicV3AndBelow: resultsOf(topics, (name) => denied.has(name) ? "TOPIC_AUTHORIZATION_FAILED" : "OPERATION_NOT_ATTEMPTED"),
+    };
+  },
 
   async handle(request, context) {
     if (context.apiVersion >= MANY_SINCE) {

@@ -6,10 +6,12 @@
  */
 import { AlterConfigs, type AlterConfigsRequest, type AlterConfigsResponse } from "../../protocol/mod.ts";
 import { changeConfigs, refusedConfigs } from "../operations/change_configs.ts";
+import { configDenial, perItem } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 
 export const alterConfigs = handler<AlterConfigsRequest, AlterConfigsResponse>({
   api: AlterConfigs,
+  access: perItem("resources", "responses", configDenial("alter-configs")),
 
   async handle({ resources, validateOnly }, { services, deadline }) {
     const changes = resources.map(({ resourceType, resourceName, configs }) => ({

@@ -9,11 +9,13 @@ import {
   errorCode,
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
+import { onCluster } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 import { missingPartition } from "../operations/led_partition.ts";
 
 export const alterReplicaLogDirs = handler<AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse>({
   api: AlterReplicaLogDirs,
+  access: onCluster("alter"),
 
   async handle(request, { services, deadline }) {
     const { path: dataDirectory } = await services.storage.usage(deadline);

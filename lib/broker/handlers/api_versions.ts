@@ -9,6 +9,7 @@
  */
 import { advertisedVersions, ApiVersions, type ApiVersionsRequest, type ApiVersionsResponse, errorCode } from "../../protocol/mod.ts";
 import { FEATURE_LEVELS, featureLevels, type MetadataImage } from "../../state/mod.ts";
+import { anyone } from "../access/rules.ts";
 import { type AnyHandler, type Handler, handler } from "../handler.ts";
 
 /** Valid software names and versions: letters and digits, with dots and hyphens between them (KIP-511). */
@@ -27,6 +28,7 @@ export function apiVersions(handlers: () => readonly AnyHandler[]): Handler<ApiV
 
   return handler({
     api: ApiVersions,
+    access: anyone(),
 
     handle({ clientSoftwareName, clientSoftwareVersion }, { apiVersion, connection, services }) {
       if (apiVersion >= SOFTWARE_SINCE) {

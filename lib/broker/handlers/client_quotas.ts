@@ -12,6 +12,7 @@ import {
 } from "../../protocol/mod.ts";
 import { type AccessRecord, QUOTA_KEYS, type QuotaEntity, refused, type Row } from "../../state/mod.ts";
 import { duplicates } from "../duplicates.ts";
+import { onCluster } from "../access/rules.ts";
 import { type AnyHandler, handler } from "../handler.ts";
 
 type Component = DescribeClientQuotasRequest["components"][number];
@@ -31,6 +32,7 @@ const NO_IP_QUOTAS = invalid("Cannot set a quota for an IP address: use max.conn
 export const clientQuotas: readonly AnyHandler[] = [
   handler({
     api: DescribeClientQuotas,
+    access: onCluster("describe-configs"),
     async handle(request, { services, deadline }) {
       const checked = checkFilter(request.components);
       if (!checked.ok) return { errorCode: errorCode(checked.error), errorMessage: checked.message, entries: null };
@@ -46,6 +48,7 @@ export const clientQuotas: readonly AnyHandler[] = [
 
   handler({
     api: AlterClientQuotas,
+    access: onCluster("alter-configs"),
     async handle({ entries, validateOnly }, { services, deadline }) {
       const repeated = duplicates(entries.map(identityOf));
       const rows = entries.map((entry) =>

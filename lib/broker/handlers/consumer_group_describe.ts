@@ -1,6 +1,7 @@
 /**
  * ConsumerGroupDescribe, versions 0-1: state, epochs and members of consumer groups (KIP-848).
  * - The error for classic groups is GROUP_ID_NOT_FOUND. Admin clients then send DescribeGroups.
+ * - The client must be allowed to describe the group and all topics in its assignments.
  * - Deleted topics are left out of the assignments.
  */
 import {
@@ -12,8 +13,9 @@ import {
 } from "../../protocol/mod.ts";
 import type { DescribedConsumerGroup } from "../../state/groups/mod.ts";
 import type { MetadataImage } from "../../state/mod.ts";
-import { ALL_ON_GROUP } from "../authorized_operations.ts";
+import { authorizedOperations } from "../access/authorized_operations.ts";
 import { fewRepeats } from "../duplicates.ts";
+import { denial, perItem, topicDenial } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 type GroupRow = ConsumerGroupDescribeResponse["groups"][number];
@@ -25,13 +27,14 @@ const CONSUMER_MEMBER = 1;
 
 export const consumerGroupDescribe = handler<ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse>({
   api: ConsumerGroupDescribe,
+  access: perItem("groupIds", "groups", (groupId, context) => denial(context, "describe", "group", groupId)),
 
   handle({ groupIds, includeAuthorizedOperations }, context) {
-    const authorized = includeAuthorizedOperations ? { authorizedOperations: ALL_ON_GROUP } : {};
     return {
       groups: groupIds.filter(fewRepeats()).map((groupId) => {
         const row = describe(groupId, context);
-        return row.errorCode === 0 ? { ...row, ...authorized } : row;
+        if (row.errorCode !== 0 || !includeAuthorizedOperations) return row;
+        return { ...row, authorizedOperations: authorizedOperations(context, "group", groupId) };
       }),
     };
   },
@@ -39,13 +42,19 @@ export const consumerGroupDescribe = handler<ConsumerGroupDescribeRequest, Consu
   refuse: ({ groupIds }, error, message) => ({ groups: groupIds.map((groupId) => errorRow(groupId, error, message)) }),
 });
 
-function describe(groupId: string, { services }: RequestContext): GroupRow {
+function describe(groupId: string, context: RequestContext): GroupRow {
+  const { services } = context;
   if (groupId === "") return errorRow(groupId, "INVALID_GROUP_ID", "The group id is empty");
   const { error, group } = services.groups.describeConsumerGroup(groupId);
   if (error !== "NONE") return errorRow(groupId, error, `Group ${groupId} cannot be read now.`);
   if (group === null) {
     const isClassic = services.groups.describe(groupId).group !== null;
     return errorRow(groupId, "GROUP_ID_NOT_FOUND", `Group ${groupId} ${isClassic ? "is not a consumer group" : "not found"}.`);
+  }
+  const members = group.members.map((member) => memberRow(member, services.controller.image));
+  const assigned = members.flatMap((member) => [...member.assignment.topicPartitions, ...member.targetAssignment.topicPartitions]);
+  if (assigned.some(({ topicName }) => topicDenial(context, "describe", topicName) !== null)) {
+    return errorRow(groupId, "TOPIC_AUTHORIZATION_FAILED", "The group uses topics that the client may not describe");
   }
   return {
     errorCode: 0,
@@ -54,7 +63,7 @@ function describe(groupId: string, { services }: RequestContext): GroupRow {
     groupEpoch: group.epoch,
     assignmentEpoch: group.targetEpoch,
     assignorName: group.assignor,
-    members: group.members.map((member) => memberRow(member, services.controller.image)),
+    members,
   };
 }
 

@@ -2,6 +2,7 @@
  * ConsumerGroupHeartbeat, versions 0-1: members of consumer groups join, learn their partitions, and leave (KIP-848).
  * - The error is UNSUPPORTED_VERSION if an administrator has switched the feature `group.version` off.
  * - A member sends epoch 0 to join, -1 to leave, or -2 to leave temporarily (static members). Otherwise it must send its current epoch.
+ * - A regular expression matches only topics that the client may describe.
  * - In v0, the broker creates the member id if the member has none.
  */
 import {
@@ -13,6 +14,7 @@ import {
 } from "../../protocol/mod.ts";
 import { featureLevel } from "../../state/mod.ts";
 import { ASSIGNOR_NAMES, type ConsumerHeartbeatReply, isAssignorName, LEAVE, LEAVE_TEMPORARILY } from "../../state/groups/mod.ts";
+import { both, maySee, onGroup, topicDenial, whole } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 
 /** First version of this API in which the client generates its own member id (KIP-1082). */
@@ -20,6 +22,12 @@ const CLIENT_MEMBER_ID_SINCE = 1;
 
 export const consumerGroupHeartbeat = handler<ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse>({
   api: ConsumerGroupHeartbeat,
+  access: both(
+    onGroup("read"),
+    whole(({ subscribedTopicNames }, context) =>
+      subscribedTopicNames?.some((name) => topicDenial(context, "describe", name) !== null) ? "TOPIC_AUTHORIZATION_FAILED" : null
+    ),
+  ),
 
   handle(request, { services, deadline, apiVersion, clientId, connection }) {
     if (featureLevel(services.controller.image, "group.version") < 1) {
@@ -34,20 +42,24 @@ export const consumerGroupHeartbeat = handler<ConsumerGroupHeartbeatRequest, Con
         `Assignor "${serverAssignor}" is not supported. Supported are ${ASSIGNOR_NAMES.join(" and ")}`,
       );
     }
-    const reply = services.groups.consumerHeartbeat({
-      groupId: request.groupId,
-      memberId: request.memberId,
-      memberEpoch: request.memberEpoch,
-      instanceId: request.instanceId,
-      rackId: request.rackId,
-      rebalanceTimeoutMs: request.rebalanceTimeoutMs,
-      topicNames: request.subscribedTopicNames,
-      topicRegex: request.subscribedTopicRegex,
-      assignor: serverAssignor,
-      owned: request.topicPartitions,
-      clientId: clientId ?? "",
-      clientHost: `/${connection.remote.host}`,
-    }, deadline);
+    const reply = services.groups.consumerHeartbeat(
+      {
+        groupId: request.groupId,
+        memberId: request.memberId,
+        memberEpoch: request.memberEpoch,
+        instanceId: request.instanceId,
+        rackId: request.rackId,
+        rebalanceTimeoutMs: request.rebalanceTimeoutMs,
+        topicNames: request.subscribedTopicNames,
+        topicRegex: request.subscribedTopicRegex,
+        assignor: serverAssignor,
+        owned: request.topicPartitions,
+        clientId: clientId ?? "",
+        clientHost: `/${connection.remote.host}`,
+      },
+      deadline,
+      (topic) => maySee({ services, connection }, "topic", topic),
+    );
     return reply instanceof Promise ? reply.then(responseTo) : responseTo(reply);
   },
 

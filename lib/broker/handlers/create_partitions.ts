@@ -4,12 +4,14 @@
  * - Responds when the new partitions are usable.
  */
 import { CreatePartitions, type CreatePartitionsRequest, type CreatePartitionsResponse, errorCode } from "../../protocol/mod.ts";
+import { perTopic } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 import { topicChanges } from "../quotas/topic_changes.ts";
 import { duplicates } from "../duplicates.ts";
 
 export const createPartitions = handler<CreatePartitionsRequest, CreatePartitionsResponse>({
   api: CreatePartitions,
+  access: perTopic("alter", "results"),
   budgetMs: ({ timeoutMs }) => timeoutMs,
 
   async handle(request, { services, deadline, apiVersion, connection }) {

@@ -14,6 +14,7 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import type { TopicImage } from "../../state/mod.ts";
+import { both, creationDenial, filtered, perItem } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { topicChanges } from "../quotas/topic_changes.ts";
 import { duplicates } from "../duplicates.ts";
@@ -23,6 +24,10 @@ type ResponseRow = CreateTopicsResponse["topics"][number];
 
 export const createTopics = handler<CreateTopicsRequest, CreateTopicsResponse>({
   api: CreateTopics,
+  access: both(
+    perItem("topics", "topics", ({ name }, context) => creationDenial(context, name)),
+    filtered((response, context) => ({ ...response, topics: response.topics.map((row) => visiblePart(row, context)) })),
+  ),
   budgetMs: ({ timeoutMs }) => timeoutMs,
 
   async handle(request, { services, deadline, apiVersion, connection }) {
@@ -82,6 +87,12 @@ function created(topic: TopicImage, configsOf: ConfigsOf): ResponseRow {
     replicationFactor: topic.partitions[0]!.replicas.length,
     configs: configsOf(topic),
   };
+}
+
+/** Removes the configs and the numbers of partitions and replicas, unless the client may describe the configs of the topic. */
+function visiblePart(row: ResponseRow, { services, connection }: RequestContext): ResponseRow {
+  if (row.errorCode !== 0 || services.authorizer.allowsQuietly(connection, "describe-configs", "topic", row.name)) return row;
+  return { ...row, numPartitions: -1, replicationFactor: -1, configs: [], topicConfigErrorCode: errorCode("TOPIC_AUTHORIZATION_FAILED") };
 }
 
 function errorRow(name: string, error: KafkaErrorName, errorMessage: string): ResponseRow {

@@ -10,12 +10,13 @@ import {
   ExpireDelegationToken,
   RenewDelegationToken,
 } from "../../protocol/mod.ts";
+import { anyone } from "../access/rules.ts";
 import { type AnyHandler, refusingHandler } from "../handler.ts";
 
 const notAllowed = () => ({ error: "DELEGATION_TOKEN_REQUEST_NOT_ALLOWED", message: "The connection is not authenticated" }) as const;
 
 export const delegationTokens: readonly AnyHandler[] = [
-  refusingHandler(CreateDelegationToken, notAllowed, (_request, error) => ({
+  refusingHandler(CreateDelegationToken, anyone(), notAllowed, (_request, error) => ({
     errorCode: errorCode(error),
     principalType: "User",
     principalName: "ANONYMOUS",
@@ -27,7 +28,17 @@ export const delegationTokens: readonly AnyHandler[] = [
     tokenId: "",
     hmac: new Uint8Array(0),
   })),
-  refusingHandler(RenewDelegationToken, notAllowed, (_request, error) => ({ errorCode: errorCode(error), expiryTimestampMs: -1 })),
-  refusingHandler(ExpireDelegationToken, notAllowed, (_request, error) => ({ errorCode: errorCode(error), expiryTimestampMs: -1 })),
-  refusingHandler(DescribeDelegationToken, notAllowed, (_request, error) => ({ errorCode: errorCode(error), tokens: [] })),
+  refusingHandler(
+    RenewDelegationToken,
+    anyone(),
+    notAllowed,
+    (_request, error) => ({ errorCode: errorCode(error), expiryTimestampMs: -1 }),
+  ),
+  refusingHandler(
+    ExpireDelegationToken,
+    anyone(),
+    notAllowed,
+    (_request, error) => ({ errorCode: errorCode(error), expiryTimestampMs: -1 }),
+  ),
+  refusingHandler(DescribeDelegationToken, anyone(), notAllowed, (_request, error) => ({ errorCode: errorCode(error), tokens: [] })),
 ];

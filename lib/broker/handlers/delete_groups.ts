@@ -5,10 +5,12 @@
  */
 import { DeleteGroups, type DeleteGroupsRequest, type DeleteGroupsResponse, errorCode } from "../../protocol/mod.ts";
 import { groupWriteError } from "../error_mapping.ts";
+import { denial, perItem } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 
 export const deleteGroups = handler<DeleteGroupsRequest, DeleteGroupsResponse>({
   api: DeleteGroups,
+  access: perItem("groupsNames", "results", (groupId, context) => denial(context, "delete", "group", groupId)),
 
   async handle(request, { services, deadline }) {
     const rows = await services.groups.deleteGroups(request.groupsNames, deadline);

@@ -16,6 +16,7 @@ import {
 } from "../../protocol/mod.ts";
 import { mapBounded } from "../bounded.ts";
 import { deleteRecordsBefore } from "../operations/delete_records.ts";
+import { perTopic } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 const CONCURRENT_DELETIONS_MAX = 8;
@@ -25,6 +26,7 @@ type PartitionResponse = DeleteRecordsResponse["topics"][number]["partitions"][n
 
 export const deleteRecords = handler<DeleteRecordsRequest, DeleteRecordsResponse>({
   api: DeleteRecords,
+  access: perTopic("delete", "topics"),
 
   budgetMs: (request) => Math.max(0, request.timeoutMs),
 

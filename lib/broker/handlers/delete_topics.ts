@@ -12,14 +12,29 @@ import {
   type Uuid,
   ZERO_UUID,
 } from "../../protocol/mod.ts";
-import { handler } from "../handler.ts";
+import { hasOnCluster, perItem, topicDenial } from "../access/rules.ts";
+import { type Access, handler } from "../handler.ts";
 import { topicChanges } from "../quotas/topic_changes.ts";
 
 type RequestedTopic = DeleteTopicsRequest["topics"][number];
 type ResponseRow = DeleteTopicsResponse["responses"][number];
 
+const eachTopic: Access<DeleteTopicsRequest, DeleteTopicsResponse> = perItem("topics", "responses", ({ name, topicId }, context) => {
+  const hidden = topicDenial(context, "describe", name ?? "", topicId);
+  // As in Kafka, a client that may describe a topic learns that the topic does not exist.
+  const isUnknown = name !== null && !context.services.controller.image.topics.has(name);
+  const error = hidden ?? topicDenial(context, "delete", name ?? "", topicId);
+  return error !== null && hidden === null && isUnknown ? "UNKNOWN_TOPIC_OR_PARTITION" : error;
+});
+
 export const deleteTopics = handler<DeleteTopicsRequest, DeleteTopicsResponse>({
   api: DeleteTopics,
+  async access(request, context, next) {
+    if (hasOnCluster(context, "delete")) return await next.handle(request, context);
+    // The check needs the name of each topic id.
+    await context.services.controller.current(context.deadline);
+    return await eachTopic({ ...request, topics: requestedTopics(request), topicNames: [] }, context, next);
+  },
   budgetMs: ({ timeoutMs }) => timeoutMs,
 
   async handle(request, { services, deadline, apiVersion, connection }) {

@@ -4,8 +4,9 @@
  * - Fenced brokers are included only on request (KIP-1073).
  */
 import { DescribeCluster, type DescribeClusterRequest, type DescribeClusterResponse, errorCode } from "../../protocol/mod.ts";
-import { ALL_ON_CLUSTER, NOT_REQUESTED } from "../authorized_operations.ts";
+import { clusterOperations, NOT_REQUESTED } from "../access/authorized_operations.ts";
 import { controllerIdOf, reachableBrokers } from "../metadata/endpoints.ts";
+import { anyone } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 
 const BROKERS = 1;
@@ -13,6 +14,7 @@ const CONTROLLERS = 2;
 
 export const describeCluster = handler<DescribeClusterRequest, DescribeClusterResponse>({
   api: DescribeCluster,
+  access: anyone(),
 
   async handle(request, { services, connection, deadline }) {
     const { endpointType } = request;
@@ -32,7 +34,7 @@ export const describeCluster = handler<DescribeClusterRequest, DescribeClusterRe
       controllerId: controllerIdOf(controller, services.nodeId, brokers),
       brokers: brokers.filter((broker) => request.includeFencedBrokers || !broker.fenced)
         .map(({ nodeId, fenced, ...where }) => ({ brokerId: nodeId, ...where, isFenced: fenced })),
-      clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? ALL_ON_CLUSTER : NOT_REQUESTED,
+      clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? clusterOperations({ services, connection }) : NOT_REQUESTED,
     };
   },
 

@@ -16,6 +16,7 @@ import {
 } from "../../protocol/mod.ts";
 import { refused, type Row } from "../../state/mod.ts";
 import { resourceCode, resourceType } from "../config_resources.ts";
+import { configDenial, perItem } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { settingsOf } from "../operations/settings_of.ts";
 
@@ -33,6 +34,7 @@ const TOO_MANY = refused("INVALID_REQUEST", `Cannot describe more than ${CONFIGS
 
 export const describeConfigs = handler<DescribeConfigsRequest, DescribeConfigsResponse>({
   api: DescribeConfigs,
+  access: perItem("resources", "results", configDenial("describe-configs")),
 
   async handle(request, { services, deadline }) {
     await services.controller.current(deadline);

@@ -2,7 +2,7 @@
  * DescribeGroups, versions 0-6: state, protocol and members of groups.
  * - An unknown group has the state `Dead` and no members, and from v6 also the error GROUP_ID_NOT_FOUND (KIP-1043).
  * - The protocol and the metadata of members are included only while the group is stable.
- * - Authorized operations (v3) are always all operations, because there is no authorizer.
+ * - Authorized operations are included on request (v3, KIP-430).
  */
 import {
   DescribeGroups,
@@ -11,8 +11,9 @@ import {
   errorCode,
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
-import { ALL_ON_GROUP } from "../authorized_operations.ts";
+import { authorizedOperations } from "../access/authorized_operations.ts";
 import { fewRepeats } from "../duplicates.ts";
+import { denial, perItem } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 const NOT_FOUND_SINCE = 6;
@@ -21,13 +22,14 @@ type DescribedGroup = DescribeGroupsResponse["groups"][number];
 
 export const describeGroups = handler<DescribeGroupsRequest, DescribeGroupsResponse>({
   api: DescribeGroups,
+  access: perItem("groups", "groups", (groupId, context) => denial(context, "describe", "group", groupId)),
 
   handle(request, context) {
     return {
       groups: request.groups.filter(fewRepeats()).map((groupId) => {
         const row = describe(groupId, context);
         if (!request.includeAuthorizedOperations || row.errorCode !== 0) return row;
-        return { ...row, authorizedOperations: ALL_ON_GROUP };
+        return { ...row, authorizedOperations: authorizedOperations(context, "group", groupId) };
       }),
     };
   },

@@ -4,6 +4,7 @@
  */
 import { DescribeLogDirs, type DescribeLogDirsRequest, type DescribeLogDirsResponse, errorCode } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
+import { onCluster } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 type TopicResponse = DescribeLogDirsResponse["results"][number]["topics"][number];
@@ -14,6 +15,7 @@ const DAMAGE_MAX = 20;
 
 export const describeLogDirs = handler<DescribeLogDirsRequest, DescribeLogDirsResponse>({
   api: DescribeLogDirs,
+  access: onCluster("describe"),
 
   async handle(request, context) {
     const { path, totalBytes, usableBytes } = await context.services.storage.usage(context.deadline);

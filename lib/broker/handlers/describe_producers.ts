@@ -8,6 +8,7 @@ import {
 } from "../../protocol/mod.ts";
 import { topicNameProblem } from "../../state/mod.ts";
 import { fewRepeats } from "../duplicates.ts";
+import { perTopic } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { ledPartition } from "../operations/led_partition.ts";
 
@@ -15,6 +16,7 @@ type PartitionResponse = DescribeProducersResponse["topics"][number]["partitions
 
 export const describeProducers = handler<DescribeProducersRequest, DescribeProducersResponse>({
   api: DescribeProducers,
+  access: perTopic("read", "topics"),
 
   handle(request, context) {
     const isAllowed = fewRepeats();

@@ -14,6 +14,7 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import type { QuorumStatus } from "../../controller/types.ts";
+import { onCluster } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 type PartitionRow = DescribeQuorumResponse["topics"][number]["partitions"][number];
@@ -24,6 +25,7 @@ const METADATA_TOPIC = "__cluster_metadata";
 
 export const describeQuorum = handler<DescribeQuorumRequest, DescribeQuorumResponse>({
   api: DescribeQuorum,
+  access: onCluster("describe"),
 
   async handle(request, { services, deadline }) {
     const isValid = isForMetadata(request);

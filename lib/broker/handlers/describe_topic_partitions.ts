@@ -1,9 +1,9 @@
 /**
  * DescribeTopicPartitions, version 0: describes topics in alphabetical order, one page of partitions at a time (KIP-966).
- * - An empty topic list means all topics.
+ * - An empty topic list means all topics that the client may describe.
  * - A page holds as many partitions as the client requests, up to `PARTITIONS_MAX`. The returned cursor points to the next page.
  * - If the request lists topics, its cursor must name one of them. Otherwise a cursor at a deleted topic skips to the next topic.
- * - As in Kafka, all operations are reported as authorized for an unknown topic, and a leaderless partition has no error code.
+ * - As in Kafka, an unknown topic has authorized operations too, and a leaderless partition has no error code.
  * Not supported: the last known eligible leader replicas.
  */
 import {
@@ -15,11 +15,11 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import { isInternalTopic, type MetadataImage, type PartitionImage, topicNameProblem } from "../../state/mod.ts";
-import { ALL_ON_TOPIC } from "../authorized_operations.ts";
+import { authorizedOperations } from "../access/authorized_operations.ts";
 import { type Viewpoint, visibleLeader } from "../metadata/endpoints.ts";
-import { handler } from "../handler.ts";
+import { checkedByHandler, maySee, topicDenial } from "../access/rules.ts";
+import { handler, type RequestContext } from "../handler.ts";
 import { offlineReplica } from "../metadata/offline_replica.ts";
-import type { Services } from "../services.ts";
 
 type TopicRow = DescribeTopicPartitionsResponse["topics"][number];
 type Cursor = DescribeTopicPartitionsRequest["cursor"];
@@ -29,8 +29,10 @@ const PARTITIONS_MAX = 2_000;
 
 export const describeTopicPartitions = handler<DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse>({
   api: DescribeTopicPartitions,
+  access: checkedByHandler(),
 
-  async handle(request, { services, connection, deadline }) {
+  async handle(request, context) {
+    const { services, deadline } = context;
     const { cursor } = request;
     if (cursor !== null && cursor.partitionIndex < 0) {
       return this.refuse(request, "INVALID_REQUEST", `Cannot continue at partition ${cursor.partitionIndex} of "${cursor.topicName}"`);
@@ -41,9 +43,11 @@ export const describeTopicPartitions = handler<DescribeTopicPartitionsRequest, D
     await services.controller.current(deadline);
     const { image } = services.controller;
     const all = request.topics.length === 0;
-    const requested = all ? [...image.topics.keys()] : request.topics.map(({ name }) => name);
+    const requested = all
+      ? [...image.topics.keys()].filter((name) => maySee(context, "topic", name))
+      : request.topics.map(({ name }) => name);
     const names = [...new Set(requested)].filter((name) => cursor === null || name >= cursor.topicName).sort();
-    return page(services, names, cursor, Math.max(1, Math.min(request.responsePartitionLimit, PARTITIONS_MAX)), connection);
+    return page(names, cursor, Math.max(1, Math.min(request.responsePartitionLimit, PARTITIONS_MAX)), context);
   },
 
   refuse: (request, error) => ({
@@ -53,20 +57,26 @@ export const describeTopicPartitions = handler<DescribeTopicPartitionsRequest, D
 });
 
 function page(
-  services: Services,
   names: readonly string[],
   cursor: Cursor,
   limit: number,
-  client: Viewpoint,
+  context: RequestContext,
 ): DescribeTopicPartitionsResponse {
+  const { services, connection: client } = context;
   const { image } = services.controller;
   const topics: TopicRow[] = [];
   let left = limit;
   for (const topicName of names) {
+    const denied = topicDenial(context, "describe", topicName);
+    if (denied !== null) {
+      topics.push({ ...errorRow(topicName, denied), isInternal: false });
+      continue;
+    }
+    const topicAuthorizedOperations = authorizedOperations(context, "topic", topicName);
     const topic = image.topics.get(topicName);
     if (topic === undefined) {
       const error = topicNameProblem(topicName) === null ? "UNKNOWN_TOPIC_OR_PARTITION" : "INVALID_TOPIC_EXCEPTION";
-      topics.push({ ...errorRow(topicName, error), topicAuthorizedOperations: ALL_ON_TOPIC });
+      topics.push({ ...errorRow(topicName, error), topicAuthorizedOperations });
       continue;
     }
     const from = cursor?.topicName === topicName ? cursor.partitionIndex : 0;
@@ -81,7 +91,7 @@ function page(
       partitions: shown.map((partition) =>
         partitionRow(partition, image, client, offlineReplica(services, topic.topicId, partition.partition))
       ),
-      topicAuthorizedOperations: ALL_ON_TOPIC,
+      topicAuthorizedOperations,
     });
     const next = from + shown.length;
     if (next < topic.partitions.length) return { topics, nextCursor: { topicName, partitionIndex: next } };

@@ -6,6 +6,7 @@
  */
 import { ElectLeaders, type ElectLeadersRequest, type ElectLeadersResponse, errorCode } from "../../protocol/mod.ts";
 import type { Election, PartitionImage } from "../../state/mod.ts";
+import { onCluster } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 
 const PREFERRED = 0;
@@ -13,6 +14,7 @@ const UNCLEAN = 1;
 
 export const electLeaders = handler<ElectLeadersRequest, ElectLeadersResponse>({
   api: ElectLeaders,
+  access: onCluster("alter"),
   budgetMs: ({ timeoutMs }) => timeoutMs,
 
   async handle(request, { services: { controller }, deadline }) {

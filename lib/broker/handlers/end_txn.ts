@@ -4,6 +4,7 @@
  * - Since v5, the producer gets a new epoch for its next transaction (KIP-890). A repeated request gets the same response.
  */
 import { EndTxn, type EndTxnRequest, type EndTxnResponse, errorCode } from "../../protocol/mod.ts";
+import { onTransaction } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 import { fencedError } from "../error_mapping.ts";
 
@@ -11,6 +12,7 @@ const NEW_EPOCHS_SINCE = 5;
 
 export const endTxn = handler<EndTxnRequest, EndTxnResponse>({
   api: EndTxn,
+  access: onTransaction(),
 
   async handle({ transactionalId, producerId, producerEpoch, committed }, { services, deadline, apiVersion }) {
     const reply = await services.transactions.end({

@@ -35,7 +35,8 @@ import {
   wantedBytes,
   WITHOUT_RECORDS,
 } from "../fetch/fetch_read.ts";
-import type { FetchTarget, SessionFetch, SessionRequest } from "../fetch/fetch_session.ts";
+import type { FetchTarget, SessionRequest } from "../fetch/fetch_session.ts";
+import { checkedByHandler, topicDenial } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { confirmLeadership } from "../operations/leadership.ts";
 import { currentLeader, leaderEndpoints, type LeaderHint, NO_LEADER } from "../metadata/leader_hints.ts";
@@ -48,6 +49,7 @@ const WAIT_MS_MAX = 10 * 60_000;
 
 export const fetch = handler<FetchRequest, FetchResponse>({
   api: Fetch,
+  access: checkedByHandler(),
   isPipelined: true,
 
   budgetMs: (request) => Math.min(Math.max(0, request.maxWaitMs), WAIT_MS_MAX) + READ_MS,
@@ -59,15 +61,16 @@ export const fetch = handler<FetchRequest, FetchResponse>({
     }
     const byId = context.apiVersion >= 13;
     const isFromNode = context.connection.isForwarded || context.connection.onlyBroker !== null;
-    const fetch = services.fetchSessions.open(sessionRequest(request, byId, isFromNode));
+    const fetch = services.fetchSessions.open(sessionRequest(request, byId, isFromNode), context.connection.principal);
     if (typeof fetch === "string") return response(fetch, 0, [], context);
 
-    const { candidates, unknown } = resolve(fetch, byId, services);
+    const { permitted, denied } = authorizeTargets(fetch.targets, context);
+    const { candidates, unknown } = resolve(permitted, byId, services);
     // As in Kafka, the client learns at once that another node leads a partition. Unknown topics do not end the wait.
     const minBytes = unknown.some(({ error }) => error === "NOT_LEADER_OR_FOLLOWER") ? 0 : request.minBytes;
     const result = candidates.length === 0 ? null : await fetchRecords(request, minBytes, candidates, context);
     const read = await confirmed(result?.rows ?? [], context);
-    const { error, sessionId, rows } = fetch.complete([...read, ...unknown]);
+    const { error, sessionId, rows } = fetch.complete([...read, ...unknown, ...denied]);
     if (result !== null) { for (const bufferRef of result.bufferRefs) context.holdUntilSent(bufferRef); }
     return response(error, sessionId, rows, context);
   },
@@ -128,17 +131,32 @@ export function sessionRequest(request: FetchRequest, byId: boolean, isFromNode 
   };
 }
 
+/** Checks all partitions of a fetch, including those that its session has cached. An ACL may have changed since they were added. */
+export function authorizeTargets(targets: readonly FetchTarget[], context: RequestContext) {
+  const denied: FetchRow[] = [];
+  if (!context.services.authorizer.isOn) return { permitted: targets, denied };
+  let error: KafkaErrorName | null = null;
+  const permitted = targets.filter((target, at) => {
+    const { topic, topicId } = target;
+    const previous = targets[at - 1];
+    if (previous?.topic !== topic || previous.topicId !== topicId) error = topicDenial(context, "read", topic, topicId);
+    if (error !== null) denied.push(unknownRow(target, error));
+    return error === null;
+  });
+  return { permitted, denied };
+}
+
 interface Resolved {
   readonly candidates: readonly FetchCandidate[];
   /** Errors for requested partitions that this node does not host. */
   readonly unknown: readonly FetchRow[];
 }
 
-function resolve(fetch: SessionFetch, byId: boolean, services: Services): Resolved {
+function resolve(targets: readonly FetchTarget[], byId: boolean, services: Services): Resolved {
   const { partitions, controller } = services;
   const candidates: FetchCandidate[] = [];
   const unknown: FetchRow[] = [];
-  for (const target of fetch.targets) {
+  for (const target of targets) {
     const partition = replicaOf(target, partitions);
     if (partition === null) {
       const topic = byId ? controller.image.topicById(target.topicId) : controller.image.topics.get(target.topic) ?? null;
@@ -151,7 +169,7 @@ function resolve(fetch: SessionFetch, byId: boolean, services: Services): Resolv
 }
 
 /**
- * Returns the error result for a topic or partition that does not exist. To match Kafka, `abortedTransactions` is an empty list here,
+ * Returns the error result for a topic or partition that does not exist or is denied. To match Kafka, `abortedTransactions` is an empty list here,
  * although it is null for other errors.
  */
 function unknownRow(target: FetchTarget, error: KafkaErrorName): FetchRow {
@@ -242,7 +260,7 @@ function response(error: KafkaErrorName | null, sessionId: number, rows: readonl
 
 type PartitionResponse = FetchResponse["responses"][number]["partitions"][number];
 
-function partitionResponse(row: FetchRow, leader: LeaderHint): PartitionResponse {
+export function partitionResponse(row: FetchRow, leader: LeaderHint): PartitionResponse {
   return {
     partitionIndex: row.target.partition,
     errorCode: row.error === null ? 0 : errorCode(row.error),

@@ -14,7 +14,8 @@ import {
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
 import { reachableBroker } from "../metadata/endpoints.ts";
-import { handler, type RequestContext } from "../handler.ts";
+import { denial, perItem, whole } from "../access/rules.ts";
+import { type Access, handler, type RequestContext } from "../handler.ts";
 
 const MANY_KEYS_SINCE = 4;
 const GROUP = 0;
@@ -28,8 +29,13 @@ interface Coordinator {
   readonly port: number;
 }
 
+type Rule = Access<FindCoordinatorRequest, FindCoordinatorResponse>;
+const oneKey: Rule = whole((request, context) => keyDenial(request.key, context, request));
+const manyKeys: Rule = perItem("coordinatorKeys", "coordinators", keyDenial);
+
 export const findCoordinator = handler<FindCoordinatorRequest, FindCoordinatorResponse>({
   api: FindCoordinator,
+  access: (request, context, next) => (context.apiVersion < MANY_KEYS_SINCE ? oneKey : manyKeys)(request, context, next),
 
   async handle(request, context) {
     if (context.apiVersion < MANY_KEYS_SINCE) return single(await find(request.key, request.keyType, context));
@@ -43,6 +49,12 @@ export const findCoordinator = handler<FindCoordinatorRequest, FindCoordinatorRe
     return { ...single(found), coordinators: request.coordinatorKeys.map((key) => row(key, found)) };
   },
 });
+
+/** The handler refuses keys of other types. */
+function keyDenial(key: string, context: RequestContext, { keyType }: FindCoordinatorRequest): KafkaErrorName | null {
+  if (keyType !== GROUP && keyType !== TRANSACTION) return null;
+  return denial(context, "describe", keyType === GROUP ? "group" : "transactional-id", key);
+}
 
 async function find(key: string, keyType: number, { services, deadline, connection }: RequestContext): Promise<Coordinator> {
   if (keyType !== GROUP && keyType !== TRANSACTION) {

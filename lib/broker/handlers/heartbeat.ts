@@ -5,13 +5,16 @@
  */
 import { errorCode, Heartbeat, type HeartbeatRequest, type HeartbeatResponse } from "../../protocol/mod.ts";
 import type { HeartbeatReply } from "../../state/groups/mod.ts";
+import { maySee, onGroup } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 
 export const heartbeat = handler<HeartbeatRequest, HeartbeatResponse>({
   api: Heartbeat,
+  access: onGroup("read"),
 
-  handle({ groupId, memberId, groupInstanceId, generationId }, { services, deadline }) {
-    const reply = services.groups.heartbeat({ groupId, memberId, instanceId: groupInstanceId, generation: generationId }, deadline);
+  handle({ groupId, memberId, groupInstanceId, generationId }, { services, connection, deadline }) {
+    const member = { groupId, memberId, instanceId: groupInstanceId, generation: generationId };
+    const reply = services.groups.heartbeat(member, deadline, (topic) => maySee({ services, connection }, "topic", topic));
     return reply instanceof Promise ? reply.then(responseTo) : responseTo(reply);
   },
 

@@ -7,6 +7,7 @@
 import { IncrementalAlterConfigs, type IncrementalAlterConfigsRequest, type IncrementalAlterConfigsResponse } from "../../protocol/mod.ts";
 import { type ConfigOperation, refused, type Row } from "../../state/mod.ts";
 import { changeConfigs, refusedConfigs } from "../operations/change_configs.ts";
+import { configDenial, perItem } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 
 type RequestedChanges = IncrementalAlterConfigsRequest["resources"][number]["configs"];
@@ -15,6 +16,7 @@ const OPERATIONS = ["set", "delete", "append", "subtract"] as const;
 
 export const incrementalAlterConfigs = handler<IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse>({
   api: IncrementalAlterConfigs,
+  access: perItem("resources", "responses", configDenial("alter-configs")),
 
   async handle({ resources, validateOnly }, { services, deadline }) {
     const changes = resources.map(({ resourceType, resourceName, configs }) => ({

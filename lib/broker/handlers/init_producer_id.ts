@@ -13,12 +13,20 @@ import {
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
 import { fencedError, producerIdError } from "../error_mapping.ts";
+import { denial, whole } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 
 const FENCED_SINCE = 4;
 
 export const initProducerId = handler<InitProducerIdRequest, InitProducerIdResponse>({
   api: InitProducerId,
+  access: whole(({ transactionalId }, context) => {
+    if (transactionalId !== null) return denial(context, "write", "transactional-id", transactionalId);
+    // The permission to write to any topic is enough (KIP-679).
+    return context.services.authorizer.allowsAny(context.connection, "write", "topic")
+      ? null
+      : denial(context, "idempotent-write", "cluster");
+  }),
 
   async handle(request, { services, deadline, apiVersion }) {
     const { transactionalId, transactionTimeoutMs, producerId, producerEpoch } = request;

@@ -7,6 +7,7 @@
  */
 import type { JoinReply } from "../../state/groups/mod.ts";
 import { errorCode, JoinGroup, type JoinGroupRequest, type JoinGroupResponse, type KafkaErrorName } from "../../protocol/mod.ts";
+import { maySee, onGroup } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 
 const KNOWN_MEMBER_ID_SINCE = 4;
@@ -18,23 +19,28 @@ const BUDGET_MS_MIN = 30_000;
 
 export const joinGroup = handler<JoinGroupRequest, JoinGroupResponse>({
   api: JoinGroup,
+  access: onGroup("read"),
 
   budgetMs: (request) => Math.max(BUDGET_MS_MIN, rebalanceTimeoutMs(request) + GRACE_MS),
 
   async handle(request, { services, deadline, apiVersion, clientId, connection }) {
-    const reply = await services.groups.join({
-      groupId: request.groupId,
-      memberId: request.memberId,
-      instanceId: request.groupInstanceId,
-      clientId: clientId ?? "",
-      clientHost: `/${connection.remote.host}`,
-      sessionTimeoutMs: request.sessionTimeoutMs,
-      rebalanceTimeoutMs: rebalanceTimeoutMs(request),
-      protocolType: request.protocolType,
-      protocols: request.protocols,
-      requireKnownMemberId: apiVersion >= KNOWN_MEMBER_ID_SINCE,
-      canSkipAssignment: apiVersion >= SKIP_ASSIGNMENT_SINCE,
-    }, deadline);
+    const reply = await services.groups.join(
+      {
+        groupId: request.groupId,
+        memberId: request.memberId,
+        instanceId: request.groupInstanceId,
+        clientId: clientId ?? "",
+        clientHost: `/${connection.remote.host}`,
+        sessionTimeoutMs: request.sessionTimeoutMs,
+        rebalanceTimeoutMs: rebalanceTimeoutMs(request),
+        protocolType: request.protocolType,
+        protocols: request.protocols,
+        requireKnownMemberId: apiVersion >= KNOWN_MEMBER_ID_SINCE,
+        canSkipAssignment: apiVersion >= SKIP_ASSIGNMENT_SINCE,
+      },
+      deadline,
+      (topic) => maySee({ services, connection }, "topic", topic),
+    );
     return response(reply, apiVersion);
   },
 

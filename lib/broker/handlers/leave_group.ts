@@ -4,12 +4,14 @@
  * - The reason (v5) is ignored.
  */
 import { errorCode, LeaveGroup, type LeaveGroupRequest, type LeaveGroupResponse } from "../../protocol/mod.ts";
+import { onGroup } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 
 const BATCHED_SINCE = 3;
 
 export const leaveGroup = handler<LeaveGroupRequest, LeaveGroupResponse>({
   api: LeaveGroup,
+  access: onGroup("read"),
 
   async handle(request, { services, deadline, apiVersion }) {
     const members = apiVersion < BATCHED_SINCE

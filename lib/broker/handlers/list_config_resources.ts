@@ -7,12 +7,14 @@
 import { errorCode, ListConfigResources, type ListConfigResourcesRequest, type ListConfigResourcesResponse } from "../../protocol/mod.ts";
 import type { ConfigResourceType, MetadataImage } from "../../state/mod.ts";
 import { resourceCode, resourceType } from "../config_resources.ts";
+import { onCluster } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 
 const SUPPORTED: readonly ConfigResourceType[] = ["topic", "broker", "client-metrics", "group"];
 
 export const listConfigResources = handler<ListConfigResourcesRequest, ListConfigResourcesResponse>({
   api: ListConfigResources,
+  access: onCluster("describe-configs"),
 
   handle(request, { services, apiVersion }) {
     const codes = apiVersion === 0 ? [resourceCode("client-metrics")] : [...new Set(request.resourceTypes)];

@@ -5,10 +5,15 @@
  * - The error is COORDINATOR_NOT_AVAILABLE if a load has failed, or if this node may have missed its election as a coordinator.
  */
 import { errorCode, ListGroups, type ListGroupsRequest, type ListGroupsResponse } from "../../protocol/mod.ts";
+import { filtered, hasOnCluster, maySee } from "../access/rules.ts";
 import { handler } from "../handler.ts";
 
 export const listGroups = handler<ListGroupsRequest, ListGroupsResponse>({
   api: ListGroups,
+  access: filtered((response, context) => ({
+    ...response,
+    groups: response.groups.filter(({ groupId }) => hasOnCluster(context, "describe") || maySee(context, "group", groupId)),
+  })),
 
   async handle(request, { services, deadline }) {
     if (!await services.controller.current(deadline)) {

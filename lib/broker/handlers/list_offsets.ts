@@ -19,6 +19,7 @@ import {
 } from "../../protocol/mod.ts";
 import { mapBounded } from "../bounded.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
+import { perTopic } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { confirmLeadership, leadershipOf } from "../operations/leadership.ts";
 import { missingPartition } from "../operations/led_partition.ts";
@@ -51,6 +52,7 @@ type PartitionResponse = ListOffsetsResponse["topics"][number]["partitions"][num
 
 export const listOffsets = handler<ListOffsetsRequest, ListOffsetsResponse>({
   api: ListOffsets,
+  access: perTopic("describe", "topics"),
 
   async handle(request, context) {
     const { topics, repeated } = groupByTopic(request);

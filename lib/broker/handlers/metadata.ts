@@ -5,6 +5,7 @@
  * - Topics can be requested by id since v12 (KIP-516). As in Kafka, v10 and v11 reject ids. If a request has both ids and names, the names
  *   are ignored.
  * - Creates missing topics if the client and `auto.create.topics.enable` allow it. The response already contains them.
+ * - The client sees only topics that it may describe, and creates only topics that it may create.
  * - Waits briefly if a leader has just gone down, so that the response can name its successor (pending_failovers.ts).
  * - Logs a warning if the client cannot reach the advertised address (advertised_check.ts).
  * - `offlineReplicas` includes this node if its log is offline. It stays the leader, so that clients get KAFKA_STORAGE_ERROR.
@@ -20,9 +21,10 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import { isInternalTopic, type MetadataImage, type PartitionImage, type TopicImage, topicNameProblem } from "../../state/mod.ts";
-import { ALL_ON_CLUSTER, ALL_ON_TOPIC, NOT_REQUESTED } from "../authorized_operations.ts";
+import { authorizedOperations, clusterOperations, NOT_REQUESTED } from "../access/authorized_operations.ts";
 import { autoCreate } from "../metadata/auto_create.ts";
 import { controllerIdOf, reachableBrokers } from "../metadata/endpoints.ts";
+import { checkedByHandler, maySee, topicDenial } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { offlineReplica } from "../metadata/offline_replica.ts";
 
@@ -31,6 +33,7 @@ type PartitionRow = TopicRow["partitions"][number];
 
 export const metadata = handler<MetadataRequest, MetadataResponse>({
   api: Metadata,
+  access: checkedByHandler(),
 
   async handle(request, context) {
     const { services, apiVersion } = context;
@@ -39,8 +42,10 @@ export const metadata = handler<MetadataRequest, MetadataResponse>({
     await services.controller.current(context.deadline);
     let problems: ReadonlyMap<string, KafkaErrorName> = new Map();
     if ("names" in selection && request.allowAutoTopicCreation && services.settings.autoCreateTopicsEnable) {
-      const missing = selection.names.filter((name) => !services.controller.image.topics.has(name) && topicNameProblem(name) === null);
-      if (missing.length > 0) problems = await autoCreate(services, context.connection, missing, context.deadline);
+      const missing = selection.names.filter((name) =>
+        !services.controller.image.topics.has(name) && topicNameProblem(name) === null && maySee(context, "topic", name)
+      );
+      if (missing.length > 0) problems = await autoCreate(context, missing);
     }
     // On a forwarding listener, the response is the same for every leader.
     if (services.pendingFailovers !== null && context.connection.onlyBroker === null) {
@@ -78,8 +83,9 @@ function response(
   request: MetadataRequest,
   selection: TopicSelection,
   problems: ReadonlyMap<string, KafkaErrorName>,
-  { services, connection }: RequestContext,
+  context: RequestContext,
 ): MetadataResponse {
+  const { services, connection } = context;
   const { controller } = services;
   const image = controller.image;
   const namesTopics = (request.topics?.length ?? 0) > 0;
@@ -90,14 +96,15 @@ function response(
   const only = connection.onlyBroker === null ? null : brokers[0]?.nodeId ?? -1;
   const reachable = only === null ? brokers.filter(({ fenced }) => !fenced).map(({ nodeId }) => nodeId) : activeBrokers(image);
   const visible: Visible = { reachable: new Set(reachable), only, services };
-  const operations = request.includeTopicAuthorizedOperations ? ALL_ON_TOPIC : NOT_REQUESTED;
+  const operationsOf = (name: string) =>
+    request.includeTopicAuthorizedOperations ? authorizedOperations(context, "topic", name) : NOT_REQUESTED;
   return {
     throttleTimeMs: 0,
     brokers,
     clusterId: image.clusterId,
     controllerId: controllerIdOf(controller, services.nodeId, brokers),
-    topics: topicRows(selection, image, visible, operations, problems),
-    clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? ALL_ON_CLUSTER : NOT_REQUESTED,
+    topics: topicRows(selection, context, visible, operationsOf, problems),
+    clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? clusterOperations(context) : NOT_REQUESTED,
     errorCode: 0,
   };
 }
@@ -116,23 +123,28 @@ const activeBrokers = (image: MetadataImage): readonly number[] =>
 
 function topicRows(
   selection: TopicSelection,
-  image: MetadataImage,
+  context: RequestContext,
   visible: Visible,
-  operations: number,
+  operationsOf: (name: string) => number,
   problems: ReadonlyMap<string, KafkaErrorName>,
 ): TopicRow[] {
-  if ("all" in selection) return Array.from(image.topics.values(), (topic) => topicRow(topic, visible, operations));
+  const { image } = context.services.controller;
+  const rowOf = (topic: TopicImage) => topicRow(topic, visible, operationsOf(topic.name));
+  if ("all" in selection) return [...image.topics.values()].filter(({ name }) => maySee(context, "topic", name)).map(rowOf);
   if ("ids" in selection) {
     return selection.ids.map((id) => {
       const topic = image.topicById(id);
-      return topic === null ? errorRow("UNKNOWN_TOPIC_ID", null, id, NOT_REQUESTED) : topicRow(topic, visible, operations);
+      const error = topic === null ? "UNKNOWN_TOPIC_ID" : topicDenial(context, "describe", topic.name);
+      return error === null ? rowOf(topic!) : errorRow(error, null, id, NOT_REQUESTED);
     });
   }
   return selection.names.map((name) => {
+    const denied = topicDenial(context, "describe", name);
+    if (denied !== null) return { ...errorRow(denied, name, ZERO_UUID, NOT_REQUESTED), isInternal: false };
     const topic = image.topics.get(name);
-    if (topic !== undefined) return topicRow(topic, visible, operations);
+    if (topic !== undefined) return rowOf(topic);
     const unknown = topicNameProblem(name) === null ? "UNKNOWN_TOPIC_OR_PARTITION" : "INVALID_TOPIC_EXCEPTION";
-    return errorRow(problems.get(name) ?? unknown, name, ZERO_UUID, operations);
+    return errorRow(problems.get(name) ?? unknown, name, ZERO_UUID, operationsOf(name));
   });
 }
 

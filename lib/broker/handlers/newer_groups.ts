@@ -14,11 +14,13 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import { refused } from "../../state/mod.ts";
+import { denial, onGroup, perItem, topicDenial } from "../access/rules.ts";
 import { type AnyHandler, handler, refusingHandler, type RequestContext } from "../handler.ts";
 
 export const newerGroups: readonly AnyHandler[] = [
   handler({
     api: ShareGroupDescribe,
+    access: perItem("groupIds", "groups", (groupId, context) => denial(context, "describe", "group", groupId)),
     handle: ({ groupIds }, context) => ({ groups: groupIds.map((id) => ({ ...describe(id, "share", context), assignorName: "" })) }),
     refuse: ({ groupIds }, error, message) => ({
       groups: groupIds.map((id) => ({ ...errorRow(id, error, message), assignorName: "" })),
@@ -27,6 +29,7 @@ export const newerGroups: readonly AnyHandler[] = [
 
   handler({
     api: StreamsGroupDescribe,
+    access: perItem("groupIds", "groups", (groupId, context) => denial(context, "describe", "group", groupId)),
     handle: ({ groupIds }, context) => ({ groups: groupIds.map((id) => describe(id, "streams", context)) }),
     refuse: ({ groupIds }, error, message) => ({ groups: groupIds.map((id) => errorRow(id, error, message)) }),
   }),
@@ -34,15 +37,12 @@ export const newerGroups: readonly AnyHandler[] = [
   // As in Apache Kafka, the offset of an unknown group or topic is -1.
   handler({
     api: DescribeShareGroupOffsets,
-    handle: ({ groups }, { services }) => ({
+    access: perItem("groups", "groups", ({ groupId }, context) => denial(context, "describe", "group", groupId)),
+    handle: ({ groups }, context) => ({
       groups: groups.map(({ groupId, topics }) => ({
         groupId,
         errorCode: 0,
-        topics: (topics ?? []).map(({ topicName, partitions }) => ({
-          topicName,
-          topicId: services.controller.image.topics.get(topicName)?.topicId ?? ZERO_UUID,
-          partitions: partitions.map((partitionIndex) => ({ partitionIndex, startOffset: -1, leaderEpoch: 0, errorCode: 0 })),
-        })),
+        topics: (topics ?? []).map(({ topicName, partitions }) => withoutOffsets(topicName, partitions, context)),
       })),
     }),
     refuse: ({ groups }, error, errorMessage) => ({
@@ -52,12 +52,28 @@ export const newerGroups: readonly AnyHandler[] = [
 
   refusingHandler(
     DeleteShareGroupOffsets,
+    onGroup("delete"),
     ({ groupId }, context) => whyMissing(groupId, "share", context),
     (_request, error, errorMessage) => ({ errorCode: errorCode(error), errorMessage, responses: [] }),
   ),
 ];
 
 type GroupType = "share" | "streams";
+
+function withoutOffsets(topicName: string, partitions: readonly number[], context: RequestContext) {
+  const error = topicDenial(context, "describe", topicName);
+  const topic = error === null ? context.services.controller.image.topics.get(topicName) : undefined;
+  return {
+    topicName,
+    topicId: topic?.topicId ?? ZERO_UUID,
+    partitions: partitions.map((partitionIndex) => ({
+      partitionIndex,
+      startOffset: -1,
+      leaderEpoch: 0,
+      errorCode: errorCode(error ?? "NONE"),
+    })),
+  };
+}
 
 function describe(groupId: string, type: GroupType, context: RequestContext) {
   const { error, message } = whyMissing(groupId, type, context);

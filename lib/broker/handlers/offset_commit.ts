@@ -13,6 +13,7 @@ import {
   type Uuid,
 } from "../../protocol/mod.ts";
 import { groupWriteError } from "../error_mapping.ts";
+import { both, onGroup, perTopic } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 const GROUP_ID_NOT_FOUND_SINCE = 9;
@@ -22,6 +23,7 @@ type TopicRequest = OffsetCommitRequest["topics"][number];
 
 export const offsetCommit = handler<OffsetCommitRequest, OffsetCommitResponse>({
   api: OffsetCommit,
+  access: both(onGroup("read"), perTopic("read", "topics")),
   isPipelined: true,
 
   async handle(request, context) {

@@ -6,10 +6,25 @@
  */
 import { errorCode, type KafkaErrorName, OffsetDelete, type OffsetDeleteRequest, type OffsetDeleteResponse } from "../../protocol/mod.ts";
 import { groupWriteError } from "../error_mapping.ts";
-import { handler } from "../handler.ts";
+import { both, onGroup, topicDenial } from "../access/rules.ts";
+import { handler, NO_REPLY } from "../handler.ts";
 
 export const offsetDelete = handler<OffsetDeleteRequest, OffsetDeleteResponse>({
   api: OffsetDelete,
+
+  access: both(onGroup("delete"), async (request, context, next) => {
+    const { permitted = [], denied = [] } = Object.groupBy(
+      request.topics,
+      ({ name }) => topicDenial(context, "read", name) === null ? "permitted" : "denied",
+    );
+    const response = await next.handle({ ...request, topics: permitted }, context);
+    if (response === NO_REPLY || response.errorCode !== 0) return response;
+    const refused = denied.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: errorCode("TOPIC_AUTHORIZATION_FAILED") })),
+    }));
+    return { ...response, topics: [...response.topics, ...refused] };
+  }),
 
   async handle(request, { services, deadline }) {
     const exists = (topic: string, partition: number) =>

@@ -6,7 +6,6 @@
  *   (KIP-447).
  * - A group-level error is reported for every partition in v1, in the top-level error code in v2-7, and per group since v8.
  */
-import type { Deadline } from "../../io/mod.ts";
 import type { FetchedOffset, FetchedOffsets } from "../../coordinator/mod.ts";
 import type { CommittedOffset } from "../../state/groups/mod.ts";
 import {
@@ -19,7 +18,8 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import { fewRepeats } from "../duplicates.ts";
-import { handler, type RequestContext } from "../handler.ts";
+import { denial, maySee, perItem, topicDenial } from "../access/rules.ts";
+import { type Access, handler, type RequestContext } from "../handler.ts";
 import { confirmLeadership, leadershipOf } from "../operations/leadership.ts";
 
 const GROUP_ERROR_SINCE = 2;
@@ -30,8 +30,21 @@ type GroupRequest = OffsetFetchRequest["groups"][number];
 type GroupResponse = NonNullable<OffsetFetchResponse["groups"]>[number];
 type PartitionResponse = GroupResponse["topics"][number]["partitions"][number];
 
+const manyGroups: Access<OffsetFetchRequest, OffsetFetchResponse> = perItem(
+  "groups",
+  "groups",
+  ({ groupId }, context) => denial(context, "describe", "group", groupId),
+);
+
 export const offsetFetch = handler<OffsetFetchRequest, OffsetFetchResponse>({
   api: OffsetFetch,
+
+  // The handler checks the topics, because a request need not name them.
+  access(request, context, next) {
+    if (context.apiVersion >= MANY_GROUPS_SINCE) return manyGroups(request, context, next);
+    const error = denial(context, "describe", "group", request.groupId);
+    return error === null ? next.handle(request, context) : refuseOne(request, error, context.apiVersion);
+  },
 
   async handle(request, context) {
     const { partitions, groups } = context.services;
@@ -58,49 +71,48 @@ async function fetchOffsets(request: OffsetFetchRequest, context: RequestContext
     return { groups: await Promise.all(groups.map((group) => fetchGroup(group, request.requireStable, context))) };
   }
   const { groupId, topics, requireStable } = request;
-  const wanted = topics === null ? null : topics.map(namedTopic);
-  const fetched = await context.services.groups.fetch(groupId, wanted, requireStable, context.deadline);
-  if (fetched.error !== "NONE") return refuseOne(request, fetched.error, context.apiVersion);
-  return { topics: fetched.topics.map(({ topic, partitions }) => ({ name: topic, partitions: partitions.map(fetchedRow) })) };
+  const rows = await fetchTopics(groupId, topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null, requireStable, context);
+  return typeof rows === "string" ? refuseOne(request, rows, context.apiVersion) : { topics: rows };
 }
 
 async function fetchGroup(group: GroupRequest, requireStable: boolean, context: RequestContext): Promise<GroupResponse> {
-  const { groupId, topics } = group;
-  const byId = context.apiVersion >= TOPIC_IDS_SINCE;
-  const { groups, controller } = context.services;
-  const deadline: Deadline = context.deadline;
-  const refused = (error: KafkaErrorName): GroupResponse => ({ groupId, topics: [], errorCode: errorCode(error) });
-  const refusal = groups.refuseFetch(groupId, group.memberId, group.memberEpoch);
-  if (refusal !== "NONE") return refused(refusal);
-
-  if (topics === null) {
-    const fetched = await groups.fetch(groupId, null, requireStable, deadline);
-    if (fetched.error !== "NONE") return refused(fetched.error);
-    const rows = fetched.topics.map((topic) => ({ ...topic, topicId: controller.image.topics.get(topic.topic)?.topicId ?? ZERO_UUID }));
-    // Offsets of deleted topics have no topic id and are left out.
-    const existing = byId ? rows.filter(({ topicId }) => topicId !== ZERO_UUID) : rows;
-    return { groupId, topics: existing.map((topic) => topicRow(topic, topic.topicId)) };
-  }
-
-  const resolved = topics.map(({ name, topicId, partitionIndexes }) => ({
-    topic: byId ? controller.image.topicById(topicId)?.name ?? null : name,
-    partitions: partitionIndexes,
-  }));
-  const known = resolved.flatMap(({ topic, partitions }) => topic === null ? [] : [{ topic, partitions }]);
-  const fetched = await groups.fetch(groupId, known, requireStable, deadline);
-  if (fetched.error !== "NONE") return refused(fetched.error);
-  const rows = fetched.topics[Symbol.iterator]();
-  return {
-    groupId,
-    topics: topics.map(({ topicId, partitionIndexes }, i) => {
-      if (resolved[i]!.topic !== null) return topicRow(rows.next().value!, topicId);
-      return { name: "", topicId, partitions: partitionIndexes.map((partition) => partitionRow(partition, null, "UNKNOWN_TOPIC_ID")) };
-    }),
-  };
+  const { groupId } = group;
+  const refusal = context.services.groups.refuseFetch(groupId, group.memberId, group.memberEpoch);
+  const rows = refusal !== "NONE" ? refusal : await fetchTopics(groupId, group.topics, requireStable, context);
+  return typeof rows === "string" ? { groupId, topics: [], errorCode: errorCode(rows) } : { groupId, topics: rows };
 }
 
-function namedTopic({ name, partitionIndexes }: { readonly name: string; readonly partitionIndexes: readonly number[] }) {
-  return { topic: name, partitions: partitionIndexes };
+/** Returns the offsets of a group, or an error for the whole group. */
+async function fetchTopics(
+  groupId: string,
+  topics: GroupRequest["topics"],
+  requireStable: boolean,
+  context: RequestContext,
+): Promise<readonly ReturnType<typeof topicRow>[] | KafkaErrorName> {
+  const byId = context.apiVersion >= TOPIC_IDS_SINCE;
+  const { services: { groups, controller }, deadline } = context;
+  if (topics === null) {
+    const fetched = await groups.fetch(groupId, null, requireStable, deadline);
+    if (fetched.error !== "NONE") return fetched.error;
+    const visible = fetched.topics.filter(({ topic }) => maySee(context, "topic", topic));
+    const rows = visible.map((topic) => topicRow(topic, controller.image.topics.get(topic.topic)?.topicId ?? ZERO_UUID));
+    // Offsets of deleted topics have no topic id and are left out.
+    return byId ? rows.filter(({ topicId }) => topicId !== ZERO_UUID) : rows;
+  }
+
+  const resolved = topics.map(({ name, topicId, partitionIndexes: partitions }) => {
+    const topic = byId ? controller.image.topicById(topicId)?.name : name;
+    const error = topic === undefined ? "UNKNOWN_TOPIC_ID" : topicDenial(context, "describe", topic);
+    return { topic: topic ?? "", topicId, partitions, error };
+  });
+  const known = resolved.flatMap(({ topic, partitions, error }) => error === null ? [{ topic, partitions }] : []);
+  const fetched = await groups.fetch(groupId, known, requireStable, deadline);
+  if (fetched.error !== "NONE") return fetched.error;
+  const rows = fetched.topics[Symbol.iterator]();
+  return resolved.map(({ topic, topicId, partitions, error }) => {
+    if (error === null) return topicRow(rows.next().value!, topicId);
+    return { name: topic, topicId, partitions: partitions.map((partition) => partitionRow(partition, null, error)) };
+  });
 }
 
 function topicRow({ topic, partitions }: FetchedOffsets["topics"][number], topicId: GroupResponse["topics"][number]["topicId"]) {

@@ -12,6 +12,7 @@ import {
   type OffsetForLeaderEpochRequest,
   type OffsetForLeaderEpochResponse,
 } from "../../protocol/mod.ts";
+import { hasOnCluster, perItem, topicDenial } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { confirmLeadership, type Leadership, leadershipOf } from "../operations/leadership.ts";
 import { missingPartition } from "../operations/led_partition.ts";
@@ -21,6 +22,11 @@ type PartitionResponse = OffsetForLeaderEpochResponse["topics"][number]["partiti
 
 export const offsetForLeaderEpoch = handler<OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse>({
   api: OffsetForLeaderEpoch,
+  access: perItem(
+    "topics",
+    "topics",
+    ({ topic }, context) => hasOnCluster(context, "cluster-action") ? null : topicDenial(context, "describe", topic),
+  ),
 
   async handle(request, context) {
     const led = new Map<PartitionResponse, Leadership>();

@@ -10,6 +10,7 @@ import {
   ListPartitionReassignments,
 } from "../../protocol/mod.ts";
 import { type MetadataImage, refused, type Row } from "../../state/mod.ts";
+import { onCluster } from "../access/rules.ts";
 import { type AnyHandler, handler } from "../handler.ts";
 
 type PartitionRequest = AlterPartitionReassignmentsRequest["topics"][number]["partitions"][number];
@@ -17,6 +18,7 @@ type PartitionRequest = AlterPartitionReassignmentsRequest["topics"][number]["pa
 export const partitionReassignments: readonly AnyHandler[] = [
   handler({
     api: AlterPartitionReassignments,
+    access: onCluster("alter"),
     budgetMs: ({ timeoutMs }) => timeoutMs,
     handle: ({ topics, allowReplicationFactorChange }, { services }) => ({
       allowReplicationFactorChange,
@@ -37,6 +39,7 @@ export const partitionReassignments: readonly AnyHandler[] = [
 
   handler({
     api: ListPartitionReassignments,
+    access: onCluster("describe"),
     budgetMs: ({ timeoutMs }) => timeoutMs,
     handle: () => ({ errorCode: 0, errorMessage: null, topics: [] }),
     refuse: (_request, error, errorMessage) => ({ errorCode: errorCode(error), errorMessage, topics: [] }),

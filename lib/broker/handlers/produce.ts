@@ -23,6 +23,7 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import type { AcknowledgementWaiter, AppendOptions, AppendResult, Partition, RecordError } from "../../replication/types.ts";
+import { both, denial, perItem, topicDenial, whole } from "../access/rules.ts";
 import { handler, NO_REPLY, type RequestContext } from "../handler.ts";
 import { currentLeader, leaderEndpoints, type LeaderHint, NO_LEADER } from "../metadata/leader_hints.ts";
 import { appendInTransaction, hasTransaction, type Joins, NEW_EPOCHS_SINCE } from "../produce/transactional_produce.ts";
@@ -40,11 +41,19 @@ interface Row extends PartitionResponse {
 
 /** Time that the handler may run beyond the client's `timeout_ms`, so that it can report which partitions timed out. */
 const REPLY_MS = 5_000;
-/** Client id of Kafka's internal admin clients, which may write to internal topics. */
+/** Client id of Kafka's internal admin clients, which may write to internal topics. Like all clients, they need an ACL for the topic. */
 const INTERNAL_TOPIC_WRITERS = "__admin_client";
 
 export const produce = handler<ProduceRequest, ProduceResponse>({
   api: Produce,
+  access: both(
+    whole((request, context) =>
+      request.transactionalId !== null && hasTransaction(request)
+        ? denial(context, "write", "transactional-id", request.transactionalId)
+        : null
+    ),
+    perItem("topicData", "responses", ({ name, topicId }, context) => topicDenial(context, "write", name, topicId)),
+  ),
   isPipelined: true,
   appendsRecords: true,
   expectsNoReply: ({ acks }) => acks === 0,

@@ -4,6 +4,7 @@
  */
 import { AddRaftVoter, errorCode, RemoveRaftVoter, ZERO_UUID } from "../../protocol/mod.ts";
 import { refused } from "../../state/mod.ts";
+import { onCluster } from "../access/rules.ts";
 import { type AnyHandler, refusingHandler, type RequestContext } from "../handler.ts";
 
 interface VoterRequest {
@@ -15,6 +16,7 @@ interface VoterRequest {
 export const raftVoters: readonly AnyHandler[] = [
   refusingHandler(
     AddRaftVoter,
+    onCluster("alter"),
     (request, context) =>
       whyInvalid("Add", request, context) ??
         refused("UNSUPPORTED_VERSION", "Cluster doesn't support adding voter because the kraft.version feature is 0"),
@@ -22,6 +24,7 @@ export const raftVoters: readonly AnyHandler[] = [
   ),
   refusingHandler(
     RemoveRaftVoter,
+    onCluster("alter"),
     (request, context) =>
       whyInvalid("Remove", request, context) ??
         refused("UNSUPPORTED_VERSION", "Cluster doesn't support removing voter because the kraft.version feature is 0"),

@@ -12,6 +12,7 @@ import {
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
 import { duplicates } from "../duplicates.ts";
+import { onCluster } from "../access/rules.ts";
 import { type AnyHandler, handler } from "../handler.ts";
 
 /** Kafka's codes of SCRAM-SHA-256 and SCRAM-SHA-512. */
@@ -20,6 +21,7 @@ const MECHANISMS: readonly number[] = [1, 2];
 export const scramCredentials: readonly AnyHandler[] = [
   handler({
     api: DescribeUserScramCredentials,
+    access: onCluster("describe"),
     handle: ({ users }) => {
       const names = (users ?? []).map(({ name }) => name);
       const repeated = duplicates(names);
@@ -30,6 +32,7 @@ export const scramCredentials: readonly AnyHandler[] = [
 
   handler({
     api: AlterUserScramCredentials,
+    access: onCluster("alter"),
     handle({ deletions, upsertions }) {
       const deleted = new Set(deletions.map(({ name }) => name));
       const changes = Map.groupBy([...deletions, ...upsertions], ({ name }) => name);

@@ -6,6 +6,7 @@ import { DescribeTransactions, errorCode, type KafkaErrorName, ListTransactions,
 import { type StoredTransaction, type TransactionStateName } from "../../state/transactions/mod.ts";
 import { fewRepeats } from "../duplicates.ts";
 import { listTransactionsError } from "../error_mapping.ts";
+import { both, denial, filtered, maySee, perItem } from "../access/rules.ts";
 import { type AnyHandler, handler } from "../handler.ts";
 import { patternOf } from "../patterns.ts";
 
@@ -14,6 +15,16 @@ const STATES: ReadonlySet<string> = new Set(TRANSACTION_STATES);
 export const transactions: readonly AnyHandler[] = [
   handler({
     api: DescribeTransactions,
+    access: both(
+      perItem("transactionalIds", "transactionStates", (id, context) => denial(context, "describe", "transactional-id", id)),
+      filtered((response, context) => ({
+        ...response,
+        transactionStates: response.transactionStates.map((row) => ({
+          ...row,
+          topics: row.topics.filter(({ topic }) => maySee(context, "topic", topic)),
+        })),
+      })),
+    ),
     handle: ({ transactionalIds }, { services }) => ({
       transactionStates: transactionalIds.filter(fewRepeats()).map((id) => {
         if (id === "") return errorRow(id, "INVALID_REQUEST");
@@ -26,6 +37,10 @@ export const transactions: readonly AnyHandler[] = [
 
   handler({
     api: ListTransactions,
+    access: filtered((response, context) => ({
+      ...response,
+      transactionStates: response.transactionStates.filter(({ transactionalId }) => maySee(context, "transactional-id", transactionalId)),
+    })),
     async handle({ stateFilters, producerIdFilters, durationFilter, transactionalIdPattern }, { services, deadline }) {
       const unknownStateFilters = stateFilters.filter((state) => !STATES.has(state));
       const refused = (error: KafkaErrorName) => ({

@@ -15,6 +15,7 @@ import {
 } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import { fencedError, groupWriteError } from "../error_mapping.ts";
+import { both, onGroup, onTransaction, perTopic } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 const NEW_EPOCHS_SINCE = 5;
@@ -30,6 +31,7 @@ const offsetOf = ({ partitionIndex, committedOffset, committedLeaderEpoch, commi
 
 export const txnOffsetCommit = handler<TxnOffsetCommitRequest, TxnOffsetCommitResponse>({
   api: TxnOffsetCommit,
+  access: both(onTransaction(), both(onGroup("read"), perTopic("read", "topics"))),
 
   async handle(request, context) {
     const { groupId, memberId, groupInstanceId, generationId, topics } = request;

@@ -4,10 +4,12 @@
  */
 import { errorCode, UnregisterBroker } from "../../protocol/mod.ts";
 import { refused } from "../../state/mod.ts";
+import { onCluster } from "../access/rules.ts";
 import { refusingHandler } from "../handler.ts";
 
 export const unregisterBroker = refusingHandler(
   UnregisterBroker,
+  onCluster("alter"),
   ({ brokerId }, { services }) =>
     [...services.controller.image.brokers.keys()].some((id) => id === brokerId)
       ? refused("INVALID_REQUEST", `Cannot unregister broker ${brokerId}: it is a voter of the metadata, and the voters are fixed`)

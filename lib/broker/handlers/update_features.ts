@@ -4,6 +4,7 @@
  */
 import { errorCode, UpdateFeatures, type UpdateFeaturesRequest, type UpdateFeaturesResponse } from "../../protocol/mod.ts";
 import { FEATURE_LEVELS, featureLevels } from "../../state/mod.ts";
+import { onCluster } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 const UPGRADE = 1;
@@ -13,6 +14,7 @@ type Update = UpdateFeaturesRequest["featureUpdates"][number];
 
 export const updateFeatures = handler<UpdateFeaturesRequest, UpdateFeaturesResponse>({
   api: UpdateFeatures,
+  access: onCluster("alter"),
   budgetMs: ({ timeoutMs }) => timeoutMs,
 
   async handle({ featureUpdates, validateOnly }, context) {

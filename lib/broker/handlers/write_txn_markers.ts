@@ -9,6 +9,7 @@ import {
   type WriteTxnMarkersRequest,
   type WriteTxnMarkersResponse,
 } from "../../protocol/mod.ts";
+import { denial, hasOnCluster, whole } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 type Marker = WriteTxnMarkersRequest["markers"][number];
@@ -16,6 +17,7 @@ type ErrorOf = (topic: string, partition: number) => KafkaErrorName;
 
 export const writeTxnMarkers = handler<WriteTxnMarkersRequest, WriteTxnMarkersResponse>({
   api: WriteTxnMarkers,
+  access: whole((_request, context) => hasOnCluster(context, "cluster-action") ? null : denial(context, "alter", "cluster")),
 
   async handle({ markers }, context) {
     return { markers: await Promise.all(markers.map(async (marker) => rowOf(marker, await write(marker, context)))) };

@@ -2,34 +2,37 @@
  * Creates missing topics when a client requests their metadata (`auto.create.topics.enable`). Concurrent requests for the same topic wait
  * for the same metadata commit.
  */
-import type { Deadline } from "../../io/mod.ts";
 import type { KafkaErrorName } from "../../protocol/mod.ts";
 import { isInternalTopic } from "../../state/mod.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
-import type { Client } from "../quotas/quotas.ts";
+import { auditChange } from "../access/audit.ts";
+import { creationDenial } from "../access/rules.ts";
+import type { RequestContext } from "../handler.ts";
 import { topicChanges } from "../quotas/topic_changes.ts";
-import type { Services } from "../services.ts";
 
 /**
  * Creates the missing topics in one metadata change, with the default numbers of partitions and replicas.
  * @returns the error of each topic that could not be created. All other topics exist and are usable.
  */
 export async function autoCreate(
-  services: Services,
-  client: Client,
+  context: RequestContext,
   names: readonly string[],
-  deadline: Deadline,
 ): Promise<ReadonlyMap<string, KafkaErrorName>> {
+  const { services, connection, deadline } = context;
   const problems = new Map<string, KafkaErrorName>();
-  // Leaves out internal topics: the group coordinator creates its topic itself, with other settings.
-  const wanted = names.filter((name) => !isInternalTopic(name) && !services.controller.image.topics.has(name));
-  for (const name of names) if (isInternalTopic(name)) problems.set(name, "UNKNOWN_TOPIC_OR_PARTITION");
+  for (const name of names) {
+    // Leaves out internal topics: the group coordinator creates its topic itself, with other settings.
+    const problem = creationDenial(context, name) ?? (isInternalTopic(name) ? "UNKNOWN_TOPIC_OR_PARTITION" : null);
+    if (problem !== null) problems.set(name, problem);
+  }
+  const wanted = names.filter((name) => !problems.has(name) && !services.controller.image.topics.has(name));
   if (wanted.length === 0) return problems;
   try {
     const topics = wanted.map((name) => ({ name, partitions: -1, replicationFactor: -1, assignments: [], configs: [] }));
-    const rows = await topicChanges(services, client).createTopics(topics, false, deadline);
+    const rows = await topicChanges(services, connection).createTopics(topics, false, deadline);
     for (const [at, row] of rows.entries()) {
-      if (!row.ok && row.error !== "TOPIC_ALREADY_EXISTS") problems.set(wanted[at]!, metadataError(row.error));
+      if (row.ok) auditChange(connection, "AutoCreateTopics", { resource: `topic:${wanted[at]}` });
+      else if (row.error !== "TOPIC_ALREADY_EXISTS") problems.set(wanted[at]!, metadataError(row.error));
     }
   } catch (error) {
     const name = metadataError(kafkaErrorOf(error));

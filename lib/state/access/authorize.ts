@@ -53,7 +53,13 @@ export function authorizeAny(image: AccessImage, rules: AccessRules, request: Om
 
 function appliesTo(acl: Acl, { principal, host, operation }: Omit<AccessRequest, "resourceName">): boolean {
   if (acl.principal !== principal && acl.principal !== ALL_USERS) return false;
-  if (acl.host !== host && acl.host !== WILDCARD) return false;
+  if (acl.host !== WILDCARD && canonical(acl.host) !== canonical(host)) return false;
   if (acl.operation === operation || acl.operation === "all") return true;
   return acl.permission === "allow" && IMPLIED_BY[operation]?.includes(acl.operation) === true;
+}
+
+/** Returns the short form of an IPv6 address. Java, and so the ACLs from Apache Kafka, write `::1` as `0:0:0:0:0:0:0:1`. */
+function canonical(host: string): string {
+  const url = `http://[${host}]`;
+  return host.includes(":") && URL.canParse(url) ? new URL(url).hostname : host;
 }

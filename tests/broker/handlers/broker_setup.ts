@@ -15,6 +15,7 @@ import { ManualTime } from "../../replication/manual_time.ts";
 import { type MemoryLog, MemoryStorage } from "../../replication/memory_log.ts";
 import { metadataDelta, metadataImage } from "../../replication/metadata.ts";
 import { NODE, SETTINGS, timeOnly } from "../../replication/partition_setup.ts";
+import { NO_ACLS } from "../../support/no_acls.ts";
 
 export const BROKER: BrokerImage = {
   id: NODE,
@@ -73,6 +74,7 @@ export class TestBroker {
       nodeId: NODE,
       settings: { fetchMaxBytes, transactionMaxTimeoutMs: 900_000 },
       controller: { image, current: async () => true, nextProducerId: async () => producerId(this.#nextProducerId++) },
+      authorizer: NO_ACLS,
       partitions: this.replicaSet,
       storage: this.storage,
       fetchSessions: new FetchSessions(this.time, random, FETCH_SESSION_LIMITS),

@@ -31,6 +31,7 @@ import { batch, NODE } from "../../replication/partition_setup.ts";
 import { RawClient } from "../harness.ts";
 import { BROKER } from "./broker_setup.ts";
 import { NO_QUOTAS } from "../../support/no_quotas.ts";
+import { NO_ACLS } from "../../support/no_acls.ts";
 
 const ORDERS = topicImage("orders", 1, 4);
 
@@ -60,6 +61,7 @@ class DataPort implements AsyncDisposable {
       quotas: NO_QUOTAS,
       partitions,
       storage,
+      authorizer: NO_ACLS,
       fetchSessions: new FetchSessions(io.clock, io.random("fetch.session")),
       fetchBudget: new FetchBudget(io.deadlines),
       delayedFetches: new DelayedFetches(io.deadlines),

@@ -8,6 +8,7 @@ import { decode, encode, type Message, OFFSETS_TOPIC, Reader, Writer } from "../
 import { PARTITIONS, TestNode } from "../../coordinator/setup.ts";
 import { topicImage } from "../../replication/metadata.ts";
 import { NODE } from "../../replication/partition_setup.ts";
+import { NO_ACLS } from "../../support/no_acls.ts";
 
 export const ORDERS = topicImage("orders", 1, 3);
 
@@ -47,6 +48,7 @@ export class GroupClient {
       transactions,
       transactionPartitions,
       markers,
+      authorizer: NO_ACLS,
       controller,
       io,
       settings,

@@ -8,6 +8,7 @@ import { type Address, unpooled } from "../../../lib/io/mod.ts";
 import { decode, type Draft, encode, type Infer, type Message, nodeId, Reader, Writer } from "../../../lib/protocol/mod.ts";
 import { type Fixture, start } from "../../controller/fixture.ts";
 import { NO_QUOTAS } from "../../support/no_quotas.ts";
+import { NO_ACLS } from "../../support/no_acls.ts";
 
 export interface HandlerFixture extends Fixture {
   ask<Req, Res>(handler: Handler<Req, Res>, version: number, request: unknown, listener?: string): Promise<Res>;
@@ -35,7 +36,7 @@ export async function startBroker(settings: Record<string, unknown> = {}): Promi
   };
   const stoppedBrokers = new StoppedBrokers(io.clock, controller);
   const services = {
-    ...{ io, nodeId: nodeId(1), controller, settings: all, quotas: NO_QUOTAS },
+    ...{ io, nodeId: nodeId(1), controller, settings: all, authorizer: NO_ACLS, quotas: NO_QUOTAS },
     ...{ nodeSettings, advertisedCheck, stoppedBrokers, pendingFailovers: null, storage: { mayHaveOfflineLogs: false } },
   } as unknown as Services;
   return {

@@ -1,6 +1,7 @@
 /** The caller and the time limit of a request. Both stay with the request when it is forwarded (docs/decisions/41_one_set_of_operations.md). */
 import type { Address, Deadline } from "../io/mod.ts";
 import type { Api, NodeId } from "../protocol/mod.ts";
+import type { SaslSession } from "./login/types.ts";
 
 export interface Caller {
   /** Identity of the caller. Only the principals of clients start with `User:`. */
@@ -56,6 +57,8 @@ export interface ConnectionInfo extends Caller {
   clientSoftwareVersion: string;
   /** Client id in the latest request. Null if that request has none. */
   clientId: string | null;
+  /** Set only for a socket of a listener with SASL. */
+  readonly sasl?: SaslSession | null;
 }
 
 /** Returned by a handler if the request has no response (Produce with acks=0). */

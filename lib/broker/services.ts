@@ -14,6 +14,7 @@ import type { FetchBudget } from "./fetch/fetch_budget.ts";
 import type { DelayedFetches } from "./fetch/delayed_fetches.ts";
 import type { FetchSessions } from "./fetch/fetch_session.ts";
 import type { NodeRequests } from "./forwarding/node_requests.ts";
+import type { Logins } from "./login/logins.ts";
 import type { PendingFailovers } from "./metadata/pending_failovers.ts";
 import type { StoppedBrokers } from "./metadata/stopped_brokers.ts";
 import type { TransactionPartitions } from "./produce/transaction_partitions.ts";
@@ -29,6 +30,7 @@ export interface Services {
   readonly controller: Controller;
   readonly authorizer: Authorizer;
   readonly quotas: Quotas;
+  readonly logins: Logins;
   readonly partitions: Partitions;
   readonly storage: Storage;
   readonly groups: GroupCoordinator;

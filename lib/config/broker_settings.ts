@@ -17,6 +17,7 @@ import {
 } from "./no_effect.ts";
 import { aclSettings } from "./security/acl_settings.ts";
 import { peerSettings } from "./security/peer_settings.ts";
+import { saslSettings } from "./security/sasl_settings.ts";
 import { tlsSettings } from "./security/tls_settings.ts";
 import { quotaSettings } from "./security/quota_settings.ts";
 import type { Setting } from "./setting.ts";
@@ -407,6 +408,7 @@ export const brokerSettings = [
   ...producers,
   ...transactions,
   ...tlsSettings,
+  ...saslSettings,
   ...aclSettings,
   ...quotaSettings,
   ...peerSettings,
@@ -425,6 +427,7 @@ export const brokerChapters: readonly { readonly title: string; readonly setting
   { title: "Producers", settings: producers },
   { title: "Transactions", settings: transactions },
   { title: "TLS", settings: tlsSettings },
+  { title: "Logins", settings: saslSettings },
   { title: "ACLs", settings: aclSettings },
   { title: "Quotas", settings: quotaSettings },
   { title: "Security between nodes", settings: peerSettings },

@@ -125,9 +125,8 @@ export const adminProtocolOf = (settings: Pick<ListenerSettings, "listenerSecuri
 
 /** Returns an error for each listener that asks for logins. It would otherwise be open to everyone. */
 export function unservedLogins(settings: ListenerSettings & { readonly adminListener: string }): readonly string[] {
-  const planned = parseListeners(settings);
   const admin = settings.adminListener === "none" ? [] : [{ name: ADMIN_LISTENER, securityProtocol: adminProtocolOf(settings) }];
-  return [...planned.ok ? planned.value : [], ...admin].filter(({ securityProtocol }) => usesSasl(securityProtocol)).map((listener) =>
+  return admin.filter(({ securityProtocol }) => usesSasl(securityProtocol)).map((listener) =>
     `Cannot open listener "${listener.name}": security protocol "${listener.securityProtocol}" is not served. Use SSL with "ssl.client.auth=required"`
   );
 }

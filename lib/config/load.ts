@@ -8,6 +8,7 @@ import { NodeSettings } from "./node_settings.ts";
 import { settingProblems, settingWarnings } from "./relations.ts";
 import { isSecret } from "./security/secrets.ts";
 import { peerSecurityProblems } from "./security/peers.ts";
+import { loginProblems } from "./security/logins.ts";
 import { parseValue } from "./setting.ts";
 import { clusterDefaults } from "./voters.ts";
 import { type ConfiguredValue, readSources, type SettingTexts } from "./sources.ts";
@@ -106,7 +107,7 @@ export function loadSettings(texts: SettingTexts): LoadedSettings {
     understood,
     ignored,
     warnings: [...sources.warnings, ...settingWarnings(values)],
-    errors: [...errors, ...problems],
+    errors: [...errors, ...problems, ...loginProblems(config)],
     paths: sources.paths,
   };
 }

@@ -4,7 +4,7 @@
  */
 import { brokerSettings } from "./broker_settings.ts";
 import { parseProperties } from "./properties.ts";
-import { type FileTexts, fromFileForm, resolveReferences } from "./security/secrets.ts";
+import { contentOf, type FileTexts, fromFileForm, resolveReferences } from "./security/secrets.ts";
 import type { Setting } from "./setting.ts";
 
 export interface SettingTexts {
@@ -74,6 +74,9 @@ const VARIABLES: readonly (readonly [RegExp, { readonly group: string; readonly 
   [/^(?:KAFKA|BARNABAS)(?:_\w+)?_(?:SERVICE_(?:HOST|PORT(?:_\w+)?)|PORT(?:_\d+_(?:TCP|UDP)(?:_(?:PROTO|PORT|ADDR))?)?)$/, null],
 ];
 
+/** The only option of Java that matters here. Kafka's images name their JAAS file with it. */
+const JAAS_OPTION = /-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)/;
+
 const LOG4J_LEVELS: ReadonlyMap<string, string> = new Map([
   ["trace", "debug"],
   ["fatal", "error"],
@@ -119,7 +122,9 @@ function variables(env: Readonly<Record<string, string | undefined>>, prefix: st
     if (prefix === "KAFKA_" && variable === "CLUSTER_ID") found.push(configuredValue("cluster.id", value, "environment", variable));
     if (!variable.startsWith(prefix)) continue;
     const known = VARIABLES.find(([pattern]) => pattern.test(variable));
-    if (known !== undefined) {
+    const jaasFile = variable === "KAFKA_OPTS" ? JAAS_OPTION.exec(value)?.[1] : undefined;
+    if (jaasFile !== undefined) found.push(configuredValue("sasl.jaas.sections", contentOf(jaasFile), "environment", variable));
+    else if (known !== undefined) {
       if (known[1] !== null) others.push({ name: variable, ...known[1] });
     } else if (variable === "KAFKA_LOG4J_ROOT_LOGLEVEL") {
       const level = value.trim().toLowerCase();

@@ -74,9 +74,24 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
 
   // ── security ──
   {
-    names: /^(?:sasl|delegation\.token|security|connections\.max\.reauth|connection\.failed\.authentication|password\.encoder)\b/,
+    names: /^delegation\.token\./,
     group: "security",
-    why: "SASL listeners are not supported",
+    why: "Barnabas has no delegation tokens",
+    judge: (value, name) =>
+      name.endsWith(".key") && value.trim() !== ""
+        ? refused(name, "…", "Barnabas has no delegation tokens. Remove the setting, and give each client a user or an OAUTHBEARER token")
+        : ignored,
+  },
+  { names: /^sasl\.kerberos\./, group: "security", why: "Barnabas has no Kerberos" },
+  {
+    names: /^sasl\.oauthbearer\.(?:jwks\.|scope\.claim\.)/,
+    group: "security",
+    why: "keys are requested at most once per second, and permissions come from ACLs, not from scopes",
+  },
+  {
+    names: /^(?:sasl|security|password\.encoder)\b/,
+    group: "security",
+    why: "a node never logs in to another node as a client, and loads no Java classes",
   },
   {
     names: /^ssl\.(?:keystore|truststore|key)\.(?:filename|credentials)$/,

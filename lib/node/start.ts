@@ -7,6 +7,7 @@ import {
   AdvertisedCheck,
   Authorizer,
   type BrokerLimits,
+  createFirstUser,
   DelayedFetches,
   FETCH_SESSION_LIMITS,
   FetchBudget,
@@ -17,6 +18,7 @@ import {
   inProcess,
   KafkaServer,
   type KafkaServerStats,
+  Logins,
   NodeRequests,
   PendingFailovers,
   Quotas,
@@ -35,11 +37,13 @@ import {
   clusterIdOf,
   isWildcard,
   type Listener,
+  loginProblems,
   type NodeSettings,
   parseAddress,
   parseCluster,
   parseListeners,
   resolveTopicConfig,
+  saslListenersOf,
   unservedLogins,
 } from "../config/mod.ts";
 import { followBrokerConfigs, hasLostData, logCopying, Membership, type NodeController, openController } from "../controller/mod.ts";
@@ -180,6 +184,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     const broker = createBroker(context, core, coordinators);
     const { services, forwarding } = broker;
     const { server, forwardingListeners } = createServer(context, broker, links);
+    await attempt.unlessInterrupted(createFirstUser(context.io, controller, context.settings, attempt.deadline));
     const listeners = await listen(context, server);
     const membership = await register(context, core, { server, listeners, rules });
     await createBootTopics(context, core);
@@ -229,13 +234,14 @@ interface Core extends Pick<NodeParts, "links" | "controller" | "replicas"> {
 type Coordinators = Pick<Services, "markers" | "nodeRequests"> & Pick<NodeParts, "groups" | "transactions">;
 
 /** @throws {SettingsRefused} */
-function planOf({ config: { values: settings }, topics = [] }: NodeOptions): Plan {
+function planOf({ config, topics = [] }: NodeOptions): Plan {
+  const settings = config.values;
   const nodeId = toNodeId(settings.nodeId);
   const listeners = parseListeners(settings);
   if (!listeners.ok) throw new SettingsRefused(listeners.problems.join("; "));
   const cluster = parseCluster(settings);
   if (!cluster.ok) throw new SettingsRefused(cluster.message);
-  const refused = [...unservedLogins(settings), ...bootTopicProblems(topics, settings)];
+  const refused = [...unservedLogins(settings), ...loginProblems(config), ...bootTopicProblems(topics, settings)];
   if (refused.length > 0) throw new SettingsRefused(refused.join("; "));
   const voters = cluster.value?.voters.map(({ id }) => id) ?? [settings.nodeId];
   return { settings, nodeId, listeners: listeners.value, cluster: cluster.value, clusterId: clusterIdOf(settings.clusterId), voters };
@@ -367,6 +373,7 @@ function createBroker(context: StartContext, { storage, links, controller, repli
     controller,
     authorizer: new Authorizer(io.clock, controller, settings),
     quotas: new Quotas(io.clock, controller, settings),
+    logins: new Logins(io, config, controller),
     partitions: replicas,
     storage,
     ...coordinators,
@@ -398,6 +405,7 @@ function createServer(
   const server = new KafkaServer(services, handlers, {
     limits: { ...kafkaLimits(settings), ...links === null ? {} : CLUSTER_LIMITS, ...tuning?.limits },
     forwardingListeners,
+    loginListeners: saslListenersOf(settings),
   });
   links?.incoming.serve(server);
   attempt.onFailure(() => server.stop(attempt.deadline));

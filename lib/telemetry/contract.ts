@@ -52,6 +52,13 @@ export const METRICS = {
   ),
   receivedBytes: counter("network_received_bytes_total", "bytes", "Bytes received from Kafka clients", ["listener"]),
   sentBytes: counter("network_sent_bytes_total", "bytes", "Bytes sent to Kafka clients", ["listener"]),
+  logins: counter(
+    "logins_total",
+    "logins",
+    "Logins of Kafka clients, and HTTP requests with credentials. The outcome is succeeded or failed",
+    ["listener", "mechanism", "outcome"],
+    '`rate(barnabas_logins_total{outcome="failed"}[5m]) > 1`: the audit log has the addresses, users and reasons',
+  ),
   peerEvents: counter(
     "peer_events_total",
     "events",

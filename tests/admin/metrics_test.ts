@@ -108,7 +108,9 @@ describe("/metrics", () => {
     const ofOtherNodes = ["barnabas_replication_lag_records", "barnabas_replication_lag_bytes", "barnabas_raft_follower_lag_entries"];
     // These have a row for each listener with TLS. `tls_node_test.ts` tests them.
     const ofTls = ["barnabas_tls_certificate_expiry_timestamp_seconds", "barnabas_tls_reload_refused"];
-    expect([...contract.keys()].filter((name) => !served.has(name))).toEqual([...ofTls, ...ofOtherNodes]);
+    // This has rows after the first login. `scram_credentials_test.ts` tests it.
+    const ofLogins = "barnabas_logins_total";
+    expect([...contract.keys()].filter((name) => !served.has(name))).toEqual([ofLogins, ...ofTls, ...ofOtherNodes]);
   });
 
   test("has no duplicate rows, and consistent histograms", async () => {

@@ -48,7 +48,7 @@ describe("explainSettings()", () => {
     expect(one("log.retention.ms").live).toBe(true);
   });
   test("returns a unit for every number whose name ends with one", () => {
-    const named = [...brokerSettings, ...topicSettings].filter(({ name }) => /(?:ms|bytes|minutes|hours)(?:\.max)?$/.test(name));
+    const named = [...brokerSettings, ...topicSettings].filter(({ name }) => /\b(?:ms|bytes|minutes|hours)(?:\.max)?$/.test(name));
     expect(named.filter((setting) => unitOf(setting) === null).map(({ name }) => name)).toEqual([]);
   });
 });

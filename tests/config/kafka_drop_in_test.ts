@@ -193,9 +193,9 @@ describe("what Apache Kafka is started with", () => {
     ["an unknown protocol between nodes", "security.inter.broker.protocol=TLS", "PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL or nothing"],
     ["a class for principals", "principal.builder.class=org.example.Builder", "Barnabas cannot load Java classes"],
     [
-      "a SASL listener by the map",
-      "listeners=OUT://:1\nadvertised.listeners=OUT://a:1\nlistener.security.protocol.map=OUT:SASL_SSL",
-      'security protocol "SASL_SSL" is not served',
+      "a SASL listener with Kerberos",
+      "listeners=OUT://:1\nadvertised.listeners=OUT://a:1\nlistener.security.protocol.map=OUT:SASL_SSL\nsasl.enabled.mechanisms=GSSAPI",
+      "Barnabas has no Kerberos",
     ],
     [
       "logins between nodes without a secret",

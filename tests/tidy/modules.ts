@@ -127,7 +127,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       controller: "error_mapping.ts converts its errors to Kafka's",
     },
     types: { raft: "status for DescribeQuorum", peers: "connections for forwarded requests" },
-    packages: { "re2js": "regular expressions of clients" },
+    packages: { "re2js": "regular expressions of clients", "jose": "verifies the tokens of OAUTHBEARER" },
   },
   // ── entry points ──
   admin: {

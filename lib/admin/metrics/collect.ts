@@ -60,6 +60,9 @@ function requests(scrape: Scrape, { server, services, peerConnectionsCreated, ce
     scrape.set(M.receivedBytes, receivedBytes, { listener });
     scrape.set(M.sentBytes, sentBytes, { listener });
   }
+  for (const { listener, mechanism, ...counts } of services.logins.counts()) {
+    for (const [outcome, count] of Object.entries(counts)) scrape.set(M.logins, count, { listener, mechanism, outcome });
+  }
   scrape.set(M.connectionsRefused, refused, {});
   for (const [event, count] of peerEvents) scrape.set(M.peerEvents, count, { event });
   for (const [quota, count] of services.quotas.exceeded) scrape.set(M.quotaExceeded, count, { quota });

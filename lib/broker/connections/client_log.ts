@@ -11,6 +11,8 @@ const LINES_PER_PERIOD_MAX = 5;
 /** Reason for refusing or closing a connection. Also used as a label of the metric. */
 export type PeerEvent =
   | "badTls"
+  | "notLoggedIn"
+  | "loginEnded"
   | "badFrame"
   | "badRequest"
   | "unknownApi"

@@ -16,8 +16,9 @@ import {
   type TimerHandle,
 } from "../../io/mod.ts";
 import { FrameError, Produce, REQUEST_BYTES_MIN } from "../../protocol/mod.ts";
-import { FrameMemoryExceeded, FrameReader, type FrameSink } from "./frame_reader.ts";
+import { apiKeyAt, FrameMemoryExceeded, FrameReader, type FrameSink } from "./frame_reader.ts";
 import { ANONYMOUS, type ConnectionInfo } from "../call.ts";
+import { ConnectionLogin, type EarlyMemory } from "../login/connection_login.ts";
 import type { PeerEvent } from "./client_log.ts";
 import { Throttle } from "../quotas/throttle.ts";
 import { ReplyWriter, type UnsentTotal } from "./reply_writer.ts";
@@ -43,6 +44,9 @@ export interface SharedResources {
   readonly turnLimit: TurnLimit;
   /** Listeners whose clients see this node as the only broker (`forwarding.listeners`). */
   readonly forwardingListeners: ReadonlySet<string>;
+  /** Listeners whose clients must log in. */
+  readonly loginListeners: ReadonlySet<string>;
+  readonly earlyMemory: EarlyMemory;
   /** Called once, after the connection has closed and released its buffers. */
   readonly onClosed: (connection: Connection) => void;
 }
@@ -74,6 +78,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   readonly #shared: SharedResources;
   readonly #socket: Socket;
   readonly #frames: FrameReader;
+  /** Null on a listener without SASL. */
+  readonly #login: ConnectionLogin | null;
   /** Set until the principal has been taken from the TLS session. */
   #tls: ListenerTls | undefined;
   #isClosed = false;
@@ -100,6 +106,9 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     this.#tls = tls;
     this.#shared = shared;
     this.#socket = socket;
+    this.#login = shared.loginListeners.has(listener)
+      ? new ConnectionLogin(shared.router.services, shared.earlyMemory, this, listener)
+      : null;
     this.info = {
       id: socket.id,
       listener,
@@ -111,6 +120,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
       clientSoftwareName: "",
       clientSoftwareVersion: "",
       clientId: null,
+      sasl: this.#login,
     };
     this.throttle = new Throttle(shared.router.services.quotas, shared.io.clock, this.info);
     this.replies = new ReplyWriter(socket, shared.scratch, shared.unsent, () => this.#onProgress());
@@ -160,6 +170,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     this.#drainTimer?.cancel();
     this.#contendedTimer?.cancel();
     this.#throttleTimer?.cancel();
+    this.#login?.close();
     this.#frames.close();
     this.replies.close();
     this.#shared.budget.forget(this);
@@ -171,7 +182,12 @@ export class Connection implements SocketHandler, FrameSink, Origin {
 
   // ── called by the frame reader, the memory budget, the waiting producers and the turn limit ──
 
+  get earlyBytesMax(): number | undefined {
+    return this.#login?.earlyBytesMax;
+  }
+
   onFrame(frame: Piece): void {
+    if (this.#login?.admits(apiKeyAt(frame.bytes, 0), frame.bytes) === false) return frame.release();
     this.#shared.router.route(frame, this);
     this.isProducer ||= this.latestApiKey === Produce.key;
   }
@@ -253,6 +269,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     } catch (error) {
       this.#closeOn(error);
     }
+    if (this.earlyBytesMax !== undefined && !this.#isClosed) this.#login!.holds(this.#frames.heldBytes);
     this.replies.uncork();
     this.#update();
   }

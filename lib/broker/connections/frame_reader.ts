@@ -1,8 +1,8 @@
 /**
  * Splits received bytes into frames. Copies each frame into a pooled buffer, because the socket's buffer is valid only during the callback.
  *
- * Normally the buffer for the whole frame is allocated at once. When memory is short, the buffer grows as bytes arrive, so that a client
- * cannot tie up memory just by announcing a large frame (HAZARDS N3).
+ * Normally the buffer for the whole frame is allocated at once. When memory is short, and before a login, the buffer grows as bytes arrive,
+ * so that a client cannot tie up memory just by announcing a large frame (HAZARDS N3).
  */
 import type { BufferPool, ByteBudget, ByteReader, Piece } from "../../io/mod.ts";
 import { FRAME_PREFIX_BYTES, frameLength } from "../../protocol/mod.ts";
@@ -28,6 +28,8 @@ export interface FrameSink extends ByteReader {
    * Checked twice per frame: after the API key has been read (before the frame's buffer is allocated), and after the frame is complete.
    */
   shouldStop(): boolean;
+  /** Maximum length of a frame while the client has yet to log in. Absent afterward, and on listeners without logins. */
+  readonly earlyBytesMax?: number | undefined;
 }
 
 export class FrameReader {
@@ -78,6 +80,11 @@ export class FrameReader {
   /** API key of the frame that is arriving; null between frames and until the key has arrived. */
   get apiKey(): number | null {
     return this.#apiKey;
+  }
+
+  /** Memory for the incomplete frame and for the bytes that arrived during a pause. */
+  get heldBytes(): number {
+    return this.#backlog.reduce((sum, { bytes }) => sum + bytes.length, this.#partial?.bytes.length ?? 0);
   }
 
   get hasBacklog(): boolean {
@@ -143,17 +150,24 @@ export class FrameReader {
   /** Reads the frame's length prefix and peeks at its API key. Returns the position of the first unread byte. */
   #readHead(chunk: Uint8Array, at: number): number {
     if (this.#headBytesRead === 0 && chunk.length - at >= HEAD_BYTES) {
-      this.#length = frameLength(chunk, at, this.#bytesMax)!;
+      this.#length = this.#lengthAt(chunk, at);
       this.#apiKey = apiKeyAt(chunk, at + FRAME_PREFIX_BYTES);
       this.#headBytesRead = FRAME_PREFIX_BYTES;
       return at + FRAME_PREFIX_BYTES;
     }
     const head = this.#head;
     while (at < chunk.length && this.#headBytesRead < HEAD_BYTES) head[this.#headBytesRead++] = chunk[at++]!;
-    if (this.#headBytesRead >= FRAME_PREFIX_BYTES) this.#length = frameLength(head, 0, this.#bytesMax)!;
+    if (this.#headBytesRead >= FRAME_PREFIX_BYTES) this.#length = this.#lengthAt(head, 0);
     if (this.#headBytesRead < HEAD_BYTES) return at;
     this.#apiKey = apiKeyAt(head, FRAME_PREFIX_BYTES);
     return at;
+  }
+
+  #lengthAt(bytes: Uint8Array, at: number): number {
+    const { earlyBytesMax } = this.#sink;
+    if (earlyBytesMax === undefined) return frameLength(bytes, at, this.#bytesMax)!;
+    // A SASL message after SaslHandshake v0 has no header, and may be shorter than any request.
+    return frameLength(bytes, at, Math.min(earlyBytesMax, this.#bytesMax), HEAD_BYTES - FRAME_PREFIX_BYTES)!;
   }
 
   #fill(chunk: Uint8Array, at: number): number {
@@ -170,9 +184,10 @@ export class FrameReader {
   #grow(needed: number): void {
     const old = this.#partial;
     const oldBytes = old?.bytes.length ?? 0;
-    const capacity = needed === this.#length || this.#budget.hasRoomFor(this.#length - oldBytes)
+    const isEarly = this.#sink.earlyBytesMax !== undefined;
+    const capacity = needed === this.#length || (!isEarly && this.#budget.hasRoomFor(this.#length - oldBytes))
       ? this.#length
-      : Math.min(this.#length, Math.max(GROWING_BYTES_MIN, 2 ** Math.ceil(Math.log2(needed))));
+      : Math.min(this.#length, Math.max(isEarly ? 1 : GROWING_BYTES_MIN, 2 ** Math.ceil(Math.log2(needed))));
     if (!this.#budget.take(capacity - oldBytes, needed === this.#length)) throw new FrameMemoryExceeded(this.#length);
     this.#partial = this.#pool.take(capacity);
     if (old === null) return;
@@ -209,6 +224,6 @@ export class FrameReader {
   }
 }
 
-function apiKeyAt(bytes: Uint8Array, at: number): number {
+export function apiKeyAt(bytes: Uint8Array, at: number): number {
   return (bytes[at]! << 8 | bytes[at + 1]!) << 16 >> 16;
 }

@@ -48,6 +48,8 @@ export interface KafkaServerOptions {
   readonly limits?: Partial<BrokerLimits>;
   /** Listeners whose clients see this node as the only broker (`forwarding.listeners`). */
   readonly forwardingListeners?: readonly string[];
+  /** Listeners whose clients must log in. */
+  readonly loginListeners?: readonly string[];
   readonly log?: PeerLog;
 }
 
@@ -87,7 +89,7 @@ export class KafkaServer {
   constructor(
     services: Services,
     handlers: readonly AnyHandler[],
-    { limits = {}, forwardingListeners = [], log }: KafkaServerOptions = {},
+    { limits = {}, forwardingListeners = [], loginListeners = [], log }: KafkaServerOptions = {},
   ) {
     this.#io = services.io;
     const configured = { ...DEFAULT_LIMITS, ...limits };
@@ -109,6 +111,8 @@ export class KafkaServer {
       router: new Router(services, handlers, this.#log),
       turnLimit: new TurnLimit(services.io, this.#limits.turnMsMax),
       forwardingListeners: new Set(forwardingListeners),
+      loginListeners: new Set(loginListeners),
+      earlyMemory: { bytes: 0 },
       onClosed: (connection) => this.#forget(connection),
     };
   }

@@ -1,7 +1,6 @@
 /**
  * CreateDelegationToken and DescribeDelegationToken, versions 1-3; RenewDelegationToken and ExpireDelegationToken, versions 1-2 (KIP-48).
- * These APIs need an authenticated connection. This broker has no authentication, so it answers as Apache Kafka does on a PLAINTEXT
- * listener.
+ * Barnabas has no delegation tokens. It answers as Apache Kafka does without `delegation.token.secret.key`.
  */
 import {
   CreateDelegationToken,
@@ -11,9 +10,13 @@ import {
   RenewDelegationToken,
 } from "../../protocol/mod.ts";
 import { anyone } from "../access/rules.ts";
-import { type AnyHandler, refusingHandler } from "../handler.ts";
+import { ANONYMOUS } from "../call.ts";
+import { type AnyHandler, refusingHandler, type RequestContext } from "../handler.ts";
 
-const notAllowed = () => ({ error: "DELEGATION_TOKEN_REQUEST_NOT_ALLOWED", message: "The connection is not authenticated" }) as const;
+const notAllowed = (_request: unknown, { connection }: RequestContext) =>
+  connection.principal === ANONYMOUS
+    ? { error: "DELEGATION_TOKEN_REQUEST_NOT_ALLOWED", message: "The connection is not authenticated" } as const
+    : { error: "DELEGATION_TOKEN_AUTH_DISABLED", message: "Barnabas has no delegation tokens" } as const;
 
 export const delegationTokens: readonly AnyHandler[] = [
   refusingHandler(CreateDelegationToken, anyone(), notAllowed, (_request, error) => ({

@@ -1,6 +1,6 @@
 /**
- * SaslAuthenticate, versions 0-2: always returns the error ILLEGAL_SASL_STATE, because no listener uses SASL. The connection stays usable.
- * Source: KIP-152, and the response of Apache Kafka 4.3.1 on a PLAINTEXT listener.
+ * SaslAuthenticate, versions 0-2: carries the messages of a login (`login/connection_login.ts`). On a listener without SASL, the error is
+ * ILLEGAL_SASL_STATE, and the connection stays usable. Source: KIP-152, KIP-368, and the response of Apache Kafka 4.3.1.
  */
 import { errorCode, SaslAuthenticate } from "../../protocol/mod.ts";
 import { anyone } from "../access/rules.ts";
@@ -11,10 +11,11 @@ const NOTHING = new Uint8Array(0);
 export const saslAuthenticate = handler({
   api: SaslAuthenticate,
   access: anyone(),
-  handle: (_request, { connection }) => ({
-    errorCode: errorCode("ILLEGAL_SASL_STATE"),
-    errorMessage: `Cannot authenticate: listener "${connection.listener}" does not use authentication`,
-    authBytes: NOTHING,
-  }),
+  handle: ({ authBytes }, { connection, deadline }) =>
+    connection.sasl?.authenticate(authBytes, deadline).then(({ error, ...reply }) => ({ errorCode: errorCode(error), ...reply })) ?? ({
+      errorCode: errorCode("ILLEGAL_SASL_STATE"),
+      errorMessage: `Cannot authenticate: listener "${connection.listener}" does not use authentication`,
+      authBytes: NOTHING,
+    }),
   refuse: (_request, error, message) => ({ errorCode: errorCode(error), errorMessage: message, authBytes: NOTHING }),
 });

@@ -1,6 +1,6 @@
 /**
- * SaslHandshake, versions 0-1: always returns the error ILLEGAL_SASL_STATE, because no listener uses SASL.
- * Source: KIP-43, and the response of Apache Kafka 4.3.1 on a PLAINTEXT listener.
+ * SaslHandshake, versions 0-1: chooses the mechanism of a login (`login/connection_login.ts`). On a listener without SASL, the error is
+ * ILLEGAL_SASL_STATE. Source: KIP-43, and the response of Apache Kafka 4.3.1 on a PLAINTEXT listener.
  */
 import { errorCode, SaslHandshake } from "../../protocol/mod.ts";
 import { anyone } from "../access/rules.ts";
@@ -9,6 +9,10 @@ import { handler } from "../handler.ts";
 export const saslHandshake = handler({
   api: SaslHandshake,
   access: anyone(),
-  handle: () => ({ errorCode: errorCode("ILLEGAL_SASL_STATE"), mechanisms: [] }),
+  handle({ mechanism }, { connection, apiVersion }) {
+    const { error, mechanisms } = connection.sasl?.handshake(mechanism, apiVersion === 0) ??
+      { error: "ILLEGAL_SASL_STATE", mechanisms: [] };
+    return { errorCode: errorCode(error), mechanisms };
+  },
   refuse: (_request, error) => ({ errorCode: errorCode(error), mechanisms: [] }),
 });

@@ -11,7 +11,6 @@ import { newerGroups } from "../../../lib/broker/handlers/newer_groups.ts";
 import { offsetCommit } from "../../../lib/broker/handlers/offset_commit.ts";
 import { partitionReassignments } from "../../../lib/broker/handlers/partition_reassignments.ts";
 import { raftVoters } from "../../../lib/broker/handlers/raft_voters.ts";
-import { scramCredentials } from "../../../lib/broker/handlers/scram_credentials.ts";
 import { unregisterBroker } from "../../../lib/broker/handlers/unregister_broker.ts";
 import { updateFeatures } from "../../../lib/broker/handlers/update_features.ts";
 import { errorName } from "../../../lib/protocol/mod.ts";
@@ -46,12 +45,6 @@ test("ACL requests get SECURITY_DISABLED, one error for each row", async () => {
 
 test("delegation tokens need an authenticated connection", async () => {
   for (const handler of delegationTokens) expect(await errors(handler, {})).toEqual(["DELEGATION_TOKEN_REQUEST_NOT_ALLOWED"]);
-});
-
-test("AlterUserScramCredentials refuses credentials that nobody can log in with", async () => {
-  const request = { deletions: [{ name: "a", mechanism: 1 }], upsertions: [{ name: "b", mechanism: 1 }] };
-  const found = await errors(named(scramCredentials, "AlterUserScramCredentials"), request);
-  expect(found).toEqual(["RESOURCE_NOT_FOUND", "UNSUPPORTED_SASL_MECHANISM"]);
 });
 
 test("AlterPartitionReassignments accepts only the broker that has the partition", async () => {

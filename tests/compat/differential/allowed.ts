@@ -152,11 +152,6 @@ export const ALLOWED: readonly Allowed[] = [
   },
 
   // ── features that are not in use ──
-  {
-    where: /^AlterUserScramCredentials .*: (set one|too few iterations)/,
-    barnabas: /^33$/,
-    reason: `${UNLIKE}: nobody can log in with the credentials`,
-  },
   { where: /^(Add|Remove)RaftVoter .*: of another cluster errorMessage$/, reason: "each cluster has its own id" },
   {
     where: /^AlterPartitionReassignments .*: nothing errorMessage$/,

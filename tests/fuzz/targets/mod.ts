@@ -6,6 +6,7 @@ import { commands } from "./commands.ts";
 import { connections } from "./connections.ts";
 import { files } from "./files.ts";
 import { http } from "./http.ts";
+import { logins } from "./logins.ts";
 import { logs } from "./logs.ts";
 import { messages } from "./messages.ts";
 import { payloads } from "./payloads.ts";
@@ -27,5 +28,6 @@ export const TARGETS: readonly Target[] = [
   peers,
   peerHandshake,
   connections,
+  logins,
   http,
 ];

@@ -1,0 +1,137 @@
+/** Derives from the `sasl.*` settings how clients log in on each listener. */
+import { InvalidJaas, type JaasModule, parseJaasConfig, parseJaasFile, SASL_MECHANISMS, type SaslMechanism } from "../../protocol/mod.ts";
+import { ADMIN_LISTENER, adminProtocolOf, parseListeners, usesSasl } from "../listeners.ts";
+import type { BrokerSettings, NodeSettings } from "../node_settings.ts";
+
+export interface LoginRules {
+  readonly mechanisms: readonly SaslMechanism[];
+  /** The users of PLAIN from the JAAS settings. */
+  readonly fixedUsers: readonly { readonly user: string; readonly password: string }[];
+  /** Null if the listener accepts no tokens. */
+  readonly tokens: TokenRules | null;
+}
+
+export interface TokenRules {
+  readonly keysUrl: string;
+  readonly refreshMs: number;
+  readonly issuer: string;
+  readonly audience: readonly string[];
+  readonly userClaim: string;
+  readonly clockSkewSeconds: number;
+}
+
+/** Login modules that need no Java here. Only the first one has options that matter to a server. */
+const MODULES = ["PlainLoginModule", "ScramLoginModule", "OAuthBearerLoginModule"];
+
+/**
+ * Returns the rules of the Kafka listeners with SASL, and of the HTTP listener, by name.
+ * @param problems receives the reasons why a broker cannot start. The rules leave out users and tokens whose settings have a problem.
+ */
+export function loginRulesOf(config: NodeSettings, problems: string[] = []): ReadonlyMap<string, LoginRules> {
+  const rules = new Map<string, LoginRules>();
+  const reporter = (name: string) => (why: string) => void problems.push(`Cannot accept logins on listener "${name}": ${why}`);
+  for (const name of saslListenersOf(config.values)) {
+    const report = reporter(name);
+    const mechanisms = mechanismsOf(config.ofListener(name), report);
+    rules.set(name, {
+      mechanisms,
+      fixedUsers: mechanisms.includes("PLAIN") ? fixedUsersOf(config, name, report) : [],
+      tokens: mechanisms.includes("OAUTHBEARER") ? tokenRulesOf(config.ofListener(name, "OAUTHBEARER"), report) : null,
+    });
+  }
+  return rules.set(ADMIN_LISTENER, httpRulesOf(config, [...rules.values()], reporter(ADMIN_LISTENER)));
+}
+
+/** Returns the names of the Kafka listeners on which clients must log in. */
+export function saslListenersOf(settings: BrokerSettings): readonly string[] {
+  const planned = parseListeners(settings);
+  return planned.ok ? planned.value.filter(({ securityProtocol }) => usesSasl(securityProtocol)).map(({ name }) => name) : [];
+}
+
+/** Returns the reasons why a broker cannot start with these settings of logins. */
+export function loginProblems(config: NodeSettings): readonly string[] {
+  const { values } = config;
+  const problems: string[] = [];
+  if (saslListenersOf(values).length > 0 || usesSasl(adminProtocolOf(values))) loginRulesOf(config, problems);
+  const principal = `User:${values.bootstrapUserName}`;
+  if (values.bootstrapUserPassword === "") {
+    if (values.bootstrapUserReset) problems.push('Cannot reset the first user without a password: set "bootstrap.user.password"');
+  } else if (values.authorizerClassName !== "" && !values.superUsers.split(";").some((name) => name.trim() === principal)) {
+    problems.push(`Cannot create a first user without permissions: add ${principal} to "super.users", or remove "bootstrap.user.password"`);
+  }
+  return problems;
+}
+
+type Report = (why: string) => void;
+
+/** HTTP accepts the users and tokens of the Kafka listeners, unless it has settings of its own. */
+function httpRulesOf(config: NodeSettings, others: readonly LoginRules[], report: Report): LoginRules {
+  const values = config.ofListener(ADMIN_LISTENER, "OAUTHBEARER");
+  const enabled = config.isSetForListener(ADMIN_LISTENER, "sasl.enabled.mechanisms") ? mechanismsOf(values, report) : SASL_MECHANISMS;
+  const inherited = others.find(({ tokens }) => tokens !== null)?.tokens ?? null;
+  const hasTokens = values.saslEnabledMechanisms.includes("OAUTHBEARER") && (values.saslOauthbearerJwksEndpointUrl !== "" || !inherited);
+  const hasUsers = others.length === 0 ||
+    ["sasl.jaas.config", "plain.sasl.jaas.config"].some((name) => config.isSetForListener(ADMIN_LISTENER, name));
+  const tokens = hasTokens ? tokenRulesOf(values, report) : enabled.includes("OAUTHBEARER") ? inherited : null;
+  return {
+    mechanisms: enabled.filter((mechanism) => mechanism !== "OAUTHBEARER" || tokens !== null),
+    fixedUsers: hasUsers ? fixedUsersOf(config, ADMIN_LISTENER, report) : others.flatMap(({ fixedUsers }) => fixedUsers),
+    tokens,
+  };
+}
+
+function mechanismsOf({ saslEnabledMechanisms: names }: BrokerSettings, report: Report): readonly SaslMechanism[] {
+  const advice = `Choose from ${SASL_MECHANISMS.join(", ")} in "sasl.enabled.mechanisms"`;
+  if (names.includes("GSSAPI")) report(`Barnabas has no Kerberos (GSSAPI). ${advice}`);
+  if (names.length === 0) report(`it has no mechanism. ${advice}`);
+  return SASL_MECHANISMS.filter((mechanism) => names.includes(mechanism));
+}
+
+function fixedUsersOf(config: NodeSettings, listener: string, report: Report): LoginRules["fixedUsers"] {
+  return modulesOf(config.ofListener(listener, "PLAIN"), listener, report).flatMap(({ name, options }) => {
+    if (!MODULES.includes(name)) report(`Barnabas cannot load the Java class of a JAAS login module. Use only ${MODULES.join(", ")}`);
+    return [...name === MODULES[0] ? options : []].flatMap(([key, password]) => {
+      if (!key.startsWith("user_")) return [];
+      // Java would replace such a value with a system property. Taken literally, it is easy to guess.
+      if (!/^\$\{.*\}$/.test(password)) return [{ user: key.slice("user_".length), password }];
+      report(`the JAAS option "${key}" has a placeholder instead of a password`);
+      return [];
+    });
+  });
+}
+
+/** Looks for the JAAS configuration of a listener in the same order as Apache Kafka. */
+function modulesOf({ saslJaasConfig, saslJaasSections }: BrokerSettings, listener: string, report: Report): readonly JaasModule[] {
+  try {
+    if (saslJaasConfig !== "" || saslJaasSections === "") return parseJaasConfig(saslJaasConfig);
+    const sections = parseJaasFile(saslJaasSections);
+    return sections.get(`${listener.toLowerCase()}.KafkaServer`) ?? sections.get("KafkaServer") ?? [];
+  } catch (error) {
+    if (!(error instanceof InvalidJaas)) throw error;
+    report(`${saslJaasConfig === "" ? "the JAAS file" : '"sasl.jaas.config"'} is invalid: ${error.message}`);
+    return [];
+  }
+}
+
+function tokenRulesOf(values: BrokerSettings, report: Report): TokenRules | null {
+  const { saslOauthbearerJwksEndpointUrl: keysUrl, saslOauthbearerExpectedIssuer: issuer } = values;
+  const audience = values.saslOauthbearerExpectedAudience;
+  const required = {
+    "jwks.endpoint.url": URL.canParse(keysUrl),
+    "expected.issuer": issuer !== "",
+    "expected.audience": audience.length > 0,
+  };
+  const missing = Object.entries(required).filter(([, isSet]) => !isSet).map(([name]) => `"sasl.oauthbearer.${name}"`);
+  if (missing.length > 0) {
+    report(`OAUTHBEARER would accept forged tokens, or tokens for other services. Set ${missing.join(" and ")}`);
+    return null;
+  }
+  return {
+    keysUrl,
+    issuer,
+    audience,
+    refreshMs: values.saslOauthbearerJwksEndpointRefreshMs,
+    userClaim: values.saslOauthbearerSubClaimName,
+    clockSkewSeconds: values.saslOauthbearerClockSkewSeconds,
+  };
+}

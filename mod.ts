@@ -14,5 +14,6 @@ export type { AppendedEvent, BrokerEventName, BrokerEvents, Subscription, TopicE
 export { RequestRefused, WaitTimeoutError } from "./lib/embed/errors.ts";
 export type { FixtureRecord, Payload, ProducedRecord } from "./lib/embed/produce.ts";
 export type { RecordsOptions, SeenRecord } from "./lib/embed/records.ts";
+export type { FixtureAcl, SecurityOptions } from "./lib/embed/security.ts";
 export type { FixtureTopic } from "./lib/embed/topics.ts";
 export { SettingsRefused } from "./lib/node/mod.ts";

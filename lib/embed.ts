@@ -5,6 +5,7 @@ import { loadSettings, NodeSettings } from "./config/mod.ts";
 import { type BrokerEventName, type BrokerEvents, Events, type Subscription } from "./embed/events.ts";
 import { type FixtureRecord, produce, type ProducedRecord } from "./embed/produce.ts";
 import { type Decoded, records, type RecordsOptions, type SeenRecord } from "./embed/records.ts";
+import { type Authority, clientCertificate, type SecurityOptions, securitySettings, storeAccess } from "./embed/security.ts";
 import { createTopic, deleteTopic, type FixtureTopic } from "./embed/topics.ts";
 import { waitForEvent, waitUntil } from "./embed/wait.ts";
 import type { Address, Deadline } from "./io/mod.ts";
@@ -13,7 +14,7 @@ import { createRealIo } from "./io/real/mod.ts";
 import { type BootTopic, type RunningNode, SettingsRefused, startNode } from "./node/mod.ts";
 import { logOf } from "./telemetry/mod.ts";
 
-export interface BrokerOptions {
+export interface BrokerOptions extends SecurityOptions {
   /** `"memory"` to keep all data in memory, or the path of the data directory. */
   readonly storage: "memory" | (string & Record<never, never>);
   /** `host:port` or `NAME://host:port`. Default: a free port on the loopback address. */
@@ -41,16 +42,20 @@ export interface GroupLag {
 }
 
 const WAIT_MS = 5_000;
+/** Includes the time to hash the passwords of all users. */
+const STORE_ACCESS_MS = 60_000;
 
 const logFailedStop = (cause: unknown) => logOf("node")("error", "Cannot stop gracefully", { cause: String(cause) });
 
 export class Broker implements AsyncDisposable {
   readonly #node: RunningNode;
   readonly #events: Events;
+  readonly #authority: Authority | null;
   #closing: Promise<void> | null = null;
 
-  private constructor(node: RunningNode) {
+  private constructor(node: RunningNode, authority: Authority | null) {
     this.#node = node;
+    this.#authority = authority;
     this.#events = new Events(node);
   }
 
@@ -73,8 +78,6 @@ export class Broker implements AsyncDisposable {
       ? options.listen
       : options.listen.join(",");
     const flags = new Map([["listeners", listen], ["admin.listener", options.admin ?? "none"], ...Object.entries(options.settings ?? {})]);
-    const { given, errors } = loadSettings({ flags });
-    if (errors.length > 0) throw new SettingsRefused(errors.join("; "));
     let running: RunningNode | null = null;
     let fatalCause: string | null = null;
     const onFatal = (_: number, why: string) => {
@@ -82,16 +85,25 @@ export class Broker implements AsyncDisposable {
       logOf("node")("error", "The broker stops because it cannot continue safely", { cause: why });
       void running?.stop().catch(logFailedStop);
     };
+    const io = inMemory ? createMemoryIo({ onFatal }) : createRealIo({ onFatal });
+    const { settings, authority } = await securitySettings(io, options, flags);
+    const { given, errors } = loadSettings({ flags: new Map([...settings, ...flags]) });
+    if (errors.length > 0) throw new SettingsRefused(errors.join("; "));
     running = await startNode({
-      io: inMemory ? createMemoryIo({ onFatal }) : createRealIo({ onFatal }),
+      io,
       config: new NodeSettings(given),
       directory: inMemory ? "memory" : options.storage,
       inMemory,
       topics: (options.topics ?? []).map(bootTopic),
     });
-    if (fatalCause === null) return new Broker(running);
-    await running.stop().catch(logFailedStop);
-    throw new Error(`Cannot start the broker: ${fatalCause}`);
+    try {
+      await storeAccess(running, options, io.deadlines.in("embed.start", STORE_ACCESS_MS));
+      if (fatalCause !== null) throw new Error(`Cannot start the broker: ${fatalCause}`);
+      return new Broker(running, authority);
+    } catch (error) {
+      await running.stop().catch(logFailedStop);
+      throw error;
+    }
   }
 
   /** Address of the first listener, to which clients can connect. */
@@ -108,6 +120,16 @@ export class Broker implements AsyncDisposable {
   /** Address of the HTTP admin API, or null if it is off. */
   get adminAddress(): Address | null {
     return this.#node.adminAddress;
+  }
+
+  /** Certificate that clients must trust, in PEM format. @throws {Error} without the option `tls`. */
+  get ca(): string {
+    return this.#ownAuthority().certificate;
+  }
+
+  /** Returns the TLS options of a client that logs in as `User:NAME`, in PEM format. @throws {Error} without the option `tls`. */
+  async clientCertificate(name: string): Promise<{ ca: string; cert: string; key: string }> {
+    return await clientCertificate(this.#node.services.io, this.#ownAuthority(), name);
   }
 
   // ── test data: write and read without a client ──
@@ -226,6 +248,11 @@ export class Broker implements AsyncDisposable {
       // Cancel the timer that `Io` keeps for later use, because the timer would keep the closed broker in memory.
       this.#node.services.io.deadlines.releaseTimerWhenIdle();
     }
+  }
+
+  #ownAuthority(): Authority {
+    if (this.#authority === null) throw new Error('This broker has no certificate authority: start it with the option "tls"');
+    return this.#authority;
   }
 
   #call(op: string, budgetMs: number): Call {

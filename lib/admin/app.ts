@@ -10,6 +10,7 @@ import type { FactCollector } from "./diagnosis/fact_collector.ts";
 import type { App } from "./forwarding.ts";
 import { browserGuard } from "./guard.ts";
 import type { AdminContext } from "./context.ts";
+import { identify } from "./identity.ts";
 import { collect } from "./metrics/collect.ts";
 import { problem } from "./problem.ts";
 import type { RequestEnv } from "./requests_in_progress.ts";
@@ -27,6 +28,8 @@ export function adminApp(needs: AdminContext): Hono {
     const reasons = needs.readiness.reasons().map(({ message }) => message);
     return reasons.length === 0 ? context.json({ status: "ok" }) : context.json({ status: "unavailable", reasons }, 503);
   });
+  // The routes above are for probes, which have no credentials.
+  app.use(identify(needs.services));
   app.get("/metrics", async ({ env }) => {
     // Metrics contain the names of all topics and groups.
     checkPermission(authorizer, (env as RequestEnv).caller, "describe", "cluster");
@@ -56,9 +59,14 @@ export function adminApp(needs: AdminContext): Hono {
   return app;
 }
 
-/** Returns the application that makes a diagnosis while the node starts. */
-export async function startApp(facts: FactCollector, boundTo: string): Promise<Hono> {
-  const diagnose = (await import("./diagnosis/mod.ts")).diagnoser(facts);
+/**
+ * Returns the application that makes a diagnosis while the node starts.
+ * @param isRestricted whether callers need a login or ACLs. The node cannot check these before it has its metadata.
+ */
+export async function startApp(facts: FactCollector, boundTo: string, isRestricted: boolean): Promise<Hono> {
+  const { diagnoser, publicPart } = await import("./diagnosis/mod.ts");
+  const diagnoseAll = diagnoser(facts);
+  const diagnose = isRestricted ? async () => publicPart(await diagnoseAll()) : diagnoseAll;
   return new Hono().use(browserGuard(boundTo, () => []))
     .get("/v1/diagnosis", async ({ json }) => json(await diagnose(), 200, { "cache-control": "no-store" }));
 }

@@ -34,6 +34,12 @@ export interface AdminNode {
   close(): void;
 }
 
+export interface AdminSecurity {
+  readonly tls?: ListenerTls | undefined;
+  /** Whether callers need a login or ACLs. */
+  readonly isRestricted: boolean;
+}
+
 /**
  * Starts the HTTP server.
  * @param meter source of the process metrics. Closed with the server.
@@ -44,15 +50,15 @@ export async function openAdmin(
   facts: FactCollector,
   address: Address,
   deadline: Deadline,
+  { tls, isRestricted }: AdminSecurity,
   meter: ProcessMeter = processMeter(),
-  tls?: ListenerTls,
 ): Promise<AdminNode> {
   let app: Promise<App> | null = null;
   let startApp: Promise<App> | null = null;
   const answer = async (request: Request, env: RequestEnv): Promise<Response> => {
     if (app !== null) return await (await app).fetch(request, env);
     if (request.method !== "GET" || new URL(request.url).pathname !== "/v1/diagnosis") return starting(request, facts.waitsFor());
-    startApp ??= import("./app.ts").then((loaded) => loaded.startApp(facts, address.host));
+    startApp ??= import("./app.ts").then((loaded) => loaded.startApp(facts, address.host, isRestricted));
     return await (await startApp).fetch(request, env);
   };
   const requests = new RequestsInProgress(io);

@@ -63,6 +63,11 @@ export const HTTP_PROBLEMS = {
     title: "Internal error",
     meaning: "Unexpected error; the log of the node has the details",
   },
+  "login-unavailable": {
+    status: 503,
+    title: "Login unavailable",
+    meaning: "Too many logins wait, or the keys of tokens are not available",
+  },
   "starting": { status: 503, title: "Starting", meaning: "The node is recovering its data; `/readyz` shows when it is ready" },
   "stopping": { status: 503, title: "Stopping", meaning: "The node is stopping and has not executed the request" },
   "timed-out": { status: 504, title: "Timed out", meaning: "The request exceeded `timeoutMs`: its outcome is unknown" },

@@ -123,14 +123,6 @@ export const ADMIN_LISTENER = "ADMIN";
 export const adminProtocolOf = (settings: Pick<ListenerSettings, "listenerSecurityProtocolMap">): SecurityProtocol =>
   listenerProtocolOf(ADMIN_LISTENER, settings);
 
-/** Returns an error for each listener that asks for logins. It would otherwise be open to everyone. */
-export function unservedLogins(settings: ListenerSettings & { readonly adminListener: string }): readonly string[] {
-  const admin = settings.adminListener === "none" ? [] : [{ name: ADMIN_LISTENER, securityProtocol: adminProtocolOf(settings) }];
-  return admin.filter(({ securityProtocol }) => usesSasl(securityProtocol)).map((listener) =>
-    `Cannot open listener "${listener.name}": security protocol "${listener.securityProtocol}" is not served. Use SSL with "ssl.client.auth=required"`
-  );
-}
-
 const protocolOf = (name: string, protocols: ReadonlyMap<string, string>): SecurityProtocol =>
   (protocols.get(name) ?? (PROTOCOLS.includes(name) ? name : "PLAINTEXT")) as SecurityProtocol;
 

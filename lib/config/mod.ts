@@ -19,7 +19,6 @@ export {
   parseListeners,
   reachProblem,
   type SecurityProtocol,
-  unservedLogins,
   usesSasl,
   usesTls,
 } from "./listeners.ts";
@@ -48,3 +47,4 @@ export {
 export { resolveTopicConfig, type TopicConfig } from "./topic_config.ts";
 export { topicSettings } from "./topic_settings.ts";
 export { type ClusterAddresses, parseCluster } from "./voters.ts";
+export { httpNeedsLogin, isHttpRestricted } from "./security/http.ts";

@@ -1,7 +1,7 @@
 /** Checks combinations of settings. Each value is already valid by itself. */
 import type { Int64 } from "../protocol/mod.ts";
 import { groupDefaultProblems } from "./group_limits.ts";
-import { formatAddress, isWildcard, parseAddress, parseListeners, unservedLogins } from "./listeners.ts";
+import { formatAddress, isWildcard, parseAddress, parseListeners } from "./listeners.ts";
 import { type ClusterAddresses, parseCluster } from "./voters.ts";
 import type { BrokerSettings } from "./node_settings.ts";
 
@@ -10,7 +10,7 @@ export function settingProblems(settings: BrokerSettings): readonly string[] {
   const problems: string[] = [];
   const planned = parseListeners(settings);
   if (!planned.ok) problems.push(...planned.problems);
-  problems.push(...adminProblems(settings), ...unservedLogins(settings));
+  problems.push(...adminProblems(settings));
   const cluster = parseCluster(settings);
   if (!cluster.ok) problems.push(cluster.message);
   else if (cluster.value !== null) problems.push(...peerProblems(settings, cluster.value));

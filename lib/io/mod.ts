@@ -42,5 +42,5 @@ export type {
   Timers,
   WriteOptions,
 } from "./io.ts";
-export { createAuthority, loadCredentials, watchCredentials, type WatchedCredentials } from "./tls/credentials.ts";
+export { createAuthority, issueCertificate, loadCredentials, watchCredentials, type WatchedCredentials } from "./tls/credentials.ts";
 export type * from "./tls/types.ts";

@@ -35,6 +35,7 @@ import {
   checkConfigs,
   type ClusterAddresses,
   clusterIdOf,
+  isHttpRestricted,
   isWildcard,
   type Listener,
   loginProblems,
@@ -44,7 +45,6 @@ import {
   parseListeners,
   resolveTopicConfig,
   saslListenersOf,
-  unservedLogins,
 } from "../config/mod.ts";
 import { followBrokerConfigs, hasLostData, logCopying, Membership, type NodeController, openController } from "../controller/mod.ts";
 import { coordinatorSettings, Groups, MarkerWriter, Transactions, transactionSettings } from "../coordinator/mod.ts";
@@ -241,7 +241,7 @@ function planOf({ config, topics = [] }: NodeOptions): Plan {
   if (!listeners.ok) throw new SettingsRefused(listeners.problems.join("; "));
   const cluster = parseCluster(settings);
   if (!cluster.ok) throw new SettingsRefused(cluster.message);
-  const refused = [...unservedLogins(settings), ...loginProblems(config), ...bootTopicProblems(topics, settings)];
+  const refused = [...loginProblems(config), ...bootTopicProblems(topics, settings)];
   if (refused.length > 0) throw new SettingsRefused(refused.join("; "));
   const voters = cluster.value?.voters.map(({ id }) => id) ?? [settings.nodeId];
   return { settings, nodeId, listeners: listeners.value, cluster: cluster.value, clusterId: clusterIdOf(settings.clusterId), voters };
@@ -254,12 +254,16 @@ async function loadCertificates({ tls, listeners, attempt }: StartContext): Prom
   });
 }
 
-async function openAdminListener({ io, settings, meter, attempt, tls }: StartContext, facts: FactCollector): Promise<AdminNode | null> {
+async function openAdminListener(
+  { io, config, settings, meter, attempt, tls }: StartContext,
+  facts: FactCollector,
+): Promise<AdminNode | null> {
   if (settings.adminListener === "none") return null;
   const parsed = parseAddress(settings.adminListener);
   if (!parsed.ok) throw new SettingsRefused(`Invalid "admin.listener": ${parsed.message}`);
   const address = { host: parsed.value.host || "0.0.0.0", port: parsed.value.port };
-  const admin = await openAdmin(io, facts, address, attempt.deadline, meter, tls.of(ADMIN_LISTENER));
+  const security = { tls: tls.of(ADMIN_LISTENER), isRestricted: isHttpRestricted(config) };
+  const admin = await openAdmin(io, facts, address, attempt.deadline, security, meter);
   attempt.onFailure(() => admin.close());
   return admin;
 }

@@ -59,3 +59,18 @@ export function matchesFilter(acl: Acl, filter: AclFilter): boolean {
   if (acl.patternType === "prefixed") return filter.resourceName.startsWith(acl.resourceName);
   return acl.resourceName === WILDCARD || acl.resourceName === filter.resourceName;
 }
+
+/** Returns why an ACL from a user cannot be stored, or null. */
+export function aclProblem(acl: Readonly<Record<keyof Acl, string>>): string | null {
+  const invalid = (why: string) => `Cannot create the ACL: ${why}`;
+  const names = { resourceType: RESOURCE_TYPES, patternType: PATTERN_TYPES, operation: ACL_OPERATIONS, permission: PERMISSIONS };
+  for (const field of Object.keys(names) as (keyof typeof names)[]) {
+    const accepted: readonly string[] = names[field].filter((name) => !["unknown", "any", "match"].includes(name));
+    if (!accepted.includes(acl[field])) return invalid(`its ${field} is "${acl[field]}". Use one of ${accepted.join(", ")}`);
+  }
+  if (!acl.resourceName) return invalid('the resource name is empty. Use "*" for all resources');
+  if (acl.resourceType === "cluster" && acl.resourceName !== CLUSTER_RESOURCE) {
+    return invalid(`the name of the cluster resource must be "${CLUSTER_RESOURCE}"`);
+  }
+  return /:/.test(acl.principal) ? null : invalid(`the principal must have a type, as in "User:${acl.principal}"`);
+}

@@ -150,7 +150,6 @@ export const MODULES: Readonly<Record<string, Module>> = {
       "hono": "routes",
       "hono/*": "routes",
       "@hono/zod-openapi": "validation and the OpenAPI document",
-      "node:crypto": "hashes of requests with an idempotency key",
     },
   },
   cli: {

@@ -47,6 +47,21 @@ async function diagnose(collector: FactCollector): Promise<Diagnosis> {
   return { nodeId: facts.nodeId, nodes, findings: ordered([...findingsOf(facts), ...findings]), notes, addresses };
 }
 
+/** Findings that explain why a node cannot start. They name nodes and their addresses, but no data. */
+const PUBLIC_FINDINGS: readonly Finding["id"][] = [
+  "no-majority",
+  "node-unreachable",
+  "nodes-disconnected",
+  "node-starting",
+  "versions-differ",
+];
+
+/** Returns the part of a diagnosis that a caller may see without a login. */
+export function publicPart({ nodeId, nodes, findings }: Diagnosis): Diagnosis {
+  const notes = [`Node ${nodeId} cannot check logins while it starts, so it shows only missing nodes. Ask a node that is ready for more`];
+  return { nodeId, nodes, findings: findings.filter(({ id }) => PUBLIC_FINDINGS.includes(id)), notes, addresses: [] };
+}
+
 /** Probes the addresses from this machine too, and judges them again. Also returns the addresses that work from here. */
 export async function withOwnProbes(io: Io, diagnosis: Diagnosis): Promise<Diagnosis & { readonly reachable: readonly string[] }> {
   const { nodeId, addresses } = diagnosis;
@@ -54,7 +69,7 @@ export async function withOwnProbes(io: Io, diagnosis: Diagnosis): Promise<Diagn
   const { findings, notes } = addressReport(nodeId, addresses, probes);
   const others = diagnosis.findings.filter(({ id }) => !id.startsWith("address-"));
   const reachable = addresses.filter((_, at) => probes[at]!.outcome === "ok").map(({ address }) => address);
-  return { ...diagnosis, findings: ordered([...others, ...findings]), notes, reachable };
+  return { ...diagnosis, findings: ordered([...others, ...findings]), notes: addresses.length === 0 ? diagnosis.notes : notes, reachable };
 }
 
 function probeAll(io: Io, addresses: readonly Advertised[]): Promise<readonly Probe[]> {

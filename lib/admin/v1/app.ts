@@ -25,6 +25,7 @@ import { quotaRoutes } from "./routes/quotas.ts";
 import { recordRoutes } from "./routes/records.ts";
 import { topicRoutes } from "./routes/topics.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
+import { userRoutes } from "./routes/users.ts";
 import { shortWait } from "./short_wait.ts";
 import { verificationRoutes } from "./routes/verification.ts";
 import { kafkaProblem, kafkaProblemReply, Refused } from "./status.ts";
@@ -75,6 +76,7 @@ export function v1App(context: AdminContext): App {
   groupRoutes(api, context.services);
   transactionRoutes(api, context.services);
   configRoutes(api, context.services);
+  userRoutes(api, context.services);
   aclRoutes(api, context.services);
   quotaRoutes(api, context.services);
   nodeRoutes(api, context);

@@ -5,8 +5,8 @@
  * - If a request is rejected (4xx, 503), its response is not stored, so a retry runs again.
  * - If a request may have taken effect (500, 504), its response is stored.
  */
-import { createHash } from "node:crypto";
 import type { Clock } from "../../io/mod.ts";
+import { hash } from "../../protocol/mod.ts";
 import { problem } from "../problem.ts";
 
 const KEYS_MAX = 1_000;
@@ -39,7 +39,7 @@ export class IdempotencyKeys {
   async once(principal: string, givenKey: string, request: string, run: () => Promise<Response>): Promise<Response> {
     // A key contains no spaces.
     const key = `${givenKey} ${principal}`;
-    const fingerprint = createHash("sha256").update(request).digest("base64");
+    const fingerprint = hash("sha256", request).toBase64();
     this.#forgetOld();
     const known = this.#kept.get(key);
     if (known !== undefined) {

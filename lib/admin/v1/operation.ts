@@ -75,6 +75,7 @@ const PROBLEM_TEXTS: Readonly<Record<number, string>> = {
   413: "The body or a record is too large",
   415: "The body is not application/json",
   422: "The idempotency key was used with a different request before",
+  429: "The caller has used up a quota: retry later",
   500: "Unexpected error",
   503: "Temporarily not possible: retry later",
   504: "The request timed out: its outcome is unknown",

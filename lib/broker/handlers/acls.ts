@@ -7,7 +7,7 @@
 import {
   type Acl,
   type AclFilter,
-  CLUSTER_RESOURCE,
+  aclProblem,
   CreateAcls,
   type CreateAclsRequest,
   type CreateAclsResponse,
@@ -97,15 +97,8 @@ const CODED_FIELDS = ["resourceType", "patternType", "operation", "permission"] 
 
 function aclOf(creation: CreateAclsRequest["creations"][number]): Row<Acl> {
   const acl = aclFieldsOf({ ...creation, patternType: creation.resourcePatternType });
-  const invalid = (why: string) => refused("INVALID_REQUEST", `Cannot create the ACL: ${why}`);
-  const vague = CODED_FIELDS.find((field) => ["unknown", "any", "match"].includes(acl[field]));
-  if (vague !== undefined) return invalid(`its ${vague} is "${acl[vague]}"`);
-  if (acl.resourceName === "") return invalid('the resource name is empty. Use "*" for all resources');
-  if (acl.resourceType === "cluster" && acl.resourceName !== CLUSTER_RESOURCE) {
-    return invalid(`the name of the cluster resource must be "${CLUSTER_RESOURCE}"`);
-  }
-  if (!acl.principal.includes(":")) return invalid(`the principal must have a type, as in "User:${acl.principal}"`);
-  return { ok: true, value: acl as Acl };
+  const problem = aclProblem(acl);
+  return problem === null ? { ok: true, value: acl as Acl } : refused("INVALID_REQUEST", problem);
 }
 
 function filterOf(filter: DescribeAclsRequest): Row<AclFilter> {

@@ -3,6 +3,7 @@ import type { Deadline } from "../deadline.ts";
 import { InvalidCredentials, stopIfBroken } from "../errors.ts";
 import type { Io } from "../io.ts";
 import type { Timer } from "../time.ts";
+import type { CertificateRequest } from "./issue.ts";
 import type { KeySource, StoreFile, TlsCredentials, TlsSources } from "./types.ts";
 
 /**
@@ -79,10 +80,16 @@ export async function watchCredentials(
 }
 
 /** Returns the certificate and key of a new certificate authority. */
-export async function createAuthority({ clock }: Pick<Io, "clock">, name: string): Promise<NonNullable<TlsCredentials["identity"]>> {
+export async function createAuthority({ clock }: Pick<Io, "clock">, name: string): Promise<Identity> {
   return (await import("./issue.ts")).createAuthority(name, clock.wall());
 }
 
+/** Returns a certificate for servers and clients, with a new key. */
+export async function issueCertificate({ clock }: Pick<Io, "clock">, authority: Identity, request: CertificateRequest): Promise<Identity> {
+  return (await import("./issue.ts")).issueCertificate(authority, request, clock.wall());
+}
+
+type Identity = NonNullable<TlsCredentials["identity"]>;
 type Stores = readonly [keyStore: readonly StoreFile[], trustStore: readonly StoreFile[]];
 
 const contentOf = (stores: Stores): string => stores.flat().map(({ bytes }) => bytes.toBase64()).join();

@@ -1,5 +1,5 @@
 /** The messages of the SASL mechanisms for clients and servers, and the JAAS syntax in which Kafka's settings hold credentials. */
-export { hmac, isSameSecret } from "./hashes.ts";
+export { hash, hmac, isSameSecret } from "./hashes.ts";
 export * from "./jaas.ts";
 export * from "./oauth_bearer.ts";
 export * from "./plain.ts";

@@ -11,7 +11,7 @@ import {
   WILDCARD,
 } from "../../../protocol/mod.ts";
 import { onCluster } from "../access.ts";
-import { changeAccess } from "../change_access.ts";
+import { changeAccess, requireCurrentMetadata } from "../change_access.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
 import { field, flag, orNull } from "../params.ts";
@@ -132,10 +132,7 @@ function changeAclsRoutes(api: Api, services: Services): void {
     if (query.principal === undefined && query.resourceName === undefined) {
       throw new Refused("INVALID_REQUEST", 'Cannot delete the ACLs of all principals and resources: give "principal" or "resourceName"');
     }
-    // With outdated metadata, an ACL could survive a successful request.
-    if (!await services.controller.current(deadline)) {
-      throw new Refused("NOT_CONTROLLER", "Cannot find the ACLs, because the metadata of this node may be outdated: ask another node");
-    }
+    await requireCurrentMetadata(services, deadline);
     const acls = matching(services, query as AclFilter);
     await changeAccess(services, acls.map((acl) => ({ type: "aclChanged", acl, isPresent: false })), deadline);
     return { status: 200, body: { acls } };

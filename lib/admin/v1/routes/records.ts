@@ -158,7 +158,7 @@ function listRecordsRoute(api: Api, services: Services): void {
     access: [onTopic("read")],
     answer: RecordPage,
     answers: { 200: "A page of records" },
-    problems: [404, 413, 507],
+    problems: [404, 413, 429, 507],
   }, async ({ params, query, caller, deadline }) => {
     const { limit = LIMIT, maxBytes = BYTES, keyFormat = "auto", valueFormat = "auto" } = query;
     const partition = await led(services, params, deadline);
@@ -203,7 +203,7 @@ function produceRecordsRoute(api: Api, services: Services): void {
     audited: () => null,
     answer: ProducedRecords,
     answers: { 200: "All records were written", 207: "Some records were rejected or have an unknown outcome; see their rows" },
-    problems: [404, 413, 507],
+    problems: [404, 413, 429, 507],
   }, async ({ params, body, caller, deadline }) => {
     const topic = topicNamed(params.topic, services);
     const records = body.records.map(({ partition, key, value, headers = [], timestamp }) => ({

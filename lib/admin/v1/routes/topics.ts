@@ -117,7 +117,7 @@ function createTopicsRoute(api: Api, services: Services): void {
       201: "All topics were created",
       207: "Some topics were rejected; see their rows",
     },
-    problems: [507],
+    problems: [429, 507],
   }, async ({ body, caller, deadline }) => {
     const rows = await topicChanges(services, caller).createTopics(body.topics.map(toNewTopic), body.validateOnly, deadline);
     const only = rows.length === 1 ? rows[0]! : null;
@@ -167,7 +167,7 @@ function ensureTopicRoute(api: Api, services: Services): void {
       200: "The topic already existed as requested",
       201: "The topic was created",
     },
-    problems: [409, 507],
+    problems: [409, 429, 507],
   }, async ({ params, body, caller, deadline }) => {
     const existing = services.controller.image.topics.get(params.topic);
     if (existing === undefined) {
@@ -209,7 +209,7 @@ function setPartitionCountRoute(api: Api, services: Services): void {
     audited: ({ body }) => body.validateOnly ? null : { count: body.count },
     answer: Topic,
     answers: { 200: "The changed topic" },
-    problems: [404, 507],
+    problems: [404, 429, 507],
   }, async ({ params, body, caller, deadline }) => {
     const topic = topicNamed(params.topic, services);
     if (topic.partitions.length === body.count && endsWith(topic, body.replicas ?? [])) {
@@ -234,7 +234,7 @@ function deleteTopicRoute(api: Api, services: Services): void {
     access: [{ ...onTopic("delete"), orOnCluster: true }],
     answer: DeletedTopic,
     answers: { 200: "The deleted topic" },
-    problems: [404, 507],
+    problems: [404, 429, 507],
   }, async ({ params, caller, deadline }) => {
     const { name } = topicNamed(params.topic, services);
     if (!services.settings.deleteTopicEnable) {

@@ -1,0 +1,113 @@
+/** Operations on the users in the metadata, and on the caller's own identity. */
+import { z } from "@hono/zod-openapi";
+import { PASSWORD_LENGTH_MAX, passwordChanges, type Services, USER_NAME_LENGTH_MAX } from "../../../broker/mod.ts";
+import { SCRAM_MECHANISMS } from "../../../protocol/mod.ts";
+import { onCluster } from "../access.ts";
+import { changeAccess, requireCurrentMetadata } from "../change_access.ts";
+import type { Api } from "../operation.ts";
+import { nextCursor, pageByText, pageQuery } from "../paging.ts";
+import { field, flag, text } from "../params.ts";
+import { Refused } from "../status.ts";
+
+const tag = "security";
+
+const user = z.string().min(1).max(USER_NAME_LENGTH_MAX).openapi({ description: "Name of a user, without `User:`", example: "alice" });
+
+const User = z.object({
+  name: user,
+  mechanisms: field(z.array(z.enum(SCRAM_MECHANISMS)), "Stored credentials. Each one also works with PLAIN and HTTP", ["SCRAM-SHA-256"]),
+}).openapi("User");
+const UserPage = z.object({ users: field(z.array(User), "Ordered by name", []), nextCursor }).openapi("UserPage");
+
+const Me = z.object({
+  principal: text("Name of the caller in ACLs; `User:ANONYMOUS` without a login", "User:alice"),
+  isUnrestricted: flag("Whether the caller may do everything, because it is a super user or because ACLs are not enforced", false),
+}).openapi("Me");
+
+export function userRoutes(api: Api, services: Services): void {
+  readingRoutes(api, services);
+  changingRoutes(api, services);
+}
+
+function readingRoutes(api: Api, services: Services): void {
+  const { authorizer, controller, settings } = services;
+  api.add({
+    method: "get",
+    path: "/v1/me",
+    id: "getMe",
+    tag,
+    summary: "Show the caller",
+    description: "The identity that the credentials of this request prove.",
+    access: "everyone",
+    answer: Me,
+    answers: { 200: "The caller" },
+    skipsMetadataUpdate: true,
+  }, ({ caller: { principal, remote } }) => {
+    const { reason } = authorizer.decide({ principal, host: remote.host, operation: "all", resourceType: "cluster", resourceName: "" });
+    return { status: 200, body: { principal, isUnrestricted: reason === "super-user" || !authorizer.isOn || settings.authorizerLogOnly } };
+  });
+
+  api.add({
+    method: "get",
+    path: "/v1/users",
+    id: "listUsers",
+    tag,
+    summary: "List users",
+    description: "Users whose password the cluster stores. Omits users from JAAS settings, tokens and certificates.",
+    query: pageQuery,
+    access: [onCluster("describe")],
+    answer: UserPage,
+    answers: { 200: "A page of users" },
+  }, ({ query }) => {
+    const { rows, nextCursor } = pageByText(controller.image.access.users.keys(), (name) => name, query);
+    return { status: 200, body: { users: rows.map((name) => viewOf(services, name)), nextCursor } };
+  });
+}
+
+function changingRoutes(api: Api, services: Services): void {
+  api.add({
+    method: "put",
+    path: "/v1/users/{user}",
+    id: "setUser",
+    tag,
+    summary: "Create a user or change a password",
+    description: "The password works with PLAIN, both SCRAM mechanisms and HTTP. The cluster stores only salted hashes of it.",
+    params: { user },
+    body: z.strictObject({ password: field(z.string().min(1).max(PASSWORD_LENGTH_MAX), "The new password", "a long random text") })
+      .openapi("Password"),
+    hasSecretBody: true,
+    access: [onCluster("alter")],
+    answer: User,
+    answers: { 200: "The user" },
+    problems: [507],
+  }, async ({ params, body, deadline }) => {
+    await changeAccess(services, passwordChanges(services.io, params.user, body.password), deadline);
+    return { status: 200, body: { name: params.user, mechanisms: SCRAM_MECHANISMS } };
+  });
+
+  api.add({
+    method: "delete",
+    path: "/v1/users/{user}",
+    id: "deleteUser",
+    tag,
+    summary: "Delete a user",
+    description: "Deletes the credentials of a user and closes its connections. Its ACLs and quotas stay.",
+    params: { user },
+    access: [onCluster("alter")],
+    answer: User,
+    answers: { 200: "The deleted user" },
+    problems: [404, 507],
+  }, async ({ params: { user }, deadline }) => {
+    await requireCurrentMetadata(services, deadline);
+    const body = viewOf(services, user);
+    if (body.mechanisms.length === 0) throw new Refused("RESOURCE_NOT_FOUND", `There is no user "${user}": list them at /v1/users`);
+    const removals = SCRAM_MECHANISMS.map((mechanism) => ({ type: "credentialChanged", user, mechanism, credential: null } as const));
+    await changeAccess(services, removals, deadline);
+    return { status: 200, body };
+  });
+}
+
+function viewOf({ controller }: Services, name: string): z.output<typeof User> {
+  const credentials = controller.image.access.users.get(name) ?? {};
+  return { name, mechanisms: SCRAM_MECHANISMS.filter((mechanism) => mechanism in credentials) };
+}

@@ -1,5 +1,13 @@
 /** Derives from the `sasl.*` settings how clients log in on each listener. */
-import { InvalidJaas, type JaasModule, parseJaasConfig, parseJaasFile, SASL_MECHANISMS, type SaslMechanism } from "../../protocol/mod.ts";
+import {
+  InvalidJaas,
+  type JaasModule,
+  parseJaasConfig,
+  parseJaasFile,
+  SASL_MECHANISMS,
+  type SaslMechanism,
+  toNumberOrInfinity,
+} from "../../protocol/mod.ts";
 import { ADMIN_LISTENER, adminProtocolOf, parseListeners, usesSasl } from "../listeners.ts";
 import type { BrokerSettings, NodeSettings } from "../node_settings.ts";
 
@@ -130,7 +138,7 @@ function tokenRulesOf(values: BrokerSettings, report: Report): TokenRules | null
     keysUrl,
     issuer,
     audience,
-    refreshMs: values.saslOauthbearerJwksEndpointRefreshMs,
+    refreshMs: toNumberOrInfinity(values.saslOauthbearerJwksEndpointRefreshMs),
     userClaim: values.saslOauthbearerSubClaimName,
     clockSkewSeconds: values.saslOauthbearerClockSkewSeconds,
   };

@@ -33,7 +33,7 @@ export const saslSettings = [
     form: { accepted: "a URL that starts with https:, http: or file:", matches: /^(?:(?:https?|file):.+)?$/ },
     kafka: "accepts unsigned tokens without this setting",
   }),
-  int("sasl.oauthbearer.jwks.endpoint.refresh.ms", 3_600_000, "Time after which these keys are loaded again", { ...perListener, min: 0 }),
+  durationMs("sasl.oauthbearer.jwks.endpoint.refresh.ms", 3_600_000, "Time after which these keys are loaded again", perListener),
   text("sasl.oauthbearer.expected.issuer", "", 'Required value of the claim "iss"', { ...perListener, kafka: "does not require it" }),
   list("sasl.oauthbearer.expected.audience", [], 'Accepted values of the claim "aud"', { ...perListener, kafka: "does not require it" }),
   text("sasl.oauthbearer.sub.claim.name", "sub", "Claim that contains the user name", perListener),
@@ -57,7 +57,7 @@ export const saslSettings = [
   ),
   text(
     "sasl.oauthbearer.jwt.validator.class",
-    "",
+    "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator",
     "Java class that verifies tokens",
     onlyClasses("oauthbearer.DefaultJwtValidator", "oauthbearer.BrokerJwtValidator"),
   ),

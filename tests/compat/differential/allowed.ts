@@ -116,6 +116,17 @@ export const ALLOWED: readonly Allowed[] = [
     reason: `${SETTINGS}: settings of security cannot be changed through an API`,
   },
   {
+    where:
+      /^DescribeConfigs .*: broker.* configs (security\.inter\.broker\.protocol|controller\.listener\.names|inter\.broker\.listener\.name) (value|configSource|synonyms)/,
+    barnabas: /^(""|5)$|"value":""/,
+    reason: `${SETTINGS}: Barnabas needs no listener for the other nodes, so the default is empty`,
+  },
+  {
+    where: /^DescribeConfigs .*: broker.* configs sasl\.enabled\.mechanisms (value|synonyms)/,
+    kafka: /GSSAPI/,
+    reason: `${SETTINGS}: Barnabas has no Kerberos`,
+  },
+  {
     where: /^DescribeConfigs .*: broker.* configs (ssl|sasl)\.\S+ (value|synonyms \S+)$/,
     kafka: /^(null|absent)$/,
     barnabas: /^""$|"value":(""|null),"source":5/,

@@ -11,7 +11,7 @@ services:
       KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT
       # For commands in the container, for example: docker compose -f deploy/compose.yaml exec kafka barnabas topic list
       BARNABAS_BOOTSTRAP: kafka:19092
-    # There is no authentication, so only the host may connect.
+    # This broker is for development and has no authentication, so only the host may connect.
     ports:
       - "127.0.0.1:9092:9092"
       - "127.0.0.1:9644:9644"

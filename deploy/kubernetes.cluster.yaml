@@ -1,5 +1,7 @@
 # Three brokers that replicate all data, for programs in the cluster: barnabas.NAMESPACE.svc:9092. Any one of them may fail. See docs/deploy.md.
-# Needs Kubernetes 1.28 or newer.
+# Needs Kubernetes 1.28 or newer. All listeners require TLS and logins, so create the secrets first:
+#   barnabas secrets init secrets
+#   kubectl create secret generic barnabas --from-file=secrets
 apiVersion: v1
 kind: Service
 metadata:
@@ -46,6 +48,7 @@ spec:
       labels: { app.kubernetes.io/name: barnabas }
       annotations:
         prometheus.io/scrape: "true"
+        prometheus.io/scheme: https
         prometheus.io/port: "9644"
         prometheus.io/path: /metrics
     spec:
@@ -82,9 +85,17 @@ spec:
             - name: BARNABAS_PEER_LISTENER
               value: 0.0.0.0:9192
             - name: BARNABAS_LISTENERS
-              value: PLAINTEXT://:9092
+              value: SASL_SSL://:9092
             - name: BARNABAS_ADVERTISED_LISTENERS
-              value: PLAINTEXT://$(POD_NAME).barnabas.$(POD_NAMESPACE).svc:9092
+              value: SASL_SSL://$(POD_NAME).barnabas.$(POD_NAMESPACE).svc:9092
+            - name: BARNABAS_SECRETS_DIR
+              value: /etc/barnabas/secrets
+            # Clients make their first connection to the name of the service.
+            - name: BARNABAS_SECRETS_HOST_NAMES
+              value: barnabas,barnabas.$(POD_NAMESPACE),barnabas.$(POD_NAMESPACE).svc,barnabas.$(POD_NAMESPACE).svc.cluster.local
+            # For commands in the pods, for example: kubectl exec barnabas-0 -- barnabas topic list
+            - name: BARNABAS_COMMAND_CONFIG
+              value: /etc/barnabas/secrets/client.properties
             # Probes connect from outside of the pod.
             - name: BARNABAS_ADMIN_LISTENER
               value: 0.0.0.0:9644
@@ -100,13 +111,13 @@ spec:
             - { name: peers, containerPort: 9192 }
           # Both answer from the start. During a long recovery the pod is alive but not ready.
           livenessProbe:
-            httpGet: { path: /livez, port: admin }
+            httpGet: { path: /livez, port: admin, scheme: HTTPS }
             initialDelaySeconds: 5
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3
           readinessProbe:
-            httpGet: { path: /readyz, port: admin }
+            httpGet: { path: /readyz, port: admin, scheme: HTTPS }
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
@@ -120,7 +131,11 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/barnabas }
             - { name: tmp, mountPath: /tmp }
+            - { name: secrets, mountPath: /etc/barnabas/secrets, readOnly: true }
       volumes:
+        # Mode 0440: only root and the group of the pod can read the files.
+        - name: secrets
+          secret: { secretName: barnabas, defaultMode: 288 }
         # The executable unpacks its checksum library here.
         - name: tmp
           emptyDir: { sizeLimit: 16Mi }

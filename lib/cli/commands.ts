@@ -28,6 +28,7 @@ export const COMMANDS: CommandTable = {
     summary: "try out a cluster; show its brokers, quorum, disks, producers and supported APIs",
     load: async () => (await import("./cluster/mod.ts")).clusterGroup,
   },
+  secrets: { summary: "create the secrets of a secure cluster", load: async () => (await import("./secrets/mod.ts")).secretsGroup },
   doctor: {
     summary: "list what is wrong with a node or cluster, and how to fix it",
     load: async () => (await import("./doctor.ts")).doctorCommand(COMMANDS),

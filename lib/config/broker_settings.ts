@@ -18,6 +18,7 @@ import {
 import { aclSettings } from "./security/acl_settings.ts";
 import { peerSettings } from "./security/peer_settings.ts";
 import { saslSettings } from "./security/sasl_settings.ts";
+import { secretsSettings } from "./security/secure_settings.ts";
 import { tlsSettings } from "./security/tls_settings.ts";
 import { quotaSettings } from "./security/quota_settings.ts";
 import type { Setting } from "./setting.ts";
@@ -407,6 +408,7 @@ export const brokerSettings = [
   ...groups,
   ...producers,
   ...transactions,
+  ...secretsSettings,
   ...tlsSettings,
   ...saslSettings,
   ...aclSettings,
@@ -426,6 +428,7 @@ export const brokerChapters: readonly { readonly title: string; readonly setting
   { title: "Groups", settings: groups },
   { title: "Producers", settings: producers },
   { title: "Transactions", settings: transactions },
+  { title: "Secrets directory", settings: secretsSettings },
   { title: "TLS", settings: tlsSettings },
   { title: "Logins", settings: saslSettings },
   { title: "ACLs", settings: aclSettings },

@@ -9,6 +9,7 @@ import { settingProblems, settingWarnings } from "./relations.ts";
 import { isSecret } from "./security/secrets.ts";
 import { peerSecurityProblems } from "./security/peers.ts";
 import { loginProblems } from "./security/logins.ts";
+import { secureSettings } from "./security/secure.ts";
 import { parseValue } from "./setting.ts";
 import { clusterDefaults } from "./voters.ts";
 import { type ConfiguredValue, readSources, type SettingTexts } from "./sources.ts";
@@ -46,8 +47,16 @@ export interface LoadedSettings {
   readonly paths: readonly string[];
 }
 
-/** Like `loadSettings`, but first gets the files that values refer to from `read`. */
-export async function loadWithFiles(texts: SettingTexts, read: (path: string) => Promise<string>): Promise<LoadedSettings> {
+type ReadText = (path: string) => Promise<string>;
+
+/** Like `loadSettings`, but also applies "secrets.dir", and gets the files that values refer to from `read`. */
+export async function loadWithFiles(texts: SettingTexts, read: ReadText): Promise<LoadedSettings> {
+  const loaded = await loadResolved(texts, read);
+  if (!loaded.given.get("secrets.dir")) return loaded;
+  return await loadResolved({ ...texts, secure: secureSettings(new NodeSettings(loaded.given).values, loaded.configured) }, read);
+}
+
+async function loadResolved(texts: SettingTexts, read: ReadText): Promise<LoadedSettings> {
   const loaded = loadSettings(texts);
   if (loaded.paths.length === 0) return loaded;
   const files = await Promise.all(loaded.paths.map(async (path) => [path, await read(path).catch((error: Error) => error)] as const));
@@ -89,6 +98,7 @@ export function loadSettings(texts: SettingTexts): LoadedSettings {
       errors.push(`Unknown setting "${counts!.written}" in ${where}${hint(name) || ': "barnabas config explain" lists all settings'}`);
     } else ignored.push({ name: withoutKeyLine(counts!.written), where, group: "unknown", why: `no such setting${hint(name)}` });
   }
+  if (given.get("secrets.dir") && texts.secure === undefined) errors.push('Cannot use "secrets.dir": only "barnabas serve" reads it');
   const controllerNames = (final("controller.listener.names") ?? "").split(",").map((word) => word.trim().toUpperCase());
   const controllerAddress = removeControllerListeners(given, controllerNames);
   const voters = (given.get("controller.quorum.voters") ?? "").split(",").length;

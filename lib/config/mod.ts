@@ -30,6 +30,8 @@ export { arePeersAuthenticated, peerSecurityOf, peerSecurityProblems } from "./s
 export { loginProblems, type LoginRules, loginRulesOf, saslListenersOf, type TokenRules } from "./security/logins.ts";
 export { nameMappingOf } from "./security/principal_rules.ts";
 export { tlsOptionsOf, tlsSourcesOf } from "./security/tls.ts";
+export { openAddresses } from "./security/open_addresses.ts";
+export { SECRET_FILES } from "./security/secure.ts";
 export { revealsSecret } from "./security/secrets.ts";
 export { parseProperties } from "./properties.ts";
 export { type ConfiguredValue, settingNameOf, type SettingsSource, type SettingTexts, variableOf } from "./sources.ts";

@@ -17,6 +17,8 @@ export interface SettingTexts {
   readonly installation?: ReadonlyMap<string, string>;
   /** The files that values refer to. */
   readonly files?: FileTexts;
+  /** The settings that "secrets.dir" stands for. They override all others. */
+  readonly secure?: ReadonlyMap<string, string>;
 }
 
 /** Sources of settings, the one with the lowest precedence first. */
@@ -85,7 +87,7 @@ const LOG4J_LEVELS: ReadonlyMap<string, string> = new Map([
   ["all", "debug"],
 ]);
 
-export function readSources({ flags, env = {}, properties = "", installation, files }: SettingTexts): Sources {
+export function readSources({ flags, env = {}, properties = "", installation, files, secure }: SettingTexts): Sources {
   const others: OtherVariable[] = [];
   const file = parseProperties(properties);
   const layers: readonly (readonly ConfiguredValue[])[] = [
@@ -94,6 +96,7 @@ export function readSources({ flags, env = {}, properties = "", installation, fi
     variables(env, "KAFKA_", others),
     variables(env, "BARNABAS_", others),
     listed(flags, "flags", "the flags"),
+    listed(secure, "flags", "secrets.dir"),
   ];
   const { values, errors, paths } = resolveReferences(layers.flatMap(ownNamesLast), env, files);
   return {

@@ -110,7 +110,7 @@ describe("serveFlags()", () => {
 
   test("every flag of a setting exists, and every flag belongs to a setting or to serve", () => {
     const flags = (brokerSettings as readonly Setting[]).flatMap(({ flag }) => flag ?? []);
-    const own = ["topic", "config", "set", "default", "insecure", "check"];
+    const own = ["topic", "config", "set", "default", "secure", "insecure", "check"];
     expect([...flags, ...own].sort()).toEqual(Object.keys(SERVE_FLAGS).sort());
   });
 });

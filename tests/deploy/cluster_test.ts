@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { chmod, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { Admin, Consumer, Producer } from "../../mod.ts";
+import { Admin, type ClientOptions, Consumer, Producer } from "../../mod.ts";
 import { eventually } from "../crash/cluster/metadata.ts";
 import { freePort } from "../support/free_ports.ts";
 import { linesUntil } from "../support/lines.ts";
@@ -50,7 +50,11 @@ interface Service {
 }
 
 /** Starts all services, and writes to a replicated topic through the published ports. */
-async function check(name: string, services: Readonly<Record<string, Service>>): Promise<{ readonly clusterId: string | null }> {
+async function check(
+  name: string,
+  services: Readonly<Record<string, Service>>,
+  login: Pick<ClientOptions, "ssl" | "sasl"> = {},
+): Promise<{ readonly clusterId: string | null }> {
   const addresses = new Addresses();
   const published = new Map(
     Object.entries(services).flatMap(([host, { ports }]) =>
@@ -80,7 +84,7 @@ async function check(name: string, services: Readonly<Record<string, Service>>):
     const started = await Promise.all(children.map((child) => linesUntil(child.stdout, /Kafka Server started/)));
     expect(started.map(({ found }) => found)).toEqual(children.map(() => true));
     const bootstrapServers = Object.keys(services).map((host) => addresses.of(host, 9092));
-    await using admin = await Admin.connect({ bootstrapServers });
+    await using admin = await Admin.connect({ ...login, bootstrapServers });
     // The node that answers may not have applied all registrations yet, and a slow broker is fenced for a moment.
     const { clusterId, nodes } = await eventually("all brokers", async () => {
       const described = await admin.describeCluster();
@@ -88,9 +92,9 @@ async function check(name: string, services: Readonly<Record<string, Service>>):
     });
     expect(nodes.map(({ id, host, port }) => [id, `${host}:${port}`])).toEqual(bootstrapServers.map((address, at) => [at + 1, address]));
     await admin.createTopics([{ name: "orders", partitions: 3, replicationFactor: 3 }]);
-    await using producer = await Producer.connect({ bootstrapServers });
+    await using producer = await Producer.connect({ ...login, bootstrapServers });
     await Promise.all(["a", "b", "c"].map((value, partition) => producer.send({ topic: "orders", partition, value })));
-    await using consumer = await Consumer.connect({ bootstrapServers, groupId: "readers", autoOffsetReset: "earliest" });
+    await using consumer = await Consumer.connect({ ...login, bootstrapServers, groupId: "readers", autoOffsetReset: "earliest" });
     consumer.subscribe(["orders"]);
     const read: string[] = [];
     for await (const { value } of consumer) {
@@ -106,11 +110,20 @@ async function check(name: string, services: Readonly<Record<string, Service>>):
   }
 }
 
-test("deploy/compose.cluster.yaml starts a cluster", async () => {
-  const text = await readFile(join(root, "deploy/compose.cluster.yaml"), "utf8");
-  const { services } = Bun.YAML.parse(text) as { readonly services: Readonly<Record<string, Service>> };
+test("deploy/compose.cluster.yaml starts a secure cluster", async () => {
+  // Both mount points of the volume with the secrets become one folder.
+  const secrets = join(folder, "secrets");
+  const text = (await readFile(join(root, "deploy/compose.cluster.yaml"), "utf8")).replace(
+    /\/(?:etc|var\/lib)\/barnabas\/secrets/g,
+    secrets,
+  );
+  const file = Bun.YAML.parse(text) as { readonly services: Readonly<Record<string, Service & { readonly command: readonly string[] }>> };
+  const { secrets: init, ...services } = file.services;
   expect(Object.values(services).flatMap(({ ports }) => ports).filter((port) => !port.startsWith("127.0.0.1:"))).toEqual([]);
-  await check("own", services);
+  expect(await Bun.spawn([join(folder, "barnabas"), ...init!.command.slice(1)], { stderr: "ignore" }).exited).toBe(0);
+  const password = (await readFile(join(secrets, "admin.password"), "utf8")).trim();
+  const sasl = { mechanism: "SCRAM-SHA-512", username: "admin", password } as const;
+  await check("own", services, { ssl: { ca: { path: join(secrets, "ca.pem") } }, sasl });
 });
 
 test("variables for three nodes of the apache/kafka image start a cluster", async () => {

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "
 import { chmod, mkdtemp, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { SECRET_FILES } from "../../lib/config/mod.ts";
 import { Broker } from "../../mod.ts";
 
 /** Each test starts processes, which can be slow on a busy machine. */
@@ -18,6 +19,7 @@ beforeAll(async () => {
   const path = join(folder, "barnabas");
   await writeFile(path, `#!/bin/sh\nexec "${process.execPath}" "${join(root, "main.ts")}" "$@"\n`);
   await chmod(path, 0o755);
+  expect((await entry(["barnabas", "secrets", "init", "secrets"], {})).code).toBe(0);
 });
 afterAll(() => rm(folder, { recursive: true, force: true }));
 
@@ -47,6 +49,15 @@ describe("deploy/docker/run", () => {
     expect((await entry(["barnabas", "version"], {})).out).toStartWith("barnabas ");
     expect((await entry(["sh", "-c", "echo $0 $1", "a b"], {})).out).toBe("a b\n");
     expect((await entry(["--check", "--set", "num.partitions=0"], {})).code).toBe(78);
+  });
+  test("refuses an open listener only if it is started as secure", async () => {
+    const env = { KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: "PLAINTEXT:PLAINTEXT", KAFKA_LOG_DIRS: "data" };
+    const all = [
+      entry(["--check"], env),
+      entry(["--secure", "--check"], env),
+      entry(["--check"], { ...env, BARNABAS_SECRETS_DIR: "secrets" }),
+    ];
+    expect((await Promise.all(all)).map(({ out }) => out.includes("without authentication"))).toEqual([false, true, true]);
   });
   test("listens on all interfaces for listeners that are only advertised, like Kafka's image", async () => {
     const env = { KAFKA_ADVERTISED_LISTENERS: "A://kafka.example:9092,B://[fd00::1]:9093" };
@@ -95,15 +106,14 @@ test("commands in the containers of the compose files use addresses that are rea
   for (const file of ["deploy/compose.yaml", "deploy/compose.cluster.yaml"]) {
     const { services } = Bun.YAML.parse(await text(file)) as { readonly services: Readonly<Record<string, ComposeService>> };
     // The other listener advertises an address of the host.
-    const inside = Object.values(services).map(({ environment }) =>
-      /INSIDE:\/\/([^,]+)/.exec(environment["KAFKA_ADVERTISED_LISTENERS"]!)![1]
-    );
-    for (const { environment } of Object.values(services)) expect(environment["BARNABAS_BOOTSTRAP"]).toBe(inside.join());
+    const brokers = Object.entries(services).flatMap(([name, service]) => name === "secrets" ? [] : [service]);
+    const inside = brokers.map(({ environment }) => /INSIDE:\/\/([^,]+)/.exec(environment["KAFKA_ADVERTISED_LISTENERS"]!)![1]);
+    for (const { environment } of brokers) expect(environment["BARNABAS_BOOTSTRAP"]).toBe(inside.join());
   }
 });
 
 interface Probe {
-  readonly httpGet: { readonly path: string; readonly port: string };
+  readonly httpGet: { readonly path: string; readonly port: string; readonly scheme?: string };
 }
 interface Container {
   readonly env: readonly {
@@ -138,6 +148,7 @@ interface Service {
 }
 
 describe.each(["deploy/kubernetes.yaml", "deploy/kubernetes.cluster.yaml"])("%s", (file) => {
+  const isSecure = file.includes("cluster");
   const parsed = async () => {
     const documents = Bun.YAML.parse(await text(file)) as readonly [Service, ...unknown[]];
     const [service, set] = [documents[0], documents.at(-1) as StatefulSet];
@@ -156,9 +167,13 @@ describe.each(["deploy/kubernetes.yaml", "deploy/kubernetes.cluster.yaml"])("%s"
       env[name] = (value ?? fields[valueFrom!.fieldRef.fieldPath]!).replace(/\$\((\w+)\)/g, (_, other: string) => env[other]!);
     }
     expect(set.spec.serviceName).toBe(service.metadata.name);
-    expect(env["BARNABAS_ADVERTISED_LISTENERS"]).toBe(`PLAINTEXT://barnabas-0.${service.metadata.name}.messages.svc:9092`);
-    const checked = await entry(["--check"], env);
+    expect(env["BARNABAS_ADVERTISED_LISTENERS"]).toBe(
+      `${isSecure ? "SASL_SSL" : "PLAINTEXT"}://barnabas-0.${service.metadata.name}.messages.svc:9092`,
+    );
+    expect(env["BARNABAS_SECRETS_DIR"]).toBe(container.volumeMounts[2]?.mountPath);
+    const checked = await entry(["--check"], isSecure ? { ...env, BARNABAS_SECRETS_DIR: "secrets" } : env);
     expect(checked).toMatchObject({ error: "", code: 0 });
+    expect(checked.out.includes("ADMIN:SASL_SSL")).toBe(isSecure);
     for (const word of ["Ignored", "Notes", "Warnings"]) expect(checked.out).not.toContain(word);
     const voters = env["BARNABAS_CONTROLLER_QUORUM_VOTERS"]?.split(",") ?? ["0"];
     expect(voters).toHaveLength(set.spec.replicas);
@@ -174,7 +189,7 @@ describe.each(["deploy/kubernetes.yaml", "deploy/kubernetes.cluster.yaml"])("%s"
     for (const { httpGet } of [container.livenessProbe, container.readinessProbe]) {
       const { host, port } = broker.adminAddress!;
       expect((await fetch(`http://${host}:${port}${httpGet.path}`, { headers: { "user-agent": "kube-probe/1.31" } })).status).toBe(200);
-      expect(httpGet.port).toBe("admin");
+      expect([httpGet.port, httpGet.scheme]).toEqual(["admin", isSecure ? "HTTPS" : undefined]);
     }
   });
 
@@ -190,7 +205,11 @@ describe.each(["deploy/kubernetes.yaml", "deploy/kubernetes.cluster.yaml"])("%s"
       capabilities: { drop: ["ALL"] },
     });
     expect(container.resources.limits.memory).toBe("512Mi");
-    expect(container.volumeMounts.map(({ mountPath }) => mountPath)).toEqual(["/var/lib/barnabas", "/tmp"]);
+    expect(container.volumeMounts.map(({ mountPath }) => mountPath)).toEqual([
+      "/var/lib/barnabas",
+      "/tmp",
+      ...isSecure ? ["/etc/barnabas/secrets"] : [],
+    ]);
     // The configured delay, ten seconds for the stop itself, and a reserve.
     expect(pod.terminationGracePeriodSeconds).toBeGreaterThan(5 + 10);
   });
@@ -203,4 +222,11 @@ describe("deploy/barnabas.service", () => {
     const given = words.map((word) => word === "/etc/barnabas/server.properties" ? join(folder, "server.properties") : word);
     expect((await entry(["barnabas", ...given, "--check"], {})).code).toBe(0);
   });
+});
+
+test("deploy/barnabas.secure.conf passes all files of the secrets directory", async () => {
+  const unit = await text("deploy/barnabas.secure.conf");
+  const names = Array.from(unit.matchAll(/^LoadCredential=(.+):\/etc\/barnabas\/secrets\/\1$/gm), ([, name]) => name);
+  expect(names).toEqual(Object.values(SECRET_FILES));
+  expect(unit).toContain("\nEnvironment=BARNABAS_SECRETS_DIR=%d\n");
 });

@@ -4,6 +4,7 @@
  *
  * - A block that begins with `barnabas serve` or `barnabas cluster start` starts a program that keeps running. All other `sh` blocks must end with
  *   exit code 0.
+ * - `export BARNABAS_COMMAND_CONFIG=…` also applies to the following blocks.
  * - The second `barnabas cluster start` first stops all running programs, as Ctrl-C does.
  * - A `text` block directly after a shell block contains its output. In this block, `…` stands for any text.
  * - Free ports replace the default ports of the page.
@@ -98,6 +99,7 @@ export class PageRun implements AsyncDisposable {
       const listens = script.includes("--config") ? "" : this.#here("--listen 127.0.0.1:9092 --admin 127.0.0.1:9644");
       return this.#there(await this.#start(`${script.replace(/\s+#.*$/m, "")} ${listens}`, "Barnabas is ready"));
     }
+    this.#env["BARNABAS_COMMAND_CONFIG"] ??= /^export BARNABAS_COMMAND_CONFIG=(\S+)/m.exec(script)?.[1];
     const child = Bun.spawn([...SHELL, `exec 2>&1\n${script}`], {
       cwd: this.#folder,
       env: { ...this.#env, BARNABAS_BOOTSTRAP: this.#cluster ?? this.#here("127.0.0.1:9092") },
@@ -136,7 +138,7 @@ export class PageRun implements AsyncDisposable {
     await mkdir(directory, { recursive: true });
     if (this.#cluster === null) await chooseFreePorts(createRealIo({ onFatal: (_, why) => console.error(why) }), directory);
     const printed = await this.#start(script, "Ctrl-C stops all nodes");
-    this.#cluster = /BARNABAS_BOOTSTRAP=(\S+)/.exec(printed)![1]!;
+    this.#cluster = /(?:BARNABAS_BOOTSTRAP=|--bootstrap-server )(\S+)/.exec(printed)![1]!;
     for (const [at, address] of this.#cluster.split(",").entries()) this.#addresses.set(`127.0.0.1:${9092 + at}`, address);
     return this.#there(printed);
   }

@@ -38,6 +38,15 @@ test("the cluster tour of README.md does what it says", async () => {
   }
 });
 
+test("the secure cluster of README.md uses commands that security.md runs", async () => {
+  const [readme, page] = await Promise.all(
+    ["README.md", "docs/security.md"].map((path) => Bun.file(new URL(`../../${path}`, import.meta.url)).text()),
+  );
+  const lines = blocksOf(/^## A secure cluster\n([^]*?)^## /m.exec(readme!)![1]!).flatMap(({ text }) => text.split("\n"));
+  expect(lines.length).toBeGreaterThan(3);
+  for (const line of lines) expect(page).toContain(`\n${line.replace(/\s+#.*/, "")}`);
+});
+
 test("shows() takes … for anything, and nothing else for granted", () => {
   expect(shows("a\n…\nc", "a\nb\nb\nc\n")).toBe(true);
   expect(shows("a.c", "abc")).toBe(false);

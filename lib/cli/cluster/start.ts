@@ -5,8 +5,10 @@ import type { ChildProgram, HostProcess } from "../../io/real/process.ts";
 import { command } from "../framework/declare.ts";
 import { CommandFailed, ExitCode } from "../framework/exit.ts";
 import { Output } from "../framework/output.ts";
+import { shellWord } from "../framework/values.ts";
 import { SERVE_FLAGS } from "../serve/serve_flags.ts";
 import { addressOf, hasUsualPorts, type LocalNode, NODES, prepareNodes, runningNodes } from "./local_nodes.ts";
+import { type LocalSecurity, secureNodes } from "./secure_nodes.ts";
 import { checkSharedSettings } from "./shared_settings.ts";
 
 const READY = "Barnabas is ready";
@@ -31,14 +33,16 @@ To run the nodes on different machines, start each with \`barnabas serve --voter
       help: "directory for the data of all nodes",
       completes: "directory",
     },
+    "secure": { type: "boolean", help: "require TLS and logins, and enforce ACLs, also at later starts; creates DIRECTORY/secrets" },
     "set": { ...SERVE_FLAGS.set, help: "set a setting on all nodes, by its name" },
   },
   arguments: {},
   examples: [
     { command: "barnabas cluster start", does: "on 127.0.0.1:9092, 9093 and 9094, or on free ports" },
+    { command: "barnabas cluster start --secure", does: "with a private CA and a first user" },
     { command: "barnabas cluster start --set forwarding.listeners=PLAINTEXT", does: "clients need to reach only one node" },
   ],
-  run: ({ host }, { flags }) => runCluster(host, flags.data, flags.set),
+  run: ({ host }, { flags }) => runCluster(host, flags.data, flags.set, flags.secure),
 });
 
 interface Running {
@@ -49,24 +53,12 @@ interface Running {
   isRunning: boolean;
 }
 
-async function runCluster(host: HostProcess, data: string, set: readonly string[]): Promise<void> {
+async function runCluster(host: HostProcess, data: string, set: readonly string[], secure: boolean): Promise<void> {
   const directory = host.absolutePath(data);
   await checkSharedSettings(host, directory, set);
   const setFlags = set.flatMap((assignment) => ["--set", assignment]);
   const io = createRealIo({ onFatal: (code) => host.exit(code) });
-  const deadline = io.deadlines.in("cluster start", LOCK_MS);
-  try {
-    await io.disk.makeDirectory(directory, deadline);
-    await io.disk.lock(`${directory}/lock`, deadline);
-  } catch (error) {
-    if (!(error instanceof IoFailed)) throw error;
-    throw new CommandFailed(
-      error.code === "EWOULDBLOCK"
-        ? `A cluster is already running in "${data}". Stop it with Ctrl-C, or choose another directory with --data`
-        : `Cannot use the directory "${data}": ${error.code}. Choose another one with --data`,
-      ExitCode.config,
-    );
-  }
+  await lockDirectory(io, directory, data);
   let isStopping = false;
   const stopped = new Promise<void>((resolve) => {
     const stop = () => {
@@ -87,6 +79,7 @@ async function runCluster(host: HostProcess, data: string, set: readonly string[
     );
   }
   const nodes = await prepareNodes(io, host, directory);
+  const security = await secureNodes(io, host, directory, nodes, { secure, set });
   const all = await startAll(io, host, nodes, setFlags);
   // The other nodes wait for one that has failed, so do not wait for them.
   const ready = all.map(({ child }) => child.prints(READY));
@@ -100,7 +93,7 @@ async function runCluster(host: HostProcess, data: string, set: readonly string[
   slow.cancel();
   const failed = outcome === "ready" ? null : outcome;
   if (outcome === "ready") {
-    host.writeOut(introduction(new Output(host, { json: false, quiet: false, color: true }), data, all));
+    host.writeOut(introduction(new Output(host, { json: false, quiet: false, color: true }), data, all, security));
     for (const { node, ended } of all) {
       void ended.then((how) => isStopping || host.writeOut(endedText(node, data, setFlags, how)));
     }
@@ -109,6 +102,22 @@ async function runCluster(host: HostProcess, data: string, set: readonly string[
   if (failed !== null) host.writeError(await failureText(host, failed, data, set.length > 0));
   await stopAll(io, all);
   host.exit(failed === null ? ExitCode.ok : ExitCode.failed);
+}
+
+async function lockDirectory(io: Io, directory: string, data: string): Promise<void> {
+  const deadline = io.deadlines.in("cluster start", LOCK_MS);
+  try {
+    await io.disk.makeDirectory(directory, deadline);
+    await io.disk.lock(`${directory}/lock`, deadline);
+  } catch (error) {
+    if (!(error instanceof IoFailed)) throw error;
+    throw new CommandFailed(
+      error.code === "EWOULDBLOCK"
+        ? `A cluster is already running in "${data}". Stop it with Ctrl-C, or choose another directory with --data`
+        : `Cannot use the directory "${data}": ${error.code}. Choose another one with --data`,
+      ExitCode.config,
+    );
+  }
 }
 
 /** Creates a process for each node. After an error, stops those that it has created, because they would outlive this command. */
@@ -177,7 +186,7 @@ export async function stopAll({ timers }: Pick<Io, "timers">, all: readonly Omit
   }
 }
 
-function introduction(out: Output, data: string, all: readonly Running[]): string {
+function introduction(out: Output, data: string, all: readonly Running[], { scheme, instructions }: LocalSecurity): string {
   const table = out.table(
     [{ title: "NODE", align: "right" }, { title: "KAFKA CLIENTS" }, { title: "HTTP ADMIN" }, { title: "PROCESS", align: "right" }, {
       title: "LOG",
@@ -185,7 +194,7 @@ function introduction(out: Output, data: string, all: readonly Running[]): strin
     all.map(({ node: { id, ports }, child }) => [
       id,
       addressOf(ports.kafka),
-      `http://${addressOf(ports.http)}`,
+      `${scheme}://${addressOf(ports.http)}`,
       child.processId,
       `${data}/node-${id}.log`,
     ]),
@@ -193,13 +202,14 @@ function introduction(out: Output, data: string, all: readonly Running[]): strin
   const otherPorts = all.every(({ node }) => hasUsualPorts(node))
     ? ""
     : `\nSome of the usual ports were in use, so the nodes have others. To try the usual ones again, remove ${data}/node-*.properties before the next start.\n`;
-  return `${table}${otherPorts}
+  const usage = `
 In another terminal, so that the commands find the cluster while any node is down:
 
   export BARNABAS_BOOTSTRAP=${all.map(({ node }) => addressOf(node.ports.kafka)).join(",")}
   barnabas cluster brokers
 
-Kill a node to see what happens: kill -9 ${all.at(-1)!.child.processId}
+`;
+  return `${table}${otherPorts}${instructions ?? usage}Kill a node to see what happens: kill -9 ${all.at(-1)!.child.processId}
 Ctrl-C stops all nodes and keeps their data.
 `;
 }
@@ -209,6 +219,3 @@ function endedText({ id }: LocalNode, data: string, setFlags: readonly string[],
   const cause = typeof how === "number" ? `exit code ${how}` : how;
   return `\nNode ${id} has ended (${cause}). To start it again, run in another terminal:\n\n  ${again}\n`;
 }
-
-/** Quotes a word for a POSIX shell, if necessary. */
-const shellWord = (word: string): string => /^[\w.,:=@/+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;

@@ -148,3 +148,6 @@ export function timeText(ms: Int64): string {
 /** Returns a count with its noun: `1 record`, `12,000 records`. */
 export const counted = (count: number, noun: string): string =>
   `${Math.round(count).toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;
+
+/** Quotes a word for a POSIX shell, if necessary. */
+export const shellWord = (word: string): string => /^[\w.,:=@/+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;

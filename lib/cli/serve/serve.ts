@@ -1,7 +1,9 @@
 /** `barnabas serve`: loads the settings, starts a broker, and stops it at a signal. */
 import {
   adminProtocolOf,
+  type BrokerSettings,
   formatAddress,
+  isWildcard,
   type NodeSettings,
   parseAddress,
   parseCluster,
@@ -25,6 +27,8 @@ import { CorruptLog, DataDirectoryRefused } from "../../storage/mod.ts";
 import { configureLog, type LogFormat, type LogLevel, logOf, LogRing } from "../../telemetry/mod.ts";
 import { command } from "../framework/declare.ts";
 import { ExitCode } from "../framework/exit.ts";
+import { clientInstructions, usesOwnSecrets, writeClientFiles } from "../secrets/client_files.ts";
+import { ensureSecrets } from "../secrets/directory.ts";
 import { SERVE_FLAGS, type ServeFlags, serveFlags } from "./serve_flags.ts";
 import { logSettings, type ServeSettings, serveSettings, settingsReport } from "./serve_settings.ts";
 
@@ -37,6 +41,7 @@ export const serveCommand = command({
   examples: [
     { command: "barnabas serve", does: "on 127.0.0.1:9092, for this machine only, with data in ./data" },
     { command: "barnabas serve --topic orders:6:retention.ms=3600000 --topic clicks", does: "creates topics at the start" },
+    { command: "barnabas serve --secure --listen :9092 --advertise kafka.example:9092", does: "for other machines, with TLS and logins" },
     {
       command: "barnabas serve --listen IN://127.0.0.1:9092 --listen OUT://0.0.0.0:19092 --advertise OUT://kafka.example:19092 --insecure",
       does: "also for other machines, on a trusted network",
@@ -47,17 +52,8 @@ export const serveCommand = command({
 
 /** Runs the broker until a signal, then ends the process. */
 async function serve(host: HostProcess, flags: ServeFlags): Promise<void> {
-  const settings = await serveSettings(host, flags);
-  const { config, problems, exitCode } = settings;
-  if (flags.check) {
-    const all = problems.length > 0 ? problems : await storeProblems(config);
-    await host.write(settingsReport({ ...settings, problems: all }));
-    host.exit(all.length > 0 ? exitCode : ExitCode.ok);
-  }
-  if (problems.length > 0) {
-    host.writeError(`${problems.join("\n")}\n${exitCode === ExitCode.usage ? "Try: barnabas serve --help\n" : ""}`);
-    host.exit(exitCode);
-  }
+  const settings = await startSettings(host, flags);
+  const { config } = settings;
   const { loggingLevel, loggingFormat } = config.values;
   const logs = new LogRing();
   const log = configureLog({
@@ -92,7 +88,7 @@ async function serve(host: HostProcess, flags: ServeFlags): Promise<void> {
     if (error instanceof StartInterrupted) host.exit(ExitCode.ok);
     refuse(host, error, config);
   }
-  announce(host, node, wantsKafkaLines(settings));
+  announce(host, node, wantsKafkaLines(settings), await introduceClients(host, node, settings));
   // Check this after the start, because the check loads a library, which would delay the start.
   node.services.io.timers.soon(warnOfSlowChecksums);
   await asked;
@@ -105,9 +101,48 @@ async function serve(host: HostProcess, flags: ServeFlags): Promise<void> {
   host.exit(0);
 }
 
+/** Returns valid settings, after creating the secrets of --secure. Ends the process if they are invalid, and with --check. */
+async function startSettings(host: HostProcess, flags: ServeFlags): Promise<ServeSettings> {
+  const settings = await serveSettings(host, flags);
+  const { config, problems, exitCode, secrets } = settings;
+  if (flags.check) {
+    const all = problems.length > 0 || secrets?.isMissing ? problems : await storeProblems(config);
+    await host.write(settingsReport({ ...settings, problems: all }));
+    host.exit(all.length > 0 ? exitCode : ExitCode.ok);
+  }
+  if (problems.length > 0) {
+    host.writeError(`${problems.join("\n")}\n${exitCode === ExitCode.usage ? "Try: barnabas serve --help\n" : ""}`);
+    host.exit(exitCode);
+  }
+  if (!secrets?.isMissing) return settings;
+  await ensureSecrets(plainIo(), host, secrets.directory);
+  return await startSettings(host, flags);
+}
+
+const plainIo = () => createRealIo({ onFatal: (_code, why) => broken(why) });
+
+/** Writes the files for clients into the directory of --secure, and returns the settings to paste. */
+async function introduceClients(host: HostProcess, node: RunningNode, { secrets, loaded, config }: ServeSettings): Promise<string> {
+  const listener = node.listeners.find(({ securityProtocol }) => securityProtocol === "SASL_SSL");
+  if (secrets === null || listener === undefined || !usesOwnSecrets(loaded)) return "";
+  const { advertised, bound } = listener;
+  const name = advertised?.host ?? bound.host;
+  const admin = node.adminAddress;
+  const target = {
+    directory: secrets.directory,
+    user: config.values.bootstrapUserName,
+    bootstrap: formatAddress(name, advertised?.port || bound.port),
+    adminUrl: admin && `${adminScheme(config.values)}://${formatAddress(isWildcard(admin.host) ? name : admin.host, admin.port)}`,
+  };
+  // The broker runs already, and is usable without these files.
+  return await writeClientFiles(host, target).then(() => clientInstructions(target), (error: Error) => `${error.message}\n`);
+}
+
+const adminScheme = (values: BrokerSettings): string => usesTls(adminProtocolOf(values)) ? "https" : "http";
+
 /** Loads the key stores and trust stores, and returns the reason why a start would refuse them. */
 async function storeProblems(config: NodeSettings): Promise<readonly string[]> {
-  const io = createRealIo({ onFatal: (_code, why) => broken(why) });
+  const io = plainIo();
   const planned = parseListeners(config.values);
   return planned.ok ? await tlsProblems(io, config, planned.value, io.deadlines.in("check", 60_000)) : planned.problems;
 }
@@ -216,15 +251,18 @@ function announce(
   host: HostProcess,
   { services: { nodeId, settings }, listeners, adminAddress }: RunningNode,
   withKafkaLines: boolean,
+  instructions: string,
 ): void {
-  const lines = listeners.map(({ name, bound, advertised }) => {
+  const lines = listeners.map(({ name, securityProtocol, bound, advertised }) => {
+    // PLAINTEXT is the name of a listener that was given none. With --secure, it would mislead.
+    const shown = name === "PLAINTEXT" ? securityProtocol : name;
     const address = advertised && formatAddress(advertised.host, advertised.port || bound.port);
-    return `Listening for Kafka clients on ${name}://${formatAddress(bound.host, bound.port)}${
+    return `Listening for Kafka clients on ${shown}://${formatAddress(bound.host, bound.port)}${
       address ? `, advertised as ${address}` : ""
     }`;
   });
-  const scheme = usesTls(adminProtocolOf(settings)) ? "https" : "http";
-  if (adminAddress) lines.push(`HTTP admin on ${scheme}://${formatAddress(adminAddress.host, adminAddress.port)}`);
+  if (adminAddress) lines.push(`HTTP admin on ${adminScheme(settings)}://${formatAddress(adminAddress.host, adminAddress.port)}`);
+  if (instructions !== "") lines.push(instructions.slice(0, -1));
   if (withKafkaLines) {
     lines.push(
       `[BrokerServer id=${nodeId}] Transitioning from RECOVERY to RUNNING`,

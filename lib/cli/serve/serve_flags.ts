@@ -34,6 +34,16 @@ export const SERVE_FLAGS = {
     help: "default for images and packages; all other sources override it",
     completes: "broker-setting",
   },
+  "secure": {
+    type: "boolean",
+    help: "require TLS and logins, and enforce ACLs; without --secrets, creates a CA and a first user beside the data directory",
+  },
+  "secrets": {
+    type: "string",
+    value: "DIRECTORY",
+    help: 'like --secure, with the files of "barnabas secrets init"; required for a cluster',
+    completes: "directory",
+  },
   "insecure": { type: "boolean", help: "allow connections from other machines without authentication" },
   "log-level": { type: "choice", choices: ["debug", "info", "warn", "error"], help: "lowest level to log; default info" },
   "log-format": { type: "choice", choices: ["text", "json"], help: "format of log lines; default text on a terminal, otherwise json" },
@@ -42,8 +52,8 @@ export const SERVE_FLAGS = {
 
 /** The `serve` flags that change broker settings. `config explain` accepts them too, to preview their effect. */
 export const SETTING_FLAGS = Object.fromEntries(
-  Object.entries(SERVE_FLAGS).filter(([name]) => name !== "topic" && name !== "insecure" && name !== "check"),
-) as Omit<typeof SERVE_FLAGS, "topic" | "insecure" | "check">;
+  Object.entries(SERVE_FLAGS).filter(([name]) => !["topic", "secure", "insecure", "check"].includes(name)),
+) as Omit<typeof SERVE_FLAGS, "topic" | "secure" | "insecure" | "check">;
 
 const TOPIC_SHAPE = /^([^:]+)(?::(\d{1,10})?(?::(.+))?)?$/;
 
@@ -58,6 +68,7 @@ export interface SettingFlags {
 }
 
 export interface ServeFlags extends SettingFlags {
+  readonly secure: boolean;
   readonly insecure: boolean;
   readonly check: boolean;
   readonly topics: readonly BootTopic[];
@@ -72,7 +83,7 @@ export function serveFlags(given: FlagValues<typeof SERVE_FLAGS>): ServeFlags {
     problems.push(`Invalid "--topic ${spec}": ${topic}`);
     return [];
   });
-  return { ...shared, problems, topics, insecure: given.insecure, check: given.check };
+  return { ...shared, problems, topics, secure: given.secure, insecure: given.insecure, check: given.check };
 }
 
 export function settingFlags(given: FlagValues<typeof SETTING_FLAGS>): SettingFlags {

@@ -1,19 +1,10 @@
 /** Loads and checks the settings of `serve` from flags, environment and properties file. */
-import {
-  formatAddress,
-  isLoopback,
-  type LoadedSettings,
-  loadWithFiles,
-  NodeSettings,
-  parseAddress,
-  parseCluster,
-  parseListeners,
-  reachProblem,
-} from "../../config/mod.ts";
+import { type LoadedSettings, loadWithFiles, NodeSettings, openAddresses, parseListeners, reachProblem } from "../../config/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
 import { bootTopicProblems } from "../../node/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { ExitCode } from "../framework/exit.ts";
+import { hasSecrets } from "../secrets/directory.ts";
 import type { ServeFlags, SettingFlags } from "./serve_flags.ts";
 
 export interface ServeSettings {
@@ -26,10 +17,12 @@ export interface ServeSettings {
   readonly exitCode: number;
   /** Warnings about advertised addresses that some clients cannot reach. */
   readonly notes: readonly string[];
+  /** The directory that --secure maintains. While it is missing, the settings contain placeholders and must not start a broker. */
+  readonly secrets: { readonly directory: string; readonly isMissing: boolean } | null;
 }
 
 export async function serveSettings(host: HostProcess, flags: ServeFlags): Promise<ServeSettings> {
-  const { loaded, problems } = await loadFor(host, flags);
+  const { loaded, problems, secrets } = await loadSecured(host, flags);
   const config = new NodeSettings(loaded.given);
   const all = [
     ...problems,
@@ -38,8 +31,26 @@ export async function serveSettings(host: HostProcess, flags: ServeFlags): Promi
   ];
   const planned = parseListeners(config.values);
   const notes = all.length > 0 || !planned.ok ? [] : planned.value.flatMap((listener) => reachProblem(listener) ?? []);
-  return { loaded, config, problems: all, exitCode: flags.problems.length > 0 ? ExitCode.usage : ExitCode.config, notes };
+  return { loaded, config, problems: all, exitCode: flags.problems.length > 0 ? ExitCode.usage : ExitCode.config, notes, secrets };
 }
+
+/** Like `loadFor`, but with --secure, "secrets.dir" has a default beside the data directory. Creates nothing. */
+async function loadSecured(host: HostProcess, flags: ServeFlags): Promise<Pick<ServeSettings, "loaded" | "problems" | "secrets">> {
+  const plain = await loadFor(host, flags);
+  if (!flags.secure || plain.loaded.given.get("secrets.dir")) return { ...plain, secrets: null };
+  const { logDirs, controllerQuorumVoters } = new NodeSettings(plain.loaded.given).values;
+  const directory = `${host.absolutePath(logDirs)}-secrets`;
+  const isMissing = !await hasSecrets(host, directory);
+  const readText = (path: string) => isMissing && path.startsWith(`${directory}/`) ? Promise.resolve(PLACEHOLDER) : host.readText(path);
+  const settings = new Map([...flags.settings, ["secrets.dir", directory]]);
+  const problems = controllerQuorumVoters.length > 1 ? [...flags.problems, NO_SHARED_SECRETS] : flags.problems;
+  return { ...await loadFor({ ...host, readText }, { ...flags, settings, problems }), secrets: { directory, isMissing } };
+}
+
+const PLACEHOLDER = "a secret that does not exist yet";
+const NO_SHARED_SECRETS =
+  'Cannot create secrets for one node of a cluster: all nodes need the same. Run "barnabas secrets init DIRECTORY" ' +
+  "once, copy the directory to each node, and add --secrets DIRECTORY";
 
 /** Reads the flags, the environment and the configuration file. Returns the settings and any validation errors. */
 export async function loadFor(
@@ -59,22 +70,14 @@ export async function loadFor(
   return { loaded, problems: [...problems, ...unread, ...loaded.errors] };
 }
 
-/**
- * Returns an error message for each listener on a non-loopback address. Such listeners are unsafe because the broker has no authentication
- * (HAZARDS S3).
- */
+/** Returns an error message for each listener that other machines can use without authentication (HAZARDS S3). */
 function exposed(config: NodeSettings): readonly string[] {
-  const { listeners, adminListener } = config.values;
-  const cluster = parseCluster(config.values);
-  const peers = cluster.ok && cluster.value !== null ? [formatAddress(cluster.value.listen.host, cluster.value.listen.port)] : [];
-  return [...listeners, ...(adminListener === "none" ? [] : [adminListener]), ...peers].flatMap((text) => {
-    const parsed = parseAddress(text);
-    // Skip invalid addresses: `parseListeners` reports them.
-    if (!parsed.ok || isLoopback(parsed.value.host)) return [];
-    return [
-      `Cannot listen at "${text}" without authentication: anyone who can connect could read and delete all data. Listen on 127.0.0.1, or add --insecure if the network is trusted`,
-    ];
-  });
+  const close = config.values.secretsDir === ""
+    ? "Add --secure"
+    : 'Remove its entry in "listener.security.protocol.map" or its "peer.*.stage"';
+  return openAddresses(config).map((text) =>
+    `Cannot listen at "${text}" without authentication: anyone who can connect could read and delete all data. ${close}, listen on 127.0.0.1, or add --insecure if the network is trusted`
+  );
 }
 
 const log = logOf("config");

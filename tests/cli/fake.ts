@@ -93,7 +93,7 @@ export async function runWith(world: World, ...args: readonly string[]): Promise
     writeText: () => Promise.reject(new Error("no disk here")),
     startAgain: () => Promise.reject(new Error("no other processes here")),
     absolutePath: (path) => path,
-    readText: async (path) => world.files?.[path] ?? "",
+    readText: async (path) => world.files?.[path] ?? (world.isReal ? await hostProcess.readText(path) : ""),
     ask: async (question) => {
       error += question;
       return world.answer ?? null;

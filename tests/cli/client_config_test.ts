@@ -77,12 +77,12 @@ test.each([
 });
 
 test.each([
-  ["topic", "list", "-X", "sasl.password=hunter2"],
-  ["topic", "list", "-X", "sasl.jaas.config=hunter2"],
-  ["topic", "list", "-X", "ssl.keystore.key=hunter2"],
-  ["doctor", "--url", "https://alice:hunter2@example"],
-])("NATS CVE-2026-33247: refuses a secret in a flag: %s %s %s", async (...args) => {
-  const { code, error } = await runWith({}, ...args);
+  "topic list -X sasl.password=hunter2",
+  "topic list -X sasl.jaas.config=hunter2",
+  "topic list -X ssl.keystore.key=hunter2",
+  "doctor --url https://alice:hunter2@example",
+])("NATS CVE-2026-33247: refuses a secret in a flag: %s", async (line) => {
+  const { code, error } = await runWith({}, ...line.split(" "));
   expect({ code, error }).toEqual({ code: 64, error: expect.stringContaining("other users can see") });
   expect(error).not.toContain("hunter2");
 });

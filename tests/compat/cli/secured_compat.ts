@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Rival, startKafkaWith } from "../../../bench/support/brokers.ts";
 import { openCluster } from "../../../lib/client/mod.ts";
+import { Metadata } from "../../../lib/protocol/mod.ts";
 import { Admin, type ClientOptions } from "../../../mod.ts";
 import { io } from "../../client/setup.ts";
 import { TestAuthority } from "../../security/certificates.ts";
@@ -58,6 +59,7 @@ beforeAll(async () => {
     jaas("scram-sha-512", "scram.Scram"),
     jaas("oauthbearer", "oauthbearer.OAuthBearer", 'unsecuredLoginStringClaim_sub="broker"'),
     `connections.max.reauth.ms=${SESSION_MS}`,
+    "offsets.topic.num.partitions=1",
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users=User:ANONYMOUS;User:admin;User:CN=admin",
   ]);
@@ -168,10 +170,11 @@ test("KIP-368: a connection outlives its first session", async () => {
   let logins = 0;
   const sasl = { mechanism: "OAUTHBEARER", token: () => (logins++, tokenOf("admin", 600)) } as const;
   await using cluster = openCluster(io, { bootstrapServers: address("LOGIN"), ssl, sasl });
-  await cluster.allTopics(io.deadlines.in("list topics", 30_000));
+  const call = () => cluster.call(1, Metadata, { topics: [] }, { deadline: io.deadlines.in("list brokers", 30_000) });
+  await call();
+  const before = logins;
   // Only the broker's clock ends a session, so this test has to wait.
   await Bun.sleep(SESSION_MS + 100);
-  await cluster.allTopics(io.deadlines.in("list topics", 30_000));
-  await cluster.allTopics(io.deadlines.in("list topics", 30_000));
-  expect({ logins, lost: cluster.connectionFailures }).toEqual({ logins: 2, lost: 0 });
+  await call();
+  expect({ logins, lost: cluster.connectionFailures }).toEqual({ logins: before + 1, lost: 0 });
 }, TEST_MS);

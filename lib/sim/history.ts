@@ -185,6 +185,28 @@ export interface FinalRead extends PartitionId {
   readonly records: readonly (readonly [offset: number, recordId: string])[];
 }
 
+/** An administrator set or removed a password or a permission through a node. */
+export interface AccessChanged extends Operation {
+  readonly kind: "accessChanged";
+  /** For example "the password of alice". */
+  readonly subject: string;
+  /** Null for a removal. */
+  readonly value: string | null;
+  readonly node: string;
+  readonly outcome: Exclude<RequestOutcome, "failed">;
+}
+
+/** A node accepted or refused a request that is allowed only if the subject has this value. */
+export interface AccessTried extends Operation {
+  readonly kind: "accessTried";
+  readonly subject: string;
+  readonly value: string;
+  readonly node: string;
+  readonly isAllowed: boolean;
+  /** True at the end of the run, when all nodes have the same metadata. */
+  readonly isFinal: boolean;
+}
+
 export type HistoryEvent =
   | Produced
   | Read
@@ -198,6 +220,8 @@ export type HistoryEvent =
   | Changed
   | Described
   | Listed
+  | AccessChanged
+  | AccessTried
   | FinalRead;
 export type History = readonly HistoryEvent[];
 

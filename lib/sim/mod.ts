@@ -24,7 +24,7 @@
  * | `metadata` | tier: the cluster metadata on top of Raft |
  * | `storage`  | tier: partition logs and write-ahead log of one node, compared with the expected content |
  * | `broker`   | tier: a complete node with clients on other machines |
- * | `cluster`  | tiers `cluster` (complete nodes with the same clients), `failover` (one node fails) and `unclean` (elections lose records) |
+ * | `cluster`  | tiers `cluster` (complete nodes with the same clients), `failover` (one node fails), `unclean` (elections lose records) and `access` (users and ACLs) |
  * | `workloads`, `oracles` | clients and invariants of the tiers broker, cluster, failover and unclean |
  * | `disk`, `net` | simulated disk with a page cache, simulated TCP network |
  *

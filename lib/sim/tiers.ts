@@ -22,6 +22,11 @@ export const TIERS: Readonly<Partial<Record<TierName, () => Promise<Tier>>>> = {
     await loadBroker();
     return (await import("./cluster/unclean_tier.ts")).uncleanTier;
   },
+  access: async () => {
+    const { loadBroker } = await import("./broker/tier.ts");
+    await loadBroker();
+    return (await import("./cluster/access_tier.ts")).accessTier;
+  },
   metadata: async () => (await import("./metadata/tier.ts")).metadataTier,
   peers: async () => (await import("./peers/tier.ts")).peersTier,
   raft: async () => (await import("./raft/tier.ts")).raftTier,

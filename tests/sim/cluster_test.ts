@@ -34,6 +34,14 @@ test("a node that was away installs a Raft snapshot in a run with frequent snaps
   expect(coverage.has("raft.snapshot_installed")).toBe(true);
 }, 60_000);
 
+test("the tier access allows and denies logins and records, violates no invariant, and is the same for the same plan", async () => {
+  const access = await TIERS.access!();
+  const { violation, counts, hash } = access.run(access.plan(1));
+  expect([violation, access.run(access.plan(1)).hash]).toEqual([null, hash]);
+  const decisions = ["login.allowed", "login.denied", "write.allowed", "write.denied"];
+  expect(decisions.filter((name) => !(name in counts))).toEqual([]);
+}, 60_000);
+
 test("the tier unclean has unclean elections and violates no invariant", async () => {
   const unclean = await TIERS.unclean!();
   const { violation, counts } = unclean.run(unclean.plan(4));

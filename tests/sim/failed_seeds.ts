@@ -11,6 +11,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   raft: [122, 131, 317, 5117, 100894, 1795289553036, 1795313957265, 1798280108045],
   metadata: [122, 131, 317, 1795289553036],
   peers: [],
+  access: [],
   failover: [1798274987121, 1798318801380, 5271],
   unclean: [53, 82, 1798352134290, 1161, 1857, 2612],
   cluster: [

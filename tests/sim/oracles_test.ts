@@ -14,6 +14,7 @@ import type {
   Produced,
   Read,
 } from "../../lib/sim/mod.ts";
+import type { AccessChanged, AccessTried } from "../../lib/sim/history.ts";
 import { withUnconfirmedDeletions } from "../../lib/sim/cluster/outdated_reads.ts";
 import { withUncleanElections } from "../../lib/sim/cluster/unclean_elections.ts";
 import { returnedKeys } from "../../lib/sim/oracles/deleted_keys.ts";
@@ -33,6 +34,13 @@ function history(...events: readonly (HistoryEvent | readonly HistoryEvent[])[])
 }
 
 const op = { client: "c1", invokedAt: -1, completedAt: -1 };
+const account = { ...op, subject: "the password of u", node: "n1" };
+const passwordSet = (value: string | null, more: Partial<AccessChanged> = {}): AccessChanged => (
+  { ...account, kind: "accessChanged", value, outcome: "ok", ...more }
+);
+const login = (value: string, more: Partial<AccessTried> = {}): AccessTried => (
+  { ...account, kind: "accessTried", value, isAllowed: true, isFinal: false, ...more }
+);
 const place = { topic: "t", partition: 0 };
 const produced = (recordId: string, offset: number, more: Partial<Produced> = {}): Produced => ({
   ...{ ...op, ...place, kind: "produced", recordId, offset, outcome: "ok", idempotent: true },
@@ -625,6 +633,26 @@ const CASES: Readonly<Record<string, Cases>> = {
         read("b", 2),
         finalRead([], { end: 4, records: [[0, "a"], [2, "b"]] }),
       ),
+    },
+  },
+  "access": {
+    valid: {
+      "the current password": history(passwordSet("a"), login("a")),
+      "an old password on a node that has not confirmed the change": history(
+        passwordSet("a"),
+        passwordSet("b"),
+        login("a", { node: "n2" }),
+      ),
+      "a change that may be late": history(passwordSet("a", { outcome: "unknown" }), passwordSet(null), login("a")),
+      "a change during the login": history(passwordSet("a"), passwordSet(null), login("a", { invokedAt: 1.5 })),
+      "a refusal before the end": history(passwordSet("a"), login("a", { isAllowed: false })),
+    },
+    invalid: {
+      "a password that was never set": history(passwordSet("a"), login("b", { node: "n2" })),
+      "a password that is set later": history(login("a"), passwordSet("a")),
+      "a removed password": history(passwordSet("a"), passwordSet(null), login("a")),
+      "an old password at the end": history(passwordSet("a"), passwordSet("b"), login("a", { node: "n2", isFinal: true })),
+      "a refusal at the end": history(passwordSet("a"), login("a", { isAllowed: false, isFinal: true })),
     },
   },
   "hanging-transaction": {

@@ -2,18 +2,21 @@
  * Chooses the numeric settings (knobs) of a run at random. Broker settings have their Kafka names. All others have a prefix:
  * - `storage.`, `log.`, `limits.`, `replication.`, `raft.`: internal limits of the broker.
  * - `net.`, `disk.`: normal behavior of the simulated network and disk.
- * - `clients.`: clock errors of the clients, and whether they connect through a load balancer.
+ * - `clients.`: clock errors of the clients, whether they connect through a load balancer, and whether ACLs apply.
  * - `faults.`: timing of crashes.
  */
-import { loadSettings } from "../../config/mod.ts";
+import { loadSettings, STANDARD_AUTHORIZER } from "../../config/mod.ts";
 import type { NodeTuning } from "../../node/mod.ts";
 import { BALANCER, isBalanced } from "../cluster/load_balancer.ts";
 import type { NetworkOptions } from "../net/options.ts";
 import type { Plan } from "../plan.ts";
 import type { Draws } from "../random.ts";
-import { ADMIN_PORT, nodeName, PEER_PORT, PORT } from "./names.ts";
+import { ADMIN_PORT, LOGIN_PORT, nodeName, PEER_PORT, PORT } from "./names.ts";
 
 type Knobs = Plan["knobs"];
+
+/** The knob that turns on the cluster secret, ACLs and a listener with logins, with the value 1. */
+export const SECURED = "clients.secured";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -144,10 +147,20 @@ export function settingsOf(knobs: Knobs, id: number, nodes: number, hasAdminApi:
     flags.set("node.id", String(id)).set("controller.quorum.voters", voters.join(","));
   }
   if (isBalanced(knobs)) flags.set("advertised.listeners", `PLAINTEXT://${BALANCER}:${PORT}`).set("forwarding.listeners", "PLAINTEXT");
+  if (knobs[SECURED] === 1) addSecurity(flags, id);
   for (const [name, value] of Object.entries(knobs)) if (groupOf(name) === null) flags.set(name, String(value));
   const { given, errors } = loadSettings({ flags });
   if (errors.length > 0) throw new RangeError(errors.join("; "));
   return given;
+}
+
+/** The other listeners stay open to all workloads. */
+function addSecurity(flags: Map<string, string>, id: number): void {
+  flags.set("listeners", `${flags.get("listeners")},SASL_PLAINTEXT://${nodeName(id)}:${LOGIN_PORT}`)
+    .set("forwarding.listeners", flags.has("forwarding.listeners") ? "PLAINTEXT,SASL_PLAINTEXT" : "SASL_PLAINTEXT")
+    .set("authorizer.class.name", STANDARD_AUTHORIZER)
+    .set("super.users", "User:ANONYMOUS")
+    .set("cluster.secret", "the secret of the simulated cluster");
 }
 
 export function tuningOf(knobs: Knobs): NodeTuning {

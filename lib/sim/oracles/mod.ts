@@ -3,6 +3,7 @@
  * the tests that start real broker processes can use them too.
  */
 import type { History, Oracle } from "../history.ts";
+import { accessDecisions } from "./access.ts";
 import { pollOrder, readsOfDeleted } from "./consumers.ts";
 import { committedOffsets, exclusiveOwners, generations, groupSkips, oneOwner } from "./groups.ts";
 import { leaderLogs } from "./leader_log.ts";
@@ -42,6 +43,7 @@ export const ORACLES = {
   "committed-reads": committedReads,
   "transaction-offsets": transactionOffsets,
   "hanging-transaction": hangingTransactions,
+  "access": accessDecisions,
 } as const satisfies Readonly<Record<string, Oracle>>;
 
 export type OracleName = keyof typeof ORACLES;

@@ -1,4 +1,5 @@
 /** All workloads by name. A workload is a group of clients that tests certain features of a complete broker. */
+import { access } from "./access.ts";
 import { apiParity } from "./api_parity.ts";
 import { elections } from "./elections.ts";
 import { firstBatches } from "./first_batches.ts";
@@ -33,6 +34,7 @@ const OTHERS: readonly Workload[] = [
   firstBatches,
   replicaReads,
   httpCluster,
+  access,
 ];
 
 /** Returns a workload by name. @throws {RangeError} if it does not exist. */

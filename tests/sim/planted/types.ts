@@ -1,6 +1,6 @@
 /**
  * Planted bugs test the simulator: each one is applied to a copy of the source, and the simulator must find it. Each tier has a list of them: `raft.ts`,
- * `peers.ts`, `metadata.ts`, `storage.ts`, `broker.ts`, `cluster.ts`, `failover.ts` and `unclean.ts`. `transactions.ts` is for the tiers broker and cluster.
+ * `peers.ts`, `metadata.ts`, `storage.ts`, `broker.ts`, `cluster.ts`, `failover.ts`, `unclean.ts` and `access.ts`. `transactions.ts` is for the tiers broker and cluster.
  * `run.ts` measures how many seeds each bug takes.
  */
 import type { TierName } from "../../../lib/sim/mod.ts";

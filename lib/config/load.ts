@@ -7,7 +7,7 @@ import { brokerSettingByName, brokerSettingOf, suggestion, topicSettingByName } 
 import { NodeSettings } from "./node_settings.ts";
 import { settingProblems, settingWarnings } from "./relations.ts";
 import { isSecret } from "./security/secrets.ts";
-import { peerSecurityProblems } from "./security/peers.ts";
+import { peerSecurityProblems, peerSecurityWarnings } from "./security/peers.ts";
 import { loginProblems } from "./security/logins.ts";
 import { secureSettings } from "./security/secure.ts";
 import { parseValue } from "./setting.ts";
@@ -116,7 +116,7 @@ export function loadSettings(texts: SettingTexts): LoadedSettings {
     configured,
     understood,
     ignored,
-    warnings: [...sources.warnings, ...settingWarnings(values)],
+    warnings: [...sources.warnings, ...settingWarnings(values), ...voters > 1 ? peerSecurityWarnings(config) : []],
     errors: [...errors, ...problems, ...loginProblems(config)],
     paths: sources.paths,
   };

@@ -1,6 +1,6 @@
 /** TLS between two nodes, with real sockets and the settings of a node. */
 import { afterEach, expect, test } from "bun:test";
-import { arePeersAuthenticated, loadSettings, NodeSettings } from "../../lib/config/mod.ts";
+import { arePeersAuthenticated, loadSettings, NodeSettings, STANDARD_AUTHORIZER } from "../../lib/config/mod.ts";
 import { RaftPeers, randomUuid, sameVoters } from "../../lib/controller/mod.ts";
 import { type Address, IoFailed, type Socket, type TlsCredentials } from "../../lib/io/mod.ts";
 import { NodeTls } from "../../lib/node/tls.ts";
@@ -62,11 +62,23 @@ const CLIENT = ca.issue("127.0.0.1", { altNames: ["client.example"] });
 const NO_HOSTS = { ...SECRET, ...tlsWith(CLIENT), "ssl.endpoint.identification.algorithm": "" };
 const BETWEEN_BROKERS = { ...TLS, "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,IN:SSL", "inter.broker.listener.name": "IN" };
 
+/** As in Apache Kafka's example of a cluster with SASL. */
+const jaasWith = (password: string): Settings => ({
+  "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,IN:SASL_PLAINTEXT",
+  "inter.broker.listener.name": "IN",
+  "sasl.jaas.sections": `KafkaServer { PlainLoginModule required username="admin" password="${password}" user_admin="${password}"; };`,
+});
+const JAAS = jaasWith("pw");
+const ACLS = { "authorizer.class.name": STANDARD_AUTHORIZER };
+
 const PAIRS: readonly (readonly [what: string, dialer: Settings, listener: Settings, outcome: RegExp | string])[] = [
   ["a secret", { ...TLS, ...SECRET }, { ...TLS, ...SECRET }, /^TLS$/],
   ["mutual TLS", MUTUAL, MUTUAL, /^TLS$/],
   ["a secret and certificates without hosts", NO_HOSTS, NO_HOSTS, /^TLS$/],
   ["TLS only on Kafka's listener between brokers", BETWEEN_BROKERS, BETWEEN_BROKERS, /^TLS$/],
+  ["the same JAAS password", JAAS, { ...JAAS, ...ACLS, "super.users": "User:admin" }, /^plaintext$/],
+  ["another JAAS password", JAAS, jaasWith("other"), WRONG_SECRET],
+  ["the JAAS password instead of the secret", JAAS, { ...JAAS, ...SECRET }, WRONG_SECRET],
   ["no TLS and the stage accept", {}, stage("accept"), /^plaintext$/],
   ["the stage accept and no TLS", stage("accept"), {}, /^plaintext$/],
   ["the stages use and accept", stage("use"), stage("accept"), /^TLS$/],
@@ -124,12 +136,20 @@ test("an error of TLS on an open connection does not count as a close by the oth
 test("arePeersAuthenticated() is true only if neither a stranger nor a client can act as a node", () => {
   const isAuthenticated = (settings: Settings) => arePeersAuthenticated(new NodeSettings(load(settings).given));
   const closed = [SECRET, MUTUAL, { ...SECRET, ...stage("accept") }, { ...MUTUAL, ...SECRET, "peer.secret.stage": "accept" }];
-  const open = [{}, TLS, stage("use"), { ...SECRET, "peer.secret.stage": "use" }, { ...MUTUAL, "ssl.client.auth": "requested" }, {
+  const open = [{}, TLS, JAAS, stage("use"), { ...SECRET, "peer.secret.stage": "use" }, { ...MUTUAL, "ssl.client.auth": "requested" }, {
     ...MUTUAL,
     "ssl.endpoint.identification.algorithm": "",
   }, { ...MUTUAL, "listener.name.controller.ssl.client.auth": "none" }];
   expect(closed.map(isAuthenticated)).toEqual(closed.map(() => true));
   expect(open.map(isAuthenticated)).toEqual(open.map(() => false));
+});
+
+test("a node refuses a JAAS password that would give a client more rights, and warns if a client could act as a node", () => {
+  for (const settings of [{ ...JAAS, ...ACLS }, jaasWith("${password}"), { ...JAAS, "sasl.jaas.sections": "" }]) {
+    expect(load(settings).errors).toEqual([expect.stringContaining('Give all nodes the same "cluster.secret"')]);
+  }
+  const isWarned = (settings: Settings) => load(settings).warnings.some((warning) => warning.includes("could act as a node"));
+  expect([JAAS, TLS, ACLS, {}, MUTUAL, { ...ACLS, ...SECRET }].map(isWarned)).toEqual([true, true, true, false, false, false]);
 });
 
 test("a node refuses a weak or incomplete secret, and does not quote it", () => {

@@ -28,6 +28,8 @@ export interface TokenRules {
   readonly clockSkewSeconds: number;
 }
 
+/** Java would replace such a password with a system property. Taken literally, it is easy to guess. */
+const PLACEHOLDER = /^\$\{.*\}$/;
 /** Login modules that need no Java here. Only the first one has options that matter to a server. */
 const MODULES = ["PlainLoginModule", "ScramLoginModule", "OAuthBearerLoginModule"];
 
@@ -70,6 +72,14 @@ export function loginProblems(config: NodeSettings): readonly string[] {
   return problems;
 }
 
+/** Returns the user and password with which a broker of Apache Kafka would log in on a listener. Null if there are none that can be used. */
+export function brokerLoginOf(config: NodeSettings, listener: string): { readonly user: string; readonly password: string } | null {
+  const modules = SASL_MECHANISMS.flatMap((mechanism) => modulesOf(config.ofListener(listener, mechanism), listener, () => {}));
+  const options = modules.map(({ options }) => options).find((options) => options.has("username") && options.get("password"));
+  if (options === undefined || PLACEHOLDER.test(options.get("password")!)) return null;
+  return { user: options.get("username")!, password: options.get("password")! };
+}
+
 type Report = (why: string) => void;
 
 /** HTTP accepts the users and tokens of the Kafka listeners, unless it has settings of its own. */
@@ -100,8 +110,7 @@ function fixedUsersOf(config: NodeSettings, listener: string, report: Report): L
     if (!MODULES.includes(name)) report(`Barnabas cannot load the Java class of a JAAS login module. Use only ${MODULES.join(", ")}`);
     return [...name === MODULES[0] ? options : []].flatMap(([key, password]) => {
       if (!key.startsWith("user_")) return [];
-      // Java would replace such a value with a system property. Taken literally, it is easy to guess.
-      if (!/^\$\{.*\}$/.test(password)) return [{ user: key.slice("user_".length), password }];
+      if (!PLACEHOLDER.test(password)) return [{ user: key.slice("user_".length), password }];
       report(`the JAAS option "${key}" has a placeholder instead of a password`);
       return [];
     });

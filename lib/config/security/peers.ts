@@ -4,6 +4,7 @@
  */
 import { listenerProtocolOf, type SecurityProtocol, usesSasl, usesTls } from "../listeners.ts";
 import type { BrokerSettings, NodeSettings } from "../node_settings.ts";
+import { brokerLoginOf } from "./logins.ts";
 
 const SECRET_CHARACTERS_MIN = 16;
 
@@ -21,7 +22,7 @@ export function peerSecurityOf(config: NodeSettings): PeerSecurityPlan {
   const tls = listenersOf(values).find(({ securityProtocol }) => usesTls(securityProtocol)) ?? null;
   const own = tls?.securityProtocol === "SSL" ? config.ofListener(tls.name) : null;
   const isMutual = own?.sslClientAuth.toLowerCase() === "required" && own.sslEndpointIdentificationAlgorithm !== "";
-  const secrets = [values.clusterSecret, values.clusterSecretPrevious].filter((secret) => secret !== "");
+  const secrets = [values.clusterSecret || brokerPasswordOf(config), values.clusterSecretPrevious].filter((secret) => secret !== "");
   return { tls, checksCertificates: isMutual && !requiresSecret(values), secrets };
 }
 
@@ -42,9 +43,31 @@ export function peerSecurityProblems(config: NodeSettings): readonly string[] {
   const withLogins = listenersOf(values).find(({ securityProtocol }) => usesSasl(securityProtocol));
   if (withLogins === undefined || secrets.length > 0 || checksCertificates) return [];
   return [
-    `Cannot connect the nodes as listener "${withLogins.name}" demands (${withLogins.securityProtocol}): nodes do not log in as users. ` +
-    'Give all nodes the same "cluster.secret"',
+    `Cannot connect the nodes as listener "${withLogins.name}" demands (${withLogins.securityProtocol}): its JAAS settings have no ` +
+    'password, or not that of a super user. Give all nodes the same "cluster.secret"',
   ];
+}
+
+/** Warns if the settings ask for security, but a stranger or a client could act as a node. */
+export function peerSecurityWarnings(config: NodeSettings): readonly string[] {
+  const { tls, secrets } = peerSecurityOf(config);
+  if (arePeersAuthenticated(config) || (tls === null && secrets.length === 0 && config.values.authorizerClassName === "")) return [];
+  return [
+    "A stranger or a client could act as a node, and then read and change all data whatever the ACLs say. " +
+    'Give all nodes the same "cluster.secret", and finish with "peer.secret.stage=require"',
+  ];
+}
+
+/**
+ * Returns the password of Kafka's login between brokers, which stands in for a missing cluster secret. Clients often know it, too. So it
+ * is used only if its user may do everything anyway, and it never counts as authentication of a node.
+ */
+function brokerPasswordOf(config: NodeSettings): string {
+  const { values } = config;
+  const listeners = listenersOf(values).filter(({ securityProtocol }) => usesSasl(securityProtocol));
+  const login = listeners.map(({ name }) => brokerLoginOf(config, name)).find((found) => found !== null);
+  const isSuperUser = values.superUsers.split(";").some((name) => name.trim() === `User:${login?.user}`);
+  return login !== undefined && (isSuperUser || values.authorizerClassName === "") ? login.password : "";
 }
 
 const requiresSecret = (values: BrokerSettings): boolean => values.clusterSecret !== "" && values.peerSecretStage === "require";

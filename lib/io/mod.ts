@@ -19,7 +19,6 @@ export {
   type TimerHandle,
 } from "./deadline.ts";
 export { SyncGate } from "./sync_gate.ts";
-export { hmac, isHmacOf } from "./hmac.ts";
 export { nextTurn } from "./turns.ts";
 export { broken, invariant, InvariantBroken } from "../invariant.ts";
 export { Closed, DeadlineExceeded, EXIT_DATA, EXIT_SOFTWARE, InvalidCredentials, IoFailed, Overloaded, stopIfBroken } from "./errors.ts";

@@ -2,8 +2,8 @@
  * Finds out whether the other end of a connection is a node of this cluster: by a shared secret, or by its certificate. Runs before the
  * handshake in `handshake.ts`, and changes no state of the node. Source: decision 50.
  */
-import { hmac, isHmacOf, type Random, type TlsClient, type TlsServer, type TlsSession } from "../io/mod.ts";
-import { DecodeError, type Uuid, uuidFromBytes } from "../protocol/mod.ts";
+import type { Random, TlsClient, TlsServer, TlsSession } from "../io/mod.ts";
+import { DecodeError, hmac, isSameSecret, type Uuid, uuidFromBytes } from "../protocol/mod.ts";
 
 export interface PeerSecurity {
   /** Two nodes must have one of these in common. At most `SECRETS_MAX`. Empty if the nodes use no secret. */
@@ -43,22 +43,22 @@ export class Proofs {
 
   /** Returns one proof for each secret, so that any common secret is enough. */
   ofDialer(): readonly Uint8Array[] {
-    return this.#secrets.map((secret) => hmac(secret, this.#text("dialer")));
+    return this.#secrets.map((secret) => this.#proof(secret, "dialer"));
   }
 
   /** Returns the listener's proof, or null if no proof of the dialer is right. A stranger gets nothing to guess the secret from. */
   answer(proofs: readonly Uint8Array[]): Uint8Array | null {
     if (proofs.length > SECRETS_MAX) return null;
-    const common = this.#secrets.find((secret) => proofs.some((proof) => isHmacOf(proof, secret, this.#text("dialer"))));
-    return common === undefined ? null : hmac(common, this.#text("listener"));
+    const common = this.#secrets.find((secret) => proofs.some((proof) => isSameSecret(proof, this.#proof(secret, "dialer"))));
+    return common === undefined ? null : this.#proof(common, "listener");
   }
 
   isOfListener(proof: Uint8Array): boolean {
-    return this.#secrets.some((secret) => isHmacOf(proof, secret, this.#text("listener")));
+    return this.#secrets.some((secret) => isSameSecret(proof, this.#proof(secret, "listener")));
   }
 
-  #text(role: "dialer" | "listener"): string {
-    return `barnabas peer proof 1 ${role} ${this.#subject}`;
+  #proof(secret: string, role: "dialer" | "listener"): Uint8Array {
+    return hmac("sha256", secret, `barnabas peer proof 1 ${role} ${this.#subject}`);
   }
 }
 

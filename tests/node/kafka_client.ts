@@ -23,12 +23,12 @@ export class KafkaClient implements Disposable {
   #raw: RawClient;
   #correlationId = 0;
 
-  private constructor(raw: RawClient) {
+  private constructor(raw: RawClient, readonly clientId: string) {
     this.#raw = raw;
   }
 
-  static async connect({ port }: Address): Promise<KafkaClient> {
-    return new KafkaClient(await RawClient.connect(io, port));
+  static async connect({ port }: Address, clientId = "tests"): Promise<KafkaClient> {
+    return new KafkaClient(await RawClient.connect(io, port), clientId);
   }
 
   get isClosed(): boolean {
@@ -36,7 +36,7 @@ export class KafkaClient implements Disposable {
   }
 
   send<Draft>(api: Askable<Draft, unknown>, version: number, request: NoInfer<Draft>): void {
-    const header = { apiVersion: version, correlationId: ++this.#correlationId, clientId: "tests" };
+    const header = { apiVersion: version, correlationId: ++this.#correlationId, clientId: this.clientId };
     this.#raw.send(...encodeRequest(api, header, request, new Writer()).map((chunk) => chunk.slice()));
   }
 

@@ -9,8 +9,14 @@ import { DenialLog } from "./denial_log.ts";
 
 /** Maximum number of cached decisions. A full cache is emptied. */
 const DECISIONS_MAX = 20_000;
-/** Decisions with a longer key are not cached. */
-const KEY_CHARACTERS_MAX = 512;
+/** Decisions for longer resource names are not cached. */
+const NAME_CHARACTERS_MAX = 256;
+
+interface Decided {
+  readonly operation: AclOperation;
+  readonly resourceType: ResourceType;
+  readonly isAllowed: boolean;
+}
 
 export class Authorizer {
   /** False if `authorizer.class.name` is empty. Every caller may then do everything. */
@@ -19,8 +25,9 @@ export class Authorizer {
   readonly #settings: BrokerSettings;
   readonly #rules: AccessRules;
   readonly #denials: DenialLog;
-  /** Decisions for `#image` at `#revision`. */
-  readonly #decisions = new Map<string, boolean>();
+  /** Decisions for `#image` at `#revision`, by principal, host and resource name. A combined key would take several times as long. */
+  readonly #decisions = new Map<string, Map<string, Map<string | null, readonly Decided[]>>>();
+  #count = 0;
   #image: AccessImage | null = null;
   #revision = 0;
 
@@ -71,20 +78,23 @@ export class Authorizer {
   /** @param resourceName null for any resource. */
   #cached({ principal, remote: { host } }: Caller, operation: AclOperation, resourceType: ResourceType, resourceName: string | null) {
     const { access } = this.#controller.image;
-    if (access !== this.#image || access.revision !== this.#revision || this.#decisions.size >= DECISIONS_MAX) {
+    if (access !== this.#image || access.revision !== this.#revision || this.#count >= DECISIONS_MAX) {
       this.#decisions.clear();
+      this.#count = 0;
       this.#image = access;
       this.#revision = access.revision;
     }
-    // A principal and a name can contain any character. The length keeps them apart.
-    const key = `${operation} ${resourceType} ${host} ${resourceName?.length} ${resourceName}${principal}`;
-    const known = this.#decisions.get(key);
-    if (known !== undefined) return known;
+    const known = this.#decisions.get(principal)?.get(host)?.get(resourceName) ?? [];
+    for (const one of known) if (one.operation === operation && one.resourceType === resourceType) return one.isAllowed;
     const request = { principal, host, operation, resourceType };
     const isAllowed = resourceName === null
       ? authorizeAny(access, this.#rules, request)
       : this.decide({ ...request, resourceName }).isAllowed;
-    if (key.length <= KEY_CHARACTERS_MAX) this.#decisions.set(key, isAllowed);
+    if (resourceName !== null && resourceName.length > NAME_CHARACTERS_MAX) return isAllowed;
+    const byHost = this.#decisions.get(principal) ?? this.#decisions.set(principal, new Map()).get(principal)!;
+    const byName = byHost.get(host) ?? byHost.set(host, new Map()).get(host)!;
+    byName.set(resourceName, [...known, { operation, resourceType, isAllowed }]);
+    this.#count++;
     return isAllowed;
   }
 }

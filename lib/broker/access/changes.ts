@@ -19,8 +19,17 @@ import {
   WriteTxnMarkers,
 } from "../../protocol/mod.ts";
 import type { Properties } from "../../telemetry/mod.ts";
+import { ANONYMOUS } from "../call.ts";
 import { resourceType } from "../config_resources.ts";
 import { aclFieldsOf } from "./acl_codes.ts";
+import type { Asking } from "./rules.ts";
+
+/** Returns whether this node logs the changes of a request. Without ACLs, anonymous clients could flood the log with them. */
+export function isAudited({ connection, services }: Asking): boolean {
+  // The node of the client logs a forwarded request, and the HTTP API logs its own operations.
+  if (connection.isForwarded || connection.isInProcess) return false;
+  return services.authorizer.isOn || connection.principal !== ANONYMOUS;
+}
 
 /** Returns the details of one log line for each change. */
 type Describe<Request, Response> = (request: Request, response: Response) => readonly Properties[];

@@ -3,7 +3,7 @@ import { apiFamilyOf, kafkaErrorOf } from "../error_mapping.ts";
 import { type AnyHandler, NO_REPLY } from "../handler.ts";
 import { auditChange } from "./audit.ts";
 import type { Authorizer } from "./authorizer.ts";
-import { changesOf } from "./changes.ts";
+import { changesOf, isAudited } from "./changes.ts";
 
 /**
  * Returns handlers that apply `Handler.access` first. Pass handlers that already forward: the node of the client then checks a request
@@ -22,11 +22,9 @@ function audited(handler: AnyHandler): AnyHandler {
   return {
     ...handler,
     async handle(request, context) {
-      const { connection } = context;
-      // The node of the client logs a forwarded request, and the HTTP API logs its own operations.
-      if (connection.isForwarded || connection.isInProcess || request.validateOnly) return await handler.handle(request, context);
+      if (!isAudited(context) || request.validateOnly) return await handler.handle(request, context);
       const log = (response: unknown) => {
-        for (const change of describe(request, response)) auditChange(connection, api.name, change);
+        for (const change of describe(request, response)) auditChange(context.connection, api.name, change);
       };
       try {
         const response = await handler.handle(request, context);

@@ -20,7 +20,7 @@ export const electLeaders = handler<ElectLeadersRequest, ElectLeadersResponse>({
   async handle(request, { services: { controller }, deadline }) {
     const { electionType, topicPartitions } = request;
     if (electionType !== PREFERRED && electionType !== UNCLEAN) {
-      return this.refuse(request, "INVALID_REQUEST", `Election type ${electionType} is unknown`);
+      return { errorCode: errorCode("INVALID_REQUEST"), replicaElectionResults: [] };
     }
     const needsElection = ({ leader, replicas }: PartitionImage): boolean =>
       electionType === UNCLEAN ? leader === -1 : leader !== replicas[0];
@@ -40,7 +40,14 @@ export const electLeaders = handler<ElectLeadersRequest, ElectLeadersResponse>({
     };
   },
 
-  refuse: (_request, error) => ({ errorCode: errorCode(error), replicaElectionResults: [] }),
+  // v0 has no error for the whole response.
+  refuse: ({ topicPartitions }, error, errorMessage) => ({
+    errorCode: errorCode(error),
+    replicaElectionResults: (topicPartitions ?? []).map(({ topic, partitions }) => ({
+      topic,
+      partitionResult: partitions.map((partitionId) => ({ partitionId, errorCode: errorCode(error), errorMessage })),
+    })),
+  }),
 });
 
 function resultOf({ partition, row }: Election) {

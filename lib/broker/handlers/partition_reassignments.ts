@@ -34,7 +34,14 @@ export const partitionReassignments: readonly AnyHandler[] = [
         }),
       })),
     }),
-    refuse: (_request, error, errorMessage) => ({ errorCode: errorCode(error), errorMessage, responses: [] }),
+    refuse: ({ topics }, error, errorMessage) => ({
+      errorCode: errorCode(error),
+      errorMessage,
+      responses: topics.map(({ name, partitions }) => ({
+        name,
+        partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: errorCode(error), errorMessage })),
+      })),
+    }),
   }),
 
   handler({

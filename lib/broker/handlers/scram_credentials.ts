@@ -37,7 +37,11 @@ export const scramCredentials: readonly AnyHandler[] = [
       const repeated = duplicates(names);
       return { errorCode: 0, errorMessage: "", results: [...new Set(names)].map((name) => describe(access, name, repeated)) };
     },
-    refuse: (_request, error, errorMessage) => ({ errorCode: errorCode(error), errorMessage, results: [] }),
+    refuse: ({ users }, error, errorMessage) => ({
+      errorCode: errorCode(error),
+      errorMessage,
+      results: (users ?? []).map(({ name }) => ({ ...errorRow(name, error, errorMessage), credentialInfos: [] })),
+    }),
   }),
 
   handler({

@@ -6,6 +6,7 @@ import type { KafkaErrorName } from "../../protocol/mod.ts";
 import { isInternalTopic } from "../../state/mod.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
 import { auditChange } from "../access/audit.ts";
+import { isAudited } from "../access/changes.ts";
 import { creationDenial } from "../access/rules.ts";
 import type { RequestContext } from "../handler.ts";
 import { topicChanges } from "../quotas/topic_changes.ts";
@@ -31,8 +32,8 @@ export async function autoCreate(
     const topics = wanted.map((name) => ({ name, partitions: -1, replicationFactor: -1, assignments: [], configs: [] }));
     const rows = await topicChanges(services, connection).createTopics(topics, false, deadline);
     for (const [at, row] of rows.entries()) {
-      if (row.ok) auditChange(connection, "AutoCreateTopics", { resource: `topic:${wanted[at]}` });
-      else if (row.error !== "TOPIC_ALREADY_EXISTS") problems.set(wanted[at]!, metadataError(row.error));
+      if (row.ok && isAudited(context)) auditChange(connection, "AutoCreateTopics", { resource: `topic:${wanted[at]}` });
+      if (!row.ok && row.error !== "TOPIC_ALREADY_EXISTS") problems.set(wanted[at]!, metadataError(row.error));
     }
   } catch (error) {
     const name = metadataError(kafkaErrorOf(error));

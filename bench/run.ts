@@ -1,6 +1,15 @@
-/** `npm run bench`: runs all benchmarks one after the other. Takes about a quarter of an hour and needs an otherwise idle machine. */
+/** `npm run bench`: runs all benchmarks one after the other. Takes about 25 minutes and needs an otherwise idle machine. */
 for (
-  const bench of ["raw_limits.ts", "recovery.ts", "beside_kafka.ts", "transactions.ts", "client.ts", "runtimes.ts", "console_sweep.ts"]
+  const bench of [
+    "raw_limits.ts",
+    "recovery.ts",
+    "beside_kafka.ts",
+    "security.ts",
+    "transactions.ts",
+    "client.ts",
+    "runtimes.ts",
+    "console_sweep.ts",
+  ]
 ) {
   const { exitCode } = Bun.spawnSync([process.execPath, `${import.meta.dir}/${bench}`], { stdio: ["ignore", "inherit", "inherit"] });
   if (exitCode !== 0) process.exit(exitCode);

@@ -102,12 +102,12 @@ export async function startKafka(id = 1, controllers = [{ id, port: freePort() }
 }
 
 /** Starts one node with further lines of server.properties. @param port of its listener PLAINTEXT. */
-export async function startKafkaWith(port: number, settings: readonly string[]): Promise<Rival> {
+export async function startKafkaWith(port: number, settings: readonly string[], heap = "512m", cores = ALL_CORES): Promise<Rival> {
   const directory = await mkdtemp(join(tmpdir(), "bench-kafka-"));
   const controllers = [{ id: 1, port: freePort() }];
   const all = settings.map((line) => line.startsWith("listeners=") ? `${line},CONTROLLER://127.0.0.1:${controllers[0]!.port}` : line);
-  const command = await prepareKafka({ id: 1, directory, port, controllers, heap: "512m", settings: all });
-  return await start("kafka", command, READY, directory, `127.0.0.1:${port}`, ALL_CORES);
+  const command = await prepareKafka({ id: 1, directory, port, controllers, heap, settings: all });
+  return await start("kafka", command, READY, directory, `127.0.0.1:${port}`, cores);
 }
 
 /** Starts the minimal server of `raw_server.ts`. @param recycled whether it overwrites a preallocated file. */

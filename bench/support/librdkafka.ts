@@ -31,15 +31,19 @@ export interface LoadGenerator {
   consume(bootstrap: string, topic: string, partitions: number, records: number): Promise<{ readonly bytes: number; readonly ms: number }>;
 }
 
-/** @param cores the processor cores that the client may use, as for `taskset`. */
-export async function loadGenerator(cores = "1"): Promise<LoadGenerator> {
+/**
+ * @param cores the processor cores that the client may use, as for `taskset`.
+ * @param authority PEM file of the brokers' authority. With it, the client uses TLS.
+ */
+export async function loadGenerator(cores = "1", authority?: string): Promise<LoadGenerator> {
   if ((await run(["sh", "-c", "test -f /usr/include/librdkafka/rdkafka.h"])).exitCode !== 0) {
     await mustRun(["sh", "-c", "apt-get update -qq && apt-get install -y -qq gcc librdkafka-dev"], { timeoutMs: 300_000 });
   }
   const binary = join(await mkdtemp(join(tmpdir(), "bench-load-")), "rdkafka_load");
   await mustRun(["gcc", "-O2", "-o", binary, join(import.meta.dir, "rdkafka_load.c"), "-lrdkafka", "-lpthread"]);
+  const env = authority === undefined ? {} : { TLS_AUTHORITY: authority };
   const load = async (args: readonly (string | number)[]) =>
-    JSON.parse((await mustRun(["taskset", "-c", cores, binary, ...args.map(String)], { timeoutMs: 300_000 })).stdout);
+    JSON.parse((await mustRun(["taskset", "-c", cores, binary, ...args.map(String)], { env, timeoutMs: 300_000 })).stdout);
   return {
     produce: (l) => load(["produce", l.bootstrap, l.topic, l.partitions, l.records, l.bytes, l.batch, l.inFlight, l.rate]),
     consume: (bootstrap, topic, partitions, records) => load(["consume", bootstrap, topic, partitions, records]),

@@ -3,6 +3,7 @@
  *   rdkafka_load produce BOOTSTRAP TOPIC PARTITIONS RECORDS BYTES BATCH IN_FLIGHT RATE
  *   rdkafka_load consume BOOTSTRAP TOPIC PARTITIONS RECORDS
  * BATCH is batch.num.messages (1 = one record per request), RATE is records per second (0 = as fast as possible).
+ * With the environment variable TLS_AUTHORITY, it uses TLS and trusts this PEM file.
  */
 #include <librdkafka/rdkafka.h>
 #include <pthread.h>
@@ -37,6 +38,14 @@ static void set(rd_kafka_conf_t *conf, const char *name, const char *value) {
   }
 }
 
+static rd_kafka_conf_t *conf_for(const char *bootstrap) {
+  rd_kafka_conf_t *conf = rd_kafka_conf_new();
+  const char *authority = getenv("TLS_AUTHORITY");
+  set(conf, "bootstrap.servers", bootstrap);
+  if (authority) set(conf, "security.protocol", "SSL"), set(conf, "ssl.ca.location", authority);
+  return conf;
+}
+
 static int by_value(const void *a, const void *b) {
   float x = *(const float *)a, y = *(const float *)b;
   return x < y ? -1 : x > y;
@@ -63,8 +72,7 @@ static int produce(char **argv) {
   const char *topic = argv[3];
   long partitions = atol(argv[4]), records = atol(argv[5]), bytes = atol(argv[6]), rate = atol(argv[9]);
   char error[512];
-  rd_kafka_conf_t *conf = rd_kafka_conf_new();
-  set(conf, "bootstrap.servers", argv[2]);
+  rd_kafka_conf_t *conf = conf_for(argv[2]);
   set(conf, "acks", "all");
   set(conf, "batch.num.messages", argv[7]);
   set(conf, "max.in.flight", argv[8]);
@@ -105,8 +113,7 @@ static int produce(char **argv) {
 static int consume(char **argv) {
   char error[512];
   long partitions = atol(argv[4]), records = atol(argv[5]), got = 0, bytes = 0;
-  rd_kafka_conf_t *conf = rd_kafka_conf_new();
-  set(conf, "bootstrap.servers", argv[2]);
+  rd_kafka_conf_t *conf = conf_for(argv[2]);
   set(conf, "group.id", "bench");
   set(conf, "enable.auto.commit", "false");
   set(conf, "fetch.wait.max.ms", "50");
@@ -121,7 +128,8 @@ static int consume(char **argv) {
   rd_kafka_message_t *messages[4096];
   double start = now_ms(), last = start;
   while (got < records && now_ms() - last < 30000) {
-    ssize_t n = rd_kafka_consume_batch_queue(queue, 200, messages, 4096);
+    // A last batch that cannot become full would add its timeout to the result.
+    ssize_t n = rd_kafka_consume_batch_queue(queue, 200, messages, records - got < 4096 ? records - got : 4096);
     for (ssize_t i = 0; i < n; i++) {
       if (!messages[i]->err) got++, bytes += (long)messages[i]->len;
       rd_kafka_message_destroy(messages[i]);

@@ -1,0 +1,136 @@
+/**
+ * Measures the cost of security, using librdkafka: `bun bench/security.ts [tls|acls] [--tiny]`. Broker and client have one core each.
+ * `tls` compares Barnabas with Apache Kafka 4.3.1, both with TLS 1.3 and the same cipher suite. `acls` compares Barnabas with and without ACLs.
+ * `--tiny` only checks that the benchmark runs.
+ */
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { ACL_OPERATIONS, CreateAcls, PATTERN_TYPES, PERMISSIONS, RESOURCE_TYPES } from "../lib/protocol/mod.ts";
+import { mustRun } from "../tests/compat/support/process.ts";
+import { TestAuthority } from "../tests/security/certificates.ts";
+import { freePort } from "../tests/support/free_ports.ts";
+import { type Rival, startBarnabas, startKafkaWith } from "./support/brokers.ts";
+import { type LoadGenerator, loadGenerator, type ProduceLoad } from "./support/librdkafka.ts";
+import { fillPageCache } from "./support/page_cache.ts";
+import { cpuMicros } from "./support/process_stats.ts";
+import { quietDisk } from "./support/quiet_disk.ts";
+import { type Figure, median, printTable } from "./support/table.ts";
+import { ask, createTopics } from "./support/wire.ts";
+
+const isTiny = process.argv.includes("--tiny");
+const ROUNDS = isTiny ? 1 : 5;
+
+type Shape = Omit<ProduceLoad, "bootstrap" | "topic">;
+const BULK: Shape = { partitions: 1, records: 250_000, bytes: 1024, batch: 10_000, inFlight: 5, rate: 0 };
+const WIDE: Shape = { ...BULK, partitions: 100, records: 150_000 };
+const SINGLE: Shape = { ...BULK, records: 100_000, bytes: 100, batch: 1, inFlight: 1_000_000 };
+
+/** A broker, and the address of its listener for the load. */
+type Side = readonly [rival: Rival, bootstrap: string];
+interface Measured {
+  readonly perSecond: number;
+  readonly cpuMicrosPerRecord: number;
+}
+type Round = Readonly<Record<"produce" | "fetch", Measured>>;
+
+let topicCount = 0;
+async function writeAndRead(load: LoadGenerator, [rival, bootstrap]: Side, shape: Shape): Promise<Round> {
+  const topic = `bench-${topicCount++}`;
+  const records = isTiny ? 1_000 : shape.records;
+  const measure = async (action: () => Promise<{ readonly ms: number }>): Promise<Measured> => {
+    if (!isTiny) await quietDisk();
+    const before = cpuMicros(rival.pid);
+    const { ms } = await action();
+    return { perSecond: records / ms * 1000, cpuMicrosPerRecord: (cpuMicros(rival.pid) - before) / records };
+  };
+  await createTopics(rival.bootstrap, [topic], shape.partitions);
+  return {
+    produce: await measure(() => load.produce({ ...shape, records, bootstrap, topic })),
+    fetch: await measure(() => load.consume(bootstrap, topic, shape.partitions, records)),
+  };
+}
+
+/** Measures both sides in turn, after one round to warm up. Returns the medians of throughput and of the broker's processor time. */
+async function compare(load: LoadGenerator, sides: readonly [Side, Side], what: string, shape: Shape, target: number): Promise<Figure[]> {
+  const rounds: [Round[], Round[]] = [[], []];
+  for (let round = 0; round <= ROUNDS; round++) {
+    for (const at of round % 2 === 0 ? [0, 1] : [1, 0]) rounds[at]!.push(await writeAndRead(load, sides[at]!, shape));
+  }
+  return (["produce", "fetch"] as const).flatMap((step) => {
+    const medians = (key: keyof Measured) => rounds.map((all) => median(all.slice(1).map((round) => round[step][key]))) as [number, number];
+    const [[a, b], [cpuA, cpuB]] = [medians("perSecond"), medians("cpuMicrosPerRecord")];
+    return [
+      { what: `${step}: ${what}`, ours: `${a.toFixed(0)}/s`, beside: `${b.toFixed(0)}/s`, ratio: a / b, target },
+      { what: "  broker CPU a record", ours: `${cpuA.toFixed(2)} us`, beside: `${cpuB.toFixed(2)} us`, ratio: cpuB / cpuA, target: null },
+    ];
+  });
+}
+
+const scenarios: Record<string, (started: Rival[], folder: string) => Promise<void>> = {
+  async tls(started, folder) {
+    const authority = new TestAuthority();
+    const { key, certificate } = authority.issue("broker");
+    const [trusted, identity] = [join(folder, "ca.pem"), join(folder, "broker.pem")];
+    await writeFile(trusted, authority.certificate);
+    await writeFile(identity, key + certificate);
+    const settings = ["ssl.keystore.type=PEM", `ssl.keystore.location=${identity}`, "ssl.enabled.protocols=TLSv1.3"];
+    const [ourAddress, theirAddress, plainPort] = [`127.0.0.1:${freePort()}`, `127.0.0.1:${freePort()}`, freePort()];
+    started.push(await startBarnabas(["--listen", `SSL://${ourAddress}`, ...settings.flatMap((setting) => ["--set", setting])]));
+    // librdkafka offers the default suites of OpenSSL, like this command.
+    const { stderr } = await mustRun(["openssl", "s_client", "-brief", "-connect", ourAddress]);
+    const suite = /Ciphersuite: (\w+)/.exec(stderr)![1]!;
+    const listeners = `listeners=PLAINTEXT://127.0.0.1:${plainPort},SSL://${theirAddress}`;
+    const protocols = "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL";
+    const ofKafka = [...settings, listeners, `advertised.${listeners}`, protocols, `ssl.cipher.suites=${suite}`];
+    started.push(await startKafkaWith(plainPort, ofKafka, "1g", "0"));
+    const load = await loadGenerator("1", trusted);
+    const sides = [[started[0]!, ourAddress], [started[1]!, theirAddress]] as const;
+    printTable(`Barnabas (durable) and Apache Kafka 4.3.1 (as shipped), with ${suite}`, [
+      ...await compare(load, sides, "1 KiB in bulk, 1 partition", BULK, 1.3),
+      ...await compare(load, sides, "1 KiB in bulk, 100 partitions", WIDE, 1.3),
+    ]);
+  },
+
+  async acls(started) {
+    // The cluster itself gets no ACL, so the client may create them. It is not a super user, who would skip the checks.
+    const authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    started.push(await startBarnabas(["--set", authorizer, "--set", "allow.everyone.if.no.acl.found=true"]));
+    started.push(await startBarnabas());
+    const [closed, open] = started as [Rival, Rival];
+    const others = Array.from({ length: 999 }, (_, i) => allowAll(`User:user-${i}`, i < 100 ? "bench-" : `other-${i}`));
+    const creations = [...others, allowAll("User:ANONYMOUS", "bench-")];
+    const { results } = await ask<{ results: { errorCode: number }[] }>(closed.bootstrap, CreateAcls, 3, { creations });
+    if (results.some(({ errorCode }) => errorCode !== 0)) throw new Error(`Cannot create ACLs: ${JSON.stringify(results[0])}`);
+    const load = await loadGenerator();
+    const sides = [[closed, closed.bootstrap], [open, open.bootstrap]] as const;
+    printTable("Barnabas with 1,000 ACLs and without an authorizer", [
+      ...await compare(load, sides, "one record a batch", SINGLE, 0.97),
+      ...await compare(load, sides, "1 KiB in bulk, 100 partitions", WIDE, 0.97),
+    ]);
+  },
+};
+
+const allowAll = (principal: string, topicPrefix: string) => ({
+  resourceType: RESOURCE_TYPES.indexOf("topic"),
+  resourceName: topicPrefix,
+  resourcePatternType: PATTERN_TYPES.indexOf("prefixed"),
+  principal,
+  host: "*",
+  operation: ACL_OPERATIONS.indexOf("all"),
+  permissionType: PERMISSIONS.indexOf("allow"),
+});
+
+const asked = process.argv.slice(2).filter((name) => name !== "--tiny");
+if (asked.some((name) => !(name in scenarios))) throw new Error(`The scenarios are ${Object.keys(scenarios).join(", ")}`);
+if (!isTiny) await fillPageCache();
+for (const name of asked.length > 0 ? asked : Object.keys(scenarios)) {
+  const started: Rival[] = [];
+  const folder = await mkdtemp(join(tmpdir(), "bench-security-"));
+  try {
+    await scenarios[name]!(started, folder);
+  } finally {
+    for (const rival of started) await rival.stop();
+    await rm(folder, { recursive: true });
+  }
+}

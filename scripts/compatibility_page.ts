@@ -17,7 +17,26 @@ const CLIENTS: Readonly<Record<string, string>> = {
   platformatic: "@platformatic/kafka 2.12.1",
   kafka_python: "kafka-python 3.0.12",
   barnabas_client: "Barnabas' own client",
+  logins: "the six clients with logins",
 };
+
+export const MECHANISMS = ["mutual TLS", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"] as const;
+export type Mechanism = typeof MECHANISMS[number];
+
+/** The mechanisms of each client. `tests/compat/logins` tests exactly these. */
+export const LOGINS = {
+  java: MECHANISMS,
+  librdkafka: MECHANISMS,
+  kcat: MECHANISMS.filter((mechanism) => mechanism !== "OAUTHBEARER"),
+  franz_go: MECHANISMS,
+  kafkajs: MECHANISMS,
+  kafka_python: MECHANISMS,
+} as const;
+
+const loginRows = Object.entries(LOGINS).map(([client, tested]) => {
+  const cells = MECHANISMS.map((mechanism) => (tested as readonly Mechanism[]).includes(mechanism) ? "yes" : "");
+  return `| ${CLIENTS[client]!.replace(/, client .*/, "")} | ${cells.join(" | ")} |`;
+});
 
 /** Measured by producing 100 records and reading them in a consumer group. Older versions fail in the same way with Apache Kafka 4.3.1. */
 const OLDEST: readonly (readonly [client: string, version: string, note: string])[] = [
@@ -38,6 +57,18 @@ Barnabas implements the Kafka protocol of Apache Kafka 4.3.1.
 | client | oldest version | notes |
 |---|---|---|
 ${OLDEST.map((row) => `| ${row.join(" | ")} |`).join("\n")}
+
+## Logins
+
+With each of these mechanisms, the client produces and consumes over TLS with ACLs on, and fails with wrong credentials
+(\`bun tests/compat/run.ts logins\`). The tokens come from the OpenID Connect provider \`oidc-provider\`.
+
+| client | ${MECHANISMS.join(" | ")} |
+|---|${MECHANISMS.map(() => "---|").join("")}
+${loginRows.join("\n")}
+
+Debian's kcat can send only unsigned tokens, which Barnabas refuses. \`kafka-configs\` and \`kafka-acls\` manage the users, quotas and ACLs of these
+tests. The Java client also logs in again on open connections (KIP-368), and is throttled by a quota.
 
 ## APIs and versions
 

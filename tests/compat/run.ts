@@ -7,7 +7,7 @@ import { readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { testsCluster } from "./support/broker.ts";
-import { franzGoTests, javaTools, kcat, nodePackage, python } from "./support/install.ts";
+import { franzGoProgram, franzGoTests, javaTools, kcat, node, nodePackage, python } from "./support/install.ts";
 import { run } from "./support/process.ts";
 import { keepSeen } from "./support/seen.ts";
 
@@ -25,12 +25,17 @@ const clients: Readonly<Record<string, () => Promise<unknown>>> = {
   openapi_client: () => nodePackage("openapi_client"),
   cli: javaTools,
   pages: javaTools,
+  async logins() {
+    for (const client of ["java", "kcat", "kafkajs", "librdkafka", "kafka_python"]) await clients[client]!();
+    await node("node22");
+    await franzGoProgram("logins");
+  },
 };
 
 /** Most scenarios spend their time waiting for the heartbeats and long polls of a client, so several of them can share two cores. */
 const CONCURRENT_TESTS = 3;
 /** Clients whose tests keep two cores busy. The others run three at a time. */
-const BUSY = ["java", "franz_go"];
+const BUSY = ["java", "franz_go", "logins"];
 
 const records = process.argv.includes("--record");
 const asked = process.argv.slice(2).filter((argument) => !["--record", "--install"].includes(argument));

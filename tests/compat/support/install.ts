@@ -119,9 +119,9 @@ export async function jar(artifact: string): Promise<string> {
 }
 
 /** Compiles a program for the Java client. Returns the class path that runs it. */
-export async function compileJava(source: string, directory: string, classPath: string): Promise<string> {
+export async function compileJava(source: string | readonly string[], directory: string, classPath: string): Promise<string> {
   await debian("javac", "openjdk-17-jdk-headless");
-  await mustRun(["javac", "-cp", classPath, "-d", directory, source], { timeoutMs: 120_000 });
+  await mustRun(["javac", "-cp", classPath, "-d", directory, ...[source].flat()], { timeoutMs: 120_000 });
   return `${directory}:${classPath}`;
 }
 
@@ -135,6 +135,14 @@ export async function franzGoTests(): Promise<string> {
   const { flags, env } = GO_BUILD;
   await mustRun(["go", "test", "-c", "-vet=off", ...flags, "-o", "kgo.test", "./pkg/kgo"], { cwd, env, timeoutMs: 600_000 });
   return cwd;
+}
+
+/** Compiles `main.go` of a folder in tests/compat inside the module of franz-go. Returns the path of the program. */
+export async function franzGoProgram(name: string): Promise<string> {
+  const cwd = join(await franzGo(), name);
+  await cp(join(here, name, "main.go"), join(cwd, "main.go"));
+  await mustRun(["go", "build", ...GO_BUILD.flags, "."], { cwd, env: GO_BUILD.env, timeoutMs: 600_000 });
+  return join(cwd, name);
 }
 
 /** Copies franz-go out of the read-only module cache and returns its folder. */

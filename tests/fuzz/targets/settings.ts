@@ -111,7 +111,10 @@ function checkLoaded(texts: SettingTexts, explained: boolean): LoadedSettings {
   const { configured, understood, ignored, errors, warnings, given } = loaded;
   for (const [name, all] of configured) {
     const isMentioned = understood.some((one) => one.name === name) ||
-      ignored.some((one) => all.some(({ written }) => one.name === written || one.name === name)) ||
+      // A name that looks like a line of a private key is reported only by its place.
+      ignored.some((one) =>
+        all.some(({ written, where }) => one.name === written || one.name === name || (one.name === "…" && one.where === where))
+      ) ||
       errors.some((error) => all.some(({ written, where }) => error.includes(written) || error.includes(name) || error.includes(where)));
     must(isMentioned, () => `"${name}" is missing in the result`);
   }

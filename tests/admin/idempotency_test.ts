@@ -10,9 +10,10 @@ function setup() {
   const world = {
     clock,
     done,
+    principal: "User:alice",
     answer: (): Response | Promise<Response> => Response.json({ done: done.length }),
     async ask(key: string, body = "{}"): Promise<readonly [status: number, body: unknown, replayed: string | null]> {
-      const reply = await keys.once("User:alice", key, body, async () => {
+      const reply = await keys.once(world.principal, key, body, async () => {
         done.push(body);
         return await world.answer();
       });
@@ -66,6 +67,18 @@ test("above 1,000 keys or 8 MiB, the oldest key is removed", async () => {
   for (let at = 0; at < 5; at++) await world.ask(`large${at}`);
   expect((await world.ask("large0"))[2]).toBeNull();
   expect((await world.ask("large4"))[2]).toBe("true");
+});
+
+test("a principal with many keys or large responses does not remove the keys of others", async () => {
+  const world = setup();
+  await world.ask("k");
+  world.principal = "User:mallory";
+  for (let at = 0; at <= 1000; at++) await world.ask(`k${at}`);
+  world.principal = "User:eve";
+  world.answer = () => Response.json("x".repeat(2 << 20));
+  for (let at = 0; at < 5; at++) await world.ask(`large${at}`);
+  world.principal = "User:alice";
+  expect(await world.ask("k")).toEqual([200, { done: 1 }, "true"]);
 });
 
 test("an unexpected error is stored as an unknown outcome", async () => {

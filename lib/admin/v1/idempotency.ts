@@ -1,6 +1,7 @@
 /**
  * Implements the `Idempotency-Key` header (IETF draft): a retried write request gets the stored response instead of running again.
- * Responses are kept in memory, limited by number, size and age. Each principal has its own keys.
+ * Responses are kept in memory, limited by number, size and age. Each principal has its own keys. At a limit, the principal
+ * that uses the most loses its oldest key.
  * - Reusing a key for a different request returns status 422. Retrying while the first attempt is still running returns 409.
  * - If a request is rejected (4xx, 503), its response is not stored, so a retry runs again.
  * - If a request may have taken effect (500, 504), its response is stored.
@@ -14,6 +15,7 @@ const KEPT_BYTES_MAX = 8 * 1024 * 1024;
 const KEPT_MS = 10 * 60_000;
 
 interface StoredResponse {
+  readonly principal: string;
   /** Hash of the request. Used to detect when a client reuses a key for a different request. */
   readonly fingerprint: string;
   readonly keptAt: number;
@@ -56,7 +58,13 @@ export class IdempotencyKeys {
       again.set("idempotency-replayed", "true");
       return new Response(body, { status, headers: again });
     }
-    const entry: StoredResponse = { fingerprint, keptAt: this.#clock.mono(), answer: null, bytes: key.length + fingerprint.length };
+    const entry: StoredResponse = {
+      principal,
+      fingerprint,
+      keptAt: this.#clock.mono(),
+      answer: null,
+      bytes: key.length + fingerprint.length,
+    };
     this.#kept.set(key, entry);
     this.#bytes += entry.bytes;
     let isKept = false;
@@ -82,11 +90,24 @@ export class IdempotencyKeys {
 
   #forgetOld(): void {
     const oldest = this.#clock.mono() - KEPT_MS;
-    for (const [key, entry] of this.#kept) {
-      if (entry.keptAt > oldest && this.#kept.size <= KEYS_MAX && this.#bytes <= KEPT_BYTES_MAX) return;
-      // Keep requests in progress, so that a repeated request is not executed at the same time.
-      if (entry.answer !== null) this.#forget(key, entry);
+    for (const [key, entry] of this.#answered()) {
+      if (entry.keptAt > oldest) break;
+      this.#forget(key, entry);
     }
+    while (this.#kept.size > KEYS_MAX || this.#bytes > KEPT_BYTES_MAX) {
+      const isOverBytes = this.#bytes > KEPT_BYTES_MAX;
+      const used = new Map<string, number>();
+      for (const [, { principal, bytes }] of this.#answered()) used.set(principal, (used.get(principal) ?? 0) + (isOverBytes ? bytes : 1));
+      const most = Math.max(...used.values());
+      const found = this.#answered().find(([, { principal }]) => used.get(principal) === most);
+      if (found === undefined) return;
+      this.#forget(...found);
+    }
+  }
+
+  /** Omits requests in progress. They must stay, so that a repeated request is not executed at the same time. */
+  #answered() {
+    return this.#kept.entries().filter(([, { answer }]) => answer !== null);
   }
 
   #forget(key: string, entry: StoredResponse): void {

@@ -58,6 +58,14 @@ describe("logins", () => {
     expect(log.audit().map(({ event }) => event)).toEqual(answers.map(() => "Login failed"));
   });
 
+  test("a stranger cannot flood the audit log with failed logins", async () => {
+    await using node = await start({ users });
+    using log = recordLog();
+    for (let sent = 0; sent < 450; sent++) await node.ask({ authorization: "x" }, "GET /v1/me");
+    // The requests may span two periods of the limit.
+    expect(log.audit().length).toBeWithin(200, 401);
+  });
+
   test("an open node ignores credentials", async () => {
     await using node = await start({});
     expect((await node.ask(basic("proxy"), "GET /v1/me")).body).toEqual({ principal: "User:ANONYMOUS", isUnrestricted: true });

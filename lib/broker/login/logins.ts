@@ -16,6 +16,7 @@ import {
   toNumberOrInfinity,
 } from "../../protocol/mod.ts";
 import { auditDenial } from "../access/audit.ts";
+import { LineLimit } from "../access/line_limit.ts";
 import { ANONYMOUS } from "../call.ts";
 import { StoredUsers, type UserSource } from "./stored_users.ts";
 import { TokenVerifier } from "./tokens.ts";
@@ -60,10 +61,12 @@ export class Logins {
   readonly #verifiers = new Map<string, TokenVerifier>();
   readonly #limits = new Map<string, { readonly bytesMax: number; readonly sessionMs: number }>();
   readonly #counts = new Map<string, LoginCount>();
+  readonly #lineLimit: LineLimit;
 
   constructor(io: Io, config: NodeSettings, controller: UserSource) {
     this.#io = io;
     this.#config = config;
+    this.#lineLimit = new LineLimit(io.clock);
     this.users = new StoredUsers(io, controller);
   }
 
@@ -124,12 +127,15 @@ export class Logins {
   /** Counts and audits a failure. */
   recordFailure({ listener, mechanism, remote, user }: Attempt, reason: string): void {
     this.#countOf(listener, mechanism).failed++;
+    const earlier = this.#lineLimit.admit(remote.host);
+    if (earlier === null) return;
     const claimed = user === undefined ? {} : { user: user.slice(0, LOGGED_LENGTH_MAX) };
     auditDenial({ principal: ANONYMOUS, remote }, "Login failed", {
       listener,
       mechanism,
       ...claimed,
       reason: reason.slice(0, LOGGED_LENGTH_MAX),
+      ...earlier,
     });
   }
 

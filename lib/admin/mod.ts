@@ -17,6 +17,12 @@ export { FactCollector } from "./diagnosis/fact_collector.ts";
 export type { CertificateFacts } from "./diagnosis/facts.ts";
 export type { ProcessMeter };
 
+const CONNECTIONS_MAX = 1_000;
+/** Maximum share of the file descriptors for HTTP connections. A node that cannot open a file must stop (HAZARDS X1). */
+const SOCKET_SHARE = 0.04;
+
+const connectionsMax = ({ net }: Io): number => Math.min(CONNECTIONS_MAX, Math.ceil((net.socketsMax ?? Infinity) * SOCKET_SHARE));
+
 /** Returns the handler for the HTTP requests that other nodes forward to this one. It also works if this node has no HTTP listener. */
 export const forwardedHttpHandler = () => forwardedHttp(async (services) => (await import("./v1/app.ts")).forwardedApp(services));
 
@@ -72,6 +78,8 @@ export async function openAdmin(
       },
       deadline,
       tls && loggingFailures(tls.server, new PeerLog(io.clock)),
+      // On an open node, a stranger can do more harm anyway.
+      isRestricted || tls !== undefined ? connectionsMax(io) : Infinity,
     );
     return {
       address: listener.address,

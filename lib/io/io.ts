@@ -169,8 +169,11 @@ export interface Net {
   listen(address: Address, accept: (socket: Socket) => SocketHandler, deadline: Deadline, tls?: TlsServer): Promise<Listener>;
   /** With TLS, `open` is called after the handshake. @throws {IoFailed} with code `ETLS` and the reason if the handshake fails. */
   dial(address: Address, open: (socket: Socket) => SocketHandler, deadline: Deadline, tls?: TlsClient): Promise<Socket>;
-  /** Serves HTTP/1.1 for the admin API. `serve` is a Fetch API handler. */
-  listenHttp(address: Address, serve: HttpHandler, deadline: Deadline, tls?: TlsServer): Promise<Listener>;
+  /**
+   * Serves HTTP/1.1 for the admin API. `serve` is a Fetch API handler.
+   * @param connectionsMax above it, the client address with the most connections loses its oldest one. Default: no limit.
+   */
+  listenHttp(address: Address, serve: HttpHandler, deadline: Deadline, tls?: TlsServer, connectionsMax?: number): Promise<Listener>;
   /**
    * Sends an HTTP request, or reads a `file:` URL, and resolves when the whole response has arrived. Follows no redirects.
    * @throws {IoFailed} also if the response is larger than 1 MiB.

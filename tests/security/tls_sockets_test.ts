@@ -292,6 +292,24 @@ test("mutated handshakes are closed, and the listener keeps working", async () =
   expect(await isServed(address, anonymous)).toBe(true);
 });
 
+test.each(["HTTP", "HTTPS"])("listenHttp() closes the oldest connection above its limit: %s", async (protocol) => {
+  const [server, client] = protocol === "HTTP" ? [] : [{ credentials: ca.credentials("s"), clientAuth: "none" } as const, anonymous];
+  const listener = await io.net.listenHttp(LOOPBACK, () => new Response("done."), soon(), server, 2);
+  atEnd(() => listener.close());
+  const isAnswered = (end: End) => {
+    const before = end.text.split("done.").length;
+    end.socket.write(Buffer.from("GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
+    return end.until(() => end.text.split("done.").length > before);
+  };
+  const ends = [await dial(listener.address)]; // Sends nothing.
+  for (let round = 0; round < 4; round++) {
+    ends.push(await dial(listener.address, client));
+    expect(await isAnswered(ends.at(-1)!)).toBe(true);
+  }
+  for (const end of ends.slice(0, 3)) expect(await isAnswered(end)).toBe(false);
+  for (const end of ends.slice(3)) expect(await isAnswered(end)).toBe(true);
+});
+
 test("listenHttp() passes the session, follows new credentials, reports failures and closes idle connections", async () => {
   const failure = Promise.withResolvers<string>();
   const tls = {

@@ -4,9 +4,11 @@ import type { Address, HttpHandler, Listener } from "../io.ts";
 import { BODY_BYTES_MAX, DEFAULT_HOST, IDLE_TIMEOUT_S } from "./http_limits.ts";
 import { isBun } from "./runtime.ts";
 
-export async function listenHttp(address: Address, serve: HttpHandler): Promise<Listener> {
+export async function listenHttp(address: Address, serve: HttpHandler, connectionsMax: number): Promise<Listener> {
   try {
-    return isBun ? listenWithBun(address, serve) : await (await import("./http_node.ts")).listenWithNode(address, serve);
+    // `Bun.serve` starts faster, but cannot limit its connections.
+    if (isBun && connectionsMax === Infinity) return listenWithBun(address, serve);
+    return await (await import("./http_node.ts")).listenWithNode(address, serve, connectionsMax);
   } catch (error) {
     const code = error instanceof Error && "code" in error ? String(error.code) : "EIO";
     throw new IoFailed("listen on", `${address.host}:${address.port}`, code, { cause: error });

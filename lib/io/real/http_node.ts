@@ -1,7 +1,7 @@
-/** HTTP through `node:http`, for Node.js and Deno, and for HTTPS on Bun too. Hono's adapter converts requests and responses. Loaded on first use. */
+/** HTTP through `node:http`, for Node.js and Deno, and for secured nodes on Bun too. Hono's adapter converts requests and responses. Loaded on first use. */
 import { createAdaptorServer, type Http2Bindings, type HttpBindings } from "@hono/node-server";
 import type { Server } from "node:http";
-import { createServer, type Server as NetServer } from "node:net";
+import { createServer, type Server as NetServer, type Socket as NetSocket } from "node:net";
 import type { Address, HttpHandler, Listener } from "../io.ts";
 import type { TlsServer, TlsSession } from "../tls/types.ts";
 import { BODY_BYTES_MAX, DEFAULT_HOST, IDLE_TIMEOUT_S } from "./http_limits.ts";
@@ -9,21 +9,20 @@ import { plainIp } from "./tcp.ts";
 import { bind } from "./tcp_node.ts";
 import type { TlsAcceptor } from "./tls.ts";
 
-export async function listenWithNode(address: Address, serve: HttpHandler): Promise<Listener> {
-  const server = httpServer(serve, new WeakMap());
-  return { address: await bind(server, address), close: () => closeServer(server) };
-}
-
-/** Serves HTTPS. The handshakes have the same limits and reloads as those of other listeners. */
-export async function listenWithTls(
+/** @param tls for HTTPS. The handshakes have the same limits and reloads as those of other listeners. */
+export async function listenWithNode(
   address: Address,
   serve: HttpHandler,
-  tls: TlsAcceptor,
-  onFailure: TlsServer["onFailure"],
+  connectionsMax: number,
+  tls?: TlsAcceptor,
+  onFailure?: TlsServer["onFailure"],
 ): Promise<Listener> {
   const sessions = new WeakMap<object, TlsSession>();
   const http = httpServer(serve, sessions);
+  if (tls === undefined && connectionsMax === Infinity) return { address: await bind(http, address), close: () => closeServer(http) };
+  // A server of its own accepts the connections, because Bun's `node:http` does not report those that stay silent.
   const tcp = createServer({ noDelay: true }, (socket) => {
+    if (tls === undefined) return void http.emit("connection", socket);
     const remote = { host: plainIp(socket.remoteAddress), port: socket.remotePort ?? 0 };
     tls.accept(socket, (result) => {
       if (result === null) return;
@@ -33,16 +32,38 @@ export async function listenWithTls(
       http.emit("connection", result.stream);
     });
   });
+  limitConnections(tcp, connectionsMax);
   const bound = await bind(tcp, address);
   http.emit("listening"); // Starts the timeouts for slow requests, and the tracking of idle connections.
   Object.defineProperty(http, "listening", { get: () => tcp.listening }); // Otherwise Deno closes each connection after one request.
   return {
     address: bound,
     close() {
-      tls.abort();
+      tls?.abort();
       closeServer(http, tcp);
     },
   };
+}
+
+/** Closes old connections instead of new ones, so that a client cannot lock out the health checks or other clients. */
+function limitConnections(server: NetServer, connectionsMax: number): void {
+  /** Open connections by client address, oldest first. Contains no empty sets. */
+  const byHost = new Map<string, Set<NetSocket>>();
+  let count = 0;
+  const forget = (host: string, socket: NetSocket): void => {
+    const sockets = byHost.get(host);
+    if (sockets?.delete(socket)) count--;
+    if (sockets?.size === 0) byHost.delete(host);
+  };
+  server.on("connection", (socket: NetSocket) => {
+    const host = socket.remoteAddress ?? "";
+    byHost.set(host, (byHost.get(host) ?? new Set<NetSocket>()).add(socket));
+    socket.once("close", () => forget(host, socket));
+    if (++count <= connectionsMax) return;
+    const [busiest, [oldest]] = [...byHost].reduce((most, next) => next[1].size > most[1].size ? next : most);
+    forget(busiest, oldest!);
+    oldest!.destroy();
+  });
 }
 
 function httpServer(serve: HttpHandler, sessions: WeakMap<object, TlsSession>): Server {

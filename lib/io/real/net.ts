@@ -57,10 +57,10 @@ export function createRealNet(deadlines: Deadlines, relief: MemoryRelief | null)
 
     fetch: async (request, deadline) => (await import("./fetch.ts")).fetchWhole(request, deadline, deadlines),
 
-    async listenHttp(address, serve, deadline, tls) {
+    async listenHttp(address, serve, deadline, tls, connectionsMax = Infinity) {
       await checkHost(address, deadline, deadlines);
-      if (tls === undefined) return await listenHttp(address, serve);
-      return await (await import("./http_node.ts")).listenWithTls(address, serve, await acceptorOf(tls), tls.onFailure);
+      if (tls === undefined) return await listenHttp(address, serve, connectionsMax);
+      return await (await import("./http_node.ts")).listenWithNode(address, serve, connectionsMax, await acceptorOf(tls), tls.onFailure);
     },
   };
 }

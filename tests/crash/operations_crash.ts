@@ -48,7 +48,7 @@ async function serve(directory: string, ...more: readonly string[]): Promise<Nod
     if (said.includes("Barnabas is ready")) break;
   }
   if (!said.includes("Barnabas is ready")) throw new Error(`It did not start: ${await new Response(child.stderr).text()}`);
-  const bootstrap = /PLAINTEXT:\/\/(\S+)/.exec(said)![1]!;
+  const bootstrap = /Kafka clients on \w+:\/\/(\S+)/.exec(said)![1]!;
   const node: Node = {
     child,
     bootstrap,

@@ -142,6 +142,19 @@ test("CVE-2026-33558: serve --secure admits only the first user, and shows no se
   for (const name of [".", ...await readdir(secrets)]) expect([name, (await stat(join(secrets, name))).mode & 0o077]).toEqual([name, 0]);
 });
 
+test("serve refuses to open secured data, even with --insecure, until the marker is deleted", async () => {
+  const data = join(folder, "forgotten");
+  const words = ["serve", "--data", data, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
+  for (const _start of ["first", "second"]) {
+    const node = start([...words, "--secure"]);
+    await linesUntil(node.stdout, /Barnabas is ready/).finally(() => node.kill("SIGTERM"));
+    expect(await node.exited).toBe(0);
+  }
+  expect(await run([...words, "--insecure"])).toMatchObject({ code: 78, error: expect.stringContaining("was secured. Add --secure") });
+  await rm(join(data, "secured"));
+  expect((await run([...words, "--check"])).code).toBe(0);
+});
+
 test("secrets init keeps existing secrets", async () => {
   const directory = join(folder, "init");
   await Bun.write(join(directory, "admin.password"), 'a"b\\c\n');

@@ -29,6 +29,7 @@ import { command } from "../framework/declare.ts";
 import { ExitCode } from "../framework/exit.ts";
 import { clientInstructions, usesOwnSecrets, writeClientFiles } from "../secrets/client_files.ts";
 import { ensureSecrets } from "../secrets/directory.ts";
+import { markSecured } from "../secrets/marker.ts";
 import { SERVE_FLAGS, type ServeFlags, serveFlags } from "./serve_flags.ts";
 import { logSettings, type ServeSettings, serveSettings, settingsReport } from "./serve_settings.ts";
 
@@ -88,6 +89,7 @@ async function serve(host: HostProcess, flags: ServeFlags): Promise<void> {
     if (error instanceof StartInterrupted) host.exit(ExitCode.ok);
     refuse(host, error, config);
   }
+  await markSecured(host, config.values);
   announce(host, node, wantsKafkaLines(settings), await introduceClients(host, node, settings));
   // Check this after the start, because the check loads a library, which would delay the start.
   node.services.io.timers.soon(warnOfSlowChecksums);

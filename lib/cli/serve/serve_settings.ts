@@ -5,6 +5,7 @@ import { bootTopicProblems } from "../../node/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { ExitCode } from "../framework/exit.ts";
 import { hasSecrets } from "../secrets/directory.ts";
+import { reopeningProblems } from "../secrets/marker.ts";
 import type { ServeFlags, SettingFlags } from "./serve_flags.ts";
 
 export interface ServeSettings {
@@ -27,6 +28,7 @@ export async function serveSettings(host: HostProcess, flags: ServeFlags): Promi
   const all = [
     ...problems,
     ...(flags.insecure ? [] : exposed(config)),
+    ...problems.length > 0 ? [] : await reopeningProblems(host, config.values),
     ...bootTopicProblems(flags.topics, config.values),
   ];
   const planned = parseListeners(config.values);

@@ -31,6 +31,7 @@ ssl.truststore.location=/t.jks
 ssl.truststore.password=t
 ssl.keystore.location=/k.p12
 ssl.keystore.type=PKCS12
+ssl.client.auth=required
 ssl.keystore.password=s
 ssl.key.password=k
 ssl.endpoint.identification.algorithm=

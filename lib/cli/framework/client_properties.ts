@@ -37,6 +37,8 @@ const NAMES = {
   addresses: ["bootstrap.servers", "metadata.broker.list", "admin.url"],
   // Stores are detected by content, and the other properties show where tokens come from.
   unneeded: ["ssl.keystore.type", "ssl.truststore.type", "sasl.oauthbearer.method"],
+  // A broker setting without effect on clients. The client file in Kafka's Docker examples has it.
+  ofBrokers: ["ssl.client.auth"],
 } as const;
 const KNOWN: readonly string[] = Object.values(NAMES).flat();
 

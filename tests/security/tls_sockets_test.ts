@@ -310,6 +310,15 @@ test.each(["HTTP", "HTTPS"])("listenHttp() closes the oldest connection above it
   for (const end of ends.slice(3)) expect(await isAnswered(end)).toBe(true);
 });
 
+test("listenHttp() closes a connection that pipelines many requests, and starts only a few of them", async () => {
+  let started = 0;
+  const serve = () => new Promise<Response>(() => started++);
+  const listener = await io.net.listenHttp(LOOPBACK, serve, soon(), { credentials: ca.credentials("s"), clientAuth: "none" });
+  atEnd(() => listener.close());
+  expect(await isServed(listener.address, anonymous, "GET / HTTP/1.1\r\nHost: a\r\n\r\n".repeat(200))).toBe(false);
+  expect(started).toBeLessThanOrEqual(4);
+});
+
 test("listenHttp() passes the session, follows new credentials, reports failures and closes idle connections", async () => {
   const failure = Promise.withResolvers<string>();
   const tls = {

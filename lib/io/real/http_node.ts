@@ -1,6 +1,6 @@
 /** HTTP through `node:http`, for Node.js and Deno, and for secured nodes on Bun too. Hono's adapter converts requests and responses. Loaded on first use. */
-import { createAdaptorServer, type Http2Bindings, type HttpBindings } from "@hono/node-server";
-import type { Server } from "node:http";
+import { getRequestListener, type Http2Bindings, type HttpBindings } from "@hono/node-server";
+import { createServer as createHttpServer, type Server } from "node:http";
 import { createServer, type Server as NetServer, type Socket as NetSocket } from "node:net";
 import type { Address, HttpHandler, Listener } from "../io.ts";
 import type { TlsServer, TlsSession } from "../tls/types.ts";
@@ -8,6 +8,9 @@ import { BODY_BYTES_MAX, DEFAULT_HOST, IDLE_TIMEOUT_S } from "./http_limits.ts";
 import { plainIp } from "./tcp.ts";
 import { bind } from "./tcp_node.ts";
 import type { TlsAcceptor } from "./tls.ts";
+
+/** A connection with more unanswered requests is closed. `node:http` would start any number of pipelined requests at once. */
+const UNANSWERED_MAX = 4;
 
 /** @param tls for HTTPS. The handshakes have the same limits and reloads as those of other listeners. */
 export async function listenWithNode(
@@ -67,16 +70,24 @@ function limitConnections(server: NetServer, connectionsMax: number): void {
 }
 
 function httpServer(serve: HttpHandler, sessions: WeakMap<object, TlsSession>): Server {
-  const server = createAdaptorServer({
-    fetch(request: Request, env: unknown) {
+  const listener = getRequestListener(
+    (request: Request, env: unknown) => {
       if (Number(request.headers.get("content-length") ?? 0) > BODY_BYTES_MAX) return new Response(null, { status: 413 });
       const { socket } = (env as HttpBindings | Http2Bindings).incoming;
       const { remoteAddress, remotePort } = socket;
       return serve(request, remoteAddress === undefined ? null : { host: remoteAddress, port: remotePort ?? 0 }, sessions.get(socket));
     },
-    hostname: DEFAULT_HOST,
-    overrideGlobalObjects: false,
-  }) as Server;
+    { hostname: DEFAULT_HOST, overrideGlobalObjects: false },
+  );
+  const unanswered = new WeakMap<object, number>();
+  const server = createHttpServer((request, response) => {
+    const { socket } = request;
+    const count = (unanswered.get(socket) ?? 0) + 1;
+    if (count > UNANSWERED_MAX) return void socket.destroy();
+    unanswered.set(socket, count);
+    response.once("finish", () => unanswered.set(socket, unanswered.get(socket)! - 1));
+    void listener(request, response);
+  });
   server.keepAliveTimeout = IDLE_TIMEOUT_S * 1000;
   return server;
 }

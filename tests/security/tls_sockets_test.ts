@@ -276,6 +276,24 @@ test("a burst of handshakes is spread over the turns of the event loop", async (
   expect(most).toBeLessThanOrEqual(HANDSHAKES_PER_TURN);
 });
 
+test("a handshake starts only when all fragments of the ClientHello have arrived", async () => {
+  const message = (await clientHello()).subarray(5);
+  const record = (bytes: Uint8Array) => Buffer.concat([Buffer.from([22, 3, 1, bytes.length >> 8, bytes.length & 255]), bytes]);
+  const { address, tls } = await serve();
+  // The listener reads the credentials once for each handshake that it starts.
+  const { credentials } = tls;
+  let started = 0;
+  Object.defineProperty(tls, "credentials", { get: () => (started++, credentials) });
+  const client = await dial(address);
+  client.socket.write(Buffer.concat([record(message.subarray(0, 2)), record(message.subarray(2, 50))]));
+  expect(await isServed(address, anonymous)).toBe(true);
+  expect(started).toBe(1);
+  expect(await client.isAnswered(record(message.subarray(50)))).toBe(true);
+  expect(client.chunks[0]![0]).toBe(22);
+  const tiny = Buffer.concat(Array.from(message, (byte) => record(Uint8Array.of(byte))));
+  expect(await (await dial(address)).isAnswered(tiny)).toBe(false);
+});
+
 test("mutated handshakes are closed, and the listener keeps working", async () => {
   const hellos = [await clientHello(), await clientHello({ maxVersion: "TLSv1.2" })];
   const { address, ends } = await serve({ clientAuth: "requested" });

@@ -22,6 +22,10 @@ const HANDSHAKES_MAX = 10_000;
 const VERIFIED_MAX = 10_000;
 const HANDSHAKE_RECORD = 22;
 const RECORD_HEADER_BYTES = 5;
+const MESSAGE_HEADER_BYTES = 4;
+/** Limits for a ClientHello. Clients send one record of about 2 KiB. */
+const HELLO_BYTES_MAX = 32 * 1024;
+const HELLO_RECORDS_MAX = 64;
 
 /** Receives the connection after the handshake, or the reason of the failure. Null means that the client left without sending anything. */
 type Done = (result: Secured | string | null) => void;
@@ -35,7 +39,7 @@ export class TlsAcceptor {
   readonly #handshakeMs: number;
   #current: { readonly credentials: TlsCredentials; readonly server: Server };
   readonly #unfinished = new Map<NetSocket, Done>();
-  /** Connections whose first record has arrived, oldest first. */
+  /** Connections whose ClientHello has arrived, oldest first. */
   readonly #waiting = new Set<NetSocket>();
   #isTurnScheduled = false;
   /**
@@ -62,7 +66,7 @@ export class TlsAcceptor {
     let hello = Buffer.alloc(0);
     const onLeft = () =>
       this.#finish(tcp, hello.length === 0 ? null : "the client closed the connection. It may not trust the certificate");
-    // Waits for the whole first record, so that the expensive step of the handshake happens in the turn that starts it.
+    // Waits for the whole ClientHello, so that the expensive step of the handshake happens in the turn that starts it.
     const onData = (chunk: Buffer) => {
       hello = Buffer.concat([hello, chunk]);
       if (hello[0] !== HANDSHAKE_RECORD && this.#options.allowsPlaintext) {
@@ -72,7 +76,9 @@ export class TlsAcceptor {
       if (hello[0] !== HANDSHAKE_RECORD) {
         return this.#finish(tcp, "the client does not use TLS. Set its security.protocol to SSL or SASL_SSL, or use https:// for HTTP");
       }
-      if (hello.length < RECORD_HEADER_BYTES || hello.length < RECORD_HEADER_BYTES + hello.readUInt16BE(3)) return;
+      const state = helloState(hello);
+      if (state === "tooLarge") return this.#finish(tcp, "the client's first TLS message is too large, or has too many fragments");
+      if (state === "incomplete") return;
       tcp.off("data", onData).pause().unshift(hello);
       this.#waiting.add(tcp);
       this.#scheduleTurn();
@@ -157,6 +163,23 @@ export class TlsAcceptor {
     done?.(result);
     if (done !== undefined && (result === null || typeof result === "string")) tcp.destroy();
   }
+}
+
+/** Finds out whether the first bytes of a connection contain the whole ClientHello, which may span several records. */
+function helloState(received: Buffer): "complete" | "incomplete" | "tooLarge" {
+  const header: number[] = [];
+  let messageBytes = 0;
+  for (let at = 0, records = 0; records < HELLO_RECORDS_MAX; records++) {
+    const start = at + RECORD_HEADER_BYTES;
+    if (received.length < start) return "incomplete";
+    at = start + received.readUInt16BE(at + 3);
+    if (at > HELLO_BYTES_MAX) break;
+    if (received.length < at) return "incomplete";
+    header.push(...received.subarray(start, Math.min(at, start + MESSAGE_HEADER_BYTES - header.length)));
+    messageBytes += at - start;
+    if (messageBytes >= MESSAGE_HEADER_BYTES + header.slice(1).reduce((length, byte) => length * 256 + byte, 0)) return "complete";
+  }
+  return "tooLarge";
 }
 
 /** Runs the client's side of a handshake. Rejects with an error whose message is the reason. The caller closes `tcp` in that case. */

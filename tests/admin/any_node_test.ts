@@ -275,3 +275,28 @@ test("concurrent requests keep their principals when they are forwarded", async 
     callers.map((caller) => ({ ...caller, isForwarded: true })),
   );
 });
+
+test("each node reports the sizes and offsets of all partitions, and null for those of a silent node", async () => {
+  await using cluster = await start();
+  await createGroup(cluster);
+  await askWhenReady(cluster, 1, "DELETE", "/topics/tea/partitions/2/records?before=1");
+  const { body: topic } = await ask(cluster, 1, "GET", "/topics/tea");
+  const sizes: number[] = topic.partitions.map(({ sizeBytes }: { sizeBytes: number }) => sizeBytes);
+  expect(Math.min(...sizes)).toBeGreaterThan(0);
+  expect(topic.partitions).toMatchObject([0, 0, 1].map((startOffset, at) => ({
+    startOffset,
+    highWatermark: at + 1,
+    logs: [{ node: at + 1, sizeBytes: sizes[at], endOffset: at + 1 }],
+  })));
+  const summary = { sizeBytes: sizes[0]! + sizes[1]! + sizes[2]!, recordCount: 5, underReplicatedCount: 0, leaderlessCount: 0 };
+  for (const id of cluster.ids) expect((await ask(cluster, id, "GET", "/topics")).body.topics).toMatchObject([summary]);
+  expect((await ask(cluster, 1, "POST", "/../log-states", [topic.topicId])).status).toBe(404);
+
+  const silent = cluster.controllerId === 3 ? 2 : 3;
+  cluster.isolate(silent);
+  const { status, body } = await ask(cluster, cluster.controllerId, "GET", "/topics/tea?timeoutMs=1000");
+  expect({ status, body }).toMatchObject({ status: 200, body: { sizeBytes: null, recordCount: null } });
+  expect(body.partitions).toMatchObject(cluster.ids.map((id) => ({ highWatermark: id === silent ? null : id })));
+  await kill(cluster, silent);
+  expect((await ask(cluster, 1, "GET", "/topics")).body.topics).toMatchObject([{ recordCount: null, leaderlessCount: 1 }]);
+});

@@ -10,6 +10,7 @@ import type { App } from "../forwarding.ts";
 import { problem } from "../problem.ts";
 import { docsPage } from "./docs_page.ts";
 import { IdempotencyKeys } from "./idempotency.ts";
+import { logStatesRoute } from "./log_states.ts";
 import { Missing } from "./missing.ts";
 import { Api } from "./operation.ts";
 import { aclRoutes } from "./routes/acls.ts";
@@ -101,6 +102,7 @@ export function v1App(context: AdminContext): App {
 export function forwardedApp(services: Services): App {
   const api = apiOf(services);
   for (const add of [partitionRoutes, recordRoutes, groupRoutes, transactionRoutes, configRoutes]) add(api, services);
+  logStatesRoute(api.app, services);
   return api.app;
 }
 

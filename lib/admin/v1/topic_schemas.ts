@@ -1,13 +1,16 @@
-/** Response schemas for topics and partitions, and functions that build these responses from this node's metadata and logs. */
+/** Response schemas for topics and partitions, and functions that build these responses from the metadata and the states of the logs. */
 import { z } from "@hono/zod-openapi";
 import { offlineReplica, type Services } from "../../broker/mod.ts";
 import { suggestion } from "../../config/mod.ts";
 import type { NewTopic as TopicToMake } from "../../controller/types.ts";
 import type { BrokerImage, PartitionImage, TopicImage } from "../../state/mod.ts";
+import type { LogStates } from "./log_states.ts";
 import { count, field, flag, partitionIndex, text, topicName } from "./params.ts";
 import { Refused } from "./status.ts";
 
 const nodeId = field(z.int().min(0), "Id of a node", 1);
+const ofLeader = (description: string, example: number) =>
+  field(z.int().min(0).nullable(), `${description}. Null if a leader is missing or does not report it within a second`, example);
 
 /** Schema of a setting's value. Accepts a string, number or boolean, and converts it to a string. */
 const configValue = z.union([z.string().max(32_768), z.number(), z.boolean()]).transform(String)
@@ -58,7 +61,10 @@ export const TopicSummary = z.object({
   internal: flag("Whether it is an internal topic", false),
   partitionCount: count("Number of partitions"),
   replicationFactor: count("Number of replicas of each partition", 1),
-  sizeBytes: count("Size of its logs on this node, in bytes", 1048576),
+  sizeBytes: ofLeader("Size of one copy of all partitions, in bytes", 1048576),
+  recordCount: ofLeader("Number of readable offsets. Transaction markers and records removed by compaction also count", 3126),
+  underReplicatedCount: count("Number of partitions with a replica that is not in sync", 0),
+  leaderlessCount: count("Number of partitions without a leader", 0),
 }).openapi("TopicSummary");
 
 export const PartitionView = z.object({
@@ -69,27 +75,49 @@ export const PartitionView = z.object({
   inSyncReplicas: field(z.array(nodeId), "Replicas that are in sync with the leader", [1]),
   eligibleReplicas: field(z.array(nodeId), "Replicas that are not in sync, but have all committed records and can become the leader", []),
   offlineReplicas: field(z.array(nodeId), "Replicas on failed nodes, and the replica of this node if its log is offline", []),
-  sizeBytes: field(z.int().min(0).nullable(), "Size of the log on this node, in bytes; null if this node has no replica", 524288),
-  startOffset: field(z.int().min(0).nullable(), "First readable offset; null if this node has no replica", 0),
-  highWatermark: field(z.int().min(0).nullable(), "Offset after the last readable record; null if this node has no replica", 1042),
-  endOffset: field(z.int().min(0).nullable(), "Offset of the next record; null if this node has no replica", 1042),
+  sizeBytes: ofLeader("Size of the leader's log, in bytes", 524288),
+  startOffset: ofLeader("First readable offset", 0),
+  highWatermark: ofLeader("Offset after the last readable record", 1042),
+  endOffset: ofLeader("Offset of the next record", 1042),
+  logs: field(
+    z.array(z.object({
+      node: nodeId,
+      sizeBytes: field(z.int().min(0).nullable(), "Size of the log, in bytes; null if the node does not report it", 524288),
+      endOffset: field(z.int().min(0).nullable(), "Offset after the last record of the log; null if the node does not report it", 1042),
+    })),
+    "The log of each replica, in the order of `replicas`",
+    [],
+  ),
 }).openapi("Partition");
 
-export function topicSummary(topic: TopicImage, { partitions }: Services): z.output<typeof TopicSummary> {
+export function topicSummary(topic: TopicImage, logs: LogStates): z.output<typeof TopicSummary> {
+  const { topicId, partitions } = topic;
+  const leaders = partitions.map(({ partition, leader }) => logs(topicId, partition, leader));
   return {
     name: topic.name,
-    topicId: topic.topicId,
+    topicId,
     internal: topic.internal,
-    partitionCount: topic.partitions.length,
-    replicationFactor: topic.partitions[0]?.replicas.length ?? 0,
-    sizeBytes: topic.partitions.reduce((sum, { partition }) => sum + (partitions.byName(topic.name, partition)?.sizeBytes ?? 0), 0),
+    partitionCount: partitions.length,
+    replicationFactor: partitions[0]?.replicas.length ?? 0,
+    sizeBytes: total(leaders.map((log) => log?.sizeBytes ?? null)),
+    recordCount: total(leaders.map((log) => log === null || log.highWatermark === null ? null : log.highWatermark - log.startOffset)),
+    underReplicatedCount: partitions.filter(({ isr, replicas }) => isr.length < replicas.length).length,
+    leaderlessCount: partitions.filter(({ leader }) => leader === -1).length,
   };
 }
 
-export function partitionView(topic: string, image: PartitionImage, services: Services): z.output<typeof PartitionView> {
-  const { controller, partitions } = services;
-  const log = partitions.byName(topic, image.partition);
-  const offline = log === null ? null : offlineReplica(services, log.topicId, image.partition);
+/** Returns the sum, or null if a part is unknown. */
+const total = (parts: readonly (number | null)[]): number | null =>
+  parts.reduce((sum, part) => sum === null || part === null ? null : sum + part, 0);
+
+export function partitionView(
+  { topicId }: TopicImage,
+  image: PartitionImage,
+  logs: LogStates,
+  services: Services,
+): z.output<typeof PartitionView> {
+  const log = logs(topicId, image.partition, image.leader);
+  const offline = offlineReplica(services, topicId, image.partition);
   return {
     partition: image.partition,
     leader: image.leader === -1 ? null : image.leader,
@@ -97,11 +125,15 @@ export function partitionView(topic: string, image: PartitionImage, services: Se
     replicas: [...image.replicas],
     inSyncReplicas: [...image.isr],
     eligibleReplicas: [...image.elr],
-    offlineReplicas: image.replicas.filter((id) => id === offline || (controller.image.brokers.get(id)?.fenced ?? true)),
+    offlineReplicas: image.replicas.filter((id) => id === offline || (services.controller.image.brokers.get(id)?.fenced ?? true)),
     sizeBytes: log?.sizeBytes ?? null,
-    startOffset: log?.logStartOffset ?? null,
+    startOffset: log?.startOffset ?? null,
     highWatermark: log?.highWatermark ?? null,
-    endOffset: log?.logEndOffset ?? null,
+    endOffset: log?.endOffset ?? null,
+    logs: image.replicas.map((node) => {
+      const { sizeBytes = null, endOffset = null } = logs(topicId, image.partition, node) ?? {};
+      return { node, sizeBytes, endOffset };
+    }),
   };
 }
 

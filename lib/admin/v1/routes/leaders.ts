@@ -2,6 +2,7 @@
 import { z } from "@hono/zod-openapi";
 import type { AdminContext } from "../../context.ts";
 import { onCluster, visibleTopic } from "../access.ts";
+import { logStates } from "../log_states.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery, partitionSortKey } from "../paging.ts";
 import { field, flag, orNull, partitionIndex, topicName } from "../params.ts";
@@ -55,16 +56,21 @@ export function leaderRoutes(api: Api, { services }: AdminContext): void {
     access: "filtered",
     answer: UnderReplicatedPage,
     answers: { 200: "A page of partitions" },
-  }, ({ query, caller }) => {
-    const found = [...controller.image.topics.values()].flatMap(({ name: topic, partitions }) =>
-      partitions.filter(({ isr, replicas }) => isr.length < replicas.length).map((partition) => ({ topic, partition }))
+  }, async ({ query, caller, deadline }) => {
+    const found = [...controller.image.topics.values()].flatMap((image) =>
+      image.partitions.filter(({ isr, replicas }) => isr.length < replicas.length).map((partition) => ({
+        topic: image.name,
+        image,
+        partition,
+      }))
     ).filter(visibleTopic(services.authorizer, caller));
     const { rows, nextCursor } = pageByText(
       found,
       ({ topic, partition }) => partitionSortKey(topic, partition.partition),
       query,
     );
-    const partitions = rows.map(({ topic, partition }) => ({ topic, ...partitionView(topic, partition, services) }));
+    const logs = await logStates(services, [...new Set(rows.map(({ image }) => image))], deadline);
+    const partitions = rows.map(({ topic, image, partition }) => ({ topic, ...partitionView(image, partition, logs, services) }));
     return { status: 200, body: { partitions, nextCursor } };
   });
 

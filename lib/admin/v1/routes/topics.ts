@@ -2,9 +2,10 @@
 import { z } from "@hono/zod-openapi";
 import { invariant } from "../../../io/mod.ts";
 import type { TopicImage } from "../../../state/mod.ts";
-import { type Caller, type Services, topicChanges } from "../../../broker/mod.ts";
+import { type Call, type Services, topicChanges } from "../../../broker/mod.ts";
 import { checkPermission } from "../../denial.ts";
 import { onTopic } from "../access.ts";
+import { type LogStates, logStates } from "../log_states.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByNumber, pageByText, pageQuery, type PageRequest } from "../paging.ts";
 import { booleanParam, field, orNull, topicName, validateOnly } from "../params.ts";
@@ -25,6 +26,7 @@ import {
 
 const TOPICS_AT_ONCE_MAX = 1_000;
 const tag = "topics";
+const emptyLogs: LogStates = () => ({ sizeBytes: 0, startOffset: 0, highWatermark: 0, endOffset: 0 });
 
 const TopicPage = z.object({
   topics: field(z.array(TopicSummary), "Ordered by name", []),
@@ -79,7 +81,7 @@ function listTopicsRoute(api: Api, services: Services): void {
     id: "listTopics",
     tag,
     summary: "List topics",
-    description: "Topics, ordered by name.",
+    description: "Topics with their size and health, ordered by name.",
     query: {
       prefix: z.string().max(249).optional().openapi({ description: "Only names with this prefix", example: "ord" }),
       internal: booleanParam(false, "Includes internal topics"),
@@ -88,13 +90,14 @@ function listTopicsRoute(api: Api, services: Services): void {
     access: "filtered",
     answer: TopicPage,
     answers: { 200: "A page of topics" },
-  }, ({ query: { prefix = "", internal, ...page }, caller }) => {
+  }, async ({ query: { prefix = "", internal, ...page }, caller, deadline }) => {
     const wanted = [...services.controller.image.topics.values()].filter((topic) =>
       topic.name.startsWith(prefix) && (internal || !topic.internal) &&
       services.authorizer.allowsQuietly(caller, "describe", "topic", topic.name)
     );
     const { rows, nextCursor } = pageByText(wanted, ({ name }) => name, page);
-    return { status: 200, body: { topics: rows.map((topic) => topicSummary(topic, services)), nextCursor } };
+    const logs = await logStates(services, rows, deadline);
+    return { status: 200, body: { topics: rows.map((topic) => topicSummary(topic, logs)), nextCursor } };
   });
 }
 
@@ -124,7 +127,7 @@ function createTopicsRoute(api: Api, services: Services): void {
     if (only?.ok === false) throw new Refused(only.error, only.message);
     const results = rows.map((row, at) => ({
       name: body.topics[at]!.name,
-      topic: row.ok ? topicSummary(row.value, services) : null,
+      topic: row.ok ? topicSummary(row.value, emptyLogs) : null,
       problem: row.ok ? null : kafkaProblem(row.error, row.message),
     }));
     const status = rows.some((row) => !row.ok) ? 207 : body.validateOnly ? 200 : 201;
@@ -133,20 +136,26 @@ function createTopicsRoute(api: Api, services: Services): void {
 }
 
 function getTopicRoute(api: Api, services: Services): void {
-  api.add({
-    method: "get",
-    path: "/v1/topics/{topic}",
-    id: "getTopic",
-    tag,
-    summary: "Show a topic",
-    description: "The topic with a page of its partitions: leaders, replicas, sizes and offsets.",
-    params: { topic: topicName },
-    query: pageQuery,
-    access: [onTopic("describe")],
-    answer: Topic,
-    answers: { 200: "The topic" },
-    problems: [404],
-  }, ({ params, query, caller }) => ({ status: 200, body: shown(services, caller, topicNamed(params.topic, services), query) }));
+  api.add(
+    {
+      method: "get",
+      path: "/v1/topics/{topic}",
+      id: "getTopic",
+      tag,
+      summary: "Show a topic",
+      description: "The topic with a page of its partitions: leaders, replicas, sizes and offsets.",
+      params: { topic: topicName },
+      query: pageQuery,
+      access: [onTopic("describe")],
+      answer: Topic,
+      answers: { 200: "The topic" },
+      problems: [404],
+    },
+    async ({ params, query, caller, deadline }) => ({
+      status: 200,
+      body: await shown(services, { caller, deadline }, topicNamed(params.topic, services), query),
+    }),
+  );
 }
 
 function ensureTopicRoute(api: Api, services: Services): void {
@@ -172,7 +181,7 @@ function ensureTopicRoute(api: Api, services: Services): void {
     const existing = services.controller.image.topics.get(params.topic);
     if (existing === undefined) {
       const row = first(await topicChanges(services, caller).createTopics([toNewTopic({ ...body, name: params.topic })], false, deadline));
-      if (row.ok) return { status: 201, body: shown(services, caller, row.value, {}) };
+      if (row.ok) return { status: 201, body: await shown(services, { caller, deadline }, row.value, {}) };
       if (row.error !== "TOPIC_ALREADY_EXISTS") throw new Refused(row.error, row.message);
     }
     // The response reveals the existing topic, and the settings that the request names.
@@ -181,7 +190,7 @@ function ensureTopicRoute(api: Api, services: Services): void {
     const topic = topicNamed(params.topic, services);
     const differences = differing(topic, toNewTopic({ ...body, name: params.topic }));
     if (differences.length > 0) throw new Refused("TOPIC_ALREADY_EXISTS", `Topic "${topic.name}" exists with ${differences.join(" and ")}`);
-    return { status: 200, body: shown(services, caller, topic, {}) };
+    return { status: 200, body: await shown(services, { caller, deadline }, topic, {}) };
   });
 }
 
@@ -213,12 +222,12 @@ function setPartitionCountRoute(api: Api, services: Services): void {
   }, async ({ params, body, caller, deadline }) => {
     const topic = topicNamed(params.topic, services);
     if (topic.partitions.length === body.count && endsWith(topic, body.replicas ?? [])) {
-      return { status: 200, body: shown(services, caller, topic, {}) };
+      return { status: 200, body: await shown(services, { caller, deadline }, topic, {}) };
     }
     const request = { topic: topic.name, totalCount: body.count, assignments: body.replicas ?? null };
     const row = first(await topicChanges(services, caller).createPartitions([request], body.validateOnly, deadline));
     if (!row.ok) throw new Refused(row.error, row.message);
-    return { status: 200, body: shown(services, caller, row.value, {}) };
+    return { status: 200, body: await shown(services, { caller, deadline }, row.value, {}) };
   });
 }
 
@@ -246,12 +255,13 @@ function deleteTopicRoute(api: Api, services: Services): void {
   });
 }
 
-function shown(services: Services, caller: Caller, topic: TopicImage, page: PageRequest) {
+async function shown(services: Services, { caller, deadline }: Call, topic: TopicImage, page: PageRequest) {
   const { rows, nextCursor } = pageByNumber(topic.partitions, ({ partition }) => partition, page);
+  const logs = await logStates(services, [topic], deadline);
   return {
-    ...topicSummary(topic, services),
+    ...topicSummary(topic, logs),
     configs: services.authorizer.allowsQuietly(caller, "describe-configs", "topic", topic.name) ? Object.fromEntries(topic.configs) : {},
-    partitions: rows.map((partition) => partitionView(topic.name, partition, services)),
+    partitions: rows.map((partition) => partitionView(topic, partition, logs, services)),
     nextCursor,
   };
 }

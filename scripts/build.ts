@@ -4,6 +4,7 @@
  */
 import { mkdir, stat } from "node:fs/promises";
 import { precompiledCodecs } from "./build_codecs.ts";
+import { bundledConsole } from "./build_console.ts";
 
 /** The executable must not read `.env` or `bunfig.toml` from the directory in which it is started. */
 const executable = { outfile: "dist/barnabas", autoloadDotenv: false, autoloadBunfig: false };
@@ -11,7 +12,6 @@ const executable = { outfile: "dist/barnabas", autoloadDotenv: false, autoloadBu
 const aheadOfTime = {
   // Keeps every check of an array index, also those that the compiler believes to be unnecessary.
   compile: { ...executable, aot: true, aotHarden: "bounds-checks" },
-  plugins: [precompiledCodecs],
 };
 const justInTime = { compile: executable, bytecode: true, minify: { syntax: true, whitespace: true } };
 
@@ -23,5 +23,6 @@ if (unknown !== undefined) {
 }
 const jit = flags.includes("--jit") || process.platform !== "linux";
 await mkdir("dist", { recursive: true });
-await Bun.build({ entrypoints: ["main.ts"], ...jit ? justInTime : aheadOfTime });
+const plugins = [await bundledConsole(), ...jit ? [] : [precompiledCodecs]];
+await Bun.build({ entrypoints: ["main.ts"], plugins, ...jit ? justInTime : aheadOfTime });
 console.log(`${executable.outfile}: ${((await stat(executable.outfile)).size / 2 ** 20).toFixed(0)} MiB`);

@@ -4,6 +4,7 @@
  */
 import { cp, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join, relative, resolve } from "node:path";
+import { bundledConsole } from "./build_console.ts";
 
 const root = join(import.meta.dir, "..");
 
@@ -58,7 +59,7 @@ async function bundle(directory: string, packages: readonly string[]): Promise<v
   const options = {
     target: "node",
     external: packages.flatMap((name) => [name, `${name}/*`]),
-    plugins: [{
+    plugins: [await bundledConsole(), {
       name: "package",
       setup(build) {
         // Outside of this project, `@std/cli/parse-args` is `deno-std/cli/parse_args.js`.

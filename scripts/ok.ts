@@ -3,6 +3,7 @@ const steps: readonly (readonly [name: string, command: readonly string[]])[] = 
   ["format", ["node_modules/.bin/deno", "fmt", "--check"]],
   ["lint", ["node_modules/.bin/deno", "lint"]],
   ["types", ["node_modules/.bin/tsc", "--noEmit", "-p", "."]],
+  ["types of the console", ["node_modules/.bin/tsc", "--noEmit", "-p", "console"]],
   ["tests", [process.execPath, "test", "--timeout", "60000", "./tests"]],
 ];
 

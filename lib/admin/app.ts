@@ -1,10 +1,11 @@
 /**
- * The HTTP application: health, metrics and version. The `/v1` API is loaded when its first request arrives, because its schemas are large
+ * The HTTP application: the console, health, metrics and version. The `/v1` API is loaded when its first request arrives, because its schemas are large
  * and many nodes never use them.
  */
 import { Hono } from "hono";
 import { stopIfBroken } from "../io/mod.ts";
 import { VERSION } from "../version.ts";
+import { consoleHandler } from "./console.ts";
 import { checkPermission, Denied } from "./denial.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
 import type { App } from "./forwarding.ts";
@@ -28,7 +29,9 @@ export function adminApp(needs: AdminContext): Hono {
     const reasons = needs.readiness.reasons().map(({ message }) => message);
     return reasons.length === 0 ? context.json({ status: "ok" }) : context.json({ status: "unavailable", reasons }, 503);
   });
-  // The routes above are for probes, which have no credentials.
+  const serveConsole = consoleHandler();
+  app.get("/", ({ req }) => serveConsole(req.raw));
+  // The routes above need no credentials: probes have none, and the console has its own login form.
   app.use(identify(needs.services));
   app.get("/metrics", async ({ env }) => {
     // Metrics contain the names of all topics and groups.
@@ -37,7 +40,7 @@ export function adminApp(needs: AdminContext): Hono {
     return new Response(body, { headers: { "content-type": contentType } });
   });
   app.get("/version", (context) => context.json({ name: "barnabas", version: VERSION }));
-  for (const path of ["/", "/v1", "/v1/"]) app.get(path, (context) => context.redirect(DOCS));
+  for (const path of ["/v1", "/v1/"]) app.get(path, (context) => context.redirect(DOCS));
   const paths = [...new Set(app.routes.filter(({ method }) => method === "GET").map(({ path }) => path)), DOCS].filter((path) =>
     !/^\/(?:v1\/?)?$/.test(path)
   ).sort();

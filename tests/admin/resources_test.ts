@@ -409,8 +409,8 @@ describe("the node", () => {
     }
   });
 
-  test("has a self-contained documentation page, and / redirects to it", async () => {
-    const reply = await fetch(base);
+  test("has a self-contained documentation page, and /v1 redirects to it", async () => {
+    const reply = await fetch(`${base}/v1`);
     expect([reply.url, reply.headers.get("content-type")]).toEqual([`${base}/v1/docs`, "text/html; charset=UTF-8"]);
     const page = await reply.text();
     expect(page).toContain("Reset offsets of a group");

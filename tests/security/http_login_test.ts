@@ -36,7 +36,7 @@ describe("logins", () => {
   test("only the probes are open if all Kafka listeners need a login", async () => {
     await using node = await start({ users, settings: { "listener.name.admin.sasl.enabled.mechanisms": "PLAIN" } });
     for (const path of ["/livez", "/readyz"]) expect((await node.ask({}, `GET ${path}`)).status).toBe(200);
-    for (const path of ["/", "/metrics", "/version", "/v1/docs", "/v1/me", "/v1/topics", "/livez/../v1/topics", "/%761/topics", "/other"]) {
+    for (const path of ["/metrics", "/version", "/v1/docs", "/v1/me", "/v1/topics", "/livez/../v1/topics", "/%761/topics", "/other"]) {
       const { status, headers, body } = await node.ask({}, `GET ${path}`);
       expect([path, status, headers.get("www-authenticate")]).toEqual([path, 401, expect.stringContaining("Basic")]);
       expect(body.detail).toContain("curl --user");

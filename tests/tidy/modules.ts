@@ -230,6 +230,7 @@ const INTERFACES =
 /** Files that other modules may import although they are not `mod.ts`, with the reason. */
 const OTHER_ENTRY_POINTS: Readonly<Record<string, string>> = {
   "lib/io/real/process.ts": "arguments, exit and memory of the process; only for entry points",
+  "lib/io/real/console_page.ts": "the page of the web console; loaded on first use",
   "lib/io/real/microtasks.ts": "runs promise continuations; only for the simulator",
   "lib/telemetry/metrics.ts": "large, and therefore loaded on first use",
   "lib/telemetry/contract.ts": "loaded together with metrics.ts",

@@ -1,0 +1,94 @@
+/** Calls the public HTTP API of the node that has served the page. */
+import { signal } from "@preact/signals";
+import { isInteger, isSafeNumber, parse } from "lossless-json";
+import { encodePath, type Query, queryText } from "./router.ts";
+
+const TIMEOUT_MS = 40_000;
+const PAGE_ROWS = 1_000;
+const PAGES_MAX = 200;
+/** Keeps the path prefix of a proxy. */
+const BASE = `${location.origin}${location.pathname.replace(/\/?$/, "/")}v1/`;
+
+/** A 64-bit integer. Values beyond 2^53 are strings of digits. */
+export type Int64 = number | string;
+
+/** The segments of a path below `/v1`, not encoded: `["topics", name]`. */
+export type ApiPath = readonly (string | number)[];
+
+export interface ApiOptions {
+  readonly query?: Query;
+  readonly body?: unknown;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export type Method = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
+
+/** A problem response (RFC 9457). The status is 0 if the node did not respond. */
+export class ApiError extends Error {
+  constructor(readonly status: number, detail: string, readonly kafkaError?: string) {
+    super(detail);
+  }
+}
+
+/** Whether the node has responded to the latest request. */
+export const isReachable = signal(true);
+/** Number of responses with status 401. The shell checks the session after each one. */
+export const loginFailures = signal(0);
+
+export const apiUrl = (path: ApiPath, query: Query = {}): string => BASE + encodePath(path) + queryText(query);
+
+/** Returns the body of a successful response. @throws {ApiError} */
+export async function api<T>(method: Method, path: ApiPath, options: ApiOptions = {}): Promise<T> {
+  const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), ...options.signal ? [options.signal] : []]);
+  const text = await (await apiResponse(method, path, { ...options, signal })).text();
+  // The exact parser is slow, and only long numbers need it.
+  return (/[:,[]-?\d{16}/.test(text) ? parse(text, null, exactNumber) : JSON.parse(text)) as T;
+}
+
+const exactNumber = (digits: string): Int64 => isInteger(digits) && !isSafeNumber(digits) ? digits : Number(digits);
+
+/** Returns the rows of all pages of a list. @param field name of the array in a page. */
+export async function apiList<T>(path: ApiPath, field: string, { query, signal }: ApiOptions = {}): Promise<T[]> {
+  const rows: T[] = [];
+  let cursor: string | null = null;
+  for (let pages = 0; pages < PAGES_MAX; pages++) {
+    const page: Record<string, unknown> = await api("GET", path, { query: { limit: PAGE_ROWS, ...query, cursor }, signal });
+    rows.push(...page[field] as T[]);
+    cursor = page.nextCursor as string | null;
+    if (cursor === null) return rows;
+  }
+  throw new Error(`Cannot show more than ${rows.length} ${field}: use the command line`);
+}
+
+/** Returns a successful response whose body is not yet read, for streams. Only `signal` limits the time. @throws {ApiError} */
+export async function apiResponse(method: Method, path: ApiPath, { query, body, signal }: ApiOptions = {}): Promise<Response> {
+  const dots = path.find((segment) => segment === "." || segment === "..");
+  if (dots !== undefined) throw new ApiError(400, `Cannot use the name "${dots}", because a URL cannot contain it: use the command line`);
+  // With the first header, the node does not make the browser open its own login dialog.
+  const headers = { "x-requested-with": "console", ...body !== undefined && { "content-type": "application/json" } };
+  let response: Response;
+  try {
+    response = await fetch(apiUrl(path, query), {
+      method,
+      headers,
+      body: body === undefined ? null : JSON.stringify(body),
+      signal: signal ?? null,
+    });
+  } catch (error) {
+    if ((error as Error).name === "AbortError") throw error;
+    throw unreachable(method, "The node does not respond");
+  }
+  const isProblem = response.headers.get("content-type") === "application/problem+json";
+  if (response.status >= 502 && !isProblem) throw unreachable(method, `A proxy responds with status ${response.status}`);
+  isReachable.value = true;
+  if (response.ok) return response;
+  if (response.status === 401) loginFailures.value++;
+  if (!isProblem) throw new ApiError(response.status, `Unexpected status ${response.status}: check the proxy in front of the node`);
+  const { detail, kafkaError } = await response.json() as { detail: string; kafkaError?: string };
+  throw new ApiError(response.status, detail, kafkaError);
+}
+
+function unreachable(method: Method, cause: string): ApiError {
+  isReachable.value = false;
+  return new ApiError(0, `${cause}: check that the node runs${method === "GET" ? "" : ". The change may or may not have been made"}`);
+}

@@ -1,0 +1,93 @@
+/** A plot of values over time. The legend shows the values under the pointer, or the latest ones. */
+import "uplot/dist/uPlot.min.css";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import uPlot from "uplot";
+import { formatTime, timeToInput, zoneName } from "./format.ts";
+import { isDark, zone } from "./preferences.ts";
+
+const COLORS = 5;
+
+export interface Series {
+  readonly label: string;
+  /** One value for each time. Null is a gap. */
+  readonly values: readonly (number | null)[];
+}
+
+interface PlotProps {
+  readonly title: string;
+  /** In ascending order. */
+  readonly timesMs: readonly number[];
+  readonly series: readonly Series[];
+  readonly format: (value: number) => string;
+  readonly height?: number;
+}
+
+export function Plot({ title, timesMs, series, format, height = 160 }: PlotProps) {
+  const box = useRef<HTMLDivElement>(null);
+  const plot = useRef<uPlot | null>(null);
+  const [pointed, setPointed] = useState<number | null>(null);
+  const data = [timesMs, ...series.map(({ values }) => values)] as unknown as uPlot.AlignedData;
+  useLayoutEffect(() => {
+    const element = box.current!;
+    const options = { ...appearance(series.length, format), width: element.clientWidth, height };
+    const made = plot.current = new uPlot(
+      { ...options, hooks: { setCursor: [({ cursor }) => setPointed(cursor.idx ?? null)] } },
+      data,
+      element,
+    );
+    const observer = new ResizeObserver(() => made.setSize({ width: element.clientWidth, height }));
+    observer.observe(element);
+    return () => {
+      observer.disconnect();
+      made.destroy();
+    };
+  }, [series.length, isDark.value, zone.value, height]);
+  useLayoutEffect(() => plot.current!.setData(data), [timesMs, series]);
+  const shown = (values: Series["values"]) => (pointed === null ? values.findLast((value) => value !== null) : values[pointed]) ?? null;
+  return (
+    <figure class="plot card">
+      <figcaption>
+        <strong>{title}</strong>
+        <span class="hint">{pointed === null ? zoneName() : formatTime(timesMs[pointed])}</span>
+      </figcaption>
+      <div ref={box} class="canvas" aria-hidden="true" style={{ height: `${height}px` }} />
+      <ul class="legend">
+        {series.map(({ label, values }, index) => (
+          <li key={label} style={{ "--series": `var(--series-${index % COLORS})` }}>
+            {label} <b>{shown(values) === null ? "–" : format(shown(values)!)}</b>
+          </li>
+        ))}
+      </ul>
+    </figure>
+  );
+}
+
+function appearance(seriesCount: number, format: (value: number) => string): Omit<uPlot.Options, "width" | "height"> {
+  const color = (name: string) => getComputedStyle(document.documentElement).getPropertyValue(name);
+  const axis = { stroke: color("--muted"), font: "11px system-ui, sans-serif", ticks: { show: false } };
+  const clock: uPlot.Axis.Values = (_plot, times, _axis, _space, stepMs) =>
+    times.map((ms) => timeToInput(ms).slice(11, stepMs < 60_000 ? 19 : 16));
+  return {
+    ms: 1,
+    legend: { show: false },
+    padding: [8, 20, 0, 0],
+    cursor: { y: false, drag: { x: false, y: false } },
+    scales: { y: { range: (_plot, _min, max) => [0, max > 0 ? max * 1.1 : 1] } },
+    axes: [
+      { ...axis, size: 24, space: 80, grid: { show: false }, values: clock },
+      { ...axis, size: 72, grid: { stroke: color("--border"), width: 1 }, values: (_plot, values) => values.map((value) => format(value)) },
+    ],
+    series: [
+      {},
+      ...Array.from({ length: seriesCount }, (_, index) => {
+        const stroke = color(`--series-${index % COLORS}`);
+        return {
+          stroke,
+          width: 1.5,
+          points: { show: false },
+          ...seriesCount === 1 && { fill: `color-mix(in srgb, ${stroke} 10%, transparent)` },
+        };
+      }),
+    ],
+  };
+}

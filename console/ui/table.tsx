@@ -1,0 +1,109 @@
+/** A sortable table. A long one renders only the visible rows, so all rows have one line and the same height. */
+import type { ComponentChildren } from "preact";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { param, setParams } from "./router.ts";
+
+/** Must equal the height of a row in `style.css`. */
+const ROW_PX = 36;
+const ROWS_RENDERED = 100;
+/** The rendered rows change in steps of this size. */
+const ROWS_STEP = 20;
+const FLEXIBLE_COLUMN_PX = 160;
+
+type SortKey = string | number | bigint | null | undefined;
+
+export interface Column<Row> {
+  readonly label: string;
+  readonly cell: (row: Row) => ComponentChildren;
+  /** Makes the column sortable. */
+  readonly sortBy?: (row: Row) => SortKey;
+  /** Width in pixels. Columns without a width share the remaining space. */
+  readonly width?: number;
+  /** Aligns the column to the right. The first click sorts it in descending order. */
+  readonly isNumeric?: boolean;
+  /** Shows the label only to screen readers, for a column of buttons. */
+  readonly isLabelHidden?: boolean;
+}
+
+interface TableProps<Row> {
+  readonly label: string;
+  readonly rows: readonly Row[];
+  readonly columns: readonly Column<Row>[];
+  readonly keyOf: (row: Row) => string | number;
+  /** Shown instead of a table without rows. */
+  readonly empty: ComponentChildren;
+  /** Name of the URL parameter with the order, if a page has several tables. */
+  readonly sortParam?: string;
+  /** For the mouse. Keyboard users also need a link or button in the row. */
+  readonly onRowClick?: (row: Row) => void;
+  readonly isSelected?: (row: Row) => boolean;
+}
+
+export function Table<Row>({ label, rows, columns, keyOf, empty, sortParam = "sort", onRowClick, isSelected }: TableProps<Row>) {
+  const order = param(sortParam);
+  const sorted = useMemo(() => sortRows(rows, columns, order), [rows, order]);
+  const [step, setStep] = useState(0);
+  const ref = useRef<HTMLDivElement>(null);
+  const measure = () => setStep(Math.floor((ref.current?.scrollTop ?? 0) / ROW_PX / ROWS_STEP));
+  useLayoutEffect(measure, [rows.length]);
+  if (rows.length === 0) return <>{empty}</>;
+  const first = Math.max(0, Math.min((step - 1) * ROWS_STEP, rows.length - ROWS_RENDERED));
+  const visible = sorted.slice(first, first + ROWS_RENDERED);
+  const spacer = (count: number) => count > 0 && <tr aria-hidden="true" style={{ height: `${count * ROW_PX}px` }} />;
+  const minWidth = `${columns.reduce((sum, { width = FLEXIBLE_COLUMN_PX }) => sum + width, 0)}px`;
+  return (
+    <div class="table" ref={ref} tabIndex={0} role="group" aria-label={label} onScroll={measure}>
+      <table aria-label={label} aria-rowcount={rows.length + 1} style={{ minWidth }}>
+        <thead>
+          <tr aria-rowindex={1}>
+            {columns.map((column) => <Heading key={column.label} column={column} order={order} sortParam={sortParam} />)}
+          </tr>
+        </thead>
+        <tbody>
+          {spacer(first)}
+          {visible.map((row, index) => (
+            <tr
+              key={keyOf(row)}
+              aria-rowindex={first + index + 2}
+              class={`${onRowClick ? "clickable" : ""} ${isSelected?.(row) ? "selected" : ""}`}
+              onClick={({ target }) => (target as Element).closest("a, button, input, dialog") ?? onRowClick?.(row)}
+            >
+              {columns.map(({ label, cell, isNumeric }) => <td key={label} class={isNumeric ? "numeric" : ""}>{cell(row)}</td>)}
+            </tr>
+          ))}
+          {spacer(rows.length - first - visible.length)}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+function Heading<Row>({ column, order, sortParam }: { column: Column<Row>; order: string; sortParam: string }) {
+  const { label, sortBy, width, isNumeric, isLabelHidden } = column;
+  const direction = order === label ? "ascending" : order === `-${label}` ? "descending" : undefined;
+  const descends = direction === undefined ? isNumeric : direction === "ascending";
+  return (
+    <th scope="col" class={isNumeric ? "numeric" : ""} aria-sort={direction} style={{ width: width === undefined ? "auto" : `${width}px` }}>
+      {sortBy
+        ? (
+          <button
+            type="button"
+            onClick={() => setParams({ [sortParam]: descends ? `-${label}` : label })}
+          >
+            {label}
+          </button>
+        )
+        : <span class={isLabelHidden ? "visually-hidden" : ""}>{label}</span>}
+    </th>
+  );
+}
+
+/** Sorts by the column that `order` names. Rows without a value come last. */
+function sortRows<Row>(rows: readonly Row[], columns: readonly Column<Row>[], order: string): readonly Row[] {
+  const sortBy = columns.find(({ label }) => label === order.replace(/^-/, ""))?.sortBy;
+  if (sortBy === undefined) return rows;
+  const sign = order.startsWith("-") ? -1 : 1;
+  return rows.map((row) => ({ row, key: sortBy(row) ?? null }))
+    .sort(({ key: a }, { key: b }) => a === b ? 0 : a === null ? 1 : b === null ? -1 : a < b ? -sign : sign)
+    .map(({ row }) => row);
+}

@@ -1,0 +1,66 @@
+/**
+ * Drives the web console in Chromium. All test files of a run share one browser and one cluster, which end with the process:
+ * `bun test --timeout 60000 ./tests/console/*_browser.ts`
+ */
+import axe from "axe-core";
+import { expect } from "bun:test";
+import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
+import { TestCluster } from "../support/cluster.ts";
+
+const WAIT_MS = 20_000;
+
+const shared: { browser?: Promise<Browser>; cluster?: Promise<TestCluster> } = {};
+
+/** Returns a cluster of three nodes without security. Tests use their own names in it, and leave all nodes running. */
+export const sharedCluster = (): Promise<TestCluster> =>
+  shared.cluster ??= TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0" } });
+
+export const consoleUrl = (cluster: TestCluster, node = 1): string => `http://127.0.0.1:${cluster.node(node).adminAddress!.port}/`;
+
+function launch(): Promise<Browser> {
+  const executablePath = Bun.which("chromium") ?? Bun.which("chromium-browser") ?? Bun.which("google-chrome");
+  if (executablePath === null) throw new Error('Cannot test the console: install Chromium, so that "chromium" is on the PATH');
+  return chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic"] });
+}
+
+/** A page that fails the test at the end of `await using`, if a script has thrown or has violated the Content-Security-Policy. */
+export async function openConsole(url: string, options: BrowserContextOptions = {}): Promise<Page> {
+  const browser = await (shared.browser ??= launch());
+  const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, locale: "en-US", timezoneId: "UTC", ...options });
+  context.setDefaultTimeout(WAIT_MS);
+  const page = await context.newPage();
+  const errors: string[] = [];
+  page.on("pageerror", (error) => errors.push(error.stack ?? error.message));
+  page.on(
+    "console",
+    (message) => /Content.Security.Policy|Trusted ?(?:Type|HTML|Script)/i.test(message.text()) && errors.push(message.text()),
+  );
+  page[Symbol.asyncDispose] = async () => {
+    await context.close();
+    expect(errors).toEqual([]);
+  };
+  await page.goto(url);
+  return page;
+}
+
+/** Checks the current view with axe, in both themes. With CONSOLE_SCREENSHOTS=DIRECTORY, also saves pictures of it there. */
+export async function checkView(page: Page, name: string): Promise<void> {
+  if (await page.evaluate("typeof axe") === "undefined") await page.evaluate(axe.source);
+  const directory = process.env.CONSOLE_SCREENSHOTS;
+  // Only the contrast depends on the theme.
+  for (const [theme, rules] of [["dark", { runOnly: ["color-contrast"] }], ["light", {}]] as const) {
+    await page.emulateMedia({ colorScheme: theme });
+    await page.locator(`html[data-theme=${theme}]`).waitFor({ state: "attached" });
+    if (directory) await page.screenshot({ path: `${directory}/${name}-${theme}.png` });
+    const options = JSON.stringify({ ...rules, resultTypes: ["violations"] });
+    const violations = await page.evaluate(
+      `axe.run(${options}).then((result) => result.violations.flatMap(({ id, nodes }) => nodes.map((node) => [id, node.html, node.failureSummary])))`,
+    );
+    expect({ name, theme, violations }).toEqual({ name, theme, violations: [] });
+  }
+  const size = page.viewportSize()!;
+  await page.setViewportSize({ width: 380, height: 800 });
+  if (directory) await page.screenshot({ path: `${directory}/${name}-narrow.png` });
+  expect({ name, width: await page.evaluate("document.documentElement.scrollWidth") }).toEqual({ name, width: 380 });
+  await page.setViewportSize(size);
+}

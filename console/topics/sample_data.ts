@@ -18,7 +18,10 @@ const RETRY_MS = 250;
 
 const CUSTOMERS = ["Frieda", "Olga", "Amalia", "Josef", "Gregor", "Grete", "Karl", "Leni", "Hans", "Pepi", "Artur", "Klara", "Georg"];
 const CITIES = ["Prague", "Vienna", "Berlin", "Zürich", "Trieste", "Kraków", "Lisbon"];
-const PRODUCTS = [["espresso-beans", 1290], ["assam-tea", 750], ["milk-jug", 1800], ["hand-grinder", 6400], ["paper-filters", 390]] as const;
+const PRODUCTS = [["espresso-beans", 1290], ["assam-tea", 750], ["milk-jug", 1800], ["hand-grinder", 6400], [
+  "paper-filters",
+  390,
+]] as const;
 
 /** Returns an item that looks random, but is the same for the same `n`. */
 const pick = <T>(items: readonly T[], n: number): T => items[mix(n) % items.length]!;

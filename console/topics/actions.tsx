@@ -1,0 +1,131 @@
+/** Changes of a topic: add partitions, delete records, delete the topic. */
+import { useState } from "preact/hooks";
+import {
+  api,
+  Confirm,
+  DialogButton,
+  formatBytes,
+  FormDialog,
+  href,
+  may,
+  navigate,
+  Notice,
+  plural,
+  Select,
+  TextField,
+  useForm,
+} from "../ui/mod.ts";
+import type { Topic } from "./model.ts";
+
+interface Props {
+  readonly topic: Topic;
+  readonly onClose: () => void;
+}
+
+export function TopicActions({ topic }: { readonly topic: Topic }) {
+  const mayDelete = may("delete", "topic", topic.name);
+  return (
+    <>
+      {may("alter", "topic", topic.name) && (
+        <DialogButton dialog={(close) => <AddPartitions topic={topic} onClose={close} />}>Add partitions</DialogButton>
+      )}
+      {mayDelete && <DialogButton dialog={(close) => <DeleteRecords topic={topic} onClose={close} />}>Delete records</DialogButton>}
+      {mayDelete && (
+        <DialogButton kind="danger" dialog={(close) => <DeleteTopic topic={topic} onClose={close} />}>Delete topic</DialogButton>
+      )}
+    </>
+  );
+}
+
+function AddPartitions({ topic: { name, partitionCount }, onClose }: Props) {
+  const [count, setCount] = useState(String(partitionCount + 1));
+  const submit = async () => {
+    await api("PUT", ["topics", name, "partitions"], { body: { count: Number(count) } });
+    return `"${name}" now has ${plural(count, "partition")}`;
+  };
+  return (
+    <FormDialog title="Add partitions" action="Add" onSubmit={submit} onClose={onClose}>
+      <TextField
+        label="New number of partitions"
+        type="number"
+        required
+        min={partitionCount + 1}
+        value={count}
+        onChange={setCount}
+        hint={`The topic has ${plural(partitionCount, "partition")}.`}
+      />
+      <Notice tone="warning">
+        Partitions cannot be removed. New records may go to another partition than earlier records with the same key, so consumers may read
+        them out of order.
+      </Notice>
+    </FormDialog>
+  );
+}
+
+function DeleteRecords({ topic, onClose }: Props) {
+  const [form, bind] = useForm({ partition: "all", before: "" });
+  const isAll = form.partition === "all";
+  const chosen = topic.partitions.filter(({ partition }) => isAll || String(partition) === form.partition);
+  const unknown = chosen.find(({ highWatermark }) => highWatermark === null);
+  // The offsets are explicit, so that no record is deleted that the dialog has not counted.
+  const steps = chosen.flatMap(({ partition, startOffset, highWatermark }) => {
+    if (startOffset === null || highWatermark === null) return [];
+    const before = isAll || form.before === "" ? highWatermark : Math.min(Number(form.before), highWatermark);
+    return before > startOffset ? [{ partition, before, count: before - startOffset }] : [];
+  });
+  const count = steps.reduce((sum, { count }) => sum + count, 0);
+  const submit = async () => {
+    for (const [done, { partition, before }] of steps.entries()) {
+      await api("DELETE", ["topics", topic.name, "partitions", partition, "records"], { query: { before } }).catch((error: Error) => {
+        throw done === 0
+          ? error
+          : new Error(`Stopped at partition ${partition}, after deleting records in ${plural(done, "partition")}. ${error.message}`);
+      });
+    }
+    return `Deleted ${plural(count, "record")}`;
+  };
+  const options = [
+    ["all", "All partitions"],
+    ...topic.partitions.map(({ partition }) => [`${partition}`, `Partition ${partition}`] as const),
+  ] as const;
+  return (
+    <FormDialog
+      title="Delete records"
+      action={`Delete ${plural(count, "record")}`}
+      isDestructive
+      canSubmit={count > 0 && !unknown}
+      onSubmit={submit}
+      onClose={onClose}
+    >
+      <div class="fields">
+        <Select label="Partition" options={options} {...bind("partition")} />
+        {!isAll && <TextField label="Before offset" type="number" min={0} placeholder="All records" {...bind("before")} />}
+      </div>
+      {unknown
+        ? <Notice tone="warning">Partition {unknown.partition} is not available. Choose another partition, or try again later.</Notice>
+        : count === 0
+        ? <p>There are no such records.</p>
+        : (
+          <p>
+            This permanently deletes <b>{plural(count, "record")}</b> in {plural(steps.length, "partition")} of{" "}
+            <b>{topic.name}</b>, even if a group has not read them yet.
+          </p>
+        )}
+    </FormDialog>
+  );
+}
+
+function DeleteTopic({ topic: { name, recordCount, sizeBytes }, onClose }: Props) {
+  const submit = async () => {
+    await api("DELETE", ["topics", name]);
+    navigate(href(["topics"]));
+    return `Deleted topic "${name}"`;
+  };
+  return (
+    <Confirm title="Delete topic" action="Delete" typed={name} onSubmit={submit} onClose={onClose}>
+      This permanently deletes <b>{name}</b> with{" "}
+      <b>{recordCount === null ? "all its records" : `${plural(recordCount, "record")} (${formatBytes(sizeBytes)})`}</b>, its settings, and
+      the offsets that groups have committed for it.
+    </Confirm>
+  );
+}

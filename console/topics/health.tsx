@@ -1,0 +1,9 @@
+/** The state of the replicas of a topic. */
+import { Badge, formatCount } from "../ui/mod.ts";
+import type { TopicSummary } from "./model.ts";
+
+export function Health({ topic: { leaderlessCount, underReplicatedCount } }: { readonly topic: TopicSummary }) {
+  if (leaderlessCount > 0) return <Badge tone="bad">{formatCount(leaderlessCount)} without leader</Badge>;
+  if (underReplicatedCount > 0) return <Badge tone="warning">{formatCount(underReplicatedCount)} under-replicated</Badge>;
+  return <Badge tone="good">Healthy</Badge>;
+}

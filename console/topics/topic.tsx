@@ -1,0 +1,61 @@
+/** The page of one topic. */
+import type { ComponentChildren } from "preact";
+import { TopicSettings } from "../settings/settings.tsx";
+import { Await, Badge, Facts, formatBytes, formatCount, href, may, Page, Tabs, useData } from "../ui/mod.ts";
+import { TopicActions } from "./actions.tsx";
+import { Health } from "./health.tsx";
+import { loadTopic, type Topic } from "./model.ts";
+import { Partitions } from "./partitions.tsx";
+
+interface TopicTab {
+  readonly label: string;
+  readonly isOffered: boolean;
+  readonly view: (topic: Topic) => ComponentChildren;
+}
+
+export function TopicPage({ name, tab }: { readonly name: string; readonly tab: string | undefined }) {
+  const loaded = useData((signal) => loadTopic(name, signal), [name]);
+  const topic = loaded.data;
+  const all: readonly TopicTab[] = [
+    { label: "Partitions", isOffered: true, view: (topic) => <Partitions topic={topic} /> },
+    { label: "Settings", isOffered: may("describe-configs", "topic", name), view: () => <TopicSettings topic={name} /> },
+  ];
+  const offered = all.filter(({ isOffered }) => isOffered);
+  const current = offered.find(({ label }) => label.toLowerCase() === tab) ?? offered[0]!;
+  const tabs = offered.map(({ label }) => ({
+    label,
+    href: href(["topics", name, label.toLowerCase()]),
+    isCurrent: label === current.label,
+  }));
+  return (
+    <Page
+      title={name}
+      parent={{ label: "Topics", href: href(["topics"]) }}
+      status={topic && (
+        <>
+          <Health topic={topic} />
+          {topic.internal && <Badge>Internal</Badge>}
+        </>
+      )}
+      actions={topic && !topic.internal && <TopicActions topic={topic} />}
+    >
+      <Await loaded={loaded}>
+        {(topic) => (
+          <>
+            <Facts
+              facts={{
+                Records: formatCount(topic.recordCount),
+                Size: formatBytes(topic.sizeBytes),
+                Partitions: formatCount(topic.partitionCount),
+                Replicas: formatCount(topic.replicationFactor),
+                Id: <span class="mono">{topic.topicId}</span>,
+              }}
+            />
+            <Tabs label="Topic" tabs={tabs} />
+            {current.view(topic)}
+          </>
+        )}
+      </Await>
+    </Page>
+  );
+}

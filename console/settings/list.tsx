@@ -5,7 +5,11 @@ import { type Scope, type Setting, SettingRow } from "./setting.tsx";
 export function SettingList({ settings, scope }: { readonly settings: readonly Setting[]; readonly scope: Scope }) {
   const [search, showsAll] = [param("q").trim().toLowerCase(), param("all") !== ""];
   const rank = ({ source }: Setting) => source === scope.source ? 0 : source === "default" ? 2 : 1;
+  // For Kafka's tools, the node reports some defaults as if they were set for the cluster.
+  const isDefault = ({ value, source, synonyms }: Setting) =>
+    source === "dynamic-default-broker" && source !== scope.source && value === synonyms.find(({ source }) => source === "default")?.value;
   const shown = settings
+    .map((setting) => isDefault(setting) ? { ...setting, source: "default" } : setting)
     .filter(({ noEffect, source }) => showsAll || search !== "" || noEffect === null || source !== "default")
     .filter(({ name, documentation }) => `${name} ${documentation}`.toLowerCase().includes(search))
     .sort((a, b) => rank(a) - rank(b));

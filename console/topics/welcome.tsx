@@ -33,7 +33,7 @@ export function Welcome() {
               Two days in a small shop: the topics <b>orders</b>, <b>payments</b> and{" "}
               <b>page-views</b>, and two consumer groups, one of which is behind.
             </p>
-            <p class="muted">The data takes less than 1 MiB, and you can delete it at any time.</p>
+            <p class="muted">The data takes less than 1 MiB on each node, and you can delete it at any time.</p>
             <div>
               <Button onClick={create} disabled={isBusy}>{isBusy ? "Creating…" : "Create sample data"}</Button>
             </div>

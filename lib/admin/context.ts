@@ -4,6 +4,7 @@ import type { ProcessMeter } from "../io/real/process.ts";
 import type { FollowerLag, VerifyPart } from "../replication/mod.ts";
 import type { LogRing } from "../telemetry/mod.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
+import type { History } from "./history/history.ts";
 import type { DiskSpace } from "./metrics/disk_space.ts";
 import type { LeadershipChanges } from "./metrics/leadership_changes.ts";
 import type { CertificateFacts } from "./diagnosis/facts.ts";
@@ -11,6 +12,7 @@ import type { CertificateFacts } from "./diagnosis/facts.ts";
 export interface AdminDependencies {
   readonly services: Services;
   readonly server: KafkaServer;
+  readonly history: History;
   readonly readiness: Readiness;
   /** Buffer with the latest log lines, or null if log lines are not kept. */
   readonly logs: LogRing | null;

@@ -2,7 +2,7 @@
  * Forwards an HTTP request to the node that has the state for it: a leader, a coordinator, or the broker whose settings it concerns. The
  * request travels like a forwarded Kafka request, with its caller and deadline (docs/decisions/41_one_set_of_operations.md).
  */
-import { type AnyHandler, type Call, checkedByHandler, handler, NO_REPLY, type NodeRequests, type Services } from "../broker/mod.ts";
+import { type AnyHandler, type Call, checkedByHandler, handler, NO_REPLY, type NodeRequests } from "../broker/mod.ts";
 import { api, array, bytes, int16, message, type NodeId, string } from "../protocol/mod.ts";
 import { problemOf } from "./problem.ts";
 import type { RequestEnv } from "./requests_in_progress.ts";
@@ -47,7 +47,7 @@ export async function forwardHttp(
 }
 
 /** Returns the handler that executes forwarded requests. @param load creates the routes. Called for the first request. */
-export function forwardedHttp(load: (services: Services) => Promise<App>): AnyHandler {
+export function forwardedHttp(load: () => Promise<App>): AnyHandler {
   let app: Promise<App> | null = null;
   return handler({
     api: PeerHttp,
@@ -56,14 +56,14 @@ export function forwardedHttp(load: (services: Services) => Promise<App>): AnyHa
     // The deadline of the sender is the limit.
     budgetMs: () => Infinity,
     async handle({ method, pathAndQuery, body }, context) {
-      const { connection, services, deadline } = context;
+      const { connection, deadline } = context;
       if (!connection.isForwarded) {
         context.closeConnection("only other nodes may send this request");
         return NO_REPLY;
       }
       const content = body.length === 0 ? {} : { body: decode(body), headers: { "content-type": "application/json" } };
       const request = new Request(`http://localhost${decode(pathAndQuery)}`, { method, ...content });
-      app ??= load(services);
+      app ??= load();
       return await encoded(await (await app).fetch(request, { isLate: false, caller: connection, forwardedUntil: deadline }));
     },
     refuse: (_request, _error, detail) => ({

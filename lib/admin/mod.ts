@@ -8,6 +8,7 @@ import { type ProcessMeter, processMeter } from "../io/real/process.ts";
 import type { AdminDependencies } from "./context.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
 import { type App, forwardedHttp } from "./forwarding.ts";
+import { History } from "./history/history.ts";
 import { DiskSpace } from "./metrics/disk_space.ts";
 import { LeadershipChanges } from "./metrics/leadership_changes.ts";
 import { problem } from "./problem.ts";
@@ -15,7 +16,7 @@ import { type RequestEnv, RequestsInProgress } from "./requests_in_progress.ts";
 
 export { FactCollector } from "./diagnosis/fact_collector.ts";
 export type { CertificateFacts } from "./diagnosis/facts.ts";
-export type { ProcessMeter };
+export { History, type ProcessMeter };
 
 const CONNECTIONS_MAX = 1_000;
 /** Maximum share of the file descriptors for HTTP connections. A node that cannot open a file must stop (HAZARDS X1). */
@@ -24,7 +25,7 @@ const SOCKET_SHARE = 0.04;
 const connectionsMax = ({ net }: Io): number => Math.min(CONNECTIONS_MAX, Math.ceil((net.socketsMax ?? Infinity) * SOCKET_SHARE));
 
 /** Returns the handler for the HTTP requests that other nodes forward to this one. It also works if this node has no HTTP listener. */
-export const forwardedHttpHandler = () => forwardedHttp(async (services) => (await import("./v1/app.ts")).forwardedApp(services));
+export const forwardedHttpHandler = (history: History) => forwardedHttp(async () => (await import("./v1/app.ts")).forwardedApp(history));
 
 export interface AdminNode {
   readonly address: Address;

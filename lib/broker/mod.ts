@@ -41,3 +41,4 @@ export { TransactionPartitions } from "./produce/transaction_partitions.ts";
 export { type ListenerTls, unmappedSubject } from "./connections/listener_tls.ts";
 export { Quotas } from "./quotas/quotas.ts";
 export { topicChanges } from "./quotas/topic_changes.ts";
+export { Traffic } from "./traffic.ts";

@@ -19,6 +19,7 @@ import type { PendingFailovers } from "./metadata/pending_failovers.ts";
 import type { StoppedBrokers } from "./metadata/stopped_brokers.ts";
 import type { TransactionPartitions } from "./produce/transaction_partitions.ts";
 import type { Quotas } from "./quotas/quotas.ts";
+import type { Traffic } from "./traffic.ts";
 
 export interface Services {
   readonly io: Io;
@@ -30,6 +31,7 @@ export interface Services {
   readonly controller: Controller;
   readonly authorizer: Authorizer;
   readonly quotas: Quotas;
+  readonly traffic: Traffic;
   readonly logins: Logins;
   readonly partitions: Partitions;
   readonly storage: Storage;

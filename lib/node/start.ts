@@ -2,7 +2,7 @@
  * The composition root. Builds the modules from settings and an `Io`, starts them in order and stops them in reverse order. All other logic
  * belongs in the modules.
  */
-import { type AdminNode, FactCollector, forwardedHttpHandler, openAdmin, type ProcessMeter } from "../admin/mod.ts";
+import { type AdminNode, FactCollector, forwardedHttpHandler, History, openAdmin, type ProcessMeter } from "../admin/mod.ts";
 import {
   AdvertisedCheck,
   Authorizer,
@@ -26,6 +26,7 @@ import {
   remoteMarkers,
   type Services,
   StoppedBrokers,
+  Traffic,
   TransactionPartitions,
 } from "../broker/mod.ts";
 import {
@@ -85,6 +86,8 @@ export interface NodeOptions {
   readonly tuning?: NodeTuning;
   /** Signal that aborts startup while the node waits for the rest of the cluster. `startNode` then throws `StartInterrupted`. */
   readonly interrupted?: AbortSignal;
+  /** Whether to sample the last hour for the HTTP API. Default: true. */
+  readonly keepsHistory?: boolean;
 }
 
 /** Internal sizes that are not settings. The simulator sets them very low, so that rare cases happen often. */
@@ -129,6 +132,9 @@ export class RunningNode {
 
   get controller(): NodeController {
     return this.#parts.controller;
+  }
+  get history(): History {
+    return this.#parts.history;
   }
   /** Whether `/readyz` reports success. */
   get isReady(): boolean {
@@ -182,7 +188,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     const core = { storage, links, controller, replicas };
     const coordinators = startCoordinators(context, core);
     const broker = createBroker(context, core, coordinators);
-    const { services, forwarding } = broker;
+    const { services, forwarding, history } = broker;
     const { server, forwardingListeners } = createServer(context, broker, links);
     await attempt.unlessInterrupted(createFirstUser(context.io, controller, context.settings, attempt.deadline));
     const listeners = await listen(context, server);
@@ -200,6 +206,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
       server,
       listeners,
       admin,
+      history,
       readiness,
       tls: context.tls,
     };
@@ -377,6 +384,7 @@ function createBroker(context: StartContext, { storage, links, controller, repli
     controller,
     authorizer: new Authorizer(io.clock, controller, settings),
     quotas: new Quotas(io.clock, controller, settings),
+    traffic: new Traffic(),
     logins: new Logins(io, config, controller),
     partitions: replicas,
     storage,
@@ -394,9 +402,10 @@ function createBroker(context: StartContext, { storage, links, controller, repli
     execute: (...request) => execute(...request),
   };
   const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
-  const handlers = guarded(forwarding?.wrap([...HANDLERS, forwardedHttpHandler()]) ?? HANDLERS, services.authorizer);
+  const history = new History(services);
+  const handlers = guarded(forwarding?.wrap([...HANDLERS, forwardedHttpHandler(history)]) ?? HANDLERS, services.authorizer);
   const execute = inProcess(services, handlers);
-  return { services, forwarding, handlers };
+  return { services, forwarding, handlers, history };
 }
 
 /** Creates the server for Kafka's protocol. It executes forwarded requests at once, but does not listen for clients yet. */
@@ -458,12 +467,15 @@ async function createBootTopics({ settings, voters, topics = [], attempt }: Star
 }
 
 /** Opens the whole HTTP API, and reports the node as ready. */
-function beginServing({ nodeId, logs = null }: StartContext, parts: NodeParts & Core, facts: FactCollector): void {
-  const { services, storage, links, server, listeners, admin, readiness } = parts;
+function beginServing({ nodeId, logs = null, keepsHistory = true }: StartContext, parts: NodeParts & Core, facts: FactCollector): void {
+  const { services, storage, links, server, listeners, admin, history, readiness } = parts;
   const certificates = () => parts.tls.certificates();
   facts.started({ services, server, readiness, listeners, certificates });
+  // In a cluster, the HTTP API of another node may ask for the history.
+  if (keepsHistory && (admin !== null || links !== null)) history.start(server);
   admin?.serve({
     services,
+    history,
     server,
     readiness,
     logs,

@@ -1,5 +1,5 @@
 /** Stops a node. Other nodes take over its partitions first, so that producers hardly notice. */
-import type { AdminNode } from "../admin/mod.ts";
+import type { AdminNode, History } from "../admin/mod.ts";
 import type { Forwarding, KafkaServer, Readiness, Services } from "../broker/mod.ts";
 import type { Listener } from "../config/mod.ts";
 import type { Membership, NodeController } from "../controller/mod.ts";
@@ -32,6 +32,7 @@ export interface NodeParts {
   readonly server: KafkaServer;
   readonly listeners: readonly BoundListener[];
   readonly admin: AdminNode | null;
+  readonly history: History;
   readonly readiness: Readiness;
   readonly tls: NodeTls;
 }
@@ -61,6 +62,7 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
   const { services, storage, controller, links, membership, replicas, admin, readiness } = parts;
   const { deadlines, timers } = services.io;
   readiness.phase = "draining";
+  parts.history.stop();
   const shutdownDelayMs = toNumberOrInfinity(services.settings.shutdownDelayMs);
   // Waits until load balancers have detected at `/readyz` that this node is stopping, before it refuses connections.
   if (shutdownDelayMs > 0) await new Promise<void>((resolve) => timers.after(shutdownDelayMs, resolve));

@@ -19,6 +19,7 @@ const ofTransaction = (operation: AclOperation, name = "writer"): Need => [opera
 
 const SET = { set: { "metrics.topics.max": "7" } };
 const TO_START = { to: { kind: "earliest" } };
+const HANGING = { topic: "tea", partition: 0, producerId: 7, startOffset: 0 };
 const BOB_READS = { principal: "User:bob", operation: "read", resourceType: "topic", resourceName: "tea" };
 
 /** Each operation with a request that succeeds in this order, and the permissions of its Kafka equivalent. */
@@ -28,6 +29,9 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   getBroker: ["GET /v1/brokers/2", [ofCluster("describe")]],
   getQuorum: ["GET /v1/quorum", [ofCluster("describe")]],
   getDiagnosis: ["GET /v1/diagnosis", [ofCluster("describe")]],
+  getHistory: ["GET /v1/history", [ofCluster("describe")]],
+  listHangingTransactions: ["GET /v1/hanging-transactions", [ofCluster("describe")]],
+  abortHangingTransaction: ["POST /v1/hanging-transactions/abort", [ofCluster("alter")], HANGING],
   listLogDirs: ["GET /v1/log-dirs", [ofCluster("describe")]],
   listConnections: ["GET /v1/connections", [ofCluster("describe")]],
   getLogs: ["GET /v1/logs", [ofCluster("alter")]],
@@ -43,6 +47,7 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   listProducers: ["GET /v1/topics/tea/partitions/0/producers", [ofTopic("read")]],
   deleteRecords: ["DELETE /v1/topics/tea/partitions/0/records?before=0", [ofTopic("delete")]],
   getGroup: ["GET /v1/groups/readers", [ofGroup("describe")]],
+  getGroupHistory: ["GET /v1/groups/readers/history", [ofGroup("describe")]],
   listGroupOffsets: ["GET /v1/groups/readers/offsets", [ofGroup("describe")]],
   resetGroupOffsets: ["POST /v1/groups/old/offsets/reset", [ofGroup("read", "old"), ofTopic("read")], {
     ...TO_START,
@@ -69,7 +74,7 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   changeQuota: ["PATCH /v1/quotas", [ofCluster("alter-configs")], { user: "bob", producer_byte_rate: 1000 }],
 };
 /** Operations that every user may call. The tests of lists cover them. */
-const WITHOUT_RULE = ["getMe", "listGroups", "listTopics", "listTransactions", "listUnderReplicatedPartitions"];
+const WITHOUT_RULE = ["getMe", "listGroups", "listGroupLags", "listTopics", "listTransactions", "listUnderReplicatedPartitions"];
 
 let cluster: TestCluster;
 const portOf = (node: number) => cluster.node(node).adminAddress!.port;
@@ -170,6 +175,11 @@ test("lists and details omit what the caller may not describe", async () => {
   await grant([ofTopic("read"), ofGroup("read"), ofTransaction("write")]);
   expect(await listed("topics")).toMatchObject([{ name: "tea" }]);
   expect(await listed("groups")).toMatchObject([{ groupId: "readers" }]);
+  expect((await as("alice", "GET /v1/group-lags")).body.groups).toMatchObject([{ groupId: "readers", topics: ["tea"] }]);
+  expect((await as("alice", "GET /v1/group-lags?topic=secret")).body.groups).toEqual([]);
+  for (const id of cluster.ids) await cluster.node(id).history.sample();
+  expect((await as("admin", "GET /v1/groups/readers/history")).body.points).not.toEqual([]);
+  expect((await as("alice", "GET /v1/groups/readers/history")).body.points).toEqual([]);
   expect(await listed("transactions")).toMatchObject([{ transactionalId: "writer" }]);
   expect((await as("alice", "GET /v1/groups/readers/offsets")).body.offsets).toMatchObject([{ topic: "tea" }]);
   expect((await as("alice", "GET /v1/topics/tea")).body.configs).toEqual({});

@@ -20,6 +20,7 @@ import {
   sampleOf,
   type TransactionFacts,
 } from "./facts.ts";
+import { idleTransactions } from "./idle_transactions.ts";
 
 export interface BrokerParts {
   readonly services: Services;
@@ -69,7 +70,7 @@ export class BrokerFactsReader {
       unrepairedRecords: damagedRecords(services, "waiting"),
       unloadableGroups: problemsIn(OFFSETS_TOPIC, groups.stats().loadFailures),
       unloadableTransactions: problemsIn(TRANSACTIONS_TOPIC, transactions.stats().loadFailures),
-      transactions: { idle: idleTransactions(services), ...coordinatedTransactions(services) },
+      transactions: { idle: idleFacts(services), ...coordinatedTransactions(services) },
       listeners: listenerFacts(this.#parts),
       certificates: this.#parts.certificates(),
       hasServedRecords: server.stats.apis.some(({ name, requests }) => (name === "Produce" || name === "Fetch") && requests.some(Boolean)),
@@ -99,19 +100,9 @@ function damagedRecords({ storage, controller }: Services, wanted: "lost" | "wai
   return sampleOf([...problems.values()]);
 }
 
-function idleTransactions({ storage, controller, nodeId, io }: Services): TransactionFacts["idle"] {
-  const idleSince = io.clock.wall() - IDLE_TRANSACTION_MS;
-  const idle = [];
-  // Reads the logs, because `partitions.all()` would open all postponed partitions at once.
-  for (const log of storage.logs()) {
-    if (log.offlineReason !== null || log.firstUnstableOffset === log.logEndOffset) continue;
-    const topic = controller.image.topicById(log.topicId);
-    if (topic?.partitions[log.partition]?.leader !== nodeId) continue;
-    for (const { producerId, currentTxnStartOffset, lastTimestamp } of log.producers()) {
-      if (currentTxnStartOffset >= 0 && lastTimestamp < idleSince) idle.push({ partition: `${topic.name}:${log.partition}`, producerId });
-    }
-  }
-  return idle.slice(0, TRANSACTIONS_MAX);
+function idleFacts(services: Services): TransactionFacts["idle"] {
+  return idleTransactions(services, IDLE_TRANSACTION_MS).slice(0, TRANSACTIONS_MAX)
+    .map(({ topic, partition, producerId }) => ({ partition: `${topic}:${partition}`, producerId }));
 }
 
 function coordinatedTransactions({ transactions, io }: Services): Omit<TransactionFacts, "idle"> {

@@ -7,6 +7,7 @@ import { VERSION } from "../../version.ts";
 import type { AdminContext } from "../context.ts";
 import { Denied } from "../denial.ts";
 import type { App } from "../forwarding.ts";
+import type { History } from "../history/history.ts";
 import { problem } from "../problem.ts";
 import { docsPage } from "./docs_page.ts";
 import { IdempotencyKeys } from "./idempotency.ts";
@@ -17,7 +18,10 @@ import { aclRoutes } from "./routes/acls.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
 import { configRoutes } from "./routes/configs.ts";
 import { diagnosisRoutes } from "./routes/diagnosis.ts";
+import { groupHistories, groupLagRoutes, groupLags } from "./routes/group_lags.ts";
 import { groupRoutes } from "./routes/groups.ts";
+import { hangingTransactionRoutes, openTransactions } from "./routes/hanging_transactions.ts";
+import { historyRoutes, nodeReports } from "./routes/history.ts";
 import { leaderRoutes } from "./routes/leaders.ts";
 import { logRoutes } from "./routes/logs.ts";
 import { nodeRoutes } from "./routes/node.ts";
@@ -74,7 +78,10 @@ export function v1App(context: AdminContext): App {
   topicRoutes(api, context.services);
   partitionRoutes(api, context.services);
   recordRoutes(api, context.services);
-  groupRoutes(api, context.services);
+  groupRoutes(api, context.history);
+  groupLagRoutes(api, context.history);
+  hangingTransactionRoutes(api, context.history);
+  historyRoutes(api, context.history);
   transactionRoutes(api, context.services);
   configRoutes(api, context.services);
   userRoutes(api, context.services);
@@ -99,10 +106,14 @@ export function v1App(context: AdminContext): App {
 }
 
 /** Returns the operations that other nodes may forward to this one. */
-export function forwardedApp(services: Services): App {
+export function forwardedApp(history: History): App {
+  const { services } = history;
   const api = apiOf(services);
-  for (const add of [partitionRoutes, recordRoutes, groupRoutes, transactionRoutes, configRoutes]) add(api, services);
+  for (const add of [partitionRoutes, recordRoutes, transactionRoutes, configRoutes]) add(api, services);
   logStatesRoute(api.app, services);
+  groupRoutes(api, history);
+  groupLagRoutes(api, history);
+  for (const query of [nodeReports, groupLags, groupHistories, openTransactions]) query.serve(api, history);
   return api.app;
 }
 

@@ -8,6 +8,7 @@ import { type FetchRequest, type KafkaErrorName, ZERO_UUID } from "../../protoco
 import type { Partition, PartitionRead, Reader } from "../../replication/types.ts";
 import type { EpochEnd } from "../../storage/types.ts";
 import { forEachBatch, lastOffsetOf } from "../../protocol/records/mod.ts";
+import { type Caller, NODE_CALLER } from "../call.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
 import type { FetchOutcome, FetchTarget } from "./fetch_session.ts";
 import { type Leadership, leadershipOf } from "../operations/leadership.ts";
@@ -164,6 +165,15 @@ export function nextOffsetOf({ target, chunks }: FetchRow): number {
   let next = target.fetchOffset;
   for (const chunk of chunks) forEachBatch(chunk, (at) => next = lastOffsetOf(chunk, at) + 1);
   return next;
+}
+
+/** Adds fetched records to the traffic. Counts offsets as records. Ignores the reads with which a node finds the age of a record. */
+export function countFetched(rows: readonly FetchRow[], { traffic }: Services, { principal }: Caller): void {
+  for (const row of rows) {
+    if (row.byteLength === 0 || principal === NODE_CALLER.principal) continue;
+    traffic.bytesOut += row.byteLength;
+    traffic.recordsOut += nextOffsetOf(row) - row.target.fetchOffset;
+  }
 }
 
 function isUrgent(row: FetchRow): boolean {

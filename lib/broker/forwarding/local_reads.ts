@@ -5,7 +5,7 @@
  * The response has the leader's offsets and errors, and the local records only if the leader has reported no problem.
  */
 import { errorCode, type FetchRequest, type FetchResponse } from "../../protocol/mod.ts";
-import { type FetchCandidate, type FetchRow, hasMore, readerOf, replicaOf, WITHOUT_RECORDS } from "../fetch/fetch_read.ts";
+import { countFetched, type FetchCandidate, type FetchRow, hasMore, readerOf, replicaOf, WITHOUT_RECORDS } from "../fetch/fetch_read.ts";
 import type { FetchTarget } from "../fetch/fetch_session.ts";
 import type { RequestContext } from "../handler.ts";
 import { canRead, isReadable, ReplicaReader } from "./replica_reader.ts";
@@ -82,6 +82,7 @@ export async function readLocally(
   }
   if (candidates.some(({ partition }) => !partition.isLeader)) io.coveragePoint("forwarding.follower_read");
   for (const bufferRef of result.bufferRefs) context.holdUntilSent(bufferRef);
+  countFetched(result.rows.filter(isValid), context.services, context.connection);
   replicas.readAheadAfter(plan, result, context);
   return reads;
 }

@@ -23,6 +23,7 @@ import {
 import type { Reader } from "../../replication/types.ts";
 import type { WatchedPartition } from "../fetch/delayed_fetches.ts";
 import {
+  countFetched,
   emptyResult,
   errorRow,
   type FetchCandidate,
@@ -70,6 +71,7 @@ export const fetch = handler<FetchRequest, FetchResponse>({
     const minBytes = unknown.some(({ error }) => error === "NOT_LEADER_OR_FOLLOWER") ? 0 : request.minBytes;
     const result = candidates.length === 0 ? null : await fetchRecords(request, minBytes, candidates, context);
     const read = await confirmed(result?.rows ?? [], context);
+    countFetched(read, services, context.connection);
     const { error, sessionId, rows } = fetch.complete([...read, ...unknown, ...denied]);
     if (result !== null) { for (const bufferRef of result.bufferRefs) context.holdUntilSent(bufferRef); }
     return response(error, sessionId, rows, context);

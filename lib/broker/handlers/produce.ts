@@ -160,6 +160,8 @@ function appendTopic(
       currentLeader: NO_LEADER,
     };
     rows[at] = row;
+    services.traffic.bytesIn += records!.byteLength;
+    if (result.baseOffset >= 0) services.traffic.recordsIn += result.lastOffset - result.baseOffset + 1;
     if (acks === 0) context.unansweredAppends.add(partition!, result.lastOffset, until);
     else pending.waitFor(row, topic, partition!, result.lastOffset, acks, until);
   }

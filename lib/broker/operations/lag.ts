@@ -50,6 +50,7 @@ export async function withLag(services: Services, rows: readonly Committed[], ca
 /**
  * Looks up the offset for `timestamp` (or `EARLIEST` or `LATEST`) in each partition. Each leader gets a request of its own, so that a
  * silent leader causes errors only for its own partitions.
+ * @param isCommittedOnly whether the partitions end at their last stable offset.
  * @returns the offsets in the order of `partitions`, with -1 where no record matches.
  */
 export async function leaderOffsets(
@@ -57,6 +58,7 @@ export async function leaderOffsets(
   partitions: readonly PartitionName[],
   timestamp: Int64,
   call: Call,
+  isCommittedOnly = false,
 ): Promise<readonly Row<number>[]> {
   const rows = new Map<string, Row<number>>();
   const led: (PartitionName & { readonly node: NodeId })[] = [];
@@ -72,7 +74,7 @@ export async function leaderOffsets(
       partitions: own.map(({ partition }) => ({ partitionIndex: partition, currentLeaderEpoch: -1, timestamp })),
     }));
     try {
-      const request = { replicaId: -1, isolationLevel: 0, topics, timeoutMs: 0 };
+      const request = { replicaId: -1, isolationLevel: isCommittedOnly ? 1 : 0, topics, timeoutMs: 0 };
       const found = await services.execute(ListOffsets, LIST_OFFSETS_VERSION, request, call, ({ topics }) => topics);
       for (const { name: topic, partitions } of found) {
         for (const { partitionIndex: partition, errorCode, offset = -1 } of partitions) {

@@ -100,6 +100,8 @@ export class SupervisedNode {
       inMemory: false,
       meter: NO_METER,
       tuning: this.#tuning,
+      // No workload reads the history, and its timer would change the course of every recorded seed.
+      keepsHistory: false,
     }).then(
       (node) => {
         if (process !== this.machine.process) return;

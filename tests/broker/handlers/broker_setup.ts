@@ -1,4 +1,5 @@
 /** The services and request contexts of a broker whose disk and clock the test controls. */
+import { Traffic } from "../../../lib/broker/traffic.ts";
 import { FetchBudget } from "../../../lib/broker/fetch/fetch_budget.ts";
 import { DelayedFetches } from "../../../lib/broker/fetch/delayed_fetches.ts";
 import { FETCH_SESSION_LIMITS, FetchSessions } from "../../../lib/broker/fetch/fetch_session.ts";
@@ -78,6 +79,7 @@ export class TestBroker {
       partitions: this.replicaSet,
       storage: this.storage,
       fetchSessions: new FetchSessions(this.time, random, FETCH_SESSION_LIMITS),
+      traffic: new Traffic(),
       fetchBudget: new FetchBudget(this.time.deadlines, fetchBudgetBytes),
       delayedFetches: new DelayedFetches(this.time.deadlines),
     } as unknown as Services;

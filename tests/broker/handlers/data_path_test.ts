@@ -1,5 +1,6 @@
 /** Tests produce and fetch with real sockets and the real storage on an in-memory disk. */
 import { expect, test } from "bun:test";
+import { Traffic } from "../../../lib/broker/traffic.ts";
 import { FetchBudget } from "../../../lib/broker/fetch/fetch_budget.ts";
 import { DelayedFetches } from "../../../lib/broker/fetch/delayed_fetches.ts";
 import { FetchSessions } from "../../../lib/broker/fetch/fetch_session.ts";
@@ -63,6 +64,7 @@ class DataPort implements AsyncDisposable {
       storage,
       authorizer: NO_ACLS,
       fetchSessions: new FetchSessions(io.clock, io.random("fetch.session")),
+      traffic: new Traffic(),
       fetchBudget: new FetchBudget(io.deadlines),
       delayedFetches: new DelayedFetches(io.deadlines),
     } as unknown as Services;

@@ -1,4 +1,5 @@
 /** Calls the group handlers with a real coordinator on a simulated clock. Requests and responses pass through the codecs of their version. */
+import { Traffic } from "../../../lib/broker/traffic.ts";
 import type { Handler, RequestContext } from "../../../lib/broker/handler.ts";
 import type { Services } from "../../../lib/broker/services.ts";
 import { TransactionPartitions } from "../../../lib/broker/produce/transaction_partitions.ts";
@@ -49,6 +50,7 @@ export class GroupClient {
       transactionPartitions,
       markers,
       authorizer: NO_ACLS,
+      traffic: new Traffic(),
       controller,
       io,
       settings,

@@ -49,8 +49,12 @@ function isThere(services: Services, groupId: string, error: KafkaErrorName): bo
 export async function groupOf(services: Services, groupId: string, deadline: Deadline): Promise<ShownGroup | null> {
   const stored = { topic: OFFSETS_TOPIC, partition: services.groups.partitionFor(groupId) };
   await confirmCoordinator(services, `group "${groupId}"`, stored, deadline);
-  const { error, group } = services.groups.describe(groupId);
-  if (!isThere(services, groupId, error)) return null;
+  return isThere(services, groupId, services.groups.describe(groupId).error) ? localGroup(services, groupId) : null;
+}
+
+/** Returns the group as this node knows it, or null. Does not check that this node is still its coordinator. */
+export function localGroup(services: Services, groupId: string): ShownGroup | null {
+  const { group } = services.groups.describe(groupId);
   if (group === null) return consumerGroupOf(services, groupId);
   const { state, protocolType, protocolName: protocol } = group;
   const members = group.members.map((member) => ({ ...member, assignment: assignedPartitions(member.assignment) }));

@@ -1,8 +1,9 @@
 /** Operations on consumer groups: list, show, delete, and reset offsets. */
 import { errorName, int64ToJson, ListGroups, totalLag } from "../../../protocol/mod.ts";
 import { z } from "@hono/zod-openapi";
-import { type Services, withLag } from "../../../broker/mod.ts";
+import { LATEST, leaderOffsets, type Services, withLag } from "../../../broker/mod.ts";
 import { checkPermission } from "../../denial.ts";
+import { type LagSources, positionsOf } from "../../lag/positions.ts";
 import { committedOf, groupNamed, groupOf } from "../groups/committed.ts";
 import { applyReset, hasMembers, planReset } from "../groups/reset.ts";
 import { onGroup, visibleTopic } from "../access.ts";
@@ -34,7 +35,13 @@ const STATES = ["Empty", "PreparingRebalance", "CompletingRebalance", "Assigning
 const state = field(z.enum(STATES), "State of the group. Its members consume records only in `Stable`", "Stable");
 const partitions = field(z.array(partitionIndex), "Indexes of partitions", [0, 1]);
 
-const Group = z.object({
+export const lagMs = field(
+  z.int().min(0).nullable(),
+  "Age of the oldest unread record by its timestamp. 0 if all records are read, however old they are; null if unknown",
+  1500,
+);
+
+export const Group = z.object({
   groupId,
   state,
   protocolType: text("`consumer` for consumers; empty for a group that only keeps offsets", "consumer"),
@@ -78,6 +85,9 @@ const GroupOffsets = z.object({
       committedAtMs: count("Time of the commit, in milliseconds since 1970", 1760000000000),
       endOffset: field(z.int().min(0).nullable(), "High watermark of the partition; null if its leader is not available", 1084),
       lag: field(z.int().min(0).nullable(), "Number of unread records; null if the end is unknown", 42),
+      lagMs,
+      startOffset: field(z.int().min(0).nullable(), "First offset of the partition; null if its leader is not available", 0),
+      lastStableOffset: field(z.int().min(0).nullable(), "End for `read_committed`; null if the leader is not available", 1084),
     })),
     "Ordered by topic and partition",
     [],
@@ -143,11 +153,12 @@ const ResetResult = z.object({
 const DeletedOffsets = z.object({ groupId, topic: topicName, partitions }).openapi("DeletedOffsets");
 const DeletedGroup = z.object({ groupId }).openapi("DeletedGroup");
 
-export function groupRoutes(api: Api, services: Services): void {
+export function groupRoutes(api: Api, sources: LagSources): void {
+  const { services } = sources;
   listGroupsRoute(api, services);
   getGroupRoute(api, services);
   deleteGroupRoute(api, services);
-  listGroupOffsetsRoute(api, services);
+  listGroupOffsetsRoute(api, sources);
   deleteGroupOffsetsRoute(api, services);
   resetGroupOffsetsRoute(api, services);
 }
@@ -247,7 +258,8 @@ function deleteGroupRoute(api: Api, services: Services): void {
   });
 }
 
-function listGroupOffsetsRoute(api: Api, services: Services): void {
+function listGroupOffsetsRoute(api: Api, sources: LagSources): void {
+  const { services } = sources;
   api.add({
     method: "get",
     path: "/v1/groups/{group}/offsets",
@@ -268,8 +280,12 @@ function listGroupOffsetsRoute(api: Api, services: Services): void {
     const { groupId } = await groupNamed(services, params.group, deadline);
     const all = (await committedOf(services, groupId, { caller, deadline })).filter((row) => topic === undefined || row.topic === topic);
     const { rows, nextCursor } = pageByText(all, (row) => partitionSortKey(row.topic, row.partition), page);
-    const lags = await withLag(services, rows, { caller, deadline: shortWait(services.io, deadline) });
-    const offsets = lags.map(({ topic, partition, committed, endOffset, lag }) => ({
+    const lookup = { caller, deadline: shortWait(services.io, deadline) };
+    const [[positions], stable] = await Promise.all([
+      positionsOf(sources, [rows], rows.length, lookup),
+      leaderOffsets(services, rows, LATEST, lookup, true),
+    ]);
+    const offsets = positions!.map(({ topic, partition, committed, startOffset, endOffset, lag, lagMs }, at) => ({
       topic,
       partition,
       committedOffset: int64ToJson(committed.offset),
@@ -278,6 +294,9 @@ function listGroupOffsetsRoute(api: Api, services: Services): void {
       committedAtMs: committed.commitTimestampMs,
       endOffset,
       lag,
+      lagMs,
+      startOffset,
+      lastStableOffset: stable[at]!.ok ? stable[at]!.value : null,
     }));
     return { status: 200, body: { offsets, nextCursor } };
   });

@@ -1,6 +1,6 @@
 /** Operations on transactions: list, show, and abort them. */
 import { z } from "@hono/zod-openapi";
-import type { Services } from "../../../broker/mod.ts";
+import type { Call, Services } from "../../../broker/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { DescribeTransactions, errorName, ListTransactions, TRANSACTION_STATES, TRANSACTIONS_TOPIC } from "../../../protocol/mod.ts";
 import type { StoredTransaction } from "../../../state/transactions/mod.ts";
@@ -59,15 +59,8 @@ function listTransactionsRoute(api: Api, services: Services): void {
     answer: TransactionPage,
     answers: { 200: "A page of transactions" },
   }, async ({ query: { state, prefix = "", ...page }, ...call }) => {
-    const filters = {
-      stateFilters: state === undefined ? [] : [state],
-      producerIdFilters: [],
-      durationFilter: -1,
-      transactionalIdPattern: null,
-    };
-    const all = await services.execute(ListTransactions, LIST_TRANSACTIONS_VERSION, filters, call, (response) => response);
-    checkListed(all.errorCode);
-    const ids = new Set(all.transactionStates.map(({ transactionalId }) => transactionalId).filter((id) => id.startsWith(prefix)));
+    const all = await listedIds(services, { stateFilters: state === undefined ? [] : [state], producerIdFilters: [] }, call);
+    const ids = [...all].filter((id) => id.startsWith(prefix));
     const { rows: transactionalIds, nextCursor } = pageByText(ids, (id) => id, page);
     const rows = await services.execute(DescribeTransactions, 0, { transactionalIds }, call, (response) => response.transactionStates);
     // A transaction may have expired or changed its state since it was listed.
@@ -142,7 +135,19 @@ async function stored(services: Services, id: string, deadline: Deadline): Promi
   throw notCoordinator(services, what, TRANSACTIONS_TOPIC, transactions.partitionFor(id));
 }
 
-function checkListed(errorCode: number): void {
+/** Returns the matching transactional ids of all nodes. @throws {Refused} */
+export async function listedIds(
+  services: Services,
+  filters: { readonly stateFilters: readonly string[]; readonly producerIdFilters: readonly number[] },
+  call: Call,
+): Promise<ReadonlySet<string>> {
+  const request = { ...filters, durationFilter: -1, transactionalIdPattern: null };
+  const all = await services.execute(ListTransactions, LIST_TRANSACTIONS_VERSION, request, call, (response) => response);
+  checkListed(all.errorCode);
+  return new Set(all.transactionStates.map(({ transactionalId }) => transactionalId));
+}
+
+export function checkListed(errorCode: number): void {
   if (errorCode === 0) return;
   throw new Refused(errorName(errorCode), "Cannot list the transactions of all nodes: retry in a moment, or see /v1/diagnosis");
 }

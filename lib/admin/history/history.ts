@@ -1,0 +1,84 @@
+/**
+ * Samples a node's traffic, latency, disk use and consumer lag, and keeps the last hour in memory. Runs from the start of the node, so it
+ * must not import large libraries. Source: docs/decisions/54_history.md.
+ */
+import type { KafkaServer, Services } from "../../broker/mod.ts";
+import { stopIfBroken, type Timer } from "../../io/mod.ts";
+import { logOf } from "../../telemetry/mod.ts";
+import { VERSION } from "../../version.ts";
+import { RecordTimes } from "../lag/record_times.ts";
+import { DiskSpace } from "../metrics/disk_space.ts";
+import { LagHistory } from "./lag_history.ts";
+import { combined, type Counts, KEPT_MS, type Sample, STEP_MS } from "./samples.ts";
+
+export class History {
+  readonly services: Services;
+  readonly recordTimes: RecordTimes;
+  readonly lags: LagHistory;
+  readonly #disk: DiskSpace;
+  readonly #startedAtMs: number;
+  readonly #samples: Sample[] = [];
+  /** Null unless the history is recording. */
+  #recording: { readonly server: KafkaServer; totals: Counts; timer: Timer } | null = null;
+
+  constructor(services: Services) {
+    this.services = services;
+    this.recordTimes = new RecordTimes(services);
+    this.lags = new LagHistory(this);
+    this.#disk = new DiskSpace(services.storage, services.io.deadlines);
+    this.#startedAtMs = Math.round(services.io.clock.wall());
+  }
+
+  start(server: KafkaServer): void {
+    this.#recording = { server, totals: this.#totals(server), timer: this.#schedule() };
+  }
+
+  stop(): void {
+    this.#recording?.timer.cancel();
+    this.#recording = null;
+  }
+
+  /** Returns the current state of the node, and its samples. */
+  async report() {
+    const space = await this.#disk.look();
+    const disk = space && { totalBytes: space.totalBytes, freeBytes: space.usableBytes, logBytes: this.#logBytes() };
+    return { version: VERSION, startedAtMs: this.#startedAtMs, disk, samples: this.#samples };
+  }
+
+  async sample(): Promise<void> {
+    const recording = this.#recording;
+    if (recording === null) return;
+    const totals = this.#totals(recording.server);
+    const sample = { ...combined(totals, recording.totals, -1), atMs: this.services.io.clock.wall(), logBytes: this.#logBytes() };
+    recording.totals = totals;
+    const freeBytes = (await this.#disk.look())?.usableBytes ?? null;
+    if (this.#samples.push({ ...sample, freeBytes }) > KEPT_MS / STEP_MS) this.#samples.shift();
+    if (this.#recording !== null) await this.lags.sample();
+  }
+
+  /** Samples at multiples of the step, so that the samples of all nodes have the same times. */
+  #schedule(): Timer {
+    const { io } = this.services;
+    const now = io.clock.wall();
+    return io.timers.after((Math.round(now / STEP_MS) + 1) * STEP_MS - now, async () => {
+      await this.sample().catch((error) => {
+        stopIfBroken(io, error);
+        logOf("admin")("warn", "Cannot record the history", { cause: String(error) });
+      });
+      if (this.#recording !== null) this.#recording.timer = this.#schedule();
+    }, false);
+  }
+
+  #totals(server: KafkaServer): Counts {
+    const { io, traffic } = this.services;
+    const apis = server.router.counts();
+    const buckets = (api: string) => apis.find(({ name }) => name === api)!.seconds.cumulative;
+    return { ...traffic, durationMs: io.clock.mono(), produce: buckets("Produce"), fetch: buckets("Fetch") };
+  }
+
+  #logBytes(): number {
+    let sum = 0;
+    for (const { sizeBytes } of this.services.storage.logs()) sum += sizeBytes;
+    return sum;
+  }
+}

@@ -1,0 +1,102 @@
+/** The lag of the groups that this node coordinates, for the last hour. Source: docs/decisions/54_history.md. */
+import { NODE_CALLER } from "../../broker/mod.ts";
+import { totalLag } from "../../protocol/mod.ts";
+import { type LagSources, offsetsOfGroups, oldestMs, pacer, type Position, positionsOf } from "../lag/positions.ts";
+import { KEPT_MS, STEP_MS } from "./samples.ts";
+
+export interface LagPoint {
+  readonly atMs: number;
+  /** Time until the next sample. A longer distance between two points is a gap. */
+  readonly stepMs: number;
+  readonly lag: number | null;
+  readonly lagMs: number | null;
+  readonly producedPerSecond: number | null;
+  readonly consumedPerSecond: number | null;
+}
+
+interface Sums {
+  readonly atMs: number;
+  readonly partitions: number;
+  readonly committed: number;
+  readonly end: number;
+}
+
+interface Series {
+  /** The fields of all points in the order of `FIELDS`, with NaN for null. Objects would need three times the memory. */
+  readonly numbers: number[];
+  topics: readonly string[];
+  latest: Sums | null;
+}
+
+const FIELDS = ["atMs", "stepMs", "lag", "lagMs", "producedPerSecond", "consumedPerSecond"] as const;
+/** With more groups or offsets than this, samples become rarer. An hour therefore has about 180,000 points at most, or 9 MB. */
+const GROUPS_PER_STEP = 500;
+const OFFSETS_PER_STEP = 10_000;
+const READS_MAX = 64;
+const SAMPLE_MS = 5_000;
+
+/** Returns the number of steps between two samples. */
+export const stepsBetweenSamples = (groups: number, offsets: number): number =>
+  Math.ceil(Math.max(1, groups / GROUPS_PER_STEP, offsets / OFFSETS_PER_STEP));
+
+export class LagHistory {
+  readonly #sources: LagSources;
+  readonly #series = new Map<string, Series>();
+  #stepsToSkip = 0;
+
+  constructor(sources: LagSources) {
+    this.#sources = sources;
+  }
+
+  /** Returns the points of a group, and the topics that they cover. */
+  of(groupId: string): { readonly topics: readonly string[]; readonly points: readonly LagPoint[] } {
+    const { numbers = [], topics = [] } = this.#series.get(groupId) ?? {};
+    const points = Array.from({ length: numbers.length / FIELDS.length }, (_, point) => {
+      const values = numbers.slice(point * FIELDS.length, (point + 1) * FIELDS.length);
+      return Object.fromEntries(FIELDS.map((name, at) => [name, Number.isNaN(values[at]) ? null : values[at]])) as unknown as LagPoint;
+    });
+    return { topics, points };
+  }
+
+  /** Call this once per step. */
+  async sample(): Promise<void> {
+    if (this.#stepsToSkip-- > 0) return;
+    const { services } = this.#sources;
+    const { clock, deadlines } = services.io;
+    const atMs = Math.round(clock.wall());
+    for (const [groupId, { numbers }] of this.#series) {
+      // Also removes points that lie in the future because the clock was set back.
+      while (Math.abs(atMs - numbers[0]!) > KEPT_MS) numbers.splice(0, FIELDS.length);
+      if (numbers.length === 0) this.#series.delete(groupId);
+    }
+    const ids = services.groups.listLoaded().map(({ groupId }) => groupId);
+    if (ids.length === 0) return;
+    const call = { caller: NODE_CALLER, deadline: deadlines.in("history.lag", SAMPLE_MS) };
+    const groups = [...await offsetsOfGroups(services, ids, call)].filter(([, offsets]) => offsets.length > 0);
+    const steps = stepsBetweenSamples(ids.length, groups.reduce((sum, [, offsets]) => sum + offsets.length, 0));
+    this.#stepsToSkip = steps - 1;
+    const positions = await positionsOf(this.#sources, groups.map(([, offsets]) => offsets), READS_MAX, call);
+    const pace = pacer(services);
+    for (const [at, [groupId]] of groups.entries()) {
+      this.#add(groupId, positions[at]!, atMs, steps * STEP_MS);
+      await pace(positions[at]!.length);
+    }
+  }
+
+  #add(groupId: string, rows: readonly Position[], atMs: number, stepMs: number): void {
+    const series = this.#series.get(groupId) ?? { numbers: [], topics: [], latest: null };
+    this.#series.set(groupId, series);
+    const lag = totalLag(rows);
+    const end = rows.reduce((sum, { endOffset }) => sum + (endOffset ?? 0), 0);
+    const [before, now] = [series.latest, lag === null ? null : { atMs, partitions: rows.length, end, committed: end - lag }];
+    const rate = (sum: "end" | "committed"): number | null => {
+      // A new partition or a reset of offsets changes the sums, but is not traffic.
+      if (now === null || before?.partitions !== now.partitions || now[sum] < before[sum] || atMs <= before.atMs) return null;
+      return (now[sum] - before[sum]) * 1_000 / (atMs - before.atMs);
+    };
+    const point = { atMs, stepMs, lag, lagMs: oldestMs(rows), producedPerSecond: rate("end"), consumedPerSecond: rate("committed") };
+    series.numbers.push(...FIELDS.map((name) => point[name] ?? NaN));
+    series.topics = [...new Set(rows.map(({ topic }) => topic))];
+    series.latest = now;
+  }
+}

@@ -1,0 +1,100 @@
+/** Compares committed offsets with their partitions: the lag in records, and the age of the oldest unread record. */
+import {
+  type Call,
+  type Committed,
+  committedOffsets,
+  EARLIEST,
+  LATEST,
+  leaderOffsets,
+  type PartitionLag,
+  type PartitionName,
+  type Services,
+} from "../../broker/mod.ts";
+import { nextTurn } from "../../io/mod.ts";
+import { lagOf, toNumberOrInfinity, totalLag } from "../../protocol/mod.ts";
+import type { RecordTimes } from "./record_times.ts";
+
+export interface Position extends PartitionLag {
+  readonly startOffset: number | null;
+  /** Age of the oldest unread record. 0 if there is none, and null if it is unknown. */
+  readonly lagMs: number | null;
+}
+
+export interface LagSources {
+  readonly services: Services;
+  readonly recordTimes: RecordTimes;
+}
+
+/** Number of committed offsets after which a calculation lets other work run. */
+const OFFSETS_PER_TURN = 5_000;
+
+/** Returns a function that counts finished work, and waits for the next turn of the event loop if there was enough. */
+export function pacer({ io }: Services): (offsets: number) => Promise<void> | void {
+  let done = 0;
+  return (offsets) => {
+    done += offsets + 1;
+    if (done < OFFSETS_PER_TURN) return;
+    done = 0;
+    return nextTurn(io);
+  };
+}
+
+/** Returns the committed offsets of groups that this node coordinates. Omits a group that moves to another node meanwhile. */
+export async function offsetsOfGroups(services: Services, ids: readonly string[], call: Call): Promise<Map<string, readonly Committed[]>> {
+  const pace = pacer(services);
+  const byGroup = new Map<string, readonly Committed[]>();
+  for (const id of ids) {
+    const { error, offsets } = await committedOffsets(services, id, call, false);
+    if (error === "NONE") byGroup.set(id, offsets);
+    await pace(offsets.length);
+  }
+  return byGroup;
+}
+
+/**
+ * Returns the positions of each group. Each leader gets two requests for all groups together.
+ * @param readsMax number of records that may be read to find their age. The groups with the largest lag come first.
+ */
+export async function positionsOf(
+  { services, recordTimes }: LagSources,
+  groups: readonly (readonly Committed[])[],
+  readsMax: number,
+  call: Call,
+): Promise<readonly (readonly Position[])[]> {
+  const pace = pacer(services);
+  const names: PartitionName[] = [];
+  const indexes = new Map<string, number[]>();
+  for (const offsets of groups) {
+    for (const { topic, partition } of offsets) {
+      if (!indexes.has(topic)) indexes.set(topic, []);
+      indexes.get(topic)![partition] ??= names.push({ topic, partition }) - 1;
+    }
+    await pace(offsets.length);
+  }
+  const offsetsAt = async (timestamp: number) =>
+    (await leaderOffsets(services, names, timestamp, call)).map((row) => row.ok ? row.value : null);
+  const [starts, ends] = await Promise.all([offsetsAt(EARLIEST), offsetsAt(LATEST)]);
+  const all: (Omit<Position, "lagMs"> & { lagMs: number | null })[][] = [];
+  for (const offsets of groups) {
+    all.push(offsets.map(({ topic, partition, committed }) => {
+      const at = indexes.get(topic)![partition]!;
+      const lag = lagOf(committed.offset, ends[at]!);
+      return { topic, partition, committed, startOffset: starts[at]!, endOffset: ends[at]!, lag, lagMs: lag === 0 ? 0 : null };
+    }));
+    await pace(offsets.length);
+  }
+  const behind = all.map((rows) => ({ rows, lag: totalLag(rows) ?? 0 })).sort((a, b) => b.lag - a.lag)
+    .flatMap(({ rows }) => rows.filter(({ lag, startOffset }) => lag !== null && lag > 0 && startOffset !== null)).slice(0, AGES_MAX);
+  const ranges = behind.map(({ topic, partition, committed, startOffset, endOffset }) => (
+    { topic, partition, from: Math.max(startOffset!, toNumberOrInfinity(committed.offset)), end: endOffset! }
+  ));
+  for (const [at, age] of (await recordTimes.ages(ranges, readsMax, call.deadline)).entries()) behind[at]!.lagMs = age;
+  return all;
+}
+
+/** Number of ages that one call looks up. The others are unknown. */
+const AGES_MAX = 50_000;
+
+/** Returns the age of a group's oldest unread record, or null if the age is unknown in any partition. */
+export const oldestMs = (rows: readonly Position[]): number | null =>
+  rows.reduce<number | null>((most, { lagMs }) => most === null || lagMs === null ? null : Math.max(most, lagMs), 0);

@@ -1,0 +1,148 @@
+/** Shows the lag of many groups at once, and the last hour of a group's lag. */
+import { z } from "@hono/zod-openapi";
+import type { Call, Services } from "../../../broker/mod.ts";
+import { OFFSETS_TOPIC, totalLag } from "../../../protocol/mod.ts";
+import type { History } from "../../history/history.ts";
+import { offsetsOfGroups, oldestMs, pacer, positionsOf } from "../../lag/positions.ts";
+import { onGroup, visibleTopic } from "../access.ts";
+import { missingNodes, NodeQuery } from "../every_node.ts";
+import { localGroup } from "../groups/committed.ts";
+import type { Api } from "../operation.ts";
+import { decodeCursor, nextCursor, pageByText, pageQuery } from "../paging.ts";
+import { count, field, flag, groupId, integerParam, topicName } from "../params.ts";
+import { shortWait } from "../short_wait.ts";
+import { Group, lagMs } from "./groups.ts";
+
+const tag = "groups";
+const DEFAULT_LIMIT = 100;
+/** Number of records that a node reads for one list, to find their age. */
+const READS_MAX = 200;
+
+const lag = field(z.int().min(0).nullable(), "Number of unread records; null if the leader of a partition is not available", 42);
+
+const GroupLag = Group.extend({
+  type: field(z.enum(["classic", "consumer"]), "Group protocol: `consumer` is that of KIP-848", "classic"),
+  memberCount: count("Number of members"),
+  topics: field(z.array(topicName), "Topics with committed offsets or assigned partitions, ordered by name", ["orders"]),
+  lag,
+  lagMs,
+}).openapi("GroupLag");
+
+const GroupLagPage = z.object({
+  groups: field(z.array(GroupLag), "Ordered by id", []),
+  complete: flag("False if groups may be missing, because a coordinator is not available or is still loading"),
+  missingNodes,
+  nextCursor,
+}).openapi("GroupLagPage");
+
+const rate = (description: string) =>
+  field(z.number().nullable(), `${description} per second since the previous point; null if unknown`, 5);
+
+const GroupHistory = z.object({
+  points: field(
+    z.array(z.object({
+      atMs: count("Time of the sample, in milliseconds since 1970", 1760000000000),
+      stepMs: count("Time until the next sample. A larger distance between two points is a gap", 10000),
+      lag,
+      lagMs,
+      producedPerSecond: rate("Records appended to the group's partitions"),
+      consumedPerSecond: rate("Advance of the committed offsets"),
+    })),
+    "Oldest first. Empty if the caller may not describe all topics of the group",
+    [],
+  ),
+  missingNodes,
+}).openapi("GroupHistory");
+
+interface Wanted {
+  readonly topic: string | null;
+  /** Last id of the previous page. */
+  readonly after: string;
+  readonly limit: number;
+}
+
+export const groupLags = new NodeQuery("group-lags", localLags);
+
+export const groupHistories = new NodeQuery("group-history", ({ lags, services }, groupId: string, { caller }) => {
+  const { topics, points } = lags.of(groupId);
+  return topics.every((topic) => visibleTopic(services.authorizer, caller)({ topic })) ? points : [];
+});
+
+export function groupLagRoutes(api: Api, history: History): void {
+  api.add({
+    method: "get",
+    path: "/v1/group-lags",
+    id: "listGroupLags",
+    tag,
+    summary: "List groups with their lag",
+    description: "State, number of members, topics and lag of the groups of all nodes that respond.",
+    query: {
+      topic: topicName.optional().openapi({ description: "Only groups that read this topic, with their lag in it", example: "orders" }),
+      ...pageQuery,
+      limit: integerParam({ min: 1, max: 5_000, default: DEFAULT_LIMIT, example: 50 }, "Maximum number of rows in a page").optional(),
+    },
+    access: "filtered",
+    answer: GroupLagPage,
+    answers: { 200: "A page of groups, also if nodes are missing" },
+  }, async ({ query: { topic = null, cursor, limit = DEFAULT_LIMIT }, ...call }) => {
+    const wanted = { topic, after: cursor === undefined ? "" : decodeCursor(cursor), limit: limit + 1 };
+    const { answers, missingNodes } = await groupLags.ask(history, wanted, call);
+    // Two nodes may list a group while its coordinator changes.
+    const all = new Map([...answers.values()].flatMap(({ groups }) => groups).map((group) => [group.groupId, group]));
+    const { rows, nextCursor } = pageByText(all.values(), ({ groupId }) => groupId, { limit });
+    const shards = history.services.controller.image.topics.get(OFFSETS_TOPIC)?.partitions ?? [];
+    const complete = shards.every(({ leader }) => answers.get(leader)?.isLoaded);
+    return { status: 200, body: { groups: rows, complete, missingNodes, nextCursor } };
+  });
+
+  api.add({
+    method: "get",
+    path: "/v1/groups/{group}/history",
+    id: "getGroupHistory",
+    tag,
+    summary: "Show the last hour of a group",
+    description: "Lag and rates of a group, as its current and earlier coordinators have sampled them: every 10 seconds, and less often " +
+      "on a node with more than 500 groups. A node loses its samples when it restarts.",
+    params: { group: groupId },
+    access: [onGroup("describe")],
+    answer: GroupHistory,
+    answers: { 200: "The history, also if nodes are missing" },
+  }, async ({ params, ...call }) => {
+    const { answers, missingNodes } = await groupHistories.ask(history, params.group, call);
+    return { status: 200, body: { points: [...answers.values()].flat().sort((a, b) => a.atMs - b.atMs), missingNodes } };
+  });
+}
+
+async function localLags(node: History, wanted: Wanted, call: Call) {
+  const { services } = node;
+  const isLoaded = services.groups.list().error === "NONE";
+  const found = await localGroups(services, wanted, call);
+  const lookup = { caller: call.caller, deadline: shortWait(services.io, call.deadline) };
+  const positions = await positionsOf(node, found.map(({ offsets }) => offsets), READS_MAX, lookup);
+  const groups = found.map(({ group }, at) => ({ ...group, lag: totalLag(positions[at]!), lagMs: oldestMs(positions[at]!) }));
+  return { groups, isLoaded };
+}
+
+/** Returns the first wanted groups that this node coordinates, with their committed offsets. */
+async function localGroups(services: Services, { topic, after, limit }: Wanted, call: Call) {
+  const { authorizer, groups } = services;
+  const isVisible = visibleTopic(authorizer, call.caller);
+  const listed = groups.listLoaded()
+    .filter(({ groupId }) => groupId > after && authorizer.allowsQuietly(call.caller, "describe", "group", groupId))
+    .sort((a, b) => a.groupId < b.groupId ? -1 : 1).slice(0, topic === null ? limit : undefined);
+  const committed = await offsetsOfGroups(services, listed.map(({ groupId }) => groupId), call);
+  const pace = pacer(services);
+  const found = [];
+  for (const { groupId, state, protocolType, type } of listed) {
+    if (found.length === limit) break;
+    const members = localGroup(services, groupId)?.members ?? [];
+    const offsets = committed.get(groupId)?.filter(isVisible) ?? [];
+    const assigned = members.flatMap(({ assignment }) => assignment ?? []).filter(isVisible);
+    const topics = [...new Set([...offsets, ...assigned].map(({ topic }) => topic))].sort();
+    await pace(offsets.length + assigned.length);
+    if (!committed.has(groupId) || topic !== null && !topics.includes(topic)) continue;
+    const group = { groupId, state, protocolType, type, memberCount: members.length, topics };
+    found.push({ group, offsets: offsets.filter((row) => topic === null || row.topic === topic) });
+  }
+  return found;
+}

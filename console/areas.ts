@@ -1,7 +1,10 @@
 /** The areas of the console, in the order of the navigation. */
 import type { ComponentType } from "preact";
+import { Groups } from "./groups/mod.tsx";
+import { Overview } from "./overview/mod.tsx";
 import { Settings } from "./settings/settings.tsx";
 import { Topics } from "./topics/topics.tsx";
+import { Transactions } from "./transactions/mod.tsx";
 import { may } from "./ui/mod.ts";
 
 export interface Area {
@@ -15,6 +18,9 @@ export interface Area {
 }
 
 export const AREAS: readonly Area[] = [
+  { segment: "", label: "Overview", View: Overview },
   { segment: "topics", label: "Topics", View: Topics },
+  { segment: "groups", label: "Groups", View: Groups },
+  { segment: "transactions", label: "Transactions", View: Transactions },
   { segment: "settings", label: "Settings", View: Settings, isOffered: () => may("describe-configs", "cluster") },
 ];

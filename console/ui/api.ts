@@ -48,16 +48,20 @@ export async function api<T>(method: Method, path: ApiPath, options: ApiOptions 
 const exactNumber = (digits: string): Int64 => isInteger(digits) && !isSafeNumber(digits) ? digits : Number(digits);
 
 /** Returns the rows of all pages of a list. @param field name of the array in a page. */
-export async function apiList<T>(path: ApiPath, field: string, { query, signal }: ApiOptions = {}): Promise<T[]> {
-  const rows: T[] = [];
+export const apiList = async <T>(path: ApiPath, field: string, options: ApiOptions = {}): Promise<T[]> =>
+  (await apiPages<Record<string, T[]>>(path, options)).flatMap((page) => page[field]!);
+
+/** Returns all pages of a list. */
+export async function apiPages<Page>(path: ApiPath, { query, signal }: ApiOptions = {}): Promise<Page[]> {
+  const pages: Page[] = [];
   let cursor: string | null = null;
-  for (let pages = 0; pages < PAGES_MAX; pages++) {
-    const page: Record<string, unknown> = await api("GET", path, { query: { limit: PAGE_ROWS, ...query, cursor }, signal });
-    rows.push(...page[field] as T[]);
-    cursor = page.nextCursor as string | null;
-    if (cursor === null) return rows;
+  while (pages.length < PAGES_MAX) {
+    const page: Page & { nextCursor: string | null } = await api("GET", path, { query: { limit: PAGE_ROWS, ...query, cursor }, signal });
+    pages.push(page);
+    cursor = page.nextCursor;
+    if (cursor === null) return pages;
   }
-  throw new Error(`Cannot show more than ${rows.length} ${field}: use the command line`);
+  throw new Error("Cannot show such a long list: use the command line");
 }
 
 /** Returns a successful response whose body is not yet read, for streams. Only `signal` limits the time. @throws {ApiError} */

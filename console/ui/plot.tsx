@@ -71,7 +71,7 @@ function appearance(seriesCount: number, format: (value: number) => string): Omi
     ms: 1,
     legend: { show: false },
     padding: [8, 20, 0, 0],
-    cursor: { y: false, drag: { x: false, y: false } },
+    cursor: { y: false, drag: { x: false, y: false }, sync: { key: "time", scales: ["x", null] } },
     scales: { y: { range: (_plot, _min, max) => [0, max > 0 ? max * 1.1 : 1] } },
     axes: [
       { ...axis, size: 24, space: 80, grid: { show: false }, values: clock },
@@ -84,10 +84,16 @@ function appearance(seriesCount: number, format: (value: number) => string): Omi
         return {
           stroke,
           width: 1.5,
-          points: { show: false },
+          points: { show: false, size: 4, fill: stroke, filter: isolatedPoints },
           ...seriesCount === 1 && { fill: `color-mix(in srgb, ${stroke} 10%, transparent)` },
         };
       }),
     ],
   };
+}
+
+/** Returns the indexes of the values between two gaps, which no line shows. */
+function isolatedPoints(plot: uPlot, series: number): number[] {
+  const isGap = (at: number) => (plot.data[series]![at] ?? null) === null;
+  return Array.from(plot.data[0].keys()).filter((at) => !isGap(at) && isGap(at - 1) && isGap(at + 1));
 }

@@ -64,3 +64,11 @@ export async function checkView(page: Page, name: string): Promise<void> {
   expect({ name, width: await page.evaluate("document.documentElement.scrollWidth") }).toEqual({ name, width: 380 });
   await page.setViewportSize(size);
 }
+
+export const click = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).click();
+export const open = (page: Page, name: string) => page.getByRole("link", { name, exact: true }).click();
+
+export async function submit(page: Page, name: string): Promise<void> {
+  await page.getByRole("dialog").getByRole("button", { name, exact: true }).click();
+  await page.getByRole("dialog").waitFor({ state: "detached" });
+}

@@ -1,17 +1,8 @@
 /** Topics, settings and the first view of an empty cluster. */
 import { expect, test } from "bun:test";
-import type { Page } from "playwright-core";
 import { ask } from "../admin/ask_node.ts";
 import { TestCluster } from "../support/cluster.ts";
-import { checkView, consoleUrl, openConsole, sharedCluster } from "./support.ts";
-
-const click = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).click();
-const open = (page: Page, name: string) => page.getByRole("link", { name, exact: true }).click();
-
-async function submit(page: Page, name: string): Promise<void> {
-  await page.getByRole("dialog").getByRole("button", { name, exact: true }).click();
-  await page.getByRole("dialog").waitFor({ state: "detached" });
-}
+import { checkView, click, consoleUrl, open, openConsole, sharedCluster, submit } from "./support.ts";
 
 test("an empty cluster shows its addresses and creates sample data, which stays visible when a node dies", async () => {
   await using cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "1" } });

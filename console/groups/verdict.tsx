@@ -1,0 +1,88 @@
+/** Says in plain words whether a group is behind, why, and what to do. */
+import type { ComponentChildren } from "preact";
+import { formatCompact, formatDuration, href, Notice, plural, type Tone } from "../ui/mod.ts";
+import { lagCause, ownersOf, partitionName, type Rates } from "./lag_cause.ts";
+import type { Group, Offset } from "./types.ts";
+
+const NAMES_MAX = 5;
+
+export function Verdict({ group }: { readonly group: Group }) {
+  const [tone, headline, advice] = explain(group);
+  return (
+    <Notice tone={tone}>
+      <strong>{headline}.</strong> {advice}
+    </Notice>
+  );
+}
+
+/** Returns `a, b and 3 more`. */
+export const firstOf = (names: readonly string[]): string =>
+  names.slice(0, NAMES_MAX).join(", ") + (names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : "");
+
+const namesOf = (partitions: readonly Offset[]) => firstOf(partitions.map(partitionName));
+const bothRates = ({ consumed, produced }: Rates) =>
+  `The group reads ${formatCompact(consumed)} records/s, and producers write ${formatCompact(produced)} records/s.`;
+
+function explain(group: Group): readonly [Tone, string, ComponentChildren] {
+  const cause = lagCause(group);
+  const lag = group.offsets.reduce((sum, { lag }) => sum + (lag ?? 0), 0);
+  switch (cause.kind) {
+    case "no-offsets":
+      return ["neutral", "No committed offsets", "The lag appears when a consumer commits an offset."];
+    case "caught-up":
+      return ["good", "Up to date", "The group has read all records."];
+    case "keeping-up":
+      return ["good", "Keeping up", "All unread records are only seconds old. Consumers commit at intervals, so a small lag is normal."];
+    case "no-leader": {
+      const advice = (
+        <>
+          The leader of {namesOf(cause.partitions)} does not respond. See the <a href={href([])}>overview</a>.
+        </>
+      );
+      return ["bad", "Partitions are not available", advice];
+    }
+    case "no-members":
+      return ["warning", "Behind, because no consumer runs", `${plural(lag, "record")} unread. Start the application of this group.`];
+    case "rebalancing":
+      return ["warning", "Behind, because the group is rebalancing", REBALANCING];
+    case "open-transaction": {
+      const link = <a href={href(["transactions"])}>transactions</a>;
+      const advice = <>Consumers with read_committed cannot pass it in {namesOf(cause.partitions)}. Find it under {link}.</>;
+      return ["warning", "Behind, because a transaction is open", advice];
+    }
+    case "unassigned":
+      return ["warning", `Behind, because no member reads ${namesOf(cause.partitions)}`, UNASSIGNED];
+    case "few-partitions": {
+      const owners = ownersOf(group.members);
+      const clients = [...new Set(cause.partitions.flatMap((row) => owners.get(partitionName(row))?.clientId.slice(0, 100) ?? []))];
+      const advice = (
+        <>
+          {FEW_PARTITIONS} {clients.length > 0 && (
+            <>
+              Check the log of <bdi>{firstOf(clients)}</bdi>.
+            </>
+          )}
+        </>
+      );
+      return ["warning", `Behind only in ${namesOf(cause.partitions)}`, advice];
+    }
+    case "no-progress":
+      return ["warning", "Behind, because its consumers commit nothing", "They are connected, but stuck or paused. Check their logs."];
+    case "not-measured":
+      return ["warning", "Behind", "The rates of producers and consumers appear after the next two samples."];
+    case "too-slow": {
+      const canGrow = group.members.length < group.offsets.length;
+      const advice = `${bothRates(cause.rates)} Add ${canGrow ? "consumers" : "partitions and consumers"}, or make the consumers faster.`;
+      return ["warning", "Behind, because its consumers are too slow", advice];
+    }
+    case "catching-up": {
+      const remaining = formatDuration(Math.ceil(lag / (cause.rates.consumed - cause.rates.produced)) * 1_000);
+      return ["accent", "Behind, but catching up", `${bothRates(cause.rates)} At these rates it needs about ${remaining}.`];
+    }
+  }
+}
+
+const REBALANCING = "Partitions pause while they move between members. If this lasts, look for consumers that restart or exceed " +
+  "max.poll.interval.ms.";
+const UNASSIGNED = "Subscribe to the topic again, or delete its offsets if the group no longer needs it.";
+const FEW_PARTITIONS = "The other partitions keep up. A consumer is stuck on a record, or frequent keys overload it.";

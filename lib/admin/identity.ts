@@ -26,7 +26,8 @@ export function identify(services: Services): MiddlewareHandler {
     if (login?.ok === false) return loginRequired(login.message);
     const principal = login?.principal ?? env.caller.principal;
     if (needsLogin && login === null && principal === ANONYMOUS) return loginRequired(`This node needs a login: ${HOW_TO_LOG_IN}`);
-    context.env = { ...env, caller: { ...env.caller, principal } } satisfies RequestEnv;
+    const isStillLoggedIn = async () => (await loginOf(services, context.req.raw.headers, env.caller.remote))?.ok === true;
+    context.env = { ...env, caller: { ...env.caller, principal }, ...(login !== null && { isStillLoggedIn }) } satisfies RequestEnv;
     return await next();
   };
 }

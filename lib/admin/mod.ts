@@ -75,7 +75,9 @@ export async function openAdmin(
       (request, remote, session) => {
         const principal = tls === undefined ? ANONYMOUS : tls.principalOf(session!);
         if (principal === null) return new Response(`Cannot identify the client: ${unmappedSubject(session!)}\n`, { status: 403 });
-        return requests.run((isLate) => answer(request, { isLate, caller: { principal, remote: remote ?? NO_ADDRESS } }));
+        return requests.run((isLate) =>
+          answer(request, { isLate, stopping: requests.stopping, caller: { principal, remote: remote ?? NO_ADDRESS } })
+        );
       },
       deadline,
       tls && loggingFailures(tls.server, new PeerLog(io.clock)),

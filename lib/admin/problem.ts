@@ -68,6 +68,7 @@ export const HTTP_PROBLEMS = {
     title: "Login unavailable",
     meaning: "Too many logins wait, or the keys of tokens are not available",
   },
+  "too-many-streams": { status: 503, title: "Too many streams", meaning: "The node sends as many event streams as it allows" },
   "starting": { status: 503, title: "Starting", meaning: "The node is recovering its data; `/readyz` shows when it is ready" },
   "stopping": { status: 503, title: "Stopping", meaning: "The node is stopping and has not executed the request" },
   "timed-out": { status: 504, title: "Timed out", meaning: "The request exceeded `timeoutMs`: its outcome is unknown" },

@@ -9,6 +9,10 @@ export interface RequestEnv {
   readonly caller: Caller;
   /** Deadline of a request that another node has forwarded to this one. Such a request is never forwarded again. */
   readonly forwardedUntil?: Deadline;
+  /** Aborted when the node begins to stop. Absent for a forwarded request. */
+  readonly stopping?: AbortSignal;
+  /** Returns whether the credentials of the request are still valid. Absent if it has none. */
+  readonly isStillLoggedIn?: () => Promise<boolean>;
 }
 
 /** Time after a response in which the client may send its next request. */
@@ -22,32 +26,36 @@ export class RequestsInProgress {
   #count = 0;
   #lateCount = 0;
   #answeredAt = -Infinity;
-  #isStopping = false;
+  readonly #stop = new AbortController();
 
   constructor(io: Pick<Io, "clock" | "deadlines">) {
     this.#io = io;
   }
 
+  get stopping(): AbortSignal {
+    return this.#stop.signal;
+  }
+
   /** Runs the handler of a request. */
   async run(handle: (isLate: boolean) => Promise<Response>): Promise<Response> {
-    const isLate = this.#isStopping;
+    const isLate = this.stopping.aborted;
     if (isLate) this.#lateCount++;
     else this.#count++;
     try {
       const response = await handle(isLate);
       // If the node exits while a client reuses the connection, that client cannot know the outcome of its request.
-      if (this.#isStopping) response.headers.set("connection", "close");
+      if (this.stopping.aborted) response.headers.set("connection", "close");
       return response;
     } finally {
       this.#answeredAt = this.#io.clock.mono();
       if (isLate) this.#lateCount--;
-      else if (--this.#count === 0 && this.#isStopping) this.#drained.resolve();
+      else if (--this.#count === 0 && this.stopping.aborted) this.#drained.resolve();
     }
   }
 
   /** Marks all further requests as late. Resolves when the earlier ones are answered, or at the deadline. */
   async drain(deadline: Deadline): Promise<void> {
-    this.#isStopping = true;
+    this.#stop.abort();
     if (this.#count === 0) return;
     const timeout = Promise.withResolvers<void>();
     const timer = this.#io.deadlines.wake(deadline, timeout.resolve);

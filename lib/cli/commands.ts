@@ -6,6 +6,10 @@ export const COMMANDS: CommandTable = {
   topic: { summary: "list, create, describe, change and delete topics", load: async () => (await import("./topic/mod.ts")).topicGroup },
   produce: { summary: "send records to a topic", load: async () => (await import("./records/produce.ts")).produceCommand },
   consume: { summary: "print records of topics", load: async () => (await import("./records/consume.ts")).consumeCommand },
+  search: {
+    summary: "print the records of a topic that match a text, pattern or JSON field",
+    load: async () => (await import("./records/search.ts")).searchCommand,
+  },
   group: {
     summary: "list and describe consumer groups, move and delete their offsets",
     load: async () => (await import("./group/mod.ts")).groupGroup,

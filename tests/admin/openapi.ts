@@ -1,6 +1,7 @@
 /** Generates valid and invalid requests from the OpenAPI document, and checks the responses against it. Works for any operation. */
 import Ajv2020, { type ValidateFunction } from "ajv/dist/2020";
 import fc from "fast-check";
+import { bodyOf } from "../support/events.ts";
 
 export interface Schema {
   readonly $ref?: string;
@@ -265,7 +266,7 @@ export async function send(base: string, { verb, path }: Operation, call: Call):
     method: verb,
     ...(call.body !== undefined && { body: JSON.stringify(call.body), headers: { "content-type": "application/json" } }),
   });
-  return { status: reply.status, type: reply.headers.get("content-type") ?? "", body: await reply.json() };
+  return { status: reply.status, type: reply.headers.get("content-type") ?? "", body: await bodyOf(reply) };
 }
 
 /** Returns how the response differs from the document, or null. */

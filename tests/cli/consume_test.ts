@@ -385,3 +385,12 @@ test("does not time out while it skips aborted records", async () => {
   const ended = await runWith({ admin, consumer, command }, "t", "--isolation", "read_committed", "--timeout", "30s", "-q");
   expect(ended).toEqual({ out: "v3\n", error: "", code: 0 });
 });
+
+test("search prints only matches, and counts only them", async () => {
+  const found = async (...args: string[]) => (await cli("search", "orders", "--format", "%k ", ...args)).out.trim().split(" ").sort();
+  expect(await found("v7", "--count", "1")).toEqual(["k7"]);
+  expect(await found("--regex", "^[23]$", "--in", "headers")).toEqual(["k2", "k3"]);
+  expect(await found("v7", "--in", "key")).toEqual([""]);
+  expect((await cli("search", "orders", "k7")).out).toMatch(/^1:3 \S+ k7 v7\n$/);
+  expect(await cli("search", "orders", "--field", "id")).toMatchObject({ code: 64, error: expect.stringContaining("customer.id=7") });
+});

@@ -6,6 +6,7 @@ import { STANDARD_AUTHORIZER } from "../../lib/config/mod.ts";
 import { type Acl, type AclOperation, CLUSTER_RESOURCE, nodeId, type ResourceType } from "../../lib/protocol/mod.ts";
 import { Producer } from "../../mod.ts";
 import { Document } from "../admin/openapi.ts";
+import { eventsOf } from "../support/events.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { basic, recordLog, send } from "./http_client.ts";
 
@@ -44,6 +45,8 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   deleteTopic: ["DELETE /v1/topics/a", [ofTopic("delete", "a")]],
   produceRecords: ["POST /v1/topics/tea/records", [ofTopic("write")], { records: [{ value: "green" }] }],
   listRecords: ["GET /v1/topics/tea/partitions/0/records", [ofTopic("read")]],
+  searchRecords: ["GET /v1/topics/tea/records", [ofTopic("read")]],
+  tailRecords: ["GET /v1/topics/tea/tail", [ofTopic("read")]],
   listProducers: ["GET /v1/topics/tea/partitions/0/producers", [ofTopic("read")]],
   deleteRecords: ["DELETE /v1/topics/tea/partitions/0/records?before=0", [ofTopic("delete")]],
   getGroup: ["GET /v1/groups/readers", [ofGroup("describe")]],
@@ -147,7 +150,7 @@ describe("NATS CVE-2025-30215", () => {
         { method, url: `http://localhost${path}`, body: JSON.stringify(body) ?? "" },
         { caller: { principal: "User:alice", remote: { host: "127.0.0.1", port: 1 } }, deadline: deadline() },
       );
-      const isForwardable = /\/(?:records|producers|groups|transactions|configs)\b/.test(path);
+      const isForwardable = /\/(?:records|producers|groups|transactions|configs)\b/.test(path) && id !== "searchRecords";
       expect(forwarded.status).toBe(isForwardable ? 403 : 404);
 
       const all = [ofTopic("all", "*"), ofGroup("all", "*"), ofTransaction("all", "*"), ofCluster("all")];
@@ -160,6 +163,36 @@ describe("NATS CVE-2025-30215", () => {
       expect(allowed.status, allowed.text).toBeOneOf([200, 201]);
     });
   }
+});
+
+test("the leader checks the permission for a step of a search", async () => {
+  await grant([]);
+  const request = { method: "GET", url: "http://localhost/v1/topics/tea/scan?cursor=x&waitMs=0", body: "" };
+  const call = { caller: { principal: "User:alice", remote: { host: "127.0.0.1", port: 1 } }, deadline: deadline() };
+  expect((await forwardHttp(cluster.node(1).services.nodeRequests!, nodeId(2), request, call)).status).toBe(403);
+});
+
+test("a tail ends without further records when its permission or its password ends", async () => {
+  const tail = async (user: string) => {
+    const events = eventsOf(await fetch(`http://127.0.0.1:${portOf(1)}/v1/topics/tea/tail`, { headers: basic(user) }));
+    await events.next();
+    return events;
+  };
+  const produce = () => as("admin", "POST /v1/topics/tea/records", { records: [{ value: "late" }] });
+  await grant([ofTopic("read")]);
+  const denied = await tail("alice");
+  await grant([]);
+  await produce();
+  expect(await Array.fromAsync(denied)).toMatchObject([{ type: "problem", data: { status: 403 } }]);
+
+  await grant([ofTopic("read")]);
+  const loggedOut = await tail("alice");
+  const { controller, services } = cluster.node(1);
+  await controller.changeAccess(passwordChanges(services.io, "alice", "another"), deadline());
+  let event;
+  do await produce(); while ((event = (await loggedOut.next()).value!).type !== "problem");
+  expect(event.data.status).toBe(401);
+  await controller.changeAccess(passwordChanges(services.io, "alice", "alice-secret"), deadline());
 });
 
 test("permissions on the cluster are enough to create and delete topics", async () => {

@@ -1,4 +1,5 @@
 /** Sends HTTP requests with credentials, and records the audit log. */
+import { bodyOf } from "../support/events.ts";
 import { configureLog } from "../../lib/telemetry/mod.ts";
 import { resetSync } from "@logtape/logtape";
 import type { Answer } from "../admin/ask_node.ts";
@@ -22,7 +23,8 @@ export async function send(
     ...body !== undefined && { body: typeof body === "string" ? body : JSON.stringify(body) },
     ...tls && { tls },
   });
-  const text = await reply.text();
+  const isStream = reply.headers.get("content-type") === "text/event-stream";
+  const text = isStream ? JSON.stringify(await bodyOf(reply)) : await reply.text();
   return { status: reply.status, headers: reply.headers, text, body: text.startsWith("{") ? JSON.parse(text) : null };
 }
 

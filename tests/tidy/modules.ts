@@ -23,6 +23,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
     imports: {},
     packages: {
       "@node-rs/crc32": "fast CRC-32C",
+      "re2js": "regular expressions in searches for records",
       "snappyjs": "snappy compression",
       "node:zlib": "gzip and zstd with a limit on their output",
       "node:crypto": "the hashes of SCRAM",

@@ -10,6 +10,7 @@ import type { App } from "../forwarding.ts";
 import type { History } from "../history/history.ts";
 import { problem } from "../problem.ts";
 import { docsPage } from "./docs_page.ts";
+import { EventStreams } from "./event_streams.ts";
 import { IdempotencyKeys } from "./idempotency.ts";
 import { logStatesRoute } from "./log_states.ts";
 import { Missing } from "./missing.ts";
@@ -28,6 +29,7 @@ import { nodeRoutes } from "./routes/node.ts";
 import { partitionRoutes } from "./routes/partitions.ts";
 import { quotaRoutes } from "./routes/quotas.ts";
 import { recordRoutes } from "./routes/records.ts";
+import { scanRoute, searchRoutes } from "./routes/search.ts";
 import { topicRoutes } from "./routes/topics.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
 import { userRoutes } from "./routes/users.ts";
@@ -78,6 +80,7 @@ export function v1App(context: AdminContext): App {
   topicRoutes(api, context.services);
   partitionRoutes(api, context.services);
   recordRoutes(api, context.services);
+  searchRoutes(api, context.services);
   groupRoutes(api, context.history);
   groupLagRoutes(api, context.history);
   hangingTransactionRoutes(api, context.history);
@@ -109,7 +112,7 @@ export function v1App(context: AdminContext): App {
 export function forwardedApp(history: History): App {
   const { services } = history;
   const api = apiOf(services);
-  for (const add of [partitionRoutes, recordRoutes, transactionRoutes, configRoutes]) add(api, services);
+  for (const add of [partitionRoutes, recordRoutes, scanRoute, transactionRoutes, configRoutes]) add(api, services);
   logStatesRoute(api.app, services);
   groupRoutes(api, history);
   groupLagRoutes(api, history);
@@ -125,6 +128,7 @@ function apiOf(services: Services): Api {
     authorizer: services.authorizer,
     defaultTimeoutMs: () => services.settings.requestTimeoutMs,
     idempotencyKeys: new IdempotencyKeys(io.clock),
+    eventStreams: new EventStreams(io, (error) => errorResponse(io, error)),
     nodeRequests: services.nodeRequests,
     updateMetadata: (deadline) => services.controller.current(shortWait(io, deadline)),
     onLateError: (error) => stopIfBroken(io, error),

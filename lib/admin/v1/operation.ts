@@ -14,6 +14,7 @@ import { problem } from "../problem.ts";
 import type { RequestEnv } from "../requests_in_progress.ts";
 import { type Access, accessText, checkAccess } from "./access.ts";
 import { jsonBody, noBody } from "./body.ts";
+import type { EventSource, EventStreams } from "./event_streams.ts";
 import type { IdempotencyKeys } from "./idempotency.ts";
 import { integerParam } from "./params.ts";
 import { ProblemBody } from "./schemas.ts";
@@ -40,6 +41,8 @@ export interface Operation<P extends Shape, Q extends Shape, B extends z.ZodType
   readonly audited?: NoInfer<(request: OperationRequest<P, Q, B>) => Properties | null>;
   /** Whether the body contains a password, so that errors must not quote the body. */
   readonly hasSecretBody?: true;
+  /** Whether the handler returns an `EventSource`. `answer` then describes the data of its events. */
+  readonly isEventStream?: true;
   readonly answer: A;
   /** Description of each status with which the operation can succeed. */
   readonly answers: Readonly<Record<number, string>>;
@@ -53,6 +56,7 @@ export interface OperationRequest<P extends Shape, Q extends Shape, B extends z.
   readonly params: z.output<z.ZodObject<P, z.core.$strict>>;
   readonly query: z.output<z.ZodObject<Q, z.core.$strict>>;
   readonly body: z.output<B>;
+  readonly headers: Headers;
 }
 
 export interface Reply<A extends z.ZodType> {
@@ -88,6 +92,7 @@ export interface ApiOptions {
   readonly authorizer: Authorizer;
   readonly defaultTimeoutMs: () => number;
   readonly idempotencyKeys: IdempotencyKeys;
+  readonly eventStreams: EventStreams;
   /** Null on a single node. */
   readonly nodeRequests: NodeRequests | null;
   /** Waits briefly until this node has applied the metadata changes that other nodes have confirmed. */
@@ -112,7 +117,7 @@ export class Api {
 
   add<P extends Shape, Q extends Shape, B extends z.ZodType, A extends z.ZodType>(
     operation: Operation<P, Q, B, A>,
-    handle: (asked: OperationRequest<P, Q, B>) => Reply<A> | Promise<Reply<A>>,
+    handle: (asked: OperationRequest<P, Q, B>) => Reply<A> | Promise<Reply<A> | EventSource>,
   ): void {
     const { authorizer, idempotencyKeys, updateMetadata, errorResponse } = this.#options;
     const { id, method, path, audited = () => ({}) } = operation;
@@ -127,7 +132,7 @@ export class Api {
       const request = { method: method.toUpperCase(), url: req.url, body: operation.body === undefined ? "" : await req.text() };
       const run = async (): Promise<Response> => {
         if (isLate) return stopping();
-        const outcome = await this.#execute(request, asked, async () => await handle(asked), forwardedUntil === undefined)
+        const outcome = await this.#execute(request, asked, async () => await handle(asked), context.env as RequestEnv)
           .catch((error: Error) => error);
         const response = outcome instanceof Error ? errorResponse(outcome) : outcome;
         const details = method === "get" || forwardedUntil !== undefined || outcome instanceof Denied ? null : audited(asked);
@@ -156,19 +161,25 @@ export class Api {
     const deadline = forwardedUntil === undefined
       ? deadlines.in(op, timeoutMs ?? Math.min(defaultTimeoutMs(), TIMEOUT_MS_MAX))
       : { op, at: forwardedUntil.at };
-    return { params: req.valid("param" as never), query, body: req.valid("json" as never), caller, deadline };
+    return { params: req.valid("param" as never), query, body: req.valid("json" as never), headers: req.raw.headers, caller, deadline };
   }
 
   /** Runs a handler until the deadline. Forwards the request if the handler names another node. */
-  async #execute(request: ValidRequest, call: Call, handle: () => Promise<Reply<z.ZodType>>, mayForward: boolean): Promise<Response> {
-    const { deadlines, onLateError } = this.#options;
+  async #execute(
+    request: ValidRequest,
+    call: Call,
+    handle: () => Promise<Reply<z.ZodType> | EventSource>,
+    env: RequestEnv,
+  ): Promise<Response> {
+    const { deadlines, onLateError, eventStreams } = this.#options;
     try {
-      const { status, body } = await deadlines.guard(call.deadline, new URL(request.url).pathname, handle(), (late) => {
+      const reply = await deadlines.guard(call.deadline, new URL(request.url).pathname, handle(), (late) => {
         if ("failed" in late) onLateError(late.failed);
       });
-      return Response.json(body, { status, headers: { "cache-control": "no-store" } });
+      if ("next" in reply) return eventStreams.open(reply, env);
+      return Response.json(reply.body, { status: reply.status, headers: { "cache-control": "no-store" } });
     } catch (error) {
-      if (!(error instanceof OnOtherNode) || !mayForward) throw error;
+      if (!(error instanceof OnOtherNode) || env.forwardedUntil !== undefined) throw error;
       return await this.#forward(error, request, call);
     }
   }
@@ -191,7 +202,10 @@ export class Api {
     const statuses = [...ALWAYS, ...problems, ...(body === undefined ? [] : [413, 415]), ...(takesKey ? [409, 422] : [])];
     const responses: Record<string, RouteConfig["responses"][string]> = {};
     for (const [status, description] of Object.entries(answers)) {
-      responses[status] = { description, content: { "application/json": { schema: answer } } };
+      responses[status] = {
+        description,
+        content: { [operation.isEventStream ? "text/event-stream" : "application/json"]: { schema: answer } },
+      };
     }
     for (const status of [...new Set(statuses)].sort((a, b) => a - b)) {
       responses[status] = { description: PROBLEM_TEXTS[status]!, content: { "application/problem+json": { schema: ProblemBody } } };

@@ -8,7 +8,7 @@ import type { FetchTarget } from "./fetch_session.ts";
 
 export interface WatchedPartition {
   readonly partition: Partition;
-  readonly target: FetchTarget;
+  readonly target: Pick<FetchTarget, "fetchOffset" | "maxBytes" | "currentLeaderEpoch">;
   /** Value of `partition.readableBytes()` before the fetch's first read. Any growth since then counts towards `min_bytes`. */
   readonly readableBytesBefore: number;
 }
@@ -107,7 +107,7 @@ class DelayedFetch {
  * Returns true if the delayed fetch must respond at once: the partition has a new leader or epoch, was closed, or no longer contains the
  * fetch offset.
  */
-function mustRespond(partition: Partition, target: FetchTarget): boolean {
+function mustRespond(partition: Partition, target: WatchedPartition["target"]): boolean {
   return partition.checkEpoch(target.currentLeaderEpoch) !== null ||
     target.fetchOffset < partition.logStartOffset || target.fetchOffset > partition.logEndOffset;
 }

@@ -2,6 +2,7 @@
  * `barnabas consume`: prints the existing records, and with --follow also new ones. With a group, commits the offsets of printed records.
  */
 import { type AdminApi, type ConsumerApi, CorruptBatch, type IncomingRecord, type TopicPartition } from "../../client/mod.ts";
+import type { RecordFilter } from "../../protocol/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";
 import { isKafkaError } from "../framework/errors.ts";
@@ -14,6 +15,23 @@ import { compileFormat, FORMAT_HELP } from "./format.ts";
 import { Printer } from "./printer.ts";
 import { durationText, OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "../framework/values.ts";
 
+/** Flags that `search` also has. */
+export const READ_FLAGS = {
+  "partition": { type: "string", short: "p", value: "PARTITIONS", help: "partitions to read, for example 0,3-5" },
+  "from": { type: "string", short: "o", value: "PLACE", help: `start position: ${OFFSET_SPEC_FORM}; default earliest` },
+  "until": { type: "string", value: "PLACE", help: "stop position: end, an offset, or a time; default end" },
+  "follow": { type: "boolean", short: "f", help: "wait for new records" },
+  "count": { type: "integer", short: "n", value: "N", min: 1, help: "stop after this number of records" },
+  "format": { type: "string", short: "F", value: "FORMAT", help: 'output format, see above; default "%v\\n"', mayBeEmpty: true },
+  "isolation": {
+    type: "choice",
+    choices: ["read_uncommitted", "read_committed"],
+    default: "read_uncommitted",
+    help: "read_committed omits records of open and aborted transactions",
+  },
+  "skip-errors": { type: "boolean", help: "skip unreadable batches with an error message" },
+} as const;
+
 export const consumeCommand = command({
   name: "consume",
   summary: "print records of topics",
@@ -25,20 +43,8 @@ ${FORMAT_HELP}`,
   endsWhenInterrupted: true,
   json: "one object per line: topic, partition, offset, timestamp, key, value, headers; keyBase64 and valueBase64 for binary data",
   flags: {
-    "partition": { type: "string", short: "p", value: "PARTITIONS", help: "partitions to read, for example 0,3-5" },
-    "from": { type: "string", short: "o", value: "PLACE", help: `start position: ${OFFSET_SPEC_FORM}; default earliest` },
-    "until": { type: "string", value: "PLACE", help: "stop position: end, an offset, or a time; default end" },
-    "follow": { type: "boolean", short: "f", help: "wait for new records" },
-    "count": { type: "integer", short: "n", value: "N", min: 1, help: "stop after this number of records" },
+    ...READ_FLAGS,
     "group": { type: "string", short: "g", value: "GROUP", help: "join this consumer group", completes: "group" },
-    "format": { type: "string", short: "F", value: "FORMAT", help: 'output format, see above; default "%v\\n"', mayBeEmpty: true },
-    "isolation": {
-      type: "choice",
-      choices: ["read_uncommitted", "read_committed"],
-      default: "read_uncommitted",
-      help: "read_committed omits records of open and aborted transactions",
-    },
-    "skip-errors": { type: "boolean", help: "skip unreadable batches with an error message" },
   },
   arguments: { topics: { label: "TOPIC[:PARTITIONS]", help: "for example orders or orders:0,3-5", many: true, completes: "topic" } },
   examples: [
@@ -50,40 +56,61 @@ ${FORMAT_HELP}`,
     },
     { command: "barnabas consume orders --group billing --json | jq .value", does: "as a consumer group, for a program" },
   ],
-  async run(context, { flags, args }) {
-    if (flags.follow && flags.until !== null) throw new UsageError("Choose one of --follow and --until");
-    if (context.out.isJson && flags.format !== null) throw new UsageError("Choose one of --json and --format");
-    if (flags.group !== null && flags.partition !== null) throw new UsageError("Choose one of --group and --partition");
-    if (flags.group !== null && args.topics.some((topic) => topic.includes(":"))) {
-      throw new UsageError("With --group, name only topics: the group assigns the partitions");
-    }
-    const nowMs = context.io.clock.wall();
-    const from = flags.from === null ? null : parseOffsetSpec("--from", flags.from, nowMs);
-    if (flags.group !== null && typeof from === "number" || typeof from === "object" && from !== null && flags.group !== null) {
-      throw new UsageError('With --group, --from is "earliest" or "latest": where a partition begins in which nothing is committed');
-    }
-    const until = flags.follow ? null : parseOffsetSpec("--until", flags.until ?? "end", nowMs);
-    const format = context.out.isJson ? "json" : flags.format ?? "%v\\n";
-    const write = compileFormat(format, { safe: context.host.isOutTerminal });
-    const names = flags.partition === null ? args.topics : args.topics.map((topic) => `${topic}:${flags.partition}`);
-    const admin = await context.clients.admin();
-    const partitions = await chosenPartitions(admin, "TOPIC", names);
-    const stops = until === null ? null : byKey(partitions, await offsetsAt(context, admin, partitions, until, flags.isolation));
-    const printer = new Printer(context.out, write);
-    const errors = new FetchErrors(context.io.clock, context.clients.timeoutMs);
-    const reading = {
-      errors,
-      partitions,
-      stops,
-      count: flags.count,
-      skipErrors: flags["skip-errors"],
-      isolation: flags.isolation,
-      printer,
-    };
-    if (flags.group === null) await alone(context, admin, { ...reading, from: from ?? "earliest" });
-    else await asMember(context, admin, { ...reading, group: flags.group, reset: from === "latest" ? "latest" : "earliest" });
-  },
+  run: (context, { flags, args }) => printRecords(context, flags, args.topics, null),
 });
+
+interface ReadFlags {
+  readonly "partition": string | null;
+  readonly "from": string | null;
+  readonly "until": string | null;
+  readonly "follow": boolean;
+  readonly "count": number | null;
+  readonly "group": string | null;
+  readonly "format": string | null;
+  readonly "isolation": Reading["isolation"];
+  readonly "skip-errors": boolean;
+}
+
+/** Prints the records that match `filter`, or all if it is null. */
+export async function printRecords(
+  context: Context,
+  flags: ReadFlags,
+  topics: readonly string[],
+  filter: RecordFilter | null,
+): Promise<void> {
+  if (flags.follow && flags.until !== null) throw new UsageError("Choose one of --follow and --until");
+  if (context.out.isJson && flags.format !== null) throw new UsageError("Choose one of --json and --format");
+  if (flags.group !== null && flags.partition !== null) throw new UsageError("Choose one of --group and --partition");
+  if (flags.group !== null && topics.some((topic) => topic.includes(":"))) {
+    throw new UsageError("With --group, name only topics: the group assigns the partitions");
+  }
+  const nowMs = context.io.clock.wall();
+  const from = flags.from === null ? null : parseOffsetSpec("--from", flags.from, nowMs);
+  if (flags.group !== null && typeof from === "number" || typeof from === "object" && from !== null && flags.group !== null) {
+    throw new UsageError('With --group, --from is "earliest" or "latest": where a partition begins in which nothing is committed');
+  }
+  const until = flags.follow ? null : parseOffsetSpec("--until", flags.until ?? "end", nowMs);
+  const format = context.out.isJson ? "json" : flags.format ?? "%v\\n";
+  const write = compileFormat(format, { safe: context.host.isOutTerminal });
+  const names = flags.partition === null ? topics : topics.map((topic) => `${topic}:${flags.partition}`);
+  const admin = await context.clients.admin();
+  const partitions = await chosenPartitions(admin, "TOPIC", names);
+  const stops = until === null ? null : byKey(partitions, await offsetsAt(context, admin, partitions, until, flags.isolation));
+  const printer = new Printer(context.out, write);
+  const errors = new FetchErrors(context.io.clock, context.clients.timeoutMs);
+  const reading = {
+    errors,
+    partitions,
+    stops,
+    count: flags.count,
+    skipErrors: flags["skip-errors"],
+    isolation: flags.isolation,
+    printer,
+    filter,
+  };
+  if (flags.group === null) await alone(context, admin, { ...reading, from: from ?? "earliest" });
+  else await asMember(context, admin, { ...reading, group: flags.group, reset: from === "latest" ? "latest" : "earliest" });
+}
 
 interface Reading {
   readonly partitions: readonly TopicPartition[];
@@ -93,6 +120,7 @@ interface Reading {
   readonly skipErrors: boolean;
   readonly isolation: "read_uncommitted" | "read_committed";
   readonly printer: Printer;
+  readonly filter: RecordFilter | null;
   readonly errors: FetchErrors;
   /**
    * Partitions ("topic/partition") with records that were received but not printed. The consumer's position in these partitions must not be
@@ -296,6 +324,7 @@ async function read(
           complete.delete(keyOf(record));
           continue;
         }
+        if (reading.filter?.matches(record) === false) continue;
         printer.print(record);
         progress.step(1, bytesOf(record), 1);
         if (printer.isFull) await printer.flush();

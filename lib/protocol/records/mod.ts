@@ -6,6 +6,7 @@ export * from "./control.ts";
 export { AbortedTransactions } from "./aborted_transactions.ts";
 export { crc32c, slowChecksums } from "./crc32c.ts";
 export { CompressionUnavailable, CorruptRecords, DecompressionLimitExceeded } from "./errors.ts";
+export * from "./filter.ts";
 export { encodeRecords, forEachRecord, type NewRecord, readHeaders, type RecordHeader, type RecordView } from "./record.ts";
 export * from "./validate.ts";
 export { type Cursor, readVarint, readVarlong, varintBytes, varlongBytes, writeVarint, writeVarlong } from "./varint.ts";

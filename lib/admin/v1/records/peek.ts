@@ -4,6 +4,7 @@ import { type Deadline, type Io, narrow } from "../../../io/mod.ts";
 import {
   addInt64,
   BATCH_HEADER_BYTES,
+  type BatchHeader,
   compressionOf,
   decompressAsync,
   DecompressionLimitExceeded,
@@ -13,6 +14,7 @@ import {
   readBatchHeader,
   readHeaders,
   type RecordHeader,
+  type RecordView,
 } from "../../../protocol/mod.ts";
 import type { Partition } from "../../../replication/types.ts";
 import { Refused } from "../status.ts";
@@ -93,11 +95,19 @@ export async function peek(services: Services, partition: Partition, request: Pe
 
 async function opened(bytes: Uint8Array, io: Io, deadline: Deadline): Promise<PeekedRecord[]> {
   const header = readBatchHeader(bytes);
+  const payload = await recordsOf(bytes, header, io, deadline);
+  const records: PeekedRecord[] = [];
+  forEachRecord(payload, 0, payload.length, header.recordCount, (record) => void records.push(decodeRecord(header, payload, record)));
+  return records;
+}
+
+/** Returns the decompressed records of a batch. @throws {Refused} if they are too large, or the codec is unknown. */
+export async function recordsOf(bytes: Uint8Array, header: BatchHeader, io: Io, deadline: Deadline): Promise<Uint8Array> {
   const codec = compressionOf(header);
   if (codec === null) throw new Refused("UNSUPPORTED_COMPRESSION_TYPE", `The batch at offset ${header.baseOffset} has an unknown codec`);
   const packed = bytes.subarray(BATCH_HEADER_BYTES);
   const inner = narrow(deadline, "admin.decompress", io.clock.mono(), Infinity);
-  const payload = codec === "none"
+  return codec === "none"
     ? packed
     : await io.cpu.run(() => decompressAsync(codec, packed, DECOMPRESSED_BYTES_MAX), inner).catch((error: unknown) => {
       if (!(error instanceof DecompressionLimitExceeded)) throw error;
@@ -107,22 +117,21 @@ async function opened(bytes: Uint8Array, io: Io, deadline: Deadline): Promise<Pe
         `The batch from offset ${header.baseOffset} to ${header.baseOffset + header.lastOffsetDelta} ${why}`,
       );
     });
+}
+
+export function decodeRecord(header: BatchHeader, payload: Uint8Array, record: RecordView): PeekedRecord {
   const isAppendTime = hasLogAppendTime(header);
-  const records: PeekedRecord[] = [];
-  forEachRecord(payload, 0, payload.length, header.recordCount, (record) => {
-    records.push({
-      offset: header.baseOffset + record.offsetDelta,
-      timestamp: isAppendTime ? header.maxTimestamp : addInt64(header.baseTimestamp, record.timestampDelta),
-      isAppendTime,
-      key: record.key,
-      value: record.value,
-      headers: readHeaders(payload, record),
-    });
-  });
-  return records;
+  return {
+    offset: header.baseOffset + record.offsetDelta,
+    timestamp: isAppendTime ? header.maxTimestamp : addInt64(header.baseTimestamp, record.timestampDelta),
+    isAppendTime,
+    key: record.key,
+    value: record.value,
+    headers: readHeaders(payload, record),
+  };
 }
 
 /** Returns the size that counts for `maxBytes`. An empty header counts one byte, because a record can have millions of them. */
-const sizeOf = ({ key, value, headers }: PeekedRecord): number =>
+export const sizeOf = ({ key, value, headers }: PeekedRecord): number =>
   (key?.length ?? 0) + (value?.length ?? 0) +
   headers.reduce((sum, header) => sum + Math.max(1, header.key.length + (header.value?.length ?? 0)), 0);

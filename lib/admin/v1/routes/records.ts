@@ -17,13 +17,13 @@ import {
   orNull,
   partitionIndex,
   partitionParam,
-  text,
   topicName,
   unsignedInt64,
 } from "../params.ts";
-import { FORMATS, fromPayload, GivenPayload, Payload, toPayload } from "../records/payload.ts";
+import { fromPayload, GivenPayload } from "../records/payload.ts";
 import { peek, readableEnd } from "../records/peek.ts";
 import { produceRecords } from "../records/produce.ts";
+import { READ_PARAMS, RECORD_FIELDS, recordJson } from "../records/record_json.ts";
 import { ProblemBody } from "../schemas.ts";
 import { kafkaProblem, Refused, statusOf } from "../status.ts";
 import { topicNamed } from "../topic_schemas.ts";
@@ -35,38 +35,8 @@ const BYTES = 262_144;
 const BYTES_MAX = 1_048_576;
 const RECORDS_MAX = 1_000;
 
-const formatParam = (what: string) =>
-  z.enum(["auto", ...FORMATS]).optional().openapi({
-    description:
-      `Format of ${what}. \`auto\`: JSON for objects and lists, text for other UTF-8, otherwise base64. Bytes that do not fit a format are ` +
-      "returned in the next one. JSON is returned as text if it is nested very deeply, or if a 64-bit float would round one of its numbers",
-    default: "auto",
-    example: "json",
-  });
-
 const RecordPage = z.object({
-  records: field(
-    z.array(
-      z.object({
-        offset: offset("Offset of the record"),
-        timestamp: int64("Milliseconds since 1970; -1 if the record has no timestamp", 1760000000000),
-        timestampType: field(
-          z.enum(["create", "append"]),
-          "Whether the producer (`create`) or the broker (`append`) set the timestamp",
-          "create",
-        ),
-        key: orNull(Payload, "Null if there is none"),
-        value: orNull(Payload, "Null for a tombstone"),
-        headers: field(
-          z.array(z.object({ key: text("Name of the header", "trace-id"), value: orNull(Payload, "Null if there is none") })),
-          "In their original order",
-          [],
-        ),
-      }),
-    ),
-    "Ordered by offset",
-    [],
-  ),
+  records: field(z.array(z.object(RECORD_FIELDS)), "Ordered by offset", []),
   startOffset: offset("First readable offset", 0),
   highWatermark: offset("Offset after the last readable record", 2000),
   lastStableOffset: offset("Offset at which `read_committed` stops: the start of the first open transaction, or the high watermark", 2000),
@@ -145,22 +115,14 @@ function listRecordsRoute(api: Api, services: Services): void {
       limit: integerParam({ min: 1, max: LIMIT_MAX, default: LIMIT, example: 10 }, "Maximum number of records").optional(),
       maxBytes: integerParam({ min: 1, max: BYTES_MAX, default: BYTES, example: 65536 }, "Maximum size of keys, values and headers")
         .optional(),
-      isolation: z.enum(["read_uncommitted", "read_committed"]).optional().openapi({
-        description:
-          "`read_uncommitted` includes the records of aborted and open transactions. `read_committed` skips aborted transactions " +
-          "and stops before the first open one",
-        default: "read_uncommitted",
-        example: "read_committed",
-      }),
-      keyFormat: formatParam("keys"),
-      valueFormat: formatParam("values and headers' values"),
+      ...READ_PARAMS,
     },
     access: [onTopic("read")],
     answer: RecordPage,
     answers: { 200: "A page of records" },
     problems: [404, 413, 429, 507],
   }, async ({ params, query, caller, deadline }) => {
-    const { limit = LIMIT, maxBytes = BYTES, keyFormat = "auto", valueFormat = "auto" } = query;
+    const { limit = LIMIT, maxBytes = BYTES } = query;
     const partition = await led(services, params, deadline);
     const isCommittedOnly = query.isolation === "read_committed";
     const from = await begin(partition, { ...query, limit, isCommittedOnly }, deadline);
@@ -168,14 +130,7 @@ function listRecordsRoute(api: Api, services: Services): void {
     return {
       status: 200,
       body: {
-        records: records.map(({ offset, timestamp, isAppendTime, key, value, headers }) => ({
-          offset,
-          timestamp: int64ToJson(timestamp),
-          timestampType: isAppendTime ? "append" as const : "create" as const,
-          key: toPayload(key, keyFormat, maxBytes),
-          value: toPayload(value, valueFormat, maxBytes),
-          headers: headers.map((header) => ({ key: header.key, value: toPayload(header.value, valueFormat, maxBytes) })),
-        })),
+        records: records.map((record) => recordJson(record, query, maxBytes)),
         startOffset: partition.logStartOffset,
         highWatermark: partition.highWatermark,
         lastStableOffset: partition.lastStableOffset,

@@ -1,0 +1,84 @@
+/** Responses with server-sent events (HTML Standard, section 9.2). Limits their number, and ends them when the node stops. */
+import type { Io, Timer } from "../../io/mod.ts";
+import { loginRequired } from "../denial.ts";
+import { problem } from "../problem.ts";
+import type { RequestEnv } from "../requests_in_progress.ts";
+
+export const STREAMS_MAX = 32;
+/** Time after which a client that does not read loses its stream. */
+const STALL_MS = 30_000;
+/** Minimum time between two checks of the credentials, which can be expensive. */
+const LOGIN_CHECK_MS = 2_000;
+
+const HEADERS = {
+  "content-type": "text/event-stream",
+  // These two ask proxies not to compress or buffer the events.
+  "cache-control": "no-store, no-transform",
+  "x-accel-buffering": "no",
+};
+
+export interface EventSource {
+  /** Waits for the next event. Called only when the client has room for it. An exception ends the stream with the event `problem`. */
+  next(): Promise<{ readonly id: string; readonly data: unknown }>;
+}
+
+export class EventStreams {
+  readonly #io: Pick<Io, "clock" | "timers">;
+  readonly #errorResponse: (error: Error) => Response;
+  #count = 0;
+
+  constructor(io: Pick<Io, "clock" | "timers">, errorResponse: (error: Error) => Response) {
+    this.#io = io;
+    this.#errorResponse = errorResponse;
+  }
+
+  open(source: EventSource, { stopping, isStillLoggedIn }: RequestEnv): Response {
+    if (this.#count >= STREAMS_MAX) {
+      return problem("too-many-streams", `This node already sends ${STREAMS_MAX} event streams: close one, or ask another node`);
+    }
+    this.#count++;
+    let controller: ReadableStreamDefaultController<Uint8Array>;
+    let stall: Timer;
+    let isOpen = true;
+    const release = () => {
+      if (isOpen) this.#count--;
+      isOpen = false;
+      stall.cancel();
+      stopping?.removeEventListener("abort", end);
+    };
+    const end = () => {
+      if (isOpen) controller.close();
+      release();
+    };
+    const send = (text: string) => {
+      if (!isOpen) return;
+      stall = this.#io.timers.after(STALL_MS, end, false);
+      controller.enqueue(new TextEncoder().encode(text));
+    };
+    const fail = async (response: Response) => {
+      send(`event: problem\ndata: ${(await response.text()).trim()}\n\n`);
+      end();
+    };
+    let checkedAt = -Infinity;
+    const pull = async () => {
+      stall.cancel();
+      try {
+        const { id, data } = await source.next();
+        if (isOpen && isStillLoggedIn !== undefined && this.#io.clock.mono() - checkedAt >= LOGIN_CHECK_MS) {
+          checkedAt = this.#io.clock.mono();
+          if (!await isStillLoggedIn()) return await fail(loginRequired("The login has ended: log in again"));
+        }
+        send(`id: ${id}\ndata: ${JSON.stringify(data)}\n\n`);
+      } catch (error) {
+        await fail(this.#errorResponse(error as Error));
+      }
+    };
+    const body = new ReadableStream<Uint8Array>({ start: (given) => void (controller = given), pull, cancel: release }, {
+      highWaterMark: 0,
+    });
+    send("retry: 1000\n\n");
+    stopping?.addEventListener("abort", end);
+    if (stopping?.aborted) end();
+    return new Response(body, { headers: HEADERS });
+  }
+}

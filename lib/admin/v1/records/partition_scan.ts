@@ -1,0 +1,185 @@
+/** Searches a range of one partition on its leader, forward or backward, in steps. */
+import { type Call, readBatches, type Services } from "../../../broker/mod.ts";
+import { forEachRecord, hasLogAppendTime, readBatchHeader, readVarint, type RecordFilter, type RecordView } from "../../../protocol/mod.ts";
+import { Refused } from "../status.ts";
+import { decodeRecord, type PeekedRecord, recordsOf, sizeOf } from "./peek.ts";
+import { recordJson } from "./record_json.ts";
+import type { FoundRecord, SearchQuery } from "./search_schemas.ts";
+
+/** The first read is small, because most listings need only a few records of each partition. */
+const READ_BYTES_MIN = 32 * 1024;
+const READ_BYTES_MAX = 1024 * 1024;
+/** Number of reads that a backward step keeps in memory. */
+const READS_MAX = 4;
+/** Number of records that are decoded at once. A batch can have millions. */
+const SLICE_RECORDS = 512;
+/** Limits for one record, whose examination cannot be interrupted. */
+const COST_MAX = 2_500_000;
+const HEADERS_MAX = 10_000;
+/** Size at which a key, a value or the list of headers is truncated. */
+const SHOWN_BYTES = 16 * 1024;
+const SHOWN_HEADERS = 100;
+const SKIPPED_MAX = 10;
+
+/** The state that the partitions of one request share. */
+export interface ScanContext {
+  readonly services: Services;
+  readonly call: Call;
+  readonly topic: string;
+  readonly query: SearchQuery;
+  readonly filter: RecordFilter;
+  /** Limits for the matches of one partition. The first match may exceed `bytesMax`. */
+  readonly recordsMax: number;
+  readonly bytesMax: number;
+  /** Returns a promise to wait for if the current turn of the event loop has been long enough. */
+  pause(): Promise<void> | null;
+}
+
+type Batch = { readonly baseOffset: number; readonly nextOffset: number; readonly bytes: Uint8Array | null };
+
+/** Returns the place of a timestamp in the order of a search. Lower ranks come first. */
+export const rankOf = (timestamp: number | bigint | string, { order }: SearchQuery): number =>
+  order === "oldest" ? Number(timestamp) : -Number(timestamp);
+
+export class PartitionScan {
+  readonly records: FoundRecord[] = [];
+  readonly skipped: string[] = [];
+  /** Rank of the latest examined record. Further matches of this partition are expected after it. */
+  rank = -Number.MAX_VALUE;
+  readonly #context: ScanContext;
+  readonly #isForward: boolean;
+  #bytes = 0;
+  #readBytes = READ_BYTES_MIN;
+  /** Number of offsets for the next backward step. */
+  #span: number;
+
+  /** `start` and `end` enclose the offsets that remain. */
+  constructor(context: ScanContext, readonly partition: number, public start: number, public end: number) {
+    this.#context = context;
+    this.#isForward = context.query.order === "oldest";
+    this.#span = context.recordsMax;
+  }
+
+  get isDone(): boolean {
+    return this.start >= this.end;
+  }
+
+  get isFull(): boolean {
+    return this.records.length >= this.#context.recordsMax || this.#bytes >= this.#context.bytesMax;
+  }
+
+  /** Examines the next batches, until the monotonic time `stopAt` at most. Always advances by at least one offset. @throws {Refused} */
+  async step(stopAt: number): Promise<void> {
+    const { clock } = this.#context.services.io;
+    const mustStop = () => this.isDone || this.isFull || clock.mono() >= stopAt;
+    const batches = this.#isForward ? await this.#read(this.start) : await this.#readBackward();
+    this.#readBytes = Math.min(4 * this.#readBytes, READ_BYTES_MAX);
+    if (batches.length === 0) this.#pass(this.start, this.end);
+    for (const { baseOffset, nextOffset, bytes } of batches) {
+      const pause = this.#context.pause();
+      if (pause !== null) await pause;
+      if (bytes !== null && !await this.#examineBatch(bytes, mustStop)) return;
+      this.#pass(baseOffset, nextOffset);
+      if (mustStop()) return;
+    }
+  }
+
+  /** Removes the offsets from `first` to before `next` from the range, and all that come earlier in the search. */
+  #pass(first: number, next: number): void {
+    if (this.#isForward) this.start = Math.min(this.end, Math.max(this.start, next));
+    else this.end = Math.max(this.start, Math.min(this.end, first));
+  }
+
+  async #read(from: number): Promise<readonly Batch[]> {
+    const { services, topic, query, call } = this.#context;
+    const isCommittedOnly = query.isolation === "read_committed";
+    const read = await readBatches(services, { topic, partition: this.partition, from, maxBytes: this.#readBytes, isCommittedOnly }, call);
+    if (!read.ok) throw new Refused(read.error, read.message);
+    return read.value;
+  }
+
+  /** Returns the last batches of the range, newest first. A log can only be read forward, so this guesses where they begin. */
+  async #readBackward(): Promise<readonly Batch[]> {
+    for (;; this.#span = Math.ceil(this.#span / 8)) {
+      const from = Math.max(this.start, this.end - this.#span);
+      let batches: Batch[] = [];
+      let next = from;
+      for (let reads = 0; reads < READS_MAX && next < this.end; reads++) {
+        const read = await this.#read(next);
+        batches = batches.concat(read.filter(({ baseOffset }) => baseOffset < this.end));
+        next = read.at(-1)?.nextOffset ?? this.end;
+      }
+      if (next < this.end) continue;
+      const bytes = batches.reduce((sum, batch) => sum + (batch.bytes?.length ?? 0), 1);
+      const offsets = this.end - Math.min(from, batches[0]?.baseOffset ?? from);
+      this.#span = Math.ceil(offsets * Math.min(8, 0.9 * this.#readBytes / bytes));
+      // The last entry stands for the offsets that compaction has removed.
+      return [...batches.reverse(), { baseOffset: from, nextOffset: from, bytes: null }];
+    }
+  }
+
+  /** Returns false if it has stopped within the batch. */
+  async #examineBatch(bytes: Uint8Array, mustStop: () => boolean): Promise<boolean> {
+    const { services, call, filter, query, pause } = this.#context;
+    const header = readBatchHeader(bytes);
+    let payload: Uint8Array;
+    try {
+      payload = await recordsOf(bytes, header, services.io, call.deadline);
+    } catch (error) {
+      if (!(error instanceof Refused)) throw error;
+      this.#skip(error.message);
+      return true;
+    }
+    if (!filter.mayMatch(payload)) {
+      this.rank = rankOf(this.#isForward || hasLogAppendTime(header) ? header.maxTimestamp : header.baseTimestamp, query);
+      return true;
+    }
+    const slice = (index: number, at: number): RecordView[] => {
+      const views: RecordView[] = [];
+      forEachRecord(payload, at, payload.length, header.recordCount - index * SLICE_RECORDS, (view) => views.push(view) < SLICE_RECORDS);
+      return views;
+    };
+    const positions = [0];
+    while (positions.length * SLICE_RECORDS < header.recordCount) {
+      positions.push(slice(positions.length - 1, positions.at(-1)!).at(-1)!.end);
+      await pause();
+    }
+    const inOrder = <T>(items: T[]): T[] => this.#isForward ? items : items.reverse();
+    for (const [index, position] of inOrder([...positions.entries()])) {
+      await pause();
+      for (const view of inOrder(slice(index, position))) {
+        const offset = header.baseOffset + view.offsetDelta;
+        if (offset < this.start || offset >= this.end) continue;
+        if (readVarint({ bytes: payload, at: view.headersAt, end: view.end }) > HEADERS_MAX) {
+          this.#skip(`Offset ${offset} has more than ${HEADERS_MAX} headers`);
+        } else this.#examine(decodeRecord(header, payload, view));
+        this.#pass(offset, offset + 1);
+        if (mustStop()) return false;
+        const paused = pause();
+        if (paused !== null) await paused;
+      }
+    }
+    return true;
+  }
+
+  #examine(record: PeekedRecord): void {
+    const { filter, query } = this.#context;
+    this.rank = rankOf(record.timestamp, query);
+    if (filter.cost(record) > COST_MAX) {
+      return this.#skip(`Offset ${record.offset} is too large for this filter: search for plain text, or use "barnabas search"`);
+    }
+    if (!filter.matches(record)) return;
+    let headerBytes = 0;
+    const headers = record.headers.slice(0, SHOWN_HEADERS)
+      .filter(({ key, value }) => (headerBytes += key.length + (value?.length ?? 0)) <= SHOWN_BYTES);
+    const json = recordJson({ ...record, headers }, query, SHOWN_BYTES);
+    const truncated = headers.length < record.headers.length || json.key?.truncated === true || json.value?.truncated === true;
+    this.records.push({ partition: this.partition, ...json, truncated });
+    // The JSON of a header is much larger than an empty header.
+    this.#bytes += Math.min(sizeOf(record), 3 * SHOWN_BYTES) + 64 * headers.length;
+  }
+
+  #skip(reason: string): void {
+    if (this.skipped.length < SKIPPED_MAX) this.skipped.push(reason);
+  }
+}

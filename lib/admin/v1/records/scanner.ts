@@ -1,0 +1,196 @@
+/** Runs one step of a search or tail. The leader of each partition applies the filter, so that only matches cross the network. */
+import { type Call, isUnexpected, leaderOf, offsetAt, type Services } from "../../../broker/mod.ts";
+import { type Cpu, createCpu, InvariantBroken, narrow } from "../../../io/mod.ts";
+import { compileFilter, type Int64, InvalidFilter, type NodeId, type RecordFilter } from "../../../protocol/mod.ts";
+import type { Partition } from "../../../replication/types.ts";
+import type { TopicImage } from "../../../state/mod.ts";
+import { forwardHttp } from "../../forwarding.ts";
+import type { Problem } from "../../problem.ts";
+import { checkEndIsKnown, led } from "../responsible_node.ts";
+import { Refused } from "../status.ts";
+import { encodeCursor, type Range } from "./cursor.ts";
+import { PartitionScan, type ScanContext } from "./partition_scan.ts";
+import { readableEnd } from "./peek.ts";
+import { type FoundRecord, LIMIT, type SearchQuery } from "./search_schemas.ts";
+
+/** Time after which a leader returns what it has found. */
+const SCAN_MS = 200;
+const TURN_MS = 10;
+/** Time after which the partitions of a silent leader count as unavailable. */
+const LEADER_MS = 8_000;
+/** Limits for the matches of one step, which its partitions share. */
+const RECORDS_MAX = 2_000;
+const BYTES_MAX = 2 * 1024 * 1024;
+
+export interface ScanRequest {
+  readonly topic: TopicImage;
+  readonly query: SearchQuery;
+  readonly ranges: readonly Range[];
+  /** Time to wait for new records if all ranges are empty. */
+  readonly waitMs: number;
+}
+
+export interface Scanned {
+  /** The range before the step. It has both bounds, unless there is a `failure`. */
+  readonly before: Range;
+  readonly after: Range;
+  readonly records: readonly FoundRecord[];
+  readonly skipped: readonly string[];
+  /** See `PartitionScan.rank`. */
+  readonly rank: number;
+  readonly failure: { readonly detail: string; readonly isThrottled: boolean } | null;
+}
+
+/** @throws {Refused} */
+export async function filterOf(query: SearchQuery): Promise<RecordFilter> {
+  try {
+    return await compileFilter(query);
+  } catch (error) {
+    if (!(error instanceof InvalidFilter)) throw error;
+    const { term, accepted, message } = error;
+    throw new Refused("INVALID_REQUEST", message, [{ in: "query", path: term, accepted, got: query[term]!.slice(0, 100) }]);
+  }
+}
+
+export class Scanner {
+  readonly #services: Services;
+  /** Limits how many steps run at once, and so their memory and their share of a turn of the event loop. */
+  readonly #queue: Cpu;
+
+  constructor(services: Services) {
+    this.#services = services;
+    this.#queue = createCpu(services.io.deadlines);
+  }
+
+  /** Groups ranges by their leader. This node gets those without a leader, and reports the reason. */
+  byLeader(topic: TopicImage, ranges: readonly Range[]): Map<NodeId, Range[]> {
+    return Map.groupBy(ranges, ({ partition }) => {
+      const leader = leaderOf(this.#services, { topic: topic.name, partition });
+      return leader.ok ? leader.value : this.#services.nodeId;
+    });
+  }
+
+  /** Runs a step on a node. Returns one result for each range, also if the node fails. */
+  async scanOn(node: NodeId, request: ScanRequest, call: Call): Promise<readonly Scanned[]> {
+    const { io, nodeId, nodeRequests } = this.#services;
+    if (node === nodeId) return await this.scan(request, call);
+    const { topic, query, ranges, waitMs } = request;
+    const now = io.clock.mono();
+    const deadline = narrow(call.deadline, "admin.scan", now, Math.min(waitMs + LEADER_MS, 0.8 * (call.deadline.at - now)));
+    const params = Object.entries({ ...query, cursor: encodeCursor(topic, ranges), waitMs }).map((
+      [name, value],
+    ): [string, string] => [name, String(value)]);
+    const url = `http://localhost/v1/topics/${topic.name}/scan?${new URLSearchParams(params)}`;
+    let detail: string;
+    try {
+      const response = await forwardHttp(nodeRequests!, node, { method: "GET", url, body: "" }, { caller: call.caller, deadline });
+      if (response.ok) return await response.json() as Scanned[];
+      detail = (await response.json() as Problem).detail;
+    } catch (error) {
+      if (!(error instanceof Error) || error instanceof InvariantBroken) throw error;
+      detail = error.message;
+    }
+    return ranges.map((range) => failed(range, { detail: `Node ${node} has not searched the partition: ${detail}`, isThrottled: false }));
+  }
+
+  /** Runs a step on this node. */
+  async scan(request: ScanRequest, call: Call): Promise<readonly Scanned[]> {
+    const open = () => Promise.all(request.ranges.map((range) => this.#open(range, request, call)));
+    let opened = await open();
+    if (request.waitMs > 0 && opened.every((row) => "local" in row && row.start >= row.end)) {
+      await this.#waitForRecords(opened as OpenRange[], request, call);
+      opened = await open();
+    }
+    const ready = opened.filter((row) => "local" in row);
+    const filter = await filterOf(request.query);
+    const scanned = await this.#queue.run(() => this.#scanRanges(ready, request, filter, call), call.deadline);
+    return [...scanned, ...opened.filter((row) => "failure" in row)];
+  }
+
+  /** Finds the bounds of a range, or the reason why this node cannot read it. */
+  async #open(range: Range, { topic, query }: ScanRequest, { deadline }: Call): Promise<OpenRange | Scanned> {
+    try {
+      const local = await led(this.#services, { topic: topic.name, partition: range.partition }, deadline);
+      checkEndIsKnown(local);
+      const readable = readableEnd(local, query.isolation === "read_committed");
+      const at = async (time: Int64) => (await offsetAt(local, time, readable, deadline))?.offset ?? readable;
+      let { start = 0, end = readable } = range;
+      if (range.start === undefined) {
+        if (query.since !== undefined) start = await at(query.since);
+        if (query.until !== undefined) end = await at(query.until);
+        if (query.offset !== undefined && query.order === "oldest") start = Math.max(start, Math.min(query.offset, readable));
+        else if (query.offset !== undefined) end = Math.min(end, query.offset + 1);
+      }
+      start = Math.min(Math.max(start, local.logStartOffset), local.highWatermark);
+      return { local, start, end: Math.max(start, Math.min(end, readable)) };
+    } catch (error) {
+      return failed(range, failureOf(error));
+    }
+  }
+
+  async #waitForRecords(ranges: readonly OpenRange[], { query, waitMs }: ScanRequest, { deadline }: Call): Promise<void> {
+    const { delayedFetches, io } = this.#services;
+    const reader = query.isolation === "read_committed" ? "committed" : "consumer";
+    if (ranges.some(({ local, end }) => readableEnd(local, reader === "committed") > end)) return;
+    const watched = ranges.map(({ local, start }) => ({
+      partition: local,
+      target: { fetchOffset: start, maxBytes: 1, currentLeaderEpoch: local.leaderEpoch },
+      readableBytesBefore: local.readableBytes(reader),
+    }));
+    const until = narrow(deadline, "admin.tail", io.clock.mono(), waitMs);
+    await delayedFetches.wait(watched, reader, 1, until, { whenInterrupted: () => ({ cancel() {} }) });
+  }
+
+  async #scanRanges(ranges: readonly OpenRange[], { topic, query }: ScanRequest, filter: RecordFilter, call: Call): Promise<Scanned[]> {
+    const { clock, timers } = this.#services.io;
+    const share = Math.max(1, ranges.filter(({ start, end }) => start < end).length);
+    let turnEndsAt = -Infinity;
+    const nextTurn = async () => {
+      await new Promise<void>((resolve) => timers.soon(resolve));
+      turnEndsAt = clock.mono() + TURN_MS;
+    };
+    const context: ScanContext = {
+      services: this.#services,
+      call,
+      topic: topic.name,
+      query,
+      filter,
+      recordsMax: Math.min(query.limit ?? LIMIT, Math.ceil(RECORDS_MAX / share)),
+      bytesMax: BYTES_MAX / share,
+      pause: () => clock.mono() < turnEndsAt ? null : nextTurn(),
+    };
+    const scans = ranges.map(({ local, start, end }) => new PartitionScan(context, local.partition, start, end));
+    const failures = new Map<PartitionScan, Scanned["failure"]>();
+    const step = (scan: PartitionScan, stopAt: number) => scan.step(stopAt).catch((error) => void failures.set(scan, failureOf(error)));
+    const stopAt = clock.mono() + SCAN_MS;
+    // Every partition must advance, because the merge waits for the partition that is furthest behind.
+    for (const scan of scans) if (!scan.isDone) await step(scan, clock.mono() + SCAN_MS / share);
+    while (clock.mono() < stopAt) {
+      const [next] = scans.filter((scan) => !scan.isDone && !failures.has(scan)).sort((a, b) => a.rank - b.rank);
+      if (next === undefined || next.isFull) break;
+      await step(next, stopAt);
+    }
+    return scans.map((scan, at) => {
+      const { partition, start, end, records, skipped, rank } = scan;
+      const before = { partition, start: ranges[at]!.start, end: ranges[at]!.end };
+      return { before, after: { partition, start, end }, records, skipped, rank, failure: failures.get(scan) ?? null };
+    });
+  }
+}
+
+interface OpenRange {
+  readonly local: Partition;
+  readonly start: number;
+  readonly end: number;
+}
+
+const failed = (range: Range, failure: Scanned["failure"]): Scanned => (
+  { before: range, after: range, records: [], skipped: [], rank: 0, failure }
+);
+
+/** Describes an error that concerns one partition. Throws all other errors again. */
+function failureOf(error: unknown): Scanned["failure"] {
+  if (error instanceof Refused) return { detail: error.message, isThrottled: error.problem.kafkaError === "THROTTLING_QUOTA_EXCEEDED" };
+  if (!(error instanceof Error) || error instanceof InvariantBroken || isUnexpected(error)) throw error;
+  return { detail: error.message, isThrottled: false };
+}

@@ -1,0 +1,144 @@
+/** Decides whether a record matches a search. The HTTP API and the command line share this filter. A filter is never executed as code. */
+import { isExactNumber, mayHaveInexactNumber } from "../exact_json.ts";
+import type { RecordHeader } from "./record.ts";
+
+export const RECORD_PARTS = ["all", "key", "value", "headers"] as const;
+export const FILTER_LENGTH_MAX = 256;
+
+/** Conditions of a search. A record must meet all of them. */
+export interface FilterTerms {
+  readonly contains?: string | undefined;
+  /** In RE2 syntax. */
+  readonly regex?: string | undefined;
+  /** Comparison of a JSON field, for example `customer.id=7`. */
+  readonly field?: string | undefined;
+  readonly in?: typeof RECORD_PARTS[number] | undefined;
+}
+
+export interface FilteredRecord {
+  readonly key: Uint8Array | null;
+  readonly value: Uint8Array | null;
+  readonly headers: readonly RecordHeader[];
+}
+
+export interface RecordFilter {
+  /** Returns false if no record of a decompressed batch can match. Much faster than decoding the records. */
+  mayMatch(records: Uint8Array): boolean;
+  /** Returns the work for `matches`, in steps of roughly 50 ns at most. A server uses it to refuse records that would block it. */
+  cost(record: FilteredRecord): number;
+  matches(record: FilteredRecord): boolean;
+}
+
+export class InvalidFilter extends Error {
+  override readonly name = "InvalidFilter";
+
+  constructor(readonly term: "contains" | "regex" | "field", readonly accepted: string) {
+    super(`Cannot search with this "${term}": it must be ${accepted}`);
+  }
+}
+
+interface Condition {
+  readonly stepsPerByte: number;
+  test(bytes: Uint8Array): boolean;
+}
+
+/** @throws {InvalidFilter} */
+export async function compileFilter(terms: FilterTerms): Promise<RecordFilter> {
+  for (const term of ["contains", "regex", "field"] as const) {
+    if ((terms[term]?.length ?? 0) > FILTER_LENGTH_MAX) throw new InvalidFilter(term, `at most ${FILTER_LENGTH_MAX} characters long`);
+  }
+  const substring = terms.contains ? containing(terms.contains) : null;
+  const conditions = [substring, terms.field ? comparing(terms.field) : null, terms.regex ? await matching(terms.regex) : null]
+    .filter((condition) => condition !== null);
+  const stepsPerByte = conditions.reduce((sum, condition) => sum + condition.stepsPerByte, 0);
+  const where = terms.in ?? "all";
+  return {
+    mayMatch: (records) => substring?.test(records) ?? true,
+    cost: (record) => stepsPerByte && stepsPerByte * partsOf(record, where).reduce((sum, part) => sum + part.length + 1, 0),
+    matches: (record) => conditions.every(({ test }) => partsOf(record, where).some(test)),
+  };
+}
+
+function partsOf({ key, value, headers }: FilteredRecord, where: typeof RECORD_PARTS[number]): Uint8Array[] {
+  const parts = where === "all" ? [key, value] : where === "key" ? [key] : where === "value" ? [value] : [];
+  if (where === "all" || where === "headers") { for (const header of headers) parts.push(Buffer.from(header.key), header.value); }
+  return parts.filter((part) => part !== null);
+}
+
+const utf8 = new TextDecoder();
+/** Converts a part of a record to the text that regular expressions and comparisons see. */
+const textOf = (bytes: Uint8Array): string => utf8.decode(bytes);
+
+function containing(text: string): Condition {
+  const needle = Buffer.from(text);
+  return { stepsPerByte: 0, test: (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(needle) };
+}
+
+/** Maximum number of instructions of a compiled expression. Matching takes up to one step for each instruction and byte. */
+const PROGRAM_SIZE_MAX = 1_000;
+
+async function matching(source: string): Promise<Condition> {
+  const { RE2JS, RE2JSSyntaxException } = await import("re2js");
+  try {
+    const pattern = RE2JS.compile(source);
+    if (pattern.programSize() > PROGRAM_SIZE_MAX) throw new InvalidFilter("regex", "a simpler expression, with fewer repetitions");
+    return { stepsPerByte: pattern.programSize(), test: (bytes) => pattern.test(textOf(bytes)) };
+  } catch (error) {
+    if (error instanceof RE2JSSyntaxException) throw new InvalidFilter("regex", `an expression in RE2 syntax (${error.message})`);
+    throw error;
+  }
+}
+
+const OPERATORS: Readonly<Record<string, (order: number) => boolean>> = {
+  "=": (order) => order === 0,
+  "==": (order) => order === 0,
+  "!=": (order) => order !== 0,
+  "<": (order) => order < 0,
+  "<=": (order) => order <= 0,
+  ">": (order) => order > 0,
+  ">=": (order) => order >= 0,
+};
+
+function comparing(comparison: string): Condition {
+  const [, path = "", operator = "", operand = ""] = /^([^=!<>]+)([=!<>]=|[=<>])(.*)$/s.exec(comparison) ?? [];
+  const names = path.trim().split(".");
+  if (names.includes("")) throw new InvalidFilter("field", 'a path, one of = != < <= > >=, and a value, for example "customer.id=7"');
+  const wanted = operand.trim().replace(/^"(.*)"$/s, "$1");
+  const accepts = OPERATORS[operator]!;
+  return {
+    stepsPerByte: 2,
+    test(bytes) {
+      let value = parseExactly(textOf(bytes));
+      for (const name of names) {
+        if (typeof value !== "object" || value === null || !Object.hasOwn(value, name)) return false;
+        value = (value as Record<string, unknown>)[name];
+      }
+      if (typeof value === "object" && value !== null) return operator === "!=";
+      return accepts(compare(String(value), wanted));
+    },
+  };
+}
+
+/** Parses JSON. Numbers that a float would round become strings. Returns undefined for other text. */
+function parseExactly(text: string): unknown {
+  if (!/^\s*[{[]/.test(text)) return undefined;
+  try {
+    // The search for tokens takes linear time only in valid JSON.
+    const value: unknown = JSON.parse(text);
+    if (!mayHaveInexactNumber(text)) return value;
+    const quoted = (token: string) => token[0] === '"' || isExactNumber(token) ? token : `"${token}"`;
+    return JSON.parse(text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g, quoted));
+  } catch {
+    return undefined;
+  }
+}
+
+const INTEGER = /^-?(?:0|[1-9]\d{0,99})$/;
+const NUMBER = /^-?(?:0|[1-9]\d{0,99})(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
+
+/** Compares two numbers by value, and anything else as text. Returns NaN for a number and a text, which have no order. */
+function compare(left: string, right: string): number {
+  const [a, b] = [left, right].map((text) => INTEGER.test(text) ? BigInt(text) : NUMBER.test(text) ? Number(text) : text);
+  if ((typeof a === "string") !== (typeof b === "string")) return NaN;
+  return a! < b! ? -1 : a! > b! ? 1 : 0;
+}

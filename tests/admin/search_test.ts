@@ -1,0 +1,154 @@
+/** Tests search and tail over HTTP, on one node and on three. */
+import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { STREAMS_MAX } from "../../lib/admin/v1/event_streams.ts";
+import type { SearchPage } from "../../lib/admin/v1/records/search_schemas.ts";
+import { NODE_CALLER, writeBatch } from "../../lib/broker/mod.ts";
+import type { RunningNode } from "../../lib/node/mod.ts";
+import { encodeBatch } from "../../lib/protocol/mod.ts";
+import { Broker, Producer } from "../../mod.ts";
+import { TestCluster } from "../support/cluster.ts";
+import { eventsOf, type ServerEvent } from "../support/events.ts";
+import { ask } from "./ask_node.ts";
+
+setDefaultTimeout(60_000);
+
+const topics = [{ name: "mixed", partitions: 3 }, "hostile", "aborted", "live", "gone"];
+const broker = await Broker.start({ storage: "memory", admin: "127.0.0.1:0", topics });
+const base = `http://127.0.0.1:${broker.adminAddress!.port}/v1/topics`;
+afterAll(() => broker.close());
+
+async function pagesOf(url: string): Promise<SearchPage[]> {
+  const pages: SearchPage[] = [];
+  do {
+    const response = await fetch(url + (pages.length === 0 ? "" : `&cursor=${pages.at(-1)!.cursor}`));
+    pages.push(await response.json() as SearchPage);
+    expect(response.status, JSON.stringify(pages.at(-1))).toBe(200);
+  } while (pages.at(-1)!.cursor !== null);
+  return pages;
+}
+const keysIn = (pages: readonly Pick<SearchPage, "records">[]) =>
+  pages.flatMap(({ records }) => records.map(({ key }) => Number(key!.data)));
+const found = async (path: string) => keysIn(await pagesOf(`${base}/${path}`));
+
+/** Returns the keys of the next `count` records, and the id of the last event. */
+async function take(events: AsyncGenerator<ServerEvent, void>, count: number): Promise<{ keys: number[]; id: string }> {
+  const taken = { keys: [] as number[], id: "" };
+  do {
+    const { data, id } = (await events.next()).value!;
+    Object.assign(taken, { keys: [...taken.keys, ...keysIn([data])], id });
+  } while (taken.keys.length < count);
+  return taken;
+}
+
+test("pages return each match once and in the order of time, whatever the sizes of records and batches", async () => {
+  const all = Array.from({ length: 4_000 }, (_, at) => at);
+  const now = Date.now();
+  const recordOf = (at: number) => ({
+    key: String(at),
+    value: JSON.stringify({ rest: at % 97, text: "x".repeat(at > 1_000 && at < 1_060 ? 100_000 : at % 50) }),
+    partition: at % 10 === 0 ? 0 : at % 10 < 3 ? 1 : 2,
+    timestamp: now + at,
+  });
+  for (let at = 0, size; at < all.length; at += size) {
+    size = at < 2_000 ? 1 + at % 7 : 2_000;
+    await broker.produce("mixed", all.slice(at, at + size).map(recordOf));
+  }
+  expect(await found("mixed/records?limit=700")).toEqual(all.toReversed());
+  expect(await found("mixed/records?limit=333&order=oldest")).toEqual(all);
+  const matches = all.filter((at) => at % 97 === 5);
+  expect(await found('mixed/records?limit=7&contains="rest":5,')).toEqual(matches.toReversed());
+  expect(await found("mixed/records?limit=20&field=rest=5&order=oldest")).toEqual(matches);
+  expect(await found(`mixed/records?since=${now + 2_500}&until=${now + 2_503}`)).toEqual([2_502, 2_501, 2_500]);
+  expect(await found("mixed/records?partitions=0&offset=2")).toEqual([20, 10, 0]);
+  expect(await found("mixed/records?partitions=0&offset=398&order=oldest")).toEqual([3_980, 3_990]);
+  const pages = await pagesOf(`${base}/mixed/records?limit=1&regex=^1.01$&in=key`);
+  expect(pages.reduce((sum, page) => sum + page.searchedOffsets, 0)).toBe(4_000);
+  expect(pages.flatMap(({ records }) => records).at(-1)).toMatchObject({ key: { data: "1001" }, truncated: true });
+  expect((await fetch(`${base}/live/records?cursor=${pages[0]!.cursor}`)).status).toBe(400);
+  expect((await fetch(`${base}/mixed/records?partitions=1-3`)).status).toBe(404);
+});
+
+test("a search reports the records that are too large for it, and continues", async () => {
+  await broker.produce("hostile", [{ key: "1", value: "ab" }, { key: "2", value: "a".repeat(500_000) }]);
+  const { services } = broker.node as RunningNode;
+  const topic = services.controller.image.topics.get("hostile")!;
+  const call = { caller: NODE_CALLER, deadline: services.io.deadlines.in("test", 30_000) };
+  const headers = Array.from({ length: 10_001 }, () => ({ key: "", value: null }));
+  for (const record of [{ value: Buffer.from("ab"), headers }, { value: new Uint8Array(17 << 20) }]) {
+    const bytes = encodeBatch({ records: [{ ...record, key: null, timestamp: Date.now() }], compression: "gzip" });
+    expect(await writeBatch(services, { topic, partition: 0, bytes, acks: -1 }, call)).toMatchObject({ ok: true });
+  }
+  const pages = await pagesOf(`${base}/hostile/records?regex=(a|aa)*b`);
+  expect(keysIn(pages)).toEqual([1]);
+  expect(pages.flatMap(({ skipped }) => skipped.map(({ detail }) => detail))).toEqual(
+    ["when decompressed", "10000 headers", "too large for this filter"].map((text) => expect.stringContaining(text)),
+  );
+});
+
+test("read_committed hides aborted records", async () => {
+  await using producer = await Producer.connect({ bootstrapServers: broker.bootstrapServers, transactionalId: "writer" });
+  const aborted = producer.transaction(async (transaction) => {
+    await transaction.send({ topic: "aborted", key: "1", value: "" });
+    throw new Error("abort");
+  });
+  await expect(aborted).rejects.toThrow("abort");
+  await producer.transaction(async (transaction) => void await transaction.send({ topic: "aborted", key: "2", value: "" }));
+  expect(await found("aborted/records?limit=1")).toEqual([2, 1]);
+  expect(await found("aborted/records?limit=1&isolation=read_committed")).toEqual([2]);
+});
+
+test("a tail sends only new matches, includes new partitions, and ends with its topic", async () => {
+  await broker.produce("gone", [{ key: "1", value: "tea" }]);
+  const events = eventsOf(await fetch(`${base}/gone/tail?contains=tea`));
+  expect((await take(events, 0)).keys).toEqual([]);
+  await fetch(`${base}/gone/partitions`, { method: "PUT", headers: { "content-type": "application/json" }, body: '{"count":2}' });
+  await broker.produce("gone", [{ key: "2", value: "coffee", partition: 0 }, { key: "3", value: "tea", partition: 1 }]);
+  expect((await take(events, 1)).keys).toEqual([3]);
+  await fetch(`${base}/gone`, { method: "DELETE" });
+  expect((await Array.fromAsync(events)).at(-1)).toMatchObject({ type: "problem", data: { status: 404 } });
+});
+
+test("the number of tails is limited, and a disconnect frees a place", async () => {
+  const clients = new AbortController();
+  const open = async () => (await fetch(`${base}/live/tail`, { signal: clients.signal })).status;
+  const first = eventsOf(await fetch(`${base}/live/tail`));
+  await first.next();
+  expect(new Set(await Promise.all(Array.from({ length: STREAMS_MAX - 1 }, open)))).toEqual(new Set([200]));
+  expect(await open()).toBe(503);
+  await first.return();
+  while (await open() !== 200);
+  clients.abort();
+});
+
+test("search and tail cover three nodes, and continue when one dies", async () => {
+  await using cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0" } });
+  await cluster.until(({ brokers }) => [...brokers.values()].filter(({ fenced }) => !fenced).length === 3);
+  const post = async (path: string, body: object) => {
+    while ((await ask(cluster, 1, "POST", path, body)).status === 503);
+  };
+  const produce = (key: number, partition: number) => post("/topics/tea/records", { records: [{ key: String(key), partition }] });
+  const url = (node: number) => `http://127.0.0.1:${cluster.node(node).adminAddress!.port}/v1/topics/tea`;
+  await post("/topics", { topics: [{ name: "tea", replicas: [[1, 2, 3], [2, 1, 3], [3, 2, 1]] }, { name: "lone", replicas: [[1], [3]] }] });
+  for (const key of [0, 1, 2]) await produce(key, key);
+  await post("/topics/lone/records", { records: [{ key: "7", partition: 0 }] });
+  expect(keysIn(await pagesOf(`${url(2)}/records?limit=1`)).sort()).toEqual([0, 1, 2]);
+
+  const events = eventsOf(await fetch(`${url(1)}/tail`));
+  await events.next();
+  await produce(3, 2);
+  const { keys, id } = await take(events, 1);
+  expect(keys).toEqual([3]);
+  cluster.kill(3);
+  await cluster.until(({ topics }) => topics.get("tea")!.partitions[2]!.leader !== 3 && topics.get("lone")!.partitions[1]!.leader === -1);
+  await produce(4, 2);
+  expect((await take(events, 1)).keys).toEqual([4]);
+  expect((await ask(cluster, 2, "GET", "/topics/lone/records")).body).toMatchObject({
+    records: [{ key: { data: "7" } }],
+    unavailable: [{ partition: 1, detail: expect.stringContaining("no leader") }],
+    cursor: null,
+  });
+  const resumed = eventsOf(await fetch(`${url(2)}/tail`, { headers: { "last-event-id": id } }));
+  expect((await take(resumed, 1)).keys).toEqual([4]);
+  await resumed.return();
+  await Promise.all([cluster.stop(1), Array.fromAsync(events)]);
+});

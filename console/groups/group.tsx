@@ -76,7 +76,7 @@ const lagOf = (rows: readonly Offset[]) => ({
 
 const perSecond = (rate: number | undefined) => rate === undefined ? "–" : `${formatCompact(rate)}/s`;
 
-function Figures({ group: { offsets, members, points, coordinator, protocol } }: { readonly group: Group }) {
+function Figures({ group: { offsets, members, points, coordinator } }: { readonly group: Group }) {
   const { lag, lagMs } = lagOf(offsets);
   const rates = recentRates(points);
   return (
@@ -84,7 +84,9 @@ function Figures({ group: { offsets, members, points, coordinator, protocol } }:
       <Stat label="Lag" hint="unread records">{formatCount(lag)}</Stat>
       <Stat label="Time behind" hint="age of the oldest unread record">{formatAge(lagMs)}</Stat>
       <Stat label="Consuming" hint={`producers write ${perSecond(rates?.produced)}`}>{perSecond(rates?.consumed)}</Stat>
-      <Stat label="Members" hint={<Name>{`on node ${coordinator}${protocol && `, ${protocol} assignor`}`}</Name>}>{members.length}</Stat>
+      <Stat label="Members" hint={`coordinated by node ${coordinator}`}>
+        {members.length}
+      </Stat>
     </Stats>
   );
 }
@@ -100,7 +102,14 @@ function LagPlots({ points }: { readonly points: readonly LagPoint[] }) {
   return (
     <div class="grid">
       <Plot title="Lag" height={120} timesMs={timesMs} series={[series("Records", "lag")]} format={formatCompact} />
-      <Plot title="Time behind" height={120} timesMs={timesMs} series={[series("Oldest unread", "lagMs")]} format={formatDuration} />
+      <Plot
+        title="Time behind"
+        height={120}
+        timesMs={timesMs}
+        series={[series("Oldest unread", "lagMs")]}
+        unit="ms"
+        format={formatDuration}
+      />
       <Plot title="Records per second" height={120} timesMs={timesMs} series={rates} format={formatCompact} />
     </div>
   );
@@ -144,7 +153,7 @@ const assignmentText = ({ assignment }: Member): string =>
     ? "Unknown format"
     : assignment.map(({ topic, partitions }) => `${topic}: ${partitions.join(", ")}`).join("; ") || "None";
 
-function Members({ group: { members, offsets } }: { readonly group: Group }) {
+function Members({ group: { members, offsets, protocol } }: { readonly group: Group }) {
   const owners = ownersOf(members);
   const byMember = Map.groupBy(offsets, (row) => owners.get(partitionName(row)));
   const rows = members.map((member) => ({ ...member, ...lagOf(byMember.get(member) ?? []) }));
@@ -152,7 +161,7 @@ function Members({ group: { members, offsets } }: { readonly group: Group }) {
     { label: "Client", cell: ({ clientId }) => <Name>{clientId}</Name>, sortBy: ({ clientId }) => clientId },
     { label: "Host", cell: ({ clientHost }) => clientHost.replace(/^\//, ""), sortBy: ({ clientHost }) => clientHost, width: 130 },
     { label: "Member id", cell: ({ memberId, instanceId }) => <Name>{instanceId === null ? memberId : `${instanceId} (static)`}</Name> },
-    { label: "Partitions", cell: (member) => <Name>{assignmentText(member)}</Name> },
+    { label: `Partitions${protocol && ` (${protocol.slice(0, 20)})`}`, cell: (member) => <Name>{assignmentText(member)}</Name> },
     ...LAG_COLUMNS,
   ];
   const empty = <Empty title="No members">Start a consumer with this group id.</Empty>;

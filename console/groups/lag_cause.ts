@@ -51,10 +51,9 @@ export function lagCause({ state, members, offsets, points }: Pick<Group, "state
   if (blocked.length > 0) return { kind: "open-transaction", partitions: blocked };
   const owners = ownersOf(members);
   if (owners.size > 0 && late.every((row) => !owners.has(partitionName(row)))) return { kind: "unassigned", partitions: late };
-  // Idle partitions do not show that the group works elsewhere.
-  const rates = recentRates(points);
-  if (rates?.consumed === 0) return { kind: "no-progress", rates };
   if (late.length * 3 <= offsets.length) return { kind: "few-partitions", partitions: late };
+  const rates = recentRates(points);
   if (rates === null) return { kind: "not-measured" };
+  if (rates.consumed === 0) return { kind: "no-progress", rates };
   return { kind: rates.consumed > rates.produced ? "catching-up" : "too-slow", rates };
 }

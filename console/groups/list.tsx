@@ -82,7 +82,7 @@ export function GroupList({ topic }: { readonly topic?: string }) {
             </Notice>
           )}
           {groups.length > 0 && (
-            <div class="toolbar">
+            <div class="row">
               <SearchBox label="Filter by group or topic" />
               <span class="muted">{plural(rows.length, "group")}</span>
             </div>

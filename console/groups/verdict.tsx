@@ -85,4 +85,4 @@ function explain(group: Group): readonly [Tone, string, ComponentChildren] {
 const REBALANCING = "Partitions pause while they move between members. If this lasts, look for consumers that restart or exceed " +
   "max.poll.interval.ms.";
 const UNASSIGNED = "Subscribe to the topic again, or delete its offsets if the group no longer needs it.";
-const FEW_PARTITIONS = "The other partitions keep up. A consumer is stuck on a record, or frequent keys overload it.";
+const FEW_PARTITIONS = "The other partitions have no backlog. A consumer is stuck on a record, or frequent keys overload it.";

@@ -27,7 +27,7 @@ import { Nodes } from "./nodes.tsx";
 import type { Cluster, History, SeriesName } from "./types.ts";
 
 /** Smallest number of steps in a plot. A new cluster does not show an empty hour. */
-const STEPS_MIN = 30;
+const STEPS_MIN = 12;
 
 export function Overview() {
   return (
@@ -85,8 +85,8 @@ function Figures({ cluster, history }: { readonly cluster: Cluster; readonly his
   const stored = history.nodes.reduce((sum, { disk }) => sum + (disk?.logBytes ?? 0), 0);
   return (
     <Stats>
-      <Stat label="Nodes running" hint={`you see node ${cluster.nodeId}`}>{running} of {brokers.length}</Stat>
-      <Stat label="Topics" hint={`${plural(partitionCount, "partition")}, with internal`}>{formatCount(topicCount)}</Stat>
+      <Stat label="Nodes running" hint={`connected to node ${cluster.nodeId}`}>{running} of {brokers.length}</Stat>
+      <Stat label="Topics, with internal" hint={plural(partitionCount, "partition")}>{formatCount(topicCount)}</Stat>
       {traffic("Produced", "In")}
       {traffic("Consumed", "Out")}
       <Stat label="Stored" hint={history.missingNodes.length > 0 ? "on the nodes that respond" : "with all replicas"}>
@@ -106,12 +106,12 @@ function Plots({ history: { timesMs, cluster, nodes } }: { readonly history: His
   const byNode = (name: SeriesName) =>
     (chosen ? [chosen] : nodes).map(({ id, series }) => ({ label: `Node ${id}`, values: series[name].slice(from) }));
   const plots = [
-    ["Throughput", bytesPerSecond, lines({ Produced: "bytesInPerSecond", Consumed: "bytesOutPerSecond" })],
-    ["Produce latency", formatDuration, lines({ Median: "produceP50Ms", p99: "produceP99Ms" })],
-    ["Stored", formatBytes, byNode("logBytes")],
-    ["Records per second", formatCompact, lines({ Produced: "recordsInPerSecond", Consumed: "recordsOutPerSecond" })],
-    ["Fetch latency, with waiting", formatDuration, lines({ Median: "fetchP50Ms", p99: "fetchP99Ms" })],
-    ["Free disk", formatBytes, byNode("freeBytes")],
+    ["Throughput", "bytes", bytesPerSecond, lines({ Produced: "bytesInPerSecond", Consumed: "bytesOutPerSecond" })],
+    ["Produce latency", "ms", formatDuration, lines({ Median: "produceP50Ms", p99: "produceP99Ms" })],
+    ["Stored", "bytes", formatBytes, byNode("logBytes")],
+    ["Records per second", "count", formatCompact, lines({ Produced: "recordsInPerSecond", Consumed: "recordsOutPerSecond" })],
+    ["Fetch latency, with waiting", "ms", formatDuration, lines({ Median: "fetchP50Ms", p99: "fetchP99Ms" })],
+    ["Free disk", "bytes", formatBytes, byNode("freeBytes")],
   ] as const;
   const tabs = [undefined, ...nodes].map((node) => (
     { label: node ? `Node ${node.id}` : "Cluster", href: hrefWith({ node: node?.id }), isCurrent: node === chosen }
@@ -120,8 +120,8 @@ function Plots({ history: { timesMs, cluster, nodes } }: { readonly history: His
     <>
       {nodes.length > 1 && <Tabs label="Source of the plots" tabs={tabs} />}
       <div class="grid">
-        {plots.map(([title, format, series]) => (
-          <Plot key={title} title={title} timesMs={timesMs.slice(from)} series={series} format={format} height={130} />
+        {plots.map(([title, unit, format, series]) => (
+          <Plot key={title} title={title} timesMs={timesMs.slice(from)} series={series} unit={unit} format={format} height={130} />
         ))}
       </div>
     </>

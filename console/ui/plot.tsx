@@ -6,6 +6,18 @@ import { formatTime, timeToInput, zoneName } from "./format.ts";
 import { isDark, zone } from "./preferences.ts";
 
 const COLORS = 5;
+const MINUTE_MS = 60_000;
+
+/** Distances between the lines of the grid, so that their labels are round in the unit that `format` shows. */
+const GRID_STEPS = {
+  count: undefined,
+  bytes: [0, 1, 2, 3, 4, 5].flatMap((power) => [1, 2, 5, 10, 20, 50, 100, 256, 512].map((step) => step * 1024 ** power)),
+  ms: [
+    ...[0.1, 1, 10, 100, 1_000].flatMap((unit) => [unit, 2 * unit, 5 * unit]),
+    ...[1 / 6, 0.5, 1, 2, 5, 10, 30, 60, 120, 360, 720].map((minutes) => minutes * MINUTE_MS),
+    ...[1, 10, 100, 1_000, 10_000].flatMap((days) => [days, 2 * days, 5 * days]).map((days) => days * 1_440 * MINUTE_MS),
+  ],
+};
 
 export interface Series {
   readonly label: string;
@@ -19,17 +31,18 @@ interface PlotProps {
   readonly timesMs: readonly number[];
   readonly series: readonly Series[];
   readonly format: (value: number) => string;
+  readonly unit?: keyof typeof GRID_STEPS;
   readonly height?: number;
 }
 
-export function Plot({ title, timesMs, series, format, height = 160 }: PlotProps) {
+export function Plot({ title, timesMs, series, format, unit = "count", height = 160 }: PlotProps) {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | null>(null);
   const [pointed, setPointed] = useState<number | null>(null);
   const data = [timesMs, ...series.map(({ values }) => values)] as unknown as uPlot.AlignedData;
   useLayoutEffect(() => {
     const element = box.current!;
-    const options = { ...appearance(series.length, format), width: element.clientWidth, height };
+    const options = { ...appearance(series.length, format, GRID_STEPS[unit]), width: element.clientWidth, height };
     const made = plot.current = new uPlot(
       { ...options, hooks: { setCursor: [({ cursor }) => setPointed(cursor.idx ?? null)] } },
       data,
@@ -62,20 +75,31 @@ export function Plot({ title, timesMs, series, format, height = 160 }: PlotProps
   );
 }
 
-function appearance(seriesCount: number, format: (value: number) => string): Omit<uPlot.Options, "width" | "height"> {
+function appearance(
+  seriesCount: number,
+  format: PlotProps["format"],
+  incrs: number[] | undefined,
+): Omit<uPlot.Options, "width" | "height"> {
   const color = (name: string) => getComputedStyle(document.documentElement).getPropertyValue(name);
   const axis = { stroke: color("--muted"), font: "11px system-ui, sans-serif", ticks: { show: false } };
   const clock: uPlot.Axis.Values = (_plot, times, _axis, _space, stepMs) =>
-    times.map((ms) => timeToInput(ms).slice(11, stepMs < 60_000 ? 19 : 16));
+    times.map((ms) => timeToInput(ms).slice(11, stepMs < MINUTE_MS ? 19 : 16));
   return {
     ms: 1,
     legend: { show: false },
-    padding: [8, 20, 0, 0],
+    padding: [8, 28, 0, 0],
     cursor: { y: false, drag: { x: false, y: false }, sync: { key: "time", scales: ["x", null] } },
     scales: { y: { range: (_plot, _min, max) => [0, max > 0 ? max * 1.1 : 1] } },
     axes: [
       { ...axis, size: 24, space: 80, grid: { show: false }, values: clock },
-      { ...axis, size: 72, grid: { stroke: color("--border"), width: 1 }, values: (_plot, values) => values.map((value) => format(value)) },
+      {
+        ...axis,
+        ...incrs && { incrs },
+        size: incrs === undefined ? 48 : 72,
+        space: 24,
+        grid: { stroke: color("--border"), width: 1 },
+        values: (_plot, values) => values.map((value) => format(value)),
+      },
     ],
     series: [
       {},

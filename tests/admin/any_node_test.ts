@@ -251,6 +251,8 @@ test.each(
 )("the %s handler gets the caller and the deadline of an HTTP request to any node", async (api, method, path, body) => {
   await using cluster = await start();
   await createGroup(cluster);
+  // The samples of the lag use the same handlers.
+  for (const id of cluster.ids) cluster.node(id).history.stop();
   using handle = spyOn(HANDLERS.find((handler) => handler.api.name === api)!, "handle");
   for (const id of cluster.ids) {
     handle.mockClear();

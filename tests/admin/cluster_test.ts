@@ -98,6 +98,8 @@ test("a broken invariant stops the node, also in a scrape and after the timeout 
   const statusOf = async (path: string) => (await fetch(`http://127.0.0.1:${adminAddress!.port}${path}`)).status;
   const fatal = spyOn(io, "fatal").mockImplementation(() => {});
 
+  // A sample would take the result that is meant for the request.
+  cluster.node(1).history.stop();
   const usage = Promise.withResolvers<never>();
   spyOn(storage, "usage").mockReturnValueOnce(usage.promise);
   expect(await statusOf("/v1/log-dirs?timeoutMs=1")).toBe(504);

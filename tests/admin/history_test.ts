@@ -1,7 +1,9 @@
 /** The history, the lag of groups and hanging transactions, on three real nodes in this process. The tests build on each other. */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { History } from "../../lib/admin/history/history.ts";
 import { stepsBetweenSamples } from "../../lib/admin/history/lag_history.ts";
 import { atTimes, type Sample, seriesOf } from "../../lib/admin/history/samples.ts";
+import { Traffic } from "../../lib/broker/mod.ts";
 import { LATENCY_BOUNDS } from "../../lib/telemetry/mod.ts";
 import { Admin, Consumer, Producer } from "../../mod.ts";
 import { TestCluster } from "../support/cluster.ts";
@@ -58,6 +60,29 @@ test("seriesOf() adds the rates of nodes, takes percentiles from all their reque
     produceP99Ms: [75, null, null],
     logBytes: [10, null, 5],
   });
+});
+
+test("History samples at multiples of the step, keeps one hour, and keeps no process alive", async () => {
+  let now = 1_234;
+  const timers = new Set<() => unknown>();
+  const after = (delayMs: number, run: () => unknown, keepsAlive: boolean) => {
+    expect(keepsAlive).toBe(false);
+    const fire = () => (now += delayMs + 3, timers.delete(fire), run());
+    timers.add(fire);
+    return { cancel: () => timers.delete(fire) };
+  };
+  const history = new History({
+    io: { clock: { wall: () => now, mono: () => now }, timers: { after }, deadlines: { in: () => ({}) } },
+    storage: { logs: () => [], usage: async () => ({ usableBytes: 1, totalBytes: 2 }) },
+    groups: { listLoaded: () => [] },
+    traffic: new Traffic(),
+  } as never);
+  history.start({ router: { counts: () => ["Produce", "Fetch"].map((name) => ({ name, seconds: { cumulative: [0] } })) } } as never);
+  for (let step = 0; step < 400; step++) await [...timers][0]!();
+  const { samples } = await history.report();
+  expect([samples.length, samples[0]!.atMs, samples.at(-1)!.atMs]).toEqual([360, 410_003, 4_000_003]);
+  history.stop();
+  expect(timers.size).toBe(0);
 });
 
 test("stepsBetweenSamples() keeps the work per step constant", () => {
@@ -130,6 +155,12 @@ test("only a transaction that no coordinator knows is listed as hanging and abor
   });
   const error = await ended.catch((error) => error);
   if (!checked) throw error;
+});
+
+test("a silent node does not fail the history", async () => {
+  const heal = cluster.isolate(3);
+  expect((await get("/history?timeoutMs=1000")).missingNodes).toContain(3);
+  heal();
 });
 
 test("a node that is down is named, keeps its past, and leaves a gap", async () => {

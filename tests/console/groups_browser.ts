@@ -126,6 +126,8 @@ test("the console shows that a node is killed, stays usable, and shows its recov
   await using page = await openEager(consoleUrl(cluster, survivor));
   await page.getByText("Checked 3 nodes and found no problem").waitFor();
   await page.getByText("Produce latency").waitFor();
+  await page.locator(".plot .u-over").first().hover();
+  await page.locator("figure", { hasText: "Free disk" }).getByText(/\d\d:\d\d:\d0 UTC/).waitFor();
   await checkView(page, "overview");
 
   cluster.kill(coordinator);

@@ -2,10 +2,12 @@
 import type { ComponentType } from "preact";
 import { Groups } from "./groups/mod.tsx";
 import { Overview } from "./overview/mod.tsx";
+import { Log } from "./log/log.tsx";
+import { isSecurityOffered, Security } from "./security/security.tsx";
 import { Settings } from "./settings/settings.tsx";
 import { Topics } from "./topics/topics.tsx";
 import { Transactions } from "./transactions/mod.tsx";
-import { may } from "./ui/mod.ts";
+import { isGranted, may } from "./ui/mod.ts";
 
 export interface Area {
   /** First segment of the URL. The area without a segment is the start page. */
@@ -22,5 +24,7 @@ export const AREAS: readonly Area[] = [
   { segment: "topics", label: "Topics", View: Topics },
   { segment: "groups", label: "Groups", View: Groups },
   { segment: "transactions", label: "Transactions", View: Transactions },
+  { segment: "security", label: "Security", View: Security, isOffered: isSecurityOffered },
   { segment: "settings", label: "Settings", View: Settings, isOffered: () => may("describe-configs", "cluster") },
+  { segment: "log", label: "Log", View: Log, isOffered: () => isGranted("alter", "cluster") },
 ];

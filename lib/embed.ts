@@ -117,7 +117,7 @@ export class Broker implements AsyncDisposable {
       bound.host.includes(":") ? `[${bound.host}]:${bound.port}` : `${bound.host}:${bound.port}`
     ).join(",");
   }
-  /** Address of the HTTP admin API, or null if it is off. */
+  /** Address of the web console and the HTTP admin API, or null if they are off. */
   get adminAddress(): Address | null {
     return this.#node.adminAddress;
   }

@@ -14,7 +14,7 @@ const listed = Bun.spawnSync(["git", "ls-files", "-z", "--cached", "--others", "
 /** Without a git repository, all files in these folders are checked. */
 const tracked = listed.exitCode === 0
   ? listed.stdout.toString().split("\0").filter((path) => path !== "")
-  : ["lib", "tests", "bench", "scripts", "docs", ".ci"].flatMap((
+  : ["lib", "console", "tests", "bench", "scripts", "docs", ".ci"].flatMap((
     top,
   ) => [...new Bun.Glob(`${top}/**/*`).scanSync({ cwd: root, dot: true })])
     .concat([...new Bun.Glob("*").scanSync({ cwd: root, dot: true })]);
@@ -23,7 +23,7 @@ const tracked = listed.exitCode === 0
 const texts = new Map<string, string>();
 for (const path of tracked) {
   const file = Bun.file(join(root, path));
-  if (/\.(?:ts|mjs|js|json|md|py|txt|xml|c|java|yml|yaml)$|^(?:Dockerfile|\.ci\/run)$/.test(path) && await file.exists()) {
+  if (/\.(?:ts|tsx|css|mjs|js|json|md|py|txt|xml|c|java|yml|yaml)$|^(?:Dockerfile|\.ci\/run)$/.test(path) && await file.exists()) {
     texts.set(path, await file.text());
   }
 }
@@ -290,6 +290,23 @@ describe("files", () => {
     for (const text of bad) expect({ text, found: rules.machineNames("a.md", text).length }).toEqual({ text, found: 1 });
     const files = [...texts].filter(([path]) => !path.endsWith("package-lock.json"));
     expect(files.flatMap(([path, text]) => rules.machineNames(path, text))).toEqual([]);
+  });
+});
+
+describe("the console", () => {
+  const files = pick(/^console\/.*\.tsx?$/);
+
+  test("uses only the HTTP API, and never treats text as HTML or code", () => {
+    expect(files.length).toBeGreaterThan(20);
+    expect(files.filter(({ imports }) => imports.some(({ specifier, typeOnly }) => !typeOnly && specifier.includes("../lib/")))).toEqual(
+      [],
+    );
+    expect(files.filter(({ text }) => /innerHTML|\beval\(|new Function/i.test(text)).map(({ path }) => path)).toEqual([]);
+  });
+
+  test("follows the rules for files", () => {
+    const checks = [rules.headComment, rules.swallowedErrors, rules.unfinished, rules.emptyWords, rules.longFunctions];
+    expect([...checks.flatMap((rule) => files.flatMap((file) => rule(file))), ...importCircles(files)]).toEqual([]);
   });
 });
 

@@ -18,6 +18,7 @@ export type ApiPath = readonly (string | number)[];
 export interface ApiOptions {
   readonly query?: Query;
   readonly body?: unknown;
+  readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -32,8 +33,8 @@ export class ApiError extends Error {
 
 /** Whether the node has responded to the latest request. */
 export const isReachable = signal(true);
-/** Number of responses with status 401. The shell checks the session after each one. */
-export const loginFailures = signal(0);
+/** Whether a response had status 401 since the last check of the session. */
+export const isLoginRejected = signal(false);
 
 export const apiUrl = (path: ApiPath, query: Query = {}): string => BASE + encodePath(path) + queryText(query);
 
@@ -65,11 +66,11 @@ export async function apiPages<Page>(path: ApiPath, { query, signal }: ApiOption
 }
 
 /** Returns a successful response whose body is not yet read, for streams. Only `signal` limits the time. @throws {ApiError} */
-export async function apiResponse(method: Method, path: ApiPath, { query, body, signal }: ApiOptions = {}): Promise<Response> {
+export async function apiResponse(method: Method, path: ApiPath, { query, body, signal, ...options }: ApiOptions = {}): Promise<Response> {
   const dots = path.find((segment) => segment === "." || segment === "..");
   if (dots !== undefined) throw new ApiError(400, `Cannot use the name "${dots}", because a URL cannot contain it: use the command line`);
   // With the first header, the node does not make the browser open its own login dialog.
-  const headers = { "x-requested-with": "console", ...body !== undefined && { "content-type": "application/json" } };
+  const headers = { "x-requested-with": "console", ...options.headers, ...body !== undefined && { "content-type": "application/json" } };
   let response: Response;
   try {
     response = await fetch(apiUrl(path, query), {
@@ -86,7 +87,7 @@ export async function apiResponse(method: Method, path: ApiPath, { query, body, 
   if (response.status >= 502 && !isProblem) throw unreachable(method, `A proxy responds with status ${response.status}`);
   isReachable.value = true;
   if (response.ok) return response;
-  if (response.status === 401) loginFailures.value++;
+  if (response.status === 401) isLoginRejected.value = true;
   if (!isProblem) throw new ApiError(response.status, `Unexpected status ${response.status}: check the proxy in front of the node`);
   const { detail, kafkaError } = await response.json() as { detail: string; kafkaError?: string };
   throw new ApiError(response.status, detail, kafkaError);

@@ -9,9 +9,9 @@ import { consoleHandler } from "./console.ts";
 import { checkPermission, Denied } from "./denial.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
 import type { App } from "./forwarding.ts";
-import { browserGuard } from "./guard.ts";
+import { browserGuard, type Site } from "./guard.ts";
 import type { AdminContext } from "./context.ts";
-import { identify } from "./identity.ts";
+import { identify, withoutLoginDialog } from "./identity.ts";
 import { collect } from "./metrics/collect.ts";
 import { problem } from "./problem.ts";
 import type { RequestEnv } from "./requests_in_progress.ts";
@@ -21,7 +21,7 @@ const DOCS = "/v1/docs";
 export function adminApp(needs: AdminContext): Hono {
   const { authorizer, controller, io } = needs.services;
   const app = new Hono();
-  app.use(browserGuard(needs.boundTo, function* () {
+  app.use(browserGuard(needs.site, function* () {
     for (const { endpoints } of controller.image.brokers.values()) for (const { host } of endpoints) yield host;
   }));
   app.get("/livez", (context) => context.json({ status: "ok" }));
@@ -32,7 +32,7 @@ export function adminApp(needs: AdminContext): Hono {
   const serveConsole = consoleHandler();
   app.get("/", ({ req }) => serveConsole(req.raw));
   // The routes above need no credentials: probes have none, and the console has its own login form.
-  app.use(identify(needs.services));
+  app.use(withoutLoginDialog, identify(needs.services));
   app.get("/metrics", async ({ env }) => {
     // Metrics contain the names of all topics and groups.
     checkPermission(authorizer, (env as RequestEnv).caller, "describe", "cluster");
@@ -40,7 +40,9 @@ export function adminApp(needs: AdminContext): Hono {
     return new Response(body, { headers: { "content-type": contentType } });
   });
   app.get("/version", (context) => context.json({ name: "barnabas", version: VERSION }));
-  for (const path of ["/v1", "/v1/"]) app.get(path, (context) => context.redirect(DOCS));
+  // Relative redirects keep the path prefix of a proxy.
+  app.get("/v1", (context) => context.redirect("v1/docs"));
+  app.get("/v1/", (context) => context.redirect("docs"));
   const paths = [...new Set(app.routes.filter(({ method }) => method === "GET").map(({ path }) => path)), DOCS].filter((path) =>
     !/^\/(?:v1\/?)?$/.test(path)
   ).sort();
@@ -63,13 +65,15 @@ export function adminApp(needs: AdminContext): Hono {
 }
 
 /**
- * Returns the application that makes a diagnosis while the node starts.
+ * Returns the application that serves the console and makes a diagnosis while the node starts.
  * @param isRestricted whether callers need a login or ACLs. The node cannot check these before it has its metadata.
  */
-export async function startApp(facts: FactCollector, boundTo: string, isRestricted: boolean): Promise<Hono> {
+export async function startApp(facts: FactCollector, site: Site, isRestricted: boolean): Promise<Hono> {
   const { diagnoser, publicPart } = await import("./diagnosis/mod.ts");
   const diagnoseAll = diagnoser(facts);
   const diagnose = isRestricted ? async () => publicPart(await diagnoseAll()) : diagnoseAll;
-  return new Hono().use(browserGuard(boundTo, () => []))
+  const serveConsole = consoleHandler();
+  return new Hono().use(browserGuard(site, () => []))
+    .get("/", ({ req }) => serveConsole(req.raw))
     .get("/v1/diagnosis", async ({ json }) => json(await diagnose(), 200, { "cache-control": "no-store" }));
 }

@@ -5,6 +5,7 @@ import type { FollowerLag, VerifyPart } from "../replication/mod.ts";
 import type { LogRing } from "../telemetry/mod.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
 import type { History } from "./history/history.ts";
+import type { Site } from "./guard.ts";
 import type { DiskSpace } from "./metrics/disk_space.ts";
 import type { LeadershipChanges } from "./metrics/leadership_changes.ts";
 import type { CertificateFacts } from "./diagnosis/facts.ts";
@@ -26,8 +27,7 @@ export interface AdminDependencies {
 
 /** Dependencies of the routes. */
 export interface AdminContext extends AdminDependencies {
-  /** Host that the HTTP server listens on. */
-  readonly boundTo: string;
+  readonly site: Site;
   readonly facts: FactCollector;
   readonly meter: ProcessMeter;
   readonly disk: DiskSpace;

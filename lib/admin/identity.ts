@@ -1,11 +1,12 @@
-/** Finds out who sends an HTTP request. Every kind of credentials belongs in `loginOf`. The access rules are in `v1/access.ts`. */
+/** Finds out who sends an HTTP request. Every kind of credentials belongs in `proofOf`. The access rules are in `v1/access.ts`. */
 import type { MiddlewareHandler } from "hono";
-import { ANONYMOUS, type LoginResult, type Services } from "../broker/mod.ts";
+import { ANONYMOUS, type LoginFailure, type LoginResult, type Services } from "../broker/mod.ts";
 import { ADMIN_LISTENER, httpNeedsLogin, isHttpRestricted } from "../config/mod.ts";
 import { type Address, DeadlineExceeded, IoFailed, Overloaded } from "../io/mod.ts";
 import { HOW_TO_LOG_IN, loginRequired } from "./denial.ts";
 import { problem } from "./problem.ts";
-import type { RequestEnv } from "./requests_in_progress.ts";
+import type { Proof, RequestEnv } from "./requests_in_progress.ts";
+import { sessionIn, sessionPrincipal } from "./session_cookie.ts";
 
 const LOGIN_MS = 10_000;
 
@@ -16,26 +17,47 @@ export function identify(services: Services): MiddlewareHandler {
   const needsLogin = httpNeedsLogin(services.nodeSettings);
   return async (context, next) => {
     const env = context.env as RequestEnv;
-    let login: LoginResult | null;
+    const check = () => proofOf(services, context.req.raw.headers, env.caller.remote);
+    let proof: Proof | LoginFailure | null;
     try {
-      login = await loginOf(services, context.req.raw.headers, env.caller.remote);
+      proof = await check();
     } catch (error) {
       if (!(error instanceof Overloaded || error instanceof DeadlineExceeded || error instanceof IoFailed)) throw error;
       return problem("login-unavailable", "Cannot check the credentials now: retry in a moment", { headers: { "retry-after": "1" } });
     }
-    if (login?.ok === false) return loginRequired(login.message);
-    const principal = login?.principal ?? env.caller.principal;
-    if (needsLogin && login === null && principal === ANONYMOUS) return loginRequired(`This node needs a login: ${HOW_TO_LOG_IN}`);
-    const isStillLoggedIn = async () => (await loginOf(services, context.req.raw.headers, env.caller.remote))?.ok === true;
-    context.env = { ...env, caller: { ...env.caller, principal }, ...(login !== null && { isStillLoggedIn }) } satisfies RequestEnv;
+    if (proof?.ok === false) return loginRequired(proof.message);
+    if (proof === null && needsLogin && env.caller.principal === ANONYMOUS) {
+      return loginRequired(`This node needs a login: ${HOW_TO_LOG_IN}`);
+    }
+    if (proof !== null) {
+      const isStillLoggedIn = async () => (await check())?.ok === true;
+      context.env = { ...env, caller: { ...env.caller, principal: proof.principal }, proof, isStillLoggedIn } satisfies RequestEnv;
+    }
     return await next();
   };
 }
 
-/** Checks the credentials of a request. Returns null if it has none. A client certificate belongs to the connection instead. */
-async function loginOf({ logins, io }: Services, headers: Headers, remote: Address): Promise<LoginResult | null> {
+/** Keeps the browser from opening its own login dialog for the requests of a page that has a login form. */
+export const withoutLoginDialog: MiddlewareHandler = async (context, next) => {
+  await next();
+  if (context.res.status === 401 && context.req.header("x-requested-with") !== undefined) {
+    context.res.headers.set("www-authenticate", 'Bearer realm="Barnabas"');
+  }
+};
+
+/**
+ * Checks the credentials of a request. Returns null if it has none, or only a session that has ended. A client certificate belongs to the
+ * connection instead.
+ */
+async function proofOf(services: Services, headers: Headers, remote: Address): Promise<Proof | LoginFailure | null> {
   const header = headers.get("authorization");
-  if (header === null) return null;
+  if (header !== null) return await loginOf(services, header, remote);
+  const session = sessionIn(services, headers);
+  const principal = session && await sessionPrincipal(services, session);
+  return principal === null ? null : { ok: true, principal, session: session! };
+}
+
+async function loginOf({ logins, io }: Services, header: string, remote: Address): Promise<LoginResult> {
   const deadline = io.deadlines.in("admin.login", LOGIN_MS);
   const [, scheme = "", credentials = ""] = /^(\w+) +(\S+)$/.exec(header) ?? [];
   if (scheme.toLowerCase() === "bearer") return await logins.checkToken(ADMIN_LISTENER, credentials, remote, deadline);

@@ -25,7 +25,8 @@ const SOCKET_SHARE = 0.04;
 const connectionsMax = ({ net }: Io): number => Math.min(CONNECTIONS_MAX, Math.ceil((net.socketsMax ?? Infinity) * SOCKET_SHARE));
 
 /** Returns the handler for the HTTP requests that other nodes forward to this one. It also works if this node has no HTTP listener. */
-export const forwardedHttpHandler = (history: History) => forwardedHttp(async () => (await import("./v1/app.ts")).forwardedApp(history));
+export const forwardedHttpHandler = (history: History, logs: AdminDependencies["logs"]) =>
+  forwardedHttp(async () => (await import("./v1/app.ts")).forwardedApp(history, logs));
 
 export interface AdminNode {
   readonly address: Address;
@@ -45,6 +46,8 @@ export interface AdminSecurity {
   readonly tls?: ListenerTls | undefined;
   /** Whether callers need a login or ACLs. */
   readonly isRestricted: boolean;
+  /** The setting `admin.origins`. */
+  readonly origins?: readonly string[];
 }
 
 /**
@@ -57,15 +60,18 @@ export async function openAdmin(
   facts: FactCollector,
   address: Address,
   deadline: Deadline,
-  { tls, isRestricted }: AdminSecurity,
+  { tls, isRestricted, origins = [] }: AdminSecurity,
   meter: ProcessMeter = processMeter(),
 ): Promise<AdminNode> {
+  const site = { boundTo: address.host, origins };
   let app: Promise<App> | null = null;
   let startApp: Promise<App> | null = null;
   const answer = async (request: Request, env: RequestEnv): Promise<Response> => {
     if (app !== null) return await (await app).fetch(request, env);
-    if (request.method !== "GET" || new URL(request.url).pathname !== "/v1/diagnosis") return starting(request, facts.waitsFor());
-    startApp ??= import("./app.ts").then((loaded) => loaded.startApp(facts, address.host, isRestricted));
+    if (request.method !== "GET" || !["/", "/v1/diagnosis"].includes(new URL(request.url).pathname)) {
+      return starting(request, facts.waitsFor());
+    }
+    startApp ??= import("./app.ts").then((loaded) => loaded.startApp(facts, site, isRestricted));
     return await (await startApp).fetch(request, env);
   };
   const requests = new RequestsInProgress(io);
@@ -90,7 +96,7 @@ export async function openAdmin(
         const { nodeId, controller, storage } = needs.services;
         const leadershipChanges = new LeadershipChanges(nodeId, controller);
         app = import("./app.ts").then(({ adminApp }) =>
-          adminApp({ ...needs, boundTo: address.host, facts, meter, disk: new DiskSpace(storage, io.deadlines), leadershipChanges })
+          adminApp({ ...needs, site, facts, meter, disk: new DiskSpace(storage, io.deadlines), leadershipChanges })
         );
       },
       drain: (deadline) => requests.drain(deadline),

@@ -48,6 +48,7 @@ export const HTTP_PROBLEMS = {
     meaning: "The `Host` header names an unknown host. This protects against DNS rebinding",
   },
   "origin-not-allowed": { status: 403, title: "Origin not allowed", meaning: "Web pages of other origins must not change anything" },
+  "read-only": { status: 403, title: "Read-only", meaning: "The setting `admin.read.only` forbids changes over HTTP" },
   "not-found": { status: 404, title: "Not found", meaning: "The path, or the object that it names, does not exist" },
   "method-not-allowed": {
     status: 405,

@@ -1,12 +1,24 @@
 /** Counts the HTTP requests in progress, so that a stopping node can complete them and refuse later ones. */
-import type { Caller } from "../broker/mod.ts";
+import type { Caller, LoggedIn } from "../broker/mod.ts";
 import type { Deadline, Io } from "../io/mod.ts";
+import type { NodeId } from "../protocol/mod.ts";
+
+export interface SessionName {
+  readonly node: NodeId;
+  /** Hash of the secret. The secret itself is neither stored nor sent to other nodes. */
+  readonly id: string;
+}
+
+/** A password or token, or a session. */
+export type Proof = LoggedIn | { readonly ok: true; readonly principal: string; readonly session: SessionName };
 
 /** Facts about a request that the routes receive as Hono's `env`. */
 export interface RequestEnv {
   /** Whether the request arrived after the node had begun to stop. Operations refuse such a request. */
   readonly isLate: boolean;
   readonly caller: Caller;
+  /** The credentials in the headers of the request. */
+  readonly proof?: Proof;
   /** Deadline of a request that another node has forwarded to this one. Such a request is never forwarded again. */
   readonly forwardedUntil?: Deadline;
   /** Aborted when the node begins to stop. Absent for a forwarded request. */

@@ -22,7 +22,7 @@ export { leaderOf, ledPartition, type PartitionName } from "./operations/led_par
 export { type BrokerLimits, DEFAULT_LIMITS } from "./connections/limits.ts";
 export { KafkaServer, type KafkaServerOptions, type KafkaServerStats } from "./connections/listener.ts";
 export { Logins } from "./login/logins.ts";
-export type { LoginResult } from "./login/types.ts";
+export type { LoggedIn, LoginFailure, LoginResult } from "./login/types.ts";
 export { createFirstUser, PASSWORD_LENGTH_MAX, passwordChanges, USER_NAME_LENGTH_MAX } from "./login/users.ts";
 export { offlineReplica } from "./metadata/offline_replica.ts";
 export { type PeerEvent, PeerLog } from "./connections/client_log.ts";

@@ -116,6 +116,13 @@ const identity = [
     flag: "admin",
     form: { accepted: 'host:port, with IPv6 in brackets, or "none"' },
   }),
+  list(
+    "admin.origins",
+    [],
+    "Origins at which browsers reach the console through a reverse proxy, for example https://kafka.example.com",
+    own,
+  ),
+  flag("admin.read.only", false, "Whether the HTTP API and the console refuse all changes. Kafka clients are not affected", own),
   durationMs(
     "shutdown.delay.ms",
     0,

@@ -10,7 +10,7 @@ export function settingProblems(settings: BrokerSettings): readonly string[] {
   const problems: string[] = [];
   const planned = parseListeners(settings);
   if (!planned.ok) problems.push(...planned.problems);
-  problems.push(...adminProblems(settings));
+  problems.push(...adminProblems(settings), ...originProblems(settings));
   const cluster = parseCluster(settings);
   if (!cluster.ok) problems.push(cluster.message);
   else if (cluster.value !== null) problems.push(...peerProblems(settings, cluster.value));
@@ -48,6 +48,13 @@ function peerProblems({ listeners, adminListener }: BrokerSettings, { listen: { 
       }": "${text}" has this port, too. In "controller.quorum.voters" (--voters), use a port that neither clients nor the HTTP admin API use, for example 9093`,
     ];
   });
+}
+
+function originProblems({ adminOrigins }: BrokerSettings): readonly string[] {
+  return adminOrigins.filter((origin) => !/^https?:\/\/[^/?#@*]+\/?$/.test(origin) || !URL.canParse(origin))
+    .map((origin) =>
+      `Invalid value "${origin}" for "admin.origins": accepted is http://HOST or https://HOST, with an optional port and no path`
+    );
 }
 
 function adminProblems({ adminListener, listeners }: BrokerSettings): readonly string[] {

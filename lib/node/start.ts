@@ -269,7 +269,7 @@ async function openAdminListener(
   const parsed = parseAddress(settings.adminListener);
   if (!parsed.ok) throw new SettingsRefused(`Invalid "admin.listener": ${parsed.message}`);
   const address = { host: parsed.value.host || "0.0.0.0", port: parsed.value.port };
-  const security = { tls: tls.of(ADMIN_LISTENER), isRestricted: isHttpRestricted(config) };
+  const security = { tls: tls.of(ADMIN_LISTENER), isRestricted: isHttpRestricted(config), origins: settings.adminOrigins };
   const admin = await openAdmin(io, facts, address, attempt.deadline, security, meter);
   attempt.onFailure(() => admin.close());
   return admin;
@@ -403,7 +403,10 @@ function createBroker(context: StartContext, { storage, links, controller, repli
   };
   const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
   const history = new History(services);
-  const handlers = guarded(forwarding?.wrap([...HANDLERS, forwardedHttpHandler(history)]) ?? HANDLERS, services.authorizer);
+  const handlers = guarded(
+    forwarding?.wrap([...HANDLERS, forwardedHttpHandler(history, context.logs ?? null)]) ?? HANDLERS,
+    services.authorizer,
+  );
   const execute = inProcess(services, handlers);
   return { services, forwarding, handlers, history };
 }

@@ -5,7 +5,7 @@ import { browserGuard } from "../../lib/admin/guard.ts";
 /** Returns the status of a request to a node that listens on `boundTo` and is advertised as kafka.example. */
 async function status(boundTo: string, method: string, url: string, headers: Readonly<Record<string, string>> = {}): Promise<number> {
   const app = new Hono();
-  app.use("*", browserGuard(boundTo, () => ["kafka.example"]));
+  app.use("*", browserGuard({ boundTo, origins: ["https://proxy.example/"] }, () => ["kafka.example"]));
   app.all("*", (context) => context.text("ok"));
   return (await app.request(url, { method, headers })).status;
 }
@@ -37,4 +37,12 @@ test("pages of other origins cannot write", async () => {
     expect(await status(bound, "GET", "http://127.0.0.1:9644/", { origin: "http://evil.example" })).toBe(200);
     expect(await status(bound, "POST", "http://127.0.0.1:9644/", { "sec-fetch-site": "same-origin" })).toBe(200);
   }
+});
+
+test("an origin in admin.origins can read and write, whether or not its proxy keeps the Host header", async () => {
+  for (const url of ["http://proxy.example/", "http://127.0.0.1:9644/", "http://upstream:9644/"]) {
+    const from = (origin: string) => status("127.0.0.1", "POST", url, { origin, "sec-fetch-site": "same-origin" });
+    expect([url, await from("https://proxy.example"), await from("https://proxy.example:444")]).toEqual([url, 200, 403]);
+  }
+  expect(await status("127.0.0.1", "GET", "http://proxy.example/")).toBe(200);
 });

@@ -96,7 +96,7 @@ describe("barnabas", () => {
     const said = await serving(child);
     // Apache Kafka's log lines are only for test harnesses, which set KAFKA_* variables.
     expect(said).toMatch(
-      /^Listening for Kafka clients on PLAINTEXT:\/\/127\.0\.0\.1:[1-9]\d*\nHTTP admin on http:\/\/127\.0\.0\.1:[1-9]\d*\nBarnabas is ready\n$/,
+      /^Listening for Kafka clients on PLAINTEXT:\/\/127\.0\.0\.1:[1-9]\d*\nConsole and HTTP admin on http:\/\/127\.0\.0\.1:[1-9]\d*\nBarnabas is ready\n$/,
     );
     const admin = /HTTP admin on (http:\/\/\S+)/.exec(said)![1]!;
     expect(await (await fetch(`${admin}/readyz`)).json()).toEqual({ status: "ok" });

@@ -39,7 +39,8 @@ export async function openConsole(url: string, options: BrowserContextOptions = 
     await context.close();
     expect(errors).toEqual([]);
   };
-  await page.goto(url);
+  const response = (await page.goto(url))!;
+  if (!response.ok()) throw new Error(`Cannot open the console: ${await response.text()}`);
   return page;
 }
 

@@ -378,6 +378,11 @@ describe("directories", () => {
   });
 });
 
+test("the executable serves the console", async () => {
+  const { admin } = await serve("console");
+  expect(await (await fetch(admin)).text()).toContain("Skip to content");
+});
+
 test("a broker with Java's key stores serves kafkajs and HTTP through mutual TLS", async () => {
   const golden = (name: string) => join(root, "tests/golden/tls", name);
   const settings = [

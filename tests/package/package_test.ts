@@ -82,6 +82,22 @@ describe("the npm package", () => {
     expect(await run(project, "node", "common.cjs")).toEqual({ code: 0, text: "1\n" });
   });
 
+  test("serves the console in Node.js and Deno", async () => {
+    const body = `.then(async ({ Broker }) => {
+      const broker = await Broker.start({ storage: "memory", admin: "127.0.0.1:0" });
+      for (const encoding of ["gzip", "identity"]) {
+        const page = await fetch("http://127.0.0.1:" + broker.adminAddress.port, { headers: { "accept-encoding": encoding } });
+        console.log(String((await page.text()).includes("Skip to content")));
+      }
+      await broker.close();
+    });`;
+    await writeFile(join(project, "console.cjs"), `Promise.resolve(require("barnabas"))${body}`);
+    await writeFile(join(project, "console.mjs"), `import("barnabas")${body}`);
+    for (const command of [["node", "console.cjs"], ["node", "console.mjs"], ["deno", "run", "--allow-net", "console.mjs"]]) {
+      expect([command, await run(project, ...command)]).toEqual([command, { code: 0, text: "true\ntrue\n" }]);
+    }
+  });
+
   test.each(["import", "require"])("with %s in Node.js, loads the native checksum only if the processor has SSE 4", async (load) => {
     const script = `if (process.argv[2] === "old") WebAssembly.validate = () => false;
       Promise.resolve(${load}("barnabas")).then(async ({ Broker }) => {

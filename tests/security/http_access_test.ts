@@ -35,7 +35,7 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   abortHangingTransaction: ["POST /v1/hanging-transactions/abort", [ofCluster("alter")], HANGING],
   listLogDirs: ["GET /v1/log-dirs", [ofCluster("describe")]],
   listConnections: ["GET /v1/connections", [ofCluster("describe")]],
-  getLogs: ["GET /v1/logs", [ofCluster("alter")]],
+  getLogs: ["GET /v1/logs?node=2", [ofCluster("alter")]],
   verifyReplicas: ["GET /v1/verification?topic=tea", [ofCluster("alter")]],
   electLeaders: ["POST /v1/elections", [ofCluster("alter")], {}],
   createTopics: ["POST /v1/topics", [ofTopic("create", "a"), ofTopic("create", "b")], { topics: [{ name: "a" }, { name: "b" }] }],
@@ -77,7 +77,17 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   changeQuota: ["PATCH /v1/quotas", [ofCluster("alter-configs")], { user: "bob", producer_byte_rate: 1000 }],
 };
 /** Operations that every user may call. The tests of lists cover them. */
-const WITHOUT_RULE = ["getMe", "listGroups", "listGroupLags", "listTopics", "listTransactions", "listUnderReplicatedPartitions"];
+const WITHOUT_RULE = [
+  "openSession",
+  "closeSession",
+  "listPermissions",
+  "getMe",
+  "listGroups",
+  "listGroupLags",
+  "listTopics",
+  "listTransactions",
+  "listUnderReplicatedPartitions",
+];
 
 let cluster: TestCluster;
 const portOf = (node: number) => cluster.node(node).adminAddress!.port;
@@ -150,7 +160,7 @@ describe("NATS CVE-2025-30215", () => {
         { method, url: `http://localhost${path}`, body: JSON.stringify(body) ?? "" },
         { caller: { principal: "User:alice", remote: { host: "127.0.0.1", port: 1 } }, deadline: deadline() },
       );
-      const isForwardable = /\/(?:records|producers|groups|transactions|configs)\b/.test(path) && id !== "searchRecords";
+      const isForwardable = /\/(?:logs|records|producers|groups|transactions|configs)\b/.test(path) && id !== "searchRecords";
       expect(forwarded.status).toBe(isForwardable ? 403 : 404);
 
       const all = [ofTopic("all", "*"), ofGroup("all", "*"), ofTransaction("all", "*"), ofCluster("all")];

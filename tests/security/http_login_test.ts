@@ -41,7 +41,7 @@ describe("logins", () => {
       expect([path, status, headers.get("www-authenticate")]).toEqual([path, 401, expect.stringContaining("Basic")]);
       expect(body.detail).toContain("curl --user");
     }
-    expect((await node.ask(basic("alice"), "GET /v1/me")).body).toEqual({ principal: "User:alice", isUnrestricted: true });
+    expect((await node.ask(basic("alice"), "GET /v1/me")).body).toMatchObject({ principal: "User:alice", isUnrestricted: true });
   });
 
   test("wrong credentials fail even where anonymous callers are allowed, and each failure is one audit line", async () => {
@@ -68,7 +68,7 @@ describe("logins", () => {
 
   test("an open node ignores credentials", async () => {
     await using node = await start({});
-    expect((await node.ask(basic("proxy"), "GET /v1/me")).body).toEqual({ principal: "User:ANONYMOUS", isUnrestricted: true });
+    expect((await node.ask(basic("proxy"), "GET /v1/me")).body).toMatchObject({ principal: "User:ANONYMOUS", isUnrestricted: true });
   });
 
   test("the ACLs judge anonymous callers, and ask them to log in", async () => {
@@ -95,7 +95,7 @@ describe("logins", () => {
       settings: { "listener.name.admin.ssl.client.auth": "requested" },
     });
     const carol = await node.broker.clientCertificate("carol");
-    expect((await node.ask({}, "GET /v1/me", undefined, carol)).body).toEqual({ principal: "User:carol", isUnrestricted: false });
+    expect((await node.ask({}, "GET /v1/me", undefined, carol)).body).toMatchObject({ principal: "User:carol", isUnrestricted: false });
     expect((await node.ask({}, "GET /v1/cluster", undefined, carol)).status).toBe(403);
     expect((await node.ask({}, "GET /v1/me", undefined, { ca: node.broker.ca })).status).toBe(401);
   });

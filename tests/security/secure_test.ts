@@ -104,7 +104,7 @@ test("CVE-2026-33558: serve --secure admits only the first user, and shows no se
   const shown: string[] = [];
   try {
     const { text } = await linesUntil(node.stdout, /Barnabas is ready/);
-    const [, bootstrapServers = "", url] = /clients on SASL_SSL:\/\/(\S+)\nHTTP admin on (https:\S+)/.exec(text) ?? [];
+    const [, bootstrapServers = "", url] = /clients on SASL_SSL:\/\/(\S+)\nConsole and HTTP admin on (https:\S+)/.exec(text) ?? [];
     for (const client of ["kcat -F", "Java", "kafkajs", "Python", "Go"]) expect(text).toContain(client);
     const ca = await readFile(join(secrets, "ca.pem"), "utf8");
     const sasl = { mechanism: "PLAIN", username: "admin", password: "planted-4" } as const;

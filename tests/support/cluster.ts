@@ -10,6 +10,7 @@ import { createMemoryDisk, createMemoryIo, type MemoryDisk } from "../../lib/io/
 import { createRealNet } from "../../lib/io/real/net.ts";
 import { type BootTopic, type RunningNode, startNode } from "../../lib/node/mod.ts";
 import type { MetadataImage } from "../../lib/state/mod.ts";
+import type { LogRing } from "../../lib/telemetry/mod.ts";
 import { copyFolder } from "./files.ts";
 import { freePort } from "./free_ports.ts";
 import { guardedDisk } from "./guarded_disk.ts";
@@ -27,6 +28,8 @@ export interface ClusterOptions {
   readonly settings?: Readonly<Record<string, string>>;
   /** Topics that each node creates at startup, unless they exist. */
   readonly topics?: readonly BootTopic[];
+  /** Returns the log lines that the HTTP API of a node shows. */
+  readonly logsOf?: (id: number) => LogRing | null;
 }
 
 /** A node that runs, or that can be started again with the data on its disk. */
@@ -45,13 +48,15 @@ export class TestCluster implements AsyncDisposable {
   readonly #members = new Map<number, Member>();
   readonly #settings: Readonly<Record<string, string>>;
   readonly #topics: readonly BootTopic[];
+  readonly #logsOf: (id: number) => LogRing | null;
   /** Ports on which the nodes listen for each other, by host name. */
   readonly #peerPorts = new Map<string, number>();
   /** Messages of nodes that had to stop because of an error. */
   readonly failures: string[] = [];
   #onFailure: (message: string) => void = () => {};
 
-  private constructor({ nodes = 3, settings = {}, topics = [] }: ClusterOptions) {
+  private constructor({ nodes = 3, settings = {}, topics = [], logsOf = () => null }: ClusterOptions) {
+    this.#logsOf = logsOf;
     this.#topics = topics;
     this.#settings = settings;
     for (let id = 1; id <= nodes; id++) {
@@ -117,7 +122,14 @@ export class TestCluster implements AsyncDisposable {
     if (errors.length > 0) throw new Error(errors.join("; "));
     const process = member.process = new Process(member, this.#clock, this.#peerPorts, (why) => this.#failed(`Node ${id}: ${why}`));
     const config = new NodeSettings(given);
-    const running = await startNode({ io: process.io, config, directory: DIRECTORY, inMemory: true, topics: this.#topics });
+    const running = await startNode({
+      io: process.io,
+      config,
+      directory: DIRECTORY,
+      inMemory: true,
+      topics: this.#topics,
+      logs: this.#logsOf(id),
+    });
     member.address = running.listeners[0]!.bound;
     return member.running = running;
   }

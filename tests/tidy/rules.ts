@@ -96,7 +96,7 @@ export function emptyWords(file: Source): readonly string[] {
     .filter(([, name]) => WORDS.test(name!))
     .map((match) => at(file, file.code, match.index, `"${match[1]}" says nothing: name what it does`));
   const name = basename(file.path);
-  return /^[a-z0-9_]+(?:\.d)?\.ts$/.test(name) && !/(?:manager|helper|utils?|service)\.ts$/.test(name)
+  return /^[a-z0-9_]+(?:\.d)?\.tsx?$/.test(name) && !/(?:manager|helper|utils?|service)\.ts$/.test(name)
     ? classes
     : [...classes, `${file.path}: files are snake_case and named after what they hold`];
 }

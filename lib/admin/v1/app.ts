@@ -16,6 +16,7 @@ import { logStatesRoute } from "./log_states.ts";
 import { Missing } from "./missing.ts";
 import { Api } from "./operation.ts";
 import { aclRoutes } from "./routes/acls.ts";
+import { callerRoutes, peerSessionRoutes } from "./routes/caller.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
 import { configRoutes } from "./routes/configs.ts";
 import { diagnosisRoutes } from "./routes/diagnosis.ts";
@@ -87,6 +88,7 @@ export function v1App(context: AdminContext): App {
   historyRoutes(api, context.history);
   transactionRoutes(api, context.services);
   configRoutes(api, context.services);
+  callerRoutes(api, context.services);
   userRoutes(api, context.services);
   aclRoutes(api, context.services);
   quotaRoutes(api, context.services);
@@ -109,7 +111,7 @@ export function v1App(context: AdminContext): App {
 }
 
 /** Returns the operations that other nodes may forward to this one. */
-export function forwardedApp(history: History): App {
+export function forwardedApp(history: History, logs: AdminContext["logs"]): App {
   const { services } = history;
   const api = apiOf(services);
   for (const add of [partitionRoutes, recordRoutes, scanRoute, transactionRoutes, configRoutes]) add(api, services);
@@ -117,6 +119,8 @@ export function forwardedApp(history: History): App {
   groupRoutes(api, history);
   groupLagRoutes(api, history);
   for (const query of [nodeReports, groupLags, groupHistories, openTransactions]) query.serve(api, history);
+  logRoutes(api, { services, logs });
+  peerSessionRoutes(api.app, services);
   return api.app;
 }
 
@@ -126,6 +130,7 @@ function apiOf(services: Services): Api {
   return new Api({
     deadlines: io.deadlines,
     authorizer: services.authorizer,
+    isReadOnly: services.settings.adminReadOnly,
     defaultTimeoutMs: () => services.settings.requestTimeoutMs,
     idempotencyKeys: new IdempotencyKeys(io.clock),
     eventStreams: new EventStreams(io, (error) => errorResponse(io, error)),

@@ -81,7 +81,7 @@ ${
     ).join("\n")
   }
 <h2>more</h2>
-<ul><li><a href="#problems">Problems</a></li><li><a href="/v1/openapi.json">OpenAPI document</a></li><li><a href="/metrics">Metrics</a></li><li><a href="/readyz">Readiness</a></li></ul>
+<ul><li><a href="../">Console</a></li><li><a href="#problems">Problems</a></li><li><a href="openapi.json">OpenAPI document</a></li><li><a href="../metrics">Metrics</a></li><li><a href="../readyz">Readiness</a></li></ul>
 </nav>
 <main>
 <h1>${title}</h1>

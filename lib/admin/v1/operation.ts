@@ -11,7 +11,7 @@ import type { Properties } from "../../telemetry/mod.ts";
 import { Denied } from "../denial.ts";
 import { forwardHttp, type ValidRequest } from "../forwarding.ts";
 import { problem } from "../problem.ts";
-import type { RequestEnv } from "../requests_in_progress.ts";
+import type { Proof, RequestEnv } from "../requests_in_progress.ts";
 import { type Access, accessText, checkAccess } from "./access.ts";
 import { jsonBody, noBody } from "./body.ts";
 import type { EventSource, EventStreams } from "./event_streams.ts";
@@ -50,6 +50,8 @@ export interface Operation<P extends Shape, Q extends Shape, B extends z.ZodType
   readonly problems?: readonly number[];
   /** Whether the operation starts without waiting for current metadata, so that it responds at once during an outage. */
   readonly skipsMetadataUpdate?: boolean;
+  /** Whether `admin.read.only` allows the operation although its method is not GET. */
+  readonly worksReadOnly?: true;
 }
 
 export interface OperationRequest<P extends Shape, Q extends Shape, B extends z.ZodType> extends Call {
@@ -57,12 +59,14 @@ export interface OperationRequest<P extends Shape, Q extends Shape, B extends z.
   readonly query: z.output<z.ZodObject<Q, z.core.$strict>>;
   readonly body: z.output<B>;
   readonly headers: Headers;
+  readonly proof: Proof | undefined;
 }
 
 export interface Reply<A extends z.ZodType> {
   /** One of the statuses in the operation's `answers`. */
   readonly status: number;
   readonly body: ReadonlyDeep<z.input<A>>;
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 type ReadonlyDeep<T> = T extends object ? { readonly [K in keyof T]: ReadonlyDeep<T[K]> } : T;
@@ -73,7 +77,7 @@ const KEY_FORM = "1 to 200 visible ASCII characters";
 const PROBLEM_TEXTS: Readonly<Record<number, string>> = {
   400: "The request is invalid",
   401: "The request needs a login, or its credentials are wrong",
-  403: "The caller lacks a permission, or the host or origin is not allowed",
+  403: "The caller lacks a permission, the host or origin is not allowed, or the API is read-only",
   404: "The path names something that does not exist",
   409: "Conflicts with the current state, or the idempotency key is in use",
   413: "The body or a record is too large",
@@ -90,6 +94,7 @@ const ALWAYS = [400, 401, 403, 500, 503, 504];
 export interface ApiOptions {
   readonly deadlines: Deadlines;
   readonly authorizer: Authorizer;
+  readonly isReadOnly: boolean;
   readonly defaultTimeoutMs: () => number;
   readonly idempotencyKeys: IdempotencyKeys;
   readonly eventStreams: EventStreams;
@@ -126,6 +131,8 @@ export class Api {
       const { req } = context;
       const { caller, isLate, forwardedUntil } = context.env as RequestEnv;
       const asked = this.#validated(id, context) as OperationRequest<P, Q, B>;
+      // The setting belongs to the node that receives the request.
+      if (this.#options.isReadOnly && forwardedUntil === undefined && isChange(operation, asked.body)) return readOnly();
       if (!operation.skipsMetadataUpdate && !isLate) await updateMetadata(asked.deadline);
       checkAccess(authorizer, caller, operation.access, asked);
       const { pathname, search } = new URL(req.url);
@@ -155,13 +162,21 @@ export class Api {
   /** Returns the validated parts of a request, with its caller and deadline. */
   #validated(id: string, { req, env }: Context): OperationRequest<Shape, Shape, z.ZodType> {
     const { deadlines, defaultTimeoutMs } = this.#options;
-    const { caller, forwardedUntil } = env as RequestEnv;
+    const { caller, proof, forwardedUntil } = env as RequestEnv;
     const { timeoutMs, ...query } = req.valid("query" as never) as { timeoutMs?: number };
     const op = `admin.${id}`;
     const deadline = forwardedUntil === undefined
       ? deadlines.in(op, timeoutMs ?? Math.min(defaultTimeoutMs(), TIMEOUT_MS_MAX))
       : { op, at: forwardedUntil.at };
-    return { params: req.valid("param" as never), query, body: req.valid("json" as never), headers: req.raw.headers, caller, deadline };
+    return {
+      params: req.valid("param" as never),
+      query,
+      body: req.valid("json" as never),
+      headers: req.raw.headers,
+      proof,
+      caller,
+      deadline,
+    };
   }
 
   /** Runs a handler until the deadline. Forwards the request if the handler names another node. */
@@ -177,7 +192,7 @@ export class Api {
         if ("failed" in late) onLateError(late.failed);
       });
       if ("next" in reply) return eventStreams.open(reply, env);
-      return Response.json(reply.body, { status: reply.status, headers: { "cache-control": "no-store" } });
+      return Response.json(reply.body, { status: reply.status, headers: { ...reply.headers, "cache-control": "no-store" } });
     } catch (error) {
       if (!(error instanceof OnOtherNode) || env.forwardedUntil !== undefined) throw error;
       return await this.#forward(error, request, call);
@@ -230,6 +245,15 @@ export class Api {
 }
 
 const acceptsKey = (method: string): boolean => method === "post" || method === "patch";
+
+/** Returns false for reads and previews. */
+function isChange({ method, worksReadOnly }: { readonly method: string; readonly worksReadOnly?: true }, body: unknown): boolean {
+  const { validateOnly, dryRun } = (body ?? {}) as { readonly validateOnly?: boolean; readonly dryRun?: boolean };
+  return method !== "get" && !worksReadOnly && !validateOnly && !dryRun;
+}
+
+const readOnly = (): Response =>
+  problem("read-only", 'The HTTP API of this node is read-only ("admin.read.only"): use the command line or a Kafka client');
 
 const stopping = (): Response =>
   problem("stopping", "The node is stopping and has not executed this request: send it to another node, or retry after the restart", {

@@ -18,6 +18,7 @@ import {
 import { auditDenial } from "../access/audit.ts";
 import { LineLimit } from "../access/line_limit.ts";
 import { ANONYMOUS } from "../call.ts";
+import { Sessions } from "./sessions.ts";
 import { StoredUsers, type UserSource } from "./stored_users.ts";
 import { TokenVerifier } from "./tokens.ts";
 import type { LoggedIn, LoginFailure, LoginResult, SaslStep } from "./types.ts";
@@ -54,6 +55,7 @@ class Refused extends SaslFailed {
 
 export class Logins {
   readonly users: StoredUsers;
+  readonly sessions: Sessions;
   readonly #io: Io;
   readonly #config: NodeSettings;
   /** Null until first use, because most brokers have no logins. */
@@ -68,6 +70,7 @@ export class Logins {
     this.#config = config;
     this.#lineLimit = new LineLimit(io.clock);
     this.users = new StoredUsers(io, controller);
+    this.sessions = new Sessions(io.clock, this.users);
   }
 
   /** Returns the enabled mechanisms. HTTP accepts tokens with OAUTHBEARER, and passwords with any other mechanism. */

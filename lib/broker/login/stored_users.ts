@@ -57,6 +57,12 @@ export class StoredUsers {
     return Object.values(this.#controller.image.access.users.get(user) ?? {}).some((own) => isSameSecret(own.storedKey, storedKey));
   }
 
+  /** Returns a text that changes with each change of the user's credentials. */
+  fingerprintOf(user: string): string {
+    const credentials = this.#controller.image.access.users.get(user);
+    return SCRAM_MECHANISMS.map((mechanism) => credentials?.[mechanism]?.storedKey).join();
+  }
+
   exists(user: string): boolean {
     return this.#controller.image.access.users.has(user);
   }

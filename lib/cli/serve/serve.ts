@@ -263,7 +263,9 @@ function announce(
       address ? `, advertised as ${address}` : ""
     }`;
   });
-  if (adminAddress) lines.push(`HTTP admin on ${adminScheme(settings)}://${formatAddress(adminAddress.host, adminAddress.port)}`);
+  if (adminAddress) {
+    lines.push(`Console and HTTP admin on ${adminScheme(settings)}://${formatAddress(adminAddress.host, adminAddress.port)}`);
+  }
   if (instructions !== "") lines.push(instructions.slice(0, -1));
   if (withKafkaLines) {
     lines.push(

@@ -1,9 +1,11 @@
-/** Returns the latest log lines of the node, for users who cannot read its standard error. */
+/** Returns the latest log lines of a node, for users who cannot read its standard error. */
 import { z } from "@hono/zod-openapi";
 import type { AdminContext } from "../../context.ts";
 import { onCluster } from "../access.ts";
 import type { Api } from "../operation.ts";
-import { field, text } from "../params.ts";
+import { field, integerParam, text } from "../params.ts";
+import { OnOtherNode } from "../status.ts";
+import { brokerWithId } from "../topic_schemas.ts";
 
 const Logs = z.object({
   lines: field(
@@ -15,17 +17,22 @@ const Logs = z.object({
   ),
 }).openapi("Logs");
 
-export function logRoutes(api: Api, { logs }: Pick<AdminContext, "logs">): void {
+export function logRoutes(api: Api, { services, logs }: Pick<AdminContext, "services" | "logs">): void {
   api.add({
     method: "get",
     path: "/v1/logs",
     id: "getLogs",
     tag: "cluster",
     summary: "Show the last log lines",
-    description: "The latest log lines of this node, including its audit log.",
+    description: "The latest log lines of a node, including its audit log.",
+    query: { node: integerParam({ min: 0, max: 2 ** 31 - 1, example: 1 }, "Id of the node. Default: this one").optional() },
     access: [onCluster("alter")],
     answer: Logs,
     answers: { 200: "The lines" },
+    problems: [404],
     skipsMetadataUpdate: true,
-  }, () => ({ status: 200, body: { lines: logs?.lines() ?? [] } }));
+  }, ({ query: { node = services.nodeId } }) => {
+    if (node !== services.nodeId) throw new OnOtherNode(brokerWithId(node, services).id, "BROKER_NOT_AVAILABLE", "has this log");
+    return { status: 200, body: { lines: logs?.lines() ?? [] } };
+  });
 }

@@ -1,4 +1,4 @@
-/** Operations on the users in the metadata, and on the caller's own identity. */
+/** Operations on the users in the metadata. */
 import { z } from "@hono/zod-openapi";
 import { PASSWORD_LENGTH_MAX, passwordChanges, type Services, USER_NAME_LENGTH_MAX } from "../../../broker/mod.ts";
 import { SCRAM_MECHANISMS } from "../../../protocol/mod.ts";
@@ -6,7 +6,7 @@ import { onCluster } from "../access.ts";
 import { changeAccess, requireCurrentMetadata } from "../change_access.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
-import { field, flag, text } from "../params.ts";
+import { field } from "../params.ts";
 import { Refused } from "../status.ts";
 
 const tag = "security";
@@ -19,34 +19,13 @@ const User = z.object({
 }).openapi("User");
 const UserPage = z.object({ users: field(z.array(User), "Ordered by name", []), nextCursor }).openapi("UserPage");
 
-const Me = z.object({
-  principal: text("Name of the caller in ACLs; `User:ANONYMOUS` without a login", "User:alice"),
-  isUnrestricted: flag("Whether the caller may do everything, because it is a super user or because ACLs are not enforced", false),
-}).openapi("Me");
-
 export function userRoutes(api: Api, services: Services): void {
-  readingRoutes(api, services);
+  listRoute(api, services);
   changingRoutes(api, services);
 }
 
-function readingRoutes(api: Api, services: Services): void {
-  const { authorizer, controller, settings } = services;
-  api.add({
-    method: "get",
-    path: "/v1/me",
-    id: "getMe",
-    tag,
-    summary: "Show the caller",
-    description: "The identity that the credentials of this request prove.",
-    access: "everyone",
-    answer: Me,
-    answers: { 200: "The caller" },
-    skipsMetadataUpdate: true,
-  }, ({ caller: { principal, remote } }) => {
-    const { reason } = authorizer.decide({ principal, host: remote.host, operation: "all", resourceType: "cluster", resourceName: "" });
-    return { status: 200, body: { principal, isUnrestricted: reason === "super-user" || !authorizer.isOn || settings.authorizerLogOnly } };
-  });
-
+function listRoute(api: Api, services: Services): void {
+  const { controller } = services;
   api.add({
     method: "get",
     path: "/v1/users",

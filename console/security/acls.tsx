@@ -1,0 +1,102 @@
+/** Lists and deletes the ACLs of the cluster. */
+import {
+  api,
+  apiList,
+  Await,
+  Badge,
+  type Column,
+  Confirm,
+  DialogButton,
+  Empty,
+  may,
+  Name,
+  Notice,
+  param,
+  SearchBox,
+  Table,
+  useData,
+} from "../ui/mod.ts";
+import { type Acl, aclText, resourceText } from "./acl.ts";
+import { AddAcls } from "./add_acls.tsx";
+
+const COLUMNS: readonly Column<Acl>[] = [
+  { label: "Principal", cell: ({ principal }) => <Name>{principal}</Name>, sortBy: ({ principal }) => principal },
+  {
+    label: "Permission",
+    width: 110,
+    cell: ({ permission }) => permission === "allow" ? <Badge tone="good">Allow</Badge> : <Badge tone="bad">Deny</Badge>,
+    sortBy: ({ permission }) => permission,
+  },
+  { label: "Operation", width: 150, cell: ({ operation }) => operation, sortBy: ({ operation }) => operation },
+  { label: "Resource", cell: (acl) => <Name>{resourceText(acl)}</Name>, sortBy: resourceText },
+  { label: "Host", width: 130, cell: ({ host }) => host === "*" ? <span class="muted">any</span> : <Name>{host}</Name> },
+];
+
+const ACTIONS: Column<Acl> = {
+  label: "Actions",
+  width: 90,
+  isNumeric: true,
+  isLabelHidden: true,
+  cell: (acl) => (
+    <DialogButton kind="quiet" label={`Delete: ${aclText(acl)}`} dialog={(close) => <DeleteAcl acl={acl} onClose={close} />}>
+      Delete
+    </DialogButton>
+  ),
+};
+
+async function load(signal: AbortSignal) {
+  const query = { principal: "User:ANONYMOUS", operation: "describe", resourceType: "cluster" };
+  const [acls, { isEnforced }] = await Promise.all([
+    apiList<Acl>(["acls"], "acls", { signal }),
+    api<{ isEnforced: boolean }>("GET", ["acls", "check"], { query, signal }),
+  ]);
+  return { acls, isEnforced };
+}
+
+export const NotEnforced = () => (
+  <Notice tone="warning">
+    ACLs are not enforced, so every client may do everything. To enforce them, set <code>authorizer.class.name</code> and turn off{" "}
+    <code>authorizer.log.only</code>.
+  </Notice>
+);
+
+export function Acls() {
+  const loaded = useData(load, []);
+  const mayChange = may("alter", "cluster");
+  const text = param("q").toLowerCase();
+  return (
+    <Await loaded={loaded}>
+      {({ acls, isEnforced }) => (
+        <>
+          {!isEnforced && <NotEnforced />}
+          <div class="toolbar">
+            <SearchBox label="Search ACLs" />
+            <div class="actions">
+              {mayChange && <DialogButton kind="primary" dialog={(close) => <AddAcls onClose={close} />}>Add ACLs</DialogButton>}
+            </div>
+          </div>
+          <Table
+            label="ACLs"
+            rows={acls.filter((acl) => aclText(acl).toLowerCase().includes(text))}
+            columns={mayChange ? [...COLUMNS, ACTIONS] : COLUMNS}
+            keyOf={(acl) => JSON.stringify(acl)}
+            empty={acls.length > 0
+              ? <Empty title="No ACL matches">Try the name of a user, a resource or an operation.</Empty>
+              : <Empty title="No ACLs">Add ACLs to let a user produce to a topic or consume from it. Super users need none.</Empty>}
+          />
+        </>
+      )}
+    </Await>
+  );
+}
+
+function DeleteAcl({ acl, onClose }: { acl: Acl; onClose: () => void }) {
+  const submit = () => api("DELETE", ["acls"], { query: { ...acl } }).then(() => "Deleted the ACL");
+  return (
+    <Confirm title="Delete this ACL?" action="Delete ACL" onSubmit={submit} onClose={onClose}>
+      <strong>{aclText(acl)}.</strong> {acl.permission === "allow"
+        ? "Clients lose this permission at once, unless another ACL allows it."
+        : "Clients gain this permission at once, if another ACL allows it."}
+    </Confirm>
+  );
+}

@@ -1,0 +1,126 @@
+/** Operations on the caller: its identity, its permissions, and the session of a browser. */
+import { type OpenAPIHono, z } from "@hono/zod-openapi";
+import type { Services } from "../../../broker/mod.ts";
+import { isHttpRestricted } from "../../../config/mod.ts";
+import { ACL_OPERATIONS, STRING_BYTES_MAX } from "../../../protocol/mod.ts";
+import { closeSession, openSession, PEER_SESSIONS_PATH, sessionCookie } from "../../session_cookie.ts";
+import type { Api } from "../operation.ts";
+import { count, field, flag, text } from "../params.ts";
+import { Refused } from "../status.ts";
+
+const common = { tag: "security", access: "everyone", skipsMetadataUpdate: true, worksReadOnly: true } as const;
+const RESOURCES_MAX = 500;
+
+const principal = text("Name of the caller in ACLs; `User:ANONYMOUS` without a login", "User:alice");
+const Me = z.object({
+  principal,
+  isUnrestricted: flag("Whether the caller has all permissions, because it is a super user or because ACLs are not enforced", false),
+  isReadOnly: flag("Whether this node refuses all changes over HTTP (`admin.read.only`)", false),
+  acceptsLogin: flag("False if this node has no ACLs and needs no login, so that it ignores credentials"),
+  hasSession: flag("Whether the cookie of a session has identified the caller", false),
+}).openapi("Me");
+
+const Operation = z.enum(ACL_OPERATIONS).exclude(["unknown", "any", "all"]);
+const Resource = z.strictObject({
+  type: field(z.enum(["topic", "group", "transactional-id", "cluster"]), "Type of the resource", "topic"),
+  name: field(
+    z.string().max(STRING_BYTES_MAX).optional(),
+    "Default: at least one resource of the type. The cluster needs no name",
+    "orders",
+  ),
+});
+const Permissions = z.object({
+  operations: field(z.array(z.array(Operation)), "The allowed operations of each resource, in the order of the request", [["describe"]]),
+}).openapi("Permissions");
+
+export function callerRoutes(api: Api, services: Services): void {
+  identityRoutes(api, services);
+  sessionRoutes(api, services);
+}
+
+function identityRoutes(api: Api, { authorizer, settings, nodeSettings }: Services): void {
+  const acceptsLogin = isHttpRestricted(nodeSettings);
+  api.add({
+    ...common,
+    method: "get",
+    path: "/v1/me",
+    id: "getMe",
+    summary: "Show the caller",
+    description: "The identity that the credentials of this request prove.",
+    answer: Me,
+    answers: { 200: "The caller" },
+  }, ({ caller: { principal, remote }, proof }) => {
+    const { reason } = authorizer.decide({ principal, host: remote.host, operation: "all", resourceType: "cluster", resourceName: "" });
+    const isUnrestricted = reason === "super-user" || !authorizer.isOn || settings.authorizerLogOnly;
+    const hasSession = proof !== undefined && "session" in proof;
+    return { status: 200, body: { principal, isUnrestricted, isReadOnly: settings.adminReadOnly, acceptsLogin, hasSession } };
+  });
+
+  api.add({
+    ...common,
+    method: "post",
+    path: "/v1/me/permissions",
+    id: "listPermissions",
+    summary: "Show the caller's permissions",
+    description: "The operations that the ACLs allow the caller on each resource, whether or not it exists. Changes nothing.",
+    body: z.strictObject({
+      resources: field(z.array(Resource).max(RESOURCES_MAX), "Resources to check", [{ type: "topic", name: "orders" }]),
+    }).openapi("Resources"),
+    audited: () => null,
+    answer: Permissions,
+    answers: { 200: "The permissions" },
+  }, ({ caller, body }) => {
+    const operations = body.resources.map(({ type, name }) =>
+      Operation.options.filter((operation) =>
+        name === undefined && type !== "cluster"
+          ? authorizer.allowsAny(caller, operation, type) || settings.authorizerLogOnly
+          : authorizer.allowsQuietly(caller, operation, type, name)
+      )
+    );
+    return { status: 200, body: { operations } };
+  });
+}
+
+function sessionRoutes(api: Api, services: Services): void {
+  api.add({
+    ...common,
+    method: "post",
+    path: "/v1/session",
+    id: "openSession",
+    summary: "Log in a browser",
+    description: "Exchanges the password or token in the header `Authorization` for a cookie, which all nodes accept. The session ends " +
+      "after 12 hours, when the token expires, when the password changes, or when this node stops.",
+    answer: z.object({ principal, lifetimeMs: count("Time until the session expires", 43_200_000) }).openapi("Session"),
+    answers: { 201: "The header `Set-Cookie` has the session" },
+  }, ({ proof, headers }) => {
+    if (proof === undefined || "session" in proof) {
+      const advice = isHttpRestricted(services.nodeSettings) ? 'send a password or a token in "Authorization"' : "this node needs no login";
+      throw new Refused("INVALID_REQUEST", `Cannot open a session: ${advice}`);
+    }
+    const { lifetimeMs, cookie } = openSession(services, proof, headers);
+    return { status: 201, body: { principal: proof.principal, lifetimeMs: Math.floor(lifetimeMs) }, headers: { "set-cookie": cookie } };
+  });
+
+  api.add({
+    ...common,
+    method: "delete",
+    path: "/v1/session",
+    id: "closeSession",
+    summary: "Log out a browser",
+    description: "Ends the session that has identified the caller, and removes its cookie.",
+    answer: z.object({ wasOpen: flag("Whether the caller had a session") }).openapi("ClosedSession"),
+    answers: { 200: "The caller has no session" },
+  }, async ({ proof, headers }) => {
+    const wasOpen = proof !== undefined && "session" in proof;
+    if (wasOpen) await closeSession(services, proof.session);
+    return { status: 200, body: { wasOpen }, headers: { "set-cookie": sessionCookie(services, "", 0, headers) } };
+  });
+}
+
+/** Adds the routes with which other nodes check and end the sessions of this node. */
+export function peerSessionRoutes(app: OpenAPIHono, { logins: { sessions } }: Services): void {
+  app.on(["GET", "DELETE"], `${PEER_SESSIONS_PATH}/:id`, ({ req }) => {
+    if (req.method === "DELETE") sessions.close(req.param("id"));
+    return Response.json(sessions.principalOf(req.param("id")));
+  });
+}

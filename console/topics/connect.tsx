@@ -1,5 +1,5 @@
 /** Shows how clients connect to the advertised addresses of the cluster. */
-import { api, Await, Button, Empty, hrefWith, isGranted, param, Select, setParams, Tabs, toast, useData } from "../ui/mod.ts";
+import { api, Await, Button, copy, Empty, hrefWith, isGranted, param, Select, setParams, Tabs, useData } from "../ui/mod.ts";
 import { CLIENTS, snippet } from "./snippets.ts";
 
 interface Listener {
@@ -34,8 +34,6 @@ function Snippets({ listeners }: { readonly listeners: readonly Listener[] }) {
   );
   const client = CLIENTS.find((one) => one === param("client")) ?? CLIENTS[0];
   const code = snippet(client, { addresses, securityProtocol });
-  const copy = () =>
-    navigator.clipboard.writeText(code).then(() => toast("Copied"), (error: Error) => toast(`Cannot copy: ${error.message}`, "bad"));
   return (
     <div class="stack">
       {names.length > 1 && (
@@ -52,7 +50,7 @@ function Snippets({ listeners }: { readonly listeners: readonly Listener[] }) {
       <Tabs label="Clients" tabs={CLIENTS.map((label) => ({ label, href: hrefWith({ client: label }), isCurrent: label === client }))} />
       <div class="snippet">
         <pre>{code}</pre>
-        {isSecureContext && <Button onClick={copy}>Copy</Button>}
+        {isSecureContext && <Button onClick={() => copy(code)}>Copy</Button>}
       </div>
       {securityProtocol !== "PLAINTEXT" && (
         <p class="hint">

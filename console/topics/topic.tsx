@@ -1,6 +1,7 @@
 /** The page of one topic. */
 import type { ComponentChildren } from "preact";
 import { GroupList } from "../groups/list.tsx";
+import { Records } from "../records/records.tsx";
 import { TopicSettings } from "../settings/settings.tsx";
 import { Await, Badge, Facts, formatBytes, formatCount, href, may, Page, Tabs, useData } from "../ui/mod.ts";
 import { TopicActions } from "./actions.tsx";
@@ -18,6 +19,7 @@ export function TopicPage({ name, tab }: { readonly name: string; readonly tab: 
   const loaded = useData((signal) => loadTopic(name, signal), [name]);
   const topic = loaded.data;
   const all: readonly TopicTab[] = [
+    { label: "Records", isOffered: may("read", "topic", name), view: (topic) => <Records key={topic.topicId} topic={topic} /> },
     { label: "Partitions", isOffered: true, view: (topic) => <Partitions topic={topic} /> },
     { label: "Groups", isOffered: true, view: () => <GroupList topic={name} /> },
     { label: "Settings", isOffered: may("describe-configs", "topic", name), view: () => <TopicSettings topic={name} /> },

@@ -28,7 +28,7 @@ function Field({ label, hint, children }: { label: string; hint: ComponentChildr
 }
 
 interface TextProps extends FieldProps<string> {
-  readonly type?: "text" | "password" | "number" | "datetime-local";
+  readonly type?: "text" | "search" | "password" | "number" | "datetime-local";
   readonly placeholder?: string;
   readonly required?: boolean;
   readonly pattern?: string;

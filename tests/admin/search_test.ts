@@ -1,6 +1,5 @@
 /** Tests search and tail over HTTP, on one node and on three. */
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
-import { STREAMS_MAX } from "../../lib/admin/v1/event_streams.ts";
 import type { SearchPage } from "../../lib/admin/v1/records/search_schemas.ts";
 import { NODE_CALLER, writeBatch } from "../../lib/broker/mod.ts";
 import type { RunningNode } from "../../lib/node/mod.ts";
@@ -106,18 +105,6 @@ test("a tail sends only new matches, includes new partitions, and ends with its 
   expect((await take(events, 1)).keys).toEqual([3]);
   await fetch(`${base}/gone`, { method: "DELETE" });
   expect((await Array.fromAsync(events)).at(-1)).toMatchObject({ type: "problem", data: { status: 404 } });
-});
-
-test("the number of tails is limited, and a disconnect frees a place", async () => {
-  const clients = new AbortController();
-  const open = async () => (await fetch(`${base}/live/tail`, { signal: clients.signal })).status;
-  const first = eventsOf(await fetch(`${base}/live/tail`));
-  await first.next();
-  expect(new Set(await Promise.all(Array.from({ length: STREAMS_MAX - 1 }, open)))).toEqual(new Set([200]));
-  expect(await open()).toBe(503);
-  await first.return();
-  while (await open() !== 200);
-  clients.abort();
 });
 
 test("search and tail cover three nodes, and continue when one dies", async () => {

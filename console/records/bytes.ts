@@ -1,0 +1,81 @@
+/** Turns the bytes of records into text. The console requests all bytes as base64, so that it shows and sends them exactly. */
+
+export interface Payload {
+  /** Base64. */
+  readonly data: string;
+  readonly sizeBytes: number;
+  readonly truncated: boolean;
+}
+
+export interface ShownRecord {
+  readonly partition: number;
+  readonly offset: number;
+  readonly timestamp: number | string;
+  readonly timestampType: "create" | "append";
+  readonly key: Payload | null;
+  readonly value: Payload | null;
+  readonly headers: readonly { readonly key: string; readonly value: Payload | null }[];
+  /** Whether bytes or headers are missing. */
+  readonly truncated: boolean;
+}
+
+export const idOf = ({ partition, offset }: ShownRecord): string => `${partition}:${offset}`;
+
+function bytesOf({ data }: Payload): Uint8Array {
+  const binary = atob(data);
+  const bytes = new Uint8Array(binary.length);
+  for (let at = 0; at < bytes.length; at++) bytes[at] = binary.charCodeAt(at);
+  return bytes;
+}
+
+/** Returns null if the bytes are not UTF-8. */
+export function textOf(payload: Payload): string | null {
+  try {
+    // A truncated payload can end within a character.
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytesOf(payload), { stream: payload.truncated });
+  } catch {
+    return null;
+  }
+}
+
+/** Like `textOf`, but also returns null for control characters, which are usual in binary formats. */
+export function readableText(payload: Payload): string | null {
+  const text = textOf(payload);
+  return text === null || /[^\P{Cc}\t\n\r]/u.test(text) ? null : text;
+}
+
+/** Returns the text, with a replacement character for each invalid byte. */
+export const looseText = (payload: Payload): string => new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytesOf(payload));
+
+const pair = (byte: number): string => byte.toString(16).padStart(2, "0");
+export const hexOf = (payload: Payload): string => Array.from(bytesOf(payload), pair).join("");
+
+/** Returns lines with the position, 16 bytes and their ASCII characters. */
+export function hexDump(payload: Payload): string {
+  const bytes = bytesOf(payload);
+  return Array.from({ length: Math.ceil(bytes.length / 16) }, (_, line) => {
+    const row = [...bytes.subarray(16 * line, 16 * line + 16)];
+    const ascii = String.fromCharCode(...row.map((byte) => byte >= 0x20 && byte < 0x7f ? byte : 0x2e));
+    return `${(16 * line).toString(16).padStart(6, "0")}  ${row.map(pair).join(" ").padEnd(47)}  ${ascii}`;
+  }).join("\n");
+}
+
+const INDENT_MAX = 20;
+
+/** Indents JSON. Changes only white space, so numbers and repeated names stay as they are. Returns null for other text. */
+export function prettyJson(text: string): string | null {
+  try {
+    JSON.parse(text);
+  } catch {
+    return null;
+  }
+  let depth = 0;
+  const line = () => "\n" + "  ".repeat(Math.min(depth, INDENT_MAX));
+  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[[{]\s*[\]}]|[[\]{},:]|\s+/g, (token) => {
+    if (token[0] === '"') return token;
+    if (token === "[" || token === "{") depth++;
+    if (token === "]" || token === "}") depth--;
+    if (token === "]" || token === "}") return line() + token;
+    return token === ":" ? ": " : "[{,".includes(token) ? token + line() : token.replace(/\s/g, "");
+  });
+}

@@ -1,21 +1,6 @@
 /** Lists and deletes the ACLs of the cluster. */
-import {
-  api,
-  apiList,
-  Await,
-  Badge,
-  type Column,
-  Confirm,
-  DialogButton,
-  Empty,
-  may,
-  Name,
-  Notice,
-  param,
-  SearchBox,
-  Table,
-  useData,
-} from "../ui/mod.ts";
+import { api, apiList, Await, Badge, type Column, Confirm, DialogButton, may, Name, Notice, useData } from "../ui/mod.ts";
+import { List } from "./list.tsx";
 import { type Acl, aclText, resourceText } from "./acl.ts";
 import { AddAcls } from "./add_acls.tsx";
 
@@ -63,27 +48,22 @@ export const NotEnforced = () => (
 export function Acls() {
   const loaded = useData(load, []);
   const mayChange = may("alter", "cluster");
-  const text = param("q").toLowerCase();
   return (
     <Await loaded={loaded}>
       {({ acls, isEnforced }) => (
         <>
           {!isEnforced && <NotEnforced />}
-          <div class="toolbar">
-            <SearchBox label="Search ACLs" />
-            <div class="actions">
-              {mayChange && <DialogButton kind="primary" dialog={(close) => <AddAcls onClose={close} />}>Add ACLs</DialogButton>}
-            </div>
-          </div>
-          <Table
-            label="ACLs"
-            rows={acls.filter((acl) => aclText(acl).toLowerCase().includes(text))}
-            columns={mayChange ? [...COLUMNS, ACTIONS] : COLUMNS}
-            keyOf={(acl) => JSON.stringify(acl)}
-            empty={acls.length > 0
-              ? <Empty title="No ACL matches">Try the name of a user, a resource or an operation.</Empty>
-              : <Empty title="No ACLs">Add ACLs to let a user produce to a topic or consume from it. Super users need none.</Empty>}
-          />
+          <List
+            noun="ACLs"
+            rows={acls}
+            columns={COLUMNS}
+            textOf={aclText}
+            mayChange={mayChange}
+            actions={ACTIONS}
+            add={<DialogButton kind="primary" dialog={(close) => <AddAcls onClose={close} />}>Add ACLs</DialogButton>}
+          >
+            Add ACLs to let a user produce to a topic or consume from it. Super users need none.
+          </List>
         </>
       )}
     </Await>

@@ -6,19 +6,16 @@ import {
   type Column,
   Confirm,
   DialogButton,
-  Empty,
   formatBytes,
   FormDialog,
   may,
   Name,
-  param,
-  SearchBox,
   Select,
-  Table,
   TextField,
   useData,
   useForm,
 } from "../ui/mod.ts";
+import { List } from "./list.tsx";
 
 const perSecond = (bytes: number) => `${formatBytes(bytes)}/s`;
 
@@ -42,8 +39,6 @@ interface Entity {
   readonly clientId?: string | null | undefined;
 }
 type Quota = Entity & Partial<Record<LimitKey, number>>;
-
-const keyOf = ({ user, clientId }: Entity): string => JSON.stringify({ user, clientId });
 
 function entityText({ user, clientId }: Entity): string {
   const part = (noun: string, name: Entity["user"]) => name === undefined ? [] : [name === null ? `each ${noun}` : `${noun} "${name}"`];
@@ -93,27 +88,20 @@ const ACTIONS: Column<Quota> = {
 export function Quotas() {
   const loaded = useData((signal) => apiList<Quota>(["quotas"], "quotas", { signal }), []);
   const mayChange = may("alter-configs", "cluster");
-  const text = param("q").toLowerCase();
   return (
     <Await loaded={loaded}>
       {(quotas) => (
-        <>
-          <div class="toolbar">
-            <SearchBox label="Search quotas" />
-            <div class="actions">
-              {mayChange && <DialogButton kind="primary" dialog={(close) => <SetQuota onClose={close} />}>Add quota</DialogButton>}
-            </div>
-          </div>
-          <Table
-            label="Quotas"
-            rows={quotas.filter((quota) => entityText(quota).toLowerCase().includes(text))}
-            columns={mayChange ? [...COLUMNS, ACTIONS] : COLUMNS}
-            keyOf={keyOf}
-            empty={quotas.length > 0
-              ? <Empty title="No quota matches">Try the name of a user or a client id.</Empty>
-              : <Empty title="No quotas">Add a quota to keep one client from slowing down the others.</Empty>}
-          />
-        </>
+        <List
+          noun="quotas"
+          rows={quotas}
+          columns={COLUMNS}
+          textOf={entityText}
+          mayChange={mayChange}
+          actions={ACTIONS}
+          add={<DialogButton kind="primary" dialog={(close) => <SetQuota onClose={close} />}>Add quota</DialogButton>}
+        >
+          Add a quota to keep one client from slowing down the others.
+        </List>
       )}
     </Await>
   );

@@ -6,20 +6,17 @@ import {
   type Column,
   Confirm,
   DialogButton,
-  Empty,
   FormDialog,
   href,
   may,
   me,
   Name,
   Notice,
-  param,
-  SearchBox,
-  Table,
   TextField,
   useData,
   useForm,
 } from "../ui/mod.ts";
+import { List } from "./list.tsx";
 
 interface User {
   readonly name: string;
@@ -58,30 +55,21 @@ const isMe = (name: string): boolean => me.value?.principal === `User:${name}`;
 export function Users() {
   const loaded = useData((signal) => apiList<User>(["users"], "users", { signal }), []);
   const mayChange = may("alter", "cluster");
-  const text = param("q").toLowerCase();
   return (
     <Await loaded={loaded}>
       {(users) => (
         <>
-          <div class="toolbar">
-            <SearchBox label="Search users" />
-            <div class="actions">
-              {mayChange && (
-                <DialogButton kind="primary" dialog={(close) => <SetPassword taken={users} onClose={close} />}>Create user</DialogButton>
-              )}
-            </div>
-          </div>
-          <Table
-            label="Users"
-            rows={users.filter(({ name }) => name.toLowerCase().includes(text))}
-            columns={mayChange ? [...COLUMNS, ACTIONS] : COLUMNS}
-            keyOf={({ name }) => name}
-            empty={users.length > 0 ? <Empty title="No user matches">Try a shorter text.</Empty> : (
-              <Empty title="No users">
-                Users log in with a password on SASL listeners. Start the broker with <code>--secure</code> to get such a listener.
-              </Empty>
-            )}
-          />
+          <List
+            noun="users"
+            rows={users}
+            columns={COLUMNS}
+            textOf={({ name }) => name}
+            mayChange={mayChange}
+            actions={ACTIONS}
+            add={<DialogButton kind="primary" dialog={(close) => <SetPassword taken={users} onClose={close} />}>Create user</DialogButton>}
+          >
+            Users log in with a password on SASL listeners. Start the broker with <code>--secure</code> to get such a listener.
+          </List>
           <p class="hint">Users from JAAS settings, tokens and certificates are not listed.</p>
         </>
       )}

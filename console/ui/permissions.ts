@@ -19,6 +19,8 @@ interface Resource {
 }
 
 const CHANGES: readonly Operation[] = ["write", "create", "delete", "alter", "alter-configs"];
+/** Short, so that the console soon reports a node that hangs. */
+const ME_MS = 10_000;
 const RESOURCES_PER_REQUEST = 500;
 /** The navigation needs these before the first view appears. */
 const GENERAL: readonly Resource[] = [{ type: "cluster" }, { type: "topic" }, { type: "group" }, { type: "transactional-id" }];
@@ -54,7 +56,7 @@ export const may = (operation: Operation, type: ResourceType, name?: string): bo
 
 /** Loads the user and the permissions again. @throws {ApiError} */
 export async function loadMe(signal: AbortSignal): Promise<Me> {
-  const loaded = await api<Me>("GET", ["me"], { signal });
+  const loaded = await api<Me>("GET", ["me"], { signal: AbortSignal.any([signal, AbortSignal.timeout(ME_MS)]) });
   if (!loaded.isUnrestricted) {
     const permissions = await permissionsOf([...GENERAL, ...used.values()], signal);
     // The new value renders all components again, and they mark their resources as used.

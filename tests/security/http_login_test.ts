@@ -4,6 +4,7 @@ import { exportJWK, generateKeyPair, SignJWT, UnsecuredJWT } from "jose";
 import { FactCollector, openAdmin } from "../../lib/admin/mod.ts";
 import { publicPart } from "../../lib/admin/diagnosis/mod.ts";
 import { FINDING_IDS } from "../../lib/admin/diagnosis/finding.ts";
+import { SESSION_MS } from "../../lib/broker/login/sessions.ts";
 import { httpNeedsLogin, loadSettings, NodeSettings } from "../../lib/config/mod.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import { Broker, type BrokerOptions } from "../../mod.ts";
@@ -117,6 +118,10 @@ describe("logins", () => {
     const signed = (key: CryptoKey) => new SignJWT(claims).setProtectedHeader({ alg: "ES256" }).sign(key);
     const me = (token: string) => node.ask({ authorization: `Bearer ${token}` }, "GET /v1/me");
     expect((await me(await signed(own.privateKey))).body.principal).toBe("User:dave");
+    const session = await node.ask({ authorization: `Bearer ${await signed(own.privateKey)}` }, "POST /v1/session");
+    expect(session.body.lifetimeMs).toBeWithin(1, SESSION_MS / 2);
+    const cookie = session.headers.get("set-cookie")!.split(";")[0]!;
+    expect((await node.ask({ cookie }, "GET /v1/me")).body.principal).toBe("User:dave");
     expect((await me(await signed(foreign.privateKey))).status).toBe(401);
     expect((await me(new UnsecuredJWT(claims).encode())).status).toBe(401);
   });

@@ -5,6 +5,7 @@
 import axe from "axe-core";
 import { expect } from "bun:test";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
+import { afterRun } from "../support/after_run.ts";
 import { TestCluster } from "../support/cluster.ts";
 
 const WAIT_MS = 20_000;
@@ -20,6 +21,8 @@ export const consoleUrl = (cluster: TestCluster, node = 1): string => `http://12
 function launch(): Promise<Browser> {
   const executablePath = Bun.which("chromium") ?? Bun.which("chromium-browser") ?? Bun.which("google-chrome");
   if (executablePath === null) throw new Error('Cannot test the console: install Chromium, so that "chromium" is on the PATH');
+  // Otherwise the profile of the browser stays in the temporary directory.
+  afterRun.push(async () => (await shared.browser!).close());
   return chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic"] });
 }
 
@@ -39,8 +42,8 @@ export async function openConsole(url: string, options: BrowserContextOptions = 
     await context.close();
     expect(errors).toEqual([]);
   };
-  const response = (await page.goto(url))!;
-  if (!response.ok()) throw new Error(`Cannot open the console: ${await response.text()}`);
+  const response = await page.goto(url);
+  if (response?.ok() === false) throw new Error(`Cannot open the console: ${await response.text()}`);
   return page;
 }
 

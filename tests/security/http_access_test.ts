@@ -205,6 +205,18 @@ test("a tail ends without further records when its permission or its password en
   await controller.changeAccess(passwordChanges(services.io, "alice", "alice-secret"), deadline());
 });
 
+test("a tail ends when its session is closed on another node", async () => {
+  const cookie = (await send(portOf(2), basic("admin"), "POST /v1/session")).headers.get("set-cookie")!.split(";")[0]!;
+  const events = eventsOf(await fetch(`http://127.0.0.1:${portOf(1)}/v1/topics/tea/tail`, { headers: { cookie } }));
+  await events.next();
+  await send(portOf(3), { cookie }, "DELETE /v1/session");
+  let event;
+  do await as("admin", "POST /v1/topics/tea/records", { records: [{ value: "late" }] }); while (
+    (event = (await events.next()).value!).type !== "problem"
+  );
+  expect(event.data.status).toBe(401);
+});
+
 test("permissions on the cluster are enough to create and delete topics", async () => {
   await grant([ofCluster("create"), ofCluster("delete")]);
   expect((await as("alice", "POST /v1/topics", { topics: [{ name: "d" }] })).status).toBe(201);

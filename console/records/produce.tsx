@@ -38,6 +38,8 @@ export function ProduceDialog({ topic, original, onSent, onClose }: ProduceProps
   });
   const [headers, setHeaders] = useState(() => original?.headers.map(({ key, value }) => ({ key, value: draftOf(value) })) ?? []);
   const topics = useData((signal) => apiList<{ name: string }>(["topics"], "topics", { signal }), [], null);
+  const names = topics.data?.map(({ name }) => name) ?? [];
+  const addHeader = () => setHeaders([...headers, { key: "", value: EMPTY }]);
   const submit = async () => {
     const isKeyOmitted = form.key.data === "" && original?.key?.sizeBytes !== 0;
     const record = {
@@ -59,9 +61,7 @@ export function ProduceDialog({ topic, original, onSent, onClose }: ProduceProps
         <TextField
           label="Topic"
           required
-          suggestions={topics.data?.map(({ name }) =>
-            name
-          ) ?? []}
+          suggestions={names}
           {...bind("topic")}
         />
         <TextField label="Partition" type="number" min={0} placeholder="Chosen by the key" {...bind("partition")} />
@@ -93,12 +93,7 @@ export function ProduceDialog({ topic, original, onSent, onClose }: ProduceProps
         </div>
       ))}
       <div class="row">
-        <Button
-          onClick={() =>
-            setHeaders([...headers, { key: "", value: EMPTY }])}
-        >
-          Add header
-        </Button>
+        <Button onClick={addHeader}>Add header</Button>
         <span class="hint">A null value is a tombstone. The record gets the current time.</span>
       </div>
     </FormDialog>

@@ -6,7 +6,10 @@ import { createSampleData, SAMPLE_TOPICS } from "./sample_data.ts";
 
 export function Welcome() {
   const [isBusy, setBusy] = useState(false);
-  const mayCreate = SAMPLE_TOPICS.every(({ name }) => may("create", "topic", name) && may("write", "topic", name));
+  const mayCreate = [
+    ...SAMPLE_TOPICS.flatMap(({ name }) => (["create", "write", "read"] as const).map((operation) => may(operation, "topic", name))),
+    ...["billing", "analytics"].map((group) => may("read", "group", group)),
+  ].every(Boolean);
   const create = async () => {
     setBusy(true);
     try {

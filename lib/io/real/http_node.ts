@@ -11,6 +11,8 @@ import type { TlsAcceptor } from "./tls.ts";
 
 /** A connection with more unanswered requests is closed. `node:http` would start any number of pipelined requests at once. */
 const UNANSWERED_MAX = 4;
+/** Time for which the connections of a closed server may stay open. */
+const CLOSE_MS = 2_000;
 
 /** @param tls for HTTPS. The handshakes have the same limits and reloads as those of other listeners. */
 export async function listenWithNode(
@@ -97,7 +99,10 @@ function httpServer(serve: HttpHandler, sessions: WeakMap<object, TlsSession>): 
  */
 function closeServer(server: Server, listening: NetServer = server): void {
   const timer = setInterval(() => server.closeIdleConnections(), 50);
+  // A connection is never idle if it has sent no request yet, or if its client does not read the response.
+  const limit = setTimeout(() => server.closeAllConnections(), CLOSE_MS);
   listening.close(() => {
+    clearTimeout(limit);
     clearInterval(timer);
     if (listening !== server) server.close();
   });

@@ -182,6 +182,16 @@ test("the leader checks the permission for a step of a search", async () => {
   expect((await forwardHttp(cluster.node(1).services.nodeRequests!, nodeId(2), request, call)).status).toBe(403);
 });
 
+test("a search counts for the quota of its user", async () => {
+  await grant([ofTopic("read")]);
+  await as("admin", "POST /v1/topics/tea/records", { records: [{ value: "x".repeat(100_000) }] });
+  expect((await as("admin", "PATCH /v1/quotas", { user: "alice", consumer_byte_rate: 100 })).status).toBe(200);
+  const statuses = [];
+  for (let count = 0; count < 2; count++) statuses.push((await as("alice", "GET /v1/topics/tea/records?contains=absent")).status);
+  expect(statuses).toEqual([200, 429]);
+  expect((await as("admin", "PATCH /v1/quotas", { user: "alice", consumer_byte_rate: null })).status).toBe(200);
+});
+
 test("a tail ends without further records when its permission or its password ends", async () => {
   const tail = async (user: string) => {
     const events = eventsOf(await fetch(`http://127.0.0.1:${portOf(1)}/v1/topics/tea/tail`, { headers: basic(user) }));

@@ -25,7 +25,9 @@ export interface EventSource {
 export class EventStreams {
   readonly #io: Pick<Io, "clock" | "timers">;
   readonly #errorResponse: (error: Error) => Response;
-  #count = 0;
+  /** The function that ends each open stream. */
+  readonly #open = new Set<() => void>();
+  readonly #endAll = () => this.#open.forEach((end) => end());
 
   constructor(io: Pick<Io, "clock" | "timers">, errorResponse: (error: Error) => Response) {
     this.#io = io;
@@ -33,25 +35,22 @@ export class EventStreams {
   }
 
   open(source: EventSource, { stopping, isStillLoggedIn }: RequestEnv): Response {
-    if (this.#count >= STREAMS_MAX) {
+    if (this.#open.size >= STREAMS_MAX) {
       return problem("too-many-streams", `This node already sends ${STREAMS_MAX} event streams: close one, or ask another node`);
     }
-    this.#count++;
     let controller: ReadableStreamDefaultController<Uint8Array>;
     let stall: Timer;
-    let isOpen = true;
+    const isOpen = () => this.#open.has(end);
     const release = () => {
-      if (isOpen) this.#count--;
-      isOpen = false;
+      this.#open.delete(end);
       stall.cancel();
-      stopping?.removeEventListener("abort", end);
     };
     const end = () => {
-      if (isOpen) controller.close();
+      if (isOpen()) controller.close();
       release();
     };
     const send = (text: string) => {
-      if (!isOpen) return;
+      if (!isOpen()) return;
       stall = this.#io.timers.after(STALL_MS, end, false);
       controller.enqueue(new TextEncoder().encode(text));
     };
@@ -64,7 +63,7 @@ export class EventStreams {
       stall.cancel();
       try {
         const { id, data } = await source.next();
-        if (isOpen && isStillLoggedIn !== undefined && this.#io.clock.mono() - checkedAt >= LOGIN_CHECK_MS) {
+        if (isOpen() && isStillLoggedIn !== undefined && this.#io.clock.mono() - checkedAt >= LOGIN_CHECK_MS) {
           checkedAt = this.#io.clock.mono();
           if (!await isStillLoggedIn()) return await fail(loginRequired("The login has ended: log in again"));
         }
@@ -76,8 +75,10 @@ export class EventStreams {
     const body = new ReadableStream<Uint8Array>({ start: (given) => void (controller = given), pull, cancel: release }, {
       highWaterMark: 0,
     });
+    this.#open.add(end);
     send("retry: 1000\n\n");
-    stopping?.addEventListener("abort", end);
+    // The signal ignores a listener that it already has.
+    stopping?.addEventListener("abort", this.#endAll);
     if (stopping?.aborted) end();
     return new Response(body, { headers: HEADERS });
   }

@@ -1,6 +1,6 @@
 /** Runs one step of a search or tail. The leader of each partition applies the filter, so that only matches cross the network. */
 import { type Call, isUnexpected, leaderOf, offsetAt, type Services } from "../../../broker/mod.ts";
-import { type Cpu, createCpu, InvariantBroken, narrow } from "../../../io/mod.ts";
+import { type Cpu, createCpu, type Deadline, InvariantBroken, narrow } from "../../../io/mod.ts";
 import { compileFilter, type Int64, InvalidFilter, type NodeId, type RecordFilter } from "../../../protocol/mod.ts";
 import type { Partition } from "../../../replication/types.ts";
 import type { TopicImage } from "../../../state/mod.ts";
@@ -42,7 +42,7 @@ export interface Scanned {
 }
 
 /** @throws {Refused} */
-export async function filterOf(query: SearchQuery): Promise<RecordFilter> {
+async function filterOf(query: SearchQuery): Promise<RecordFilter> {
   try {
     return await compileFilter(query);
   } catch (error) {
@@ -60,6 +60,21 @@ export class Scanner {
   constructor(services: Services) {
     this.#services = services;
     this.#queue = createCpu(services.io.deadlines);
+  }
+
+  /** @throws {Refused} if the filter is invalid. */
+  async checkFilter(query: SearchQuery, { deadline }: Call): Promise<void> {
+    if (query.regex === undefined) await filterOf(query);
+    else await this.#enqueue(() => filterOf(query), deadline);
+  }
+
+  /** Runs a job in a turn of its own, because even the compilation of an expression can take 100 ms. */
+  #enqueue<T>(job: () => Promise<T>, deadline: Deadline): Promise<T> {
+    return this.#queue.run(() => this.#nextTurn().then(job), deadline);
+  }
+
+  #nextTurn(): Promise<void> {
+    return new Promise((resolve) => this.#services.io.timers.soon(resolve));
   }
 
   /** Groups ranges by their leader. This node gets those without a leader, and reports the reason. */
@@ -102,8 +117,7 @@ export class Scanner {
       opened = await open();
     }
     const ready = opened.filter((row) => "local" in row);
-    const filter = await filterOf(request.query);
-    const scanned = await this.#queue.run(() => this.#scanRanges(ready, request, filter, call), call.deadline);
+    const scanned = await this.#enqueue(() => this.#scanRanges(ready, request, call), call.deadline);
     return [...scanned, ...opened.filter((row) => "failure" in row)];
   }
 
@@ -141,12 +155,12 @@ export class Scanner {
     await delayedFetches.wait(watched, reader, 1, until, { whenInterrupted: () => ({ cancel() {} }) });
   }
 
-  async #scanRanges(ranges: readonly OpenRange[], { topic, query }: ScanRequest, filter: RecordFilter, call: Call): Promise<Scanned[]> {
-    const { clock, timers } = this.#services.io;
+  async #scanRanges(ranges: readonly OpenRange[], { topic, query }: ScanRequest, call: Call): Promise<Scanned[]> {
+    const { clock } = this.#services.io;
     const share = Math.max(1, ranges.filter(({ start, end }) => start < end).length);
     let turnEndsAt = -Infinity;
     const nextTurn = async () => {
-      await new Promise<void>((resolve) => timers.soon(resolve));
+      await this.#nextTurn();
       turnEndsAt = clock.mono() + TURN_MS;
     };
     const context: ScanContext = {
@@ -154,7 +168,7 @@ export class Scanner {
       call,
       topic: topic.name,
       query,
-      filter,
+      filter: await filterOf(query),
       recordsMax: Math.min(query.limit ?? LIMIT, Math.ceil(RECORDS_MAX / share)),
       bytesMax: BYTES_MAX / share,
       pause: () => clock.mono() < turnEndsAt ? null : nextTurn(),

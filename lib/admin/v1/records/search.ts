@@ -4,12 +4,12 @@ import type { TopicImage } from "../../../state/mod.ts";
 import { Refused } from "../status.ts";
 import { decodeCursor, encodeCursor, initialRanges, type Range } from "./cursor.ts";
 import { rankOf } from "./partition_scan.ts";
-import { filterOf, type Scanned, type Scanner } from "./scanner.ts";
+import type { Scanned, Scanner } from "./scanner.ts";
 import { type FoundRecord, type FoundRecords, LIMIT, type SearchPage, type SearchQuery } from "./search_schemas.ts";
 
 /** @throws {Refused} */
 export async function search(scanner: Scanner, topic: TopicImage, query: SearchQuery, call: Call): Promise<SearchPage> {
-  await filterOf(query);
+  await scanner.checkFilter(query, call);
   const all = query.cursor === undefined ? initialRanges(topic, query.partitions) : decodeCursor(topic, query.cursor);
   const steps = [...scanner.byLeader(topic, all)].map(([node, ranges]) => scanner.scanOn(node, { topic, query, ranges, waitMs: 0 }, call));
   const rows = (await Promise.all(steps)).flat().sort((a, b) => a.before.partition - b.before.partition);

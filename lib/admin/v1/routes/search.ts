@@ -6,7 +6,7 @@ import { onTopic } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { integerParam, topicName } from "../params.ts";
 import { decodeCursor } from "../records/cursor.ts";
-import { filterOf, Scanner } from "../records/scanner.ts";
+import { Scanner } from "../records/scanner.ts";
 import { search } from "../records/search.ts";
 import { FoundRecords, SEARCH_PARAMS, SearchPage, TAIL_PARAMS } from "../records/search_schemas.ts";
 import { Tail } from "../records/tail.ts";
@@ -48,8 +48,8 @@ export function searchRoutes(api: Api, services: Services): void {
     answer: FoundRecords,
     answers: { 200: "Events with this data" },
     problems: [404],
-  }, async ({ params, query, caller, headers }) => {
-    await filterOf(query);
+  }, async ({ params, query, caller, deadline, headers }) => {
+    await scanner.checkFilter(query, { caller, deadline });
     const cursor = headers.get("last-event-id") ?? query.cursor;
     const tail = new Tail(services, scanner, topicNamed(params.topic, services), { ...query, cursor }, caller);
     return {

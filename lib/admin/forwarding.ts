@@ -4,7 +4,7 @@
  */
 import { type AnyHandler, type Call, checkedByHandler, handler, NO_REPLY, type NodeRequests } from "../broker/mod.ts";
 import { api, array, bytes, int16, message, type NodeId, string } from "../protocol/mod.ts";
-import { problemOf } from "./problem.ts";
+import { problem, problemOf } from "./problem.ts";
 import type { RequestEnv } from "./requests_in_progress.ts";
 
 const HEAD = { apiKey: 10_033, versions: [0, 0], flexible: 0 } as const;
@@ -40,6 +40,10 @@ export async function forwardHttp(
   const { pathname, search } = new URL(url);
   const request = { method, pathAndQuery: encode(pathname + search), body: encode(body) };
   const response = await requests.send(node, PeerHttp, 0, request, call.deadline, call.caller);
+  // A route that exists responds with a problem.
+  if (response.status === 404 && !response.headers.some(({ value }) => value === "application/problem+json")) {
+    return problem("not-found", `Node ${node} runs a version that does not support this request: upgrade it`);
+  }
   return new Response(decode(response.body), {
     status: response.status,
     headers: response.headers.map(({ name, value }) => [name, value]),

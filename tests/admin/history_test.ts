@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { History } from "../../lib/admin/history/history.ts";
 import { stepsBetweenSamples } from "../../lib/admin/history/lag_history.ts";
 import { atTimes, type Sample, seriesOf } from "../../lib/admin/history/samples.ts";
+import { RecordTimes } from "../../lib/admin/lag/record_times.ts";
 import { Traffic } from "../../lib/broker/mod.ts";
 import { LATENCY_BOUNDS } from "../../lib/telemetry/mod.ts";
 import { Admin, Consumer, Producer } from "../../mod.ts";
@@ -96,6 +97,15 @@ test("the lag in time is the age of the oldest unread record, also inside a batc
   await call("DELETE", "/topics/tea/partitions/0/records?before=2");
   const [row] = (await get("/groups/a/offsets")).offsets;
   expect([row.startOffset, Math.floor(row.lagMs / HOUR_MS)]).toEqual([2, 1]);
+});
+
+test("recordTimes.ages() lets other work run between batches that are in memory", async () => {
+  const { services } = cluster.node(3);
+  const ranges = [{ topic: "tea", partition: 0, from: 2, end: 3 }];
+  let hasTurnEnded = false;
+  services.io.timers.soon(() => hasTurnEnded = true);
+  const [age] = await new RecordTimes(services).ages(ranges, 1, services.io.deadlines.in("test", 30_000));
+  expect([Math.floor(age! / HOUR_MS), hasTurnEnded]).toEqual([1, true]);
 });
 
 test("the list of lags has pages and a filter by topic", async () => {

@@ -1,9 +1,11 @@
 /** Tests search and tail over HTTP, on one node and on three. */
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { forwardHttp } from "../../lib/admin/forwarding.ts";
+import { STREAMS_MAX } from "../../lib/admin/v1/event_streams.ts";
 import type { SearchPage } from "../../lib/admin/v1/records/search_schemas.ts";
 import { NODE_CALLER, writeBatch } from "../../lib/broker/mod.ts";
 import type { RunningNode } from "../../lib/node/mod.ts";
-import { encodeBatch } from "../../lib/protocol/mod.ts";
+import { encodeBatch, expandedLength } from "../../lib/protocol/mod.ts";
 import { Broker, Producer } from "../../mod.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { eventsOf, type ServerEvent } from "../support/events.ts";
@@ -65,6 +67,34 @@ test("pages return each match once and in the order of time, whatever the sizes 
   expect(pages.flatMap(({ records }) => records).at(-1)).toMatchObject({ key: { data: "1001" }, truncated: true });
   expect((await fetch(`${base}/live/records?cursor=${pages[0]!.cursor}`)).status).toBe(400);
   expect((await fetch(`${base}/mixed/records?partitions=1-3`)).status).toBe(404);
+});
+
+test("expandedLength() finds large expressions before they are compiled", () => {
+  const lengths = {
+    "[0-9a-f]{8}-\\d{2,4}": 13,
+    "^\\pL{1000}\\p{Greek}{1000}": 2_001,
+    "((ab){10}c){100}": 2_100,
+    "(ab[)(]\\)){1000,}": 4_000,
+    "(abc)(?i)\\Q\\E{1000}": 3_000,
+    "\\x{1000}[{1000}]": 2,
+  };
+  for (const [source, length] of Object.entries(lengths)) expect(expandedLength(source), source).toBe(length);
+});
+
+test("a search refuses to ignore case in many wide ranges", async () => {
+  const statusOf = async (regex: string) => (await fetch(`${base}/live/records?regex=${encodeURIComponent(regex)}`)).status;
+  const wide = `[${"B-\uffff".repeat(9)}]`;
+  expect([await statusOf(wide), await statusOf(`(?i)${wide}`), await statusOf("(?i)[a-zа-я一-龥]")]).toEqual([200, 400, 200]);
+});
+
+test("HEAD requests for a tail leave no stream open", async () => {
+  for (let count = 0; count <= STREAMS_MAX; count++) expect((await fetch(`${base}/live/tail`, { method: "HEAD" })).status).toBe(200);
+});
+
+test("forwardHttp() explains that an older node lacks a route", async () => {
+  const send = () => ({ status: 404, headers: [{ name: "content-type", value: "text/plain" }], body: Buffer.from("404 Not Found") });
+  const response = await forwardHttp({ send } as never, 2 as never, { method: "GET", url: `${base}/live/scan`, body: "" }, {} as never);
+  expect(await response.json()).toMatchObject({ detail: "Node 2 runs a version that does not support this request: upgrade it" });
 });
 
 test("a search reports the records that are too large for it, and continues", async () => {

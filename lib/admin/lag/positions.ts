@@ -52,7 +52,7 @@ export async function offsetsOfGroups(services: Services, ids: readonly string[]
 }
 
 /**
- * Returns the positions of each group. Each leader gets two requests for all groups together.
+ * Returns the positions of each group. The requests to the leaders cover all groups together.
  * @param readsMax number of records that may be read to find their age. The groups with the largest lag come first.
  */
 export async function positionsOf(
@@ -71,8 +71,16 @@ export async function positionsOf(
     }
     await pace(offsets.length);
   }
-  const offsetsAt = async (timestamp: number) =>
-    (await leaderOffsets(services, names, timestamp, call)).map((row) => row.ok ? row.value : null);
+  const offsetsAt = async (timestamp: number) => {
+    // Each part starts in a turn of its own. It does not wait for earlier parts, whose leader may be silent.
+    const parts = [];
+    let turn = Promise.resolve();
+    for (let at = 0; at < names.length; at += OFFSETS_PER_TURN) {
+      if (at > 0) turn = turn.then(() => nextTurn(services.io));
+      parts.push(turn.then(() => leaderOffsets(services, names.slice(at, at + OFFSETS_PER_TURN), timestamp, call)));
+    }
+    return (await Promise.all(parts)).flat().map((row) => row.ok ? row.value : null);
+  };
   const [starts, ends] = await Promise.all([offsetsAt(EARLIEST), offsetsAt(LATEST)]);
   const all: (Omit<Position, "lagMs"> & { lagMs: number | null })[][] = [];
   for (const offsets of groups) {

@@ -1,7 +1,14 @@
 /** Finds the timestamp of the first record at or after an offset. Caches the results, because a group that is behind often stays there. */
 import { type Call, isUnexpected, NODE_CALLER, type PartitionName, readBatches, type Services } from "../../broker/mod.ts";
-import type { Deadline } from "../../io/mod.ts";
-import { CorruptRecords, decodeBatch, DecompressionLimitExceeded, readBatchHeader } from "../../protocol/mod.ts";
+import { type Deadline, nextTurn } from "../../io/mod.ts";
+import {
+  CorruptRecords,
+  DecompressionLimitExceeded,
+  forEachRecord,
+  hasLogAppendTime,
+  readBatchHeader,
+  recordsPayload,
+} from "../../protocol/mod.ts";
 
 /** The unread offsets of a partition. */
 export interface UnreadRange extends PartitionName {
@@ -75,6 +82,8 @@ export class RecordTimes {
       });
       if (!batches?.ok) return null;
       for (const { bytes, nextOffset } of batches.value) {
+        // A read from memory does not end the turn of the event loop, and a batch can have half a million records.
+        if (bytes !== null) await nextTurn(this.#services.io);
         const time = bytes === null ? undefined : timeIn(bytes, from);
         if (time !== undefined) return time;
         from = nextOffset;
@@ -86,12 +95,19 @@ export class RecordTimes {
 
 /** Returns undefined if compaction has removed all records from `offset` on. */
 function timeIn(batch: Uint8Array, offset: number): number | undefined {
+  const header = readBatchHeader(batch);
   try {
-    const record = decodeBatch(batch, 0, DECOMPRESSED_BYTES_MAX).find((record) => record.offset >= offset);
-    return record && Number(record.timestamp);
+    const payload = recordsPayload(batch, 0, header, DECOMPRESSED_BYTES_MAX);
+    let time: number | undefined;
+    forEachRecord(payload, 0, payload.length, header.recordCount, ({ offsetDelta, timestampDelta }) => {
+      if (header.baseOffset + offsetDelta < offset) return true;
+      time = hasLogAppendTime(header) ? Number(header.maxTimestamp) : Number(header.baseTimestamp) + Number(timestampDelta);
+      return false;
+    });
+    return time;
   } catch (error) {
     if (!(error instanceof DecompressionLimitExceeded || error instanceof CorruptRecords)) throw error;
     // The records of a batch are usually written within milliseconds.
-    return Number(readBatchHeader(batch).maxTimestamp);
+    return Number(header.maxTimestamp);
   }
 }

@@ -142,6 +142,8 @@ export class Api {
         const outcome = await this.#execute(request, asked, async () => await handle(asked), context.env as RequestEnv)
           .catch((error: Error) => error);
         const response = outcome instanceof Error ? errorResponse(outcome) : outcome;
+        // Hono drops the body without closing it, so the stream would count as open.
+        if (operation.isEventStream && req.method === "HEAD") await response.body?.cancel();
         const details = method === "get" || forwardedUntil !== undefined || outcome instanceof Denied ? null : audited(asked);
         if (details !== null) auditChange(caller, id, { path: pathname + search, ...details, status: response.status });
         return response;

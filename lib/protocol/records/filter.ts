@@ -76,17 +76,47 @@ function containing(text: string): Condition {
 
 /** Maximum number of instructions of a compiled expression. Matching takes up to one step for each instruction and byte. */
 const PROGRAM_SIZE_MAX = 1_000;
+/** To ignore case, the compiler visits each character of a range. A wide range takes milliseconds. */
+const WIDE_RANGES_MAX = 8;
+const WIDE_RANGE_END = /-(?:\\x\{|\\?[\u0800-\u{10ffff}])/gu;
 
 async function matching(source: string): Promise<Condition> {
+  if (/\(\?[a-zA-Z]*i/.test(source) && (source.match(WIDE_RANGE_END)?.length ?? 0) > WIDE_RANGES_MAX) {
+    throw new InvalidFilter("regex", `case-sensitive, or have at most ${WIDE_RANGES_MAX} ranges of characters beyond U+07FF`);
+  }
   const { RE2JS, RE2JSSyntaxException } = await import("re2js");
   try {
-    const pattern = RE2JS.compile(source);
-    if (pattern.programSize() > PROGRAM_SIZE_MAX) throw new InvalidFilter("regex", "a simpler expression, with fewer repetitions");
+    // The compilation of a large program alone can take a second, and hundreds of megabytes.
+    const pattern = expandedLength(source) > 2 * PROGRAM_SIZE_MAX ? null : RE2JS.compile(source);
+    if (pattern === null || pattern.programSize() > PROGRAM_SIZE_MAX) {
+      throw new InvalidFilter("regex", "a simpler expression, with fewer repetitions");
+    }
     return { stepsPerByte: pattern.programSize(), test: (bytes) => pattern.test(textOf(bytes)) };
   } catch (error) {
     if (error instanceof RE2JSSyntaxException) throw new InvalidFilter("regex", `an expression in RE2 syntax (${error.message})`);
     throw error;
   }
+}
+
+/** Matches a counted repetition, flags, quoted text, an escape, a class, or any other character. */
+const REGEX_TOKEN =
+  /\{(\d+)(?:,(\d*))?\}|(\(\?[\w-]*\)|\\Q\\E)|\\Q.*?(?:\\E|$)|\\[pPx]\{[^}]*\}|\\[pP]?.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]\\])*\]?|./gs;
+
+/** Estimates the number of characters and classes in an expression whose counted repetitions are written out. */
+export function expandedLength(source: string): number {
+  const outer: number[] = [];
+  let length = 0;
+  /** Length of the part to which a repetition would apply. */
+  let last = 0;
+  for (const [token, min, max, flags] of source.matchAll(REGEX_TOKEN)) {
+    if (min !== undefined) {
+      const repeated = last * Math.max(1, Number(max || min));
+      [length, last] = [length - last + repeated, repeated];
+    } else if (token === "(") outer.push(length);
+    else if (token === ")") last = length - (outer.pop() ?? 0);
+    else if (flags === undefined && !"*+?".includes(token)) length += last = token.startsWith("\\Q") ? token.length : 1;
+  }
+  return length;
 }
 
 const OPERATORS: Readonly<Record<string, (order: number) => boolean>> = {

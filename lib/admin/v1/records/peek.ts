@@ -74,14 +74,15 @@ export async function peek(services: Services, partition: Partition, request: Pe
     for (const { baseOffset, nextOffset, bytes: visible } of read.value) {
       // A read can return batches that were not yet readable when the page began.
       if (baseOffset >= end) return { records, nextOffset: Math.max(from, end) };
-      const batch = visible === null ? [] : await opened(visible, services.io, call.deadline).catch((error: unknown) => {
+      // One more record than fits shows where the next page starts.
+      const wanted = { from: offset, count: limit - records.length + 1 };
+      const batch = visible === null ? [] : await opened(visible, wanted, services.io, call.deadline).catch((error: unknown) => {
         if (error instanceof Refused && records.length > 0) return null;
         throw error;
       });
       // End the page before an unreadable batch. The request for the next page gets the error.
       if (batch === null) return { records, nextOffset: baseOffset };
       for (const record of batch) {
-        if (record.offset < offset) continue;
         const size = sizeOf(record);
         if (records.length === limit || (records.length > 0 && bytes + size > maxBytes)) return { records, nextOffset: record.offset };
         records.push(record);
@@ -93,11 +94,18 @@ export async function peek(services: Services, partition: Partition, request: Pe
   return { records, nextOffset: Math.max(from, Math.min(offset, end)) };
 }
 
-async function opened(bytes: Uint8Array, io: Io, deadline: Deadline): Promise<PeekedRecord[]> {
+/** Decodes only the wanted records, because a batch can have millions. */
+async function opened(bytes: Uint8Array, wanted: { from: number; count: number }, io: Io, deadline: Deadline): Promise<PeekedRecord[]> {
   const header = readBatchHeader(bytes);
   const payload = await recordsOf(bytes, header, io, deadline);
   const records: PeekedRecord[] = [];
-  forEachRecord(payload, 0, payload.length, header.recordCount, (record) => void records.push(decodeRecord(header, payload, record)));
+  forEachRecord(
+    payload,
+    0,
+    payload.length,
+    header.recordCount,
+    (record) => header.baseOffset + record.offsetDelta < wanted.from || records.push(decodeRecord(header, payload, record)) < wanted.count,
+  );
   return records;
 }
 

@@ -20,7 +20,7 @@ export interface Area {
 }
 
 export const AREAS: readonly Area[] = [
-  { segment: "", label: "Overview", View: Overview },
+  { segment: "", label: "Overview", View: Overview, isOffered: () => isGranted("describe", "cluster") },
   { segment: "topics", label: "Topics", View: Topics },
   { segment: "groups", label: "Groups", View: Groups },
   { segment: "transactions", label: "Transactions", View: Transactions },

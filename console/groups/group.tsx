@@ -83,7 +83,9 @@ function Figures({ group: { offsets, members, points, coordinator } }: { readonl
     <Stats>
       <Stat label="Lag" hint="unread records">{formatCount(lag)}</Stat>
       <Stat label="Time behind" hint="age of the oldest unread record">{formatAge(lagMs)}</Stat>
-      <Stat label="Consuming" hint={`producers write ${perSecond(rates?.produced)}`}>{perSecond(rates?.consumed)}</Stat>
+      <Stat label="Consumed" hint={rates ? `producers write ${perSecond(rates.produced)}` : "not measured yet"}>
+        {perSecond(rates?.consumed)}
+      </Stat>
       <Stat label="Members" hint={`coordinated by node ${coordinator}`}>
         {members.length}
       </Stat>
@@ -129,9 +131,16 @@ function Partitions({ group: { offsets, members } }: { readonly group: Group }) 
       sortBy: ({ topic }) => topic,
     },
     { label: "Partition", cell: ({ partition }) => partition, sortBy: ({ partition }) => partition, isNumeric: true, width: 90 },
-    { label: "Member", cell: (row) => <Name>{ownerOf(row) ?? "–"}</Name>, sortBy: ownerOf, width: 150 },
-    { label: "Committed", cell: (row) => <Committed row={row} />, isNumeric: true, width: 150 },
-    { label: "End", cell: ({ endOffset }) => formatCount(endOffset), sortBy: ({ endOffset }) => endOffset, isNumeric: true, width: 120 },
+    { label: "Member", cell: (row) => <Name>{ownerOf(row) ?? "–"}</Name>, sortBy: ownerOf, width: 150, isSecondary: true },
+    { label: "Committed", cell: (row) => <Committed row={row} />, isNumeric: true, width: 150, isSecondary: true },
+    {
+      label: "End",
+      cell: ({ endOffset }) => formatCount(endOffset),
+      sortBy: ({ endOffset }) => endOffset,
+      isNumeric: true,
+      width: 120,
+      isSecondary: true,
+    },
     ...LAG_COLUMNS,
   ];
   const empty = <Empty title="No committed offsets">Partitions appear here when a consumer commits an offset.</Empty>;
@@ -159,9 +168,23 @@ function Members({ group: { members, offsets, protocol } }: { readonly group: Gr
   const rows = members.map((member) => ({ ...member, ...lagOf(byMember.get(member) ?? []) }));
   const columns: Column<typeof rows[number]>[] = [
     { label: "Client", cell: ({ clientId }) => <Name>{clientId}</Name>, sortBy: ({ clientId }) => clientId },
-    { label: "Host", cell: ({ clientHost }) => clientHost.replace(/^\//, ""), sortBy: ({ clientHost }) => clientHost, width: 130 },
-    { label: "Member id", cell: ({ memberId, instanceId }) => <Name>{instanceId === null ? memberId : `${instanceId} (static)`}</Name> },
-    { label: `Partitions${protocol && ` (${protocol.slice(0, 20)})`}`, cell: (member) => <Name>{assignmentText(member)}</Name> },
+    {
+      label: "Host",
+      cell: ({ clientHost }) => clientHost.replace(/^\//, ""),
+      sortBy: ({ clientHost }) => clientHost,
+      width: 130,
+      isSecondary: true,
+    },
+    {
+      label: "Member id",
+      cell: ({ memberId, instanceId }) => <Name>{instanceId === null ? memberId : `${instanceId} (static)`}</Name>,
+      isSecondary: true,
+    },
+    {
+      label: `Partitions${protocol && ` (${protocol.slice(0, 20)})`}`,
+      cell: (member) => <Name>{assignmentText(member)}</Name>,
+      isSecondary: true,
+    },
     ...LAG_COLUMNS,
   ];
   const empty = <Empty title="No members">Start a consumer with this group id.</Empty>;

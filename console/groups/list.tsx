@@ -48,10 +48,17 @@ const COLUMNS: readonly Column<GroupLag>[] = [
     ),
     sortBy: ({ groupId }) => groupId,
   },
-  { label: "Topics", cell: ({ topics }) => <Name>{topics.join(", ")}</Name>, sortBy: ({ topics }) => topics[0] },
-  { label: "State", cell: ({ state }) => <StateBadge state={state} />, sortBy: ({ state }) => state, width: 130 },
-  { label: "Protocol", cell: ({ type }) => <span class="muted">{type}</span>, sortBy: ({ type }) => type, width: 100 },
-  { label: "Members", cell: (group) => formatCount(group.memberCount), sortBy: (group) => group.memberCount, isNumeric: true, width: 100 },
+  { label: "Topics", cell: ({ topics }) => <Name>{topics.join(", ")}</Name>, sortBy: ({ topics }) => topics[0], isSecondary: true },
+  { label: "State", cell: ({ state }) => <StateBadge state={state} />, sortBy: ({ state }) => state, width: 130, isSecondary: true },
+  { label: "Protocol", cell: ({ type }) => <span class="muted">{type}</span>, sortBy: ({ type }) => type, width: 100, isSecondary: true },
+  {
+    label: "Members",
+    cell: (group) => formatCount(group.memberCount),
+    sortBy: (group) => group.memberCount,
+    isNumeric: true,
+    width: 100,
+    isSecondary: true,
+  },
   ...LAG_COLUMNS,
 ];
 
@@ -83,8 +90,8 @@ export function GroupList({ topic }: { readonly topic?: string }) {
           )}
           {groups.length > 0 && (
             <div class="row">
-              <SearchBox label="Filter by group or topic" />
-              <span class="muted">{plural(rows.length, "group")}</span>
+              <SearchBox label="Search groups or their topics" />
+              <span class="actions muted" role="status">{plural(rows.length, "group")}</span>
             </div>
           )}
           <Table
@@ -93,7 +100,7 @@ export function GroupList({ topic }: { readonly topic?: string }) {
             columns={COLUMNS}
             keyOf={({ groupId }) => groupId}
             onRowClick={(group) => navigate(linkTo(group))}
-            empty={groups.length > 0 ? <Empty title="No group matches">Change or clear the filter.</Empty> : isComplete && none}
+            empty={groups.length > 0 ? <Empty title="No group matches">Change or clear the search.</Empty> : isComplete && none}
           />
         </>
       )}

@@ -129,8 +129,8 @@ function changeText(step: Step): string {
 
 const COLUMNS: readonly Column<Step>[] = [
   { label: "Partition", cell: (step) => <Name>{partitionName(step)}</Name> },
-  { label: "Now", cell: ({ before }) => formatCount(before), isNumeric: true, width: 120 },
-  { label: "After", cell: ({ after }) => formatCount(after), isNumeric: true, width: 120 },
+  { label: "Now", cell: ({ before }) => formatCount(before), isNumeric: true, width: 120, isSecondary: true },
+  { label: "After", cell: ({ after }) => formatCount(after), isNumeric: true, width: 120, isSecondary: true },
   { label: "Records", cell: changeText, isNumeric: true, width: 170 },
 ];
 

@@ -8,9 +8,7 @@ import {
   formatCompact,
   formatCount,
   formatDuration,
-  href,
   hrefWith,
-  isGranted,
   Page,
   param,
   Plot,
@@ -32,12 +30,7 @@ const STEPS_MIN = 12;
 export function Overview() {
   return (
     <Page title="Overview">
-      {isGranted("describe", "cluster") ? <ClusterState /> : (
-        <Empty title="You may not see the state of the cluster">
-          It needs the permission "describe" on the cluster. Continue with your <a href={href(["topics"])}>topics</a> or{" "}
-          <a href={href(["groups"])}>groups</a>.
-        </Empty>
-      )}
+      <ClusterState />
     </Page>
   );
 }
@@ -86,7 +79,7 @@ function Figures({ cluster, history }: { readonly cluster: Cluster; readonly his
   return (
     <Stats>
       <Stat label="Nodes running" hint={`connected to node ${cluster.nodeId}`}>{running} of {brokers.length}</Stat>
-      <Stat label="Topics, with internal" hint={plural(partitionCount, "partition")}>{formatCount(topicCount)}</Stat>
+      <Stat label="Partitions" hint={`in ${plural(topicCount, "topic")}, with internal`}>{formatCount(partitionCount)}</Stat>
       {traffic("Produced", "In")}
       {traffic("Consumed", "Out")}
       <Stat label="Stored" hint={history.missingNodes.length > 0 ? "on the nodes that respond" : "with all replicas"}>

@@ -27,7 +27,7 @@ export function Nodes({ cluster, history }: { readonly cluster: Cluster; readonl
     { label: "Leads", cell: ({ leaderCount }) => formatCount(leaderCount), isNumeric: true, width: 70 },
     { label: "In sync", cell: (row) => `${formatCount(row.inSyncCount)} of ${formatCount(row.replicaCount)}`, isNumeric: true, width: 120 },
     { label: "Stored", cell: ({ disk }) => formatBytes(disk?.logBytes), isNumeric: true, width: 90 },
-    { label: "Free disk", cell: ({ disk }) => disk ? <FreeDisk {...disk} /> : "–", isNumeric: true, width: 150 },
+    { label: "Disk", cell: ({ disk }) => disk ? <FreeDisk {...disk} /> : "–", isNumeric: true, width: 175 },
   ];
   return <Table label="Nodes" rows={rows} columns={columns} keyOf={({ id }) => id} empty={null} />;
 }
@@ -43,7 +43,7 @@ function FreeDisk({ totalBytes, freeBytes }: { readonly totalBytes: number; read
   const percent = `${Math.round(used * 100)}%`;
   return (
     <span title={`${percent} of ${formatBytes(totalBytes)} used`}>
-      {formatBytes(freeBytes)}
+      {formatBytes(freeBytes)} free
       <span class={`disk-meter ${used >= NEARLY_FULL ? "warning" : "accent"}`} style={{ "--used": percent }} />
     </span>
   );

@@ -135,13 +135,14 @@ const columns = (): Column<ShownRecord>[] => [
   {
     label: `Time (${zoneName()})`,
     width: 196,
+    isSecondary: true,
     cell: (record) => <a href={hrefWith({ record: idOf(record) })}>{formatTime(record.timestamp, { withMs: true, withZone: false })}</a>,
   },
-  { label: "Partition", width: 80, isNumeric: true, cell: ({ partition }) => partition },
-  { label: "Offset", width: 110, isNumeric: true, cell: ({ offset }) => formatCount(offset) },
+  { label: "Partition", width: 80, isSecondary: true, isNumeric: true, cell: ({ partition }) => partition },
+  { label: "Offset", width: 110, isSecondary: true, isNumeric: true, cell: ({ offset }) => formatCount(offset) },
   { label: "Key", width: 150, cell: ({ key }) => key === null ? <i class="muted">null</i> : <Preview payload={key} /> },
   { label: "Value", cell: ({ value }) => value === null ? <Badge>Tombstone</Badge> : <Preview payload={value} /> },
-  { label: "Size", width: 86, isNumeric: true, cell: ({ value }) => formatBytes(value?.sizeBytes) },
+  { label: "Size", width: 86, isSecondary: true, isNumeric: true, cell: ({ value }) => formatBytes(value?.sizeBytes) },
 ];
 
 const PREVIEW_LENGTH = 300;

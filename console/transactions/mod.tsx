@@ -54,7 +54,13 @@ export function Transactions() {
 
 const ageText = (sinceMs: number | null) => formatDuration(sinceMs === null ? null : Math.max(0, Date.now() - sinceMs));
 
-const PRODUCER: Column<Open | Hanging> = { label: "Producer id", cell: ({ producerId }) => producerId, isNumeric: true, width: 120 };
+const PRODUCER: Column<Open | Hanging> = {
+  label: "Producer id",
+  cell: ({ producerId }) => producerId,
+  isNumeric: true,
+  width: 120,
+  isSecondary: true,
+};
 
 /** @param nameOf returns null if the user may not abort the transaction. */
 const abortColumn = <Row,>(nameOf: (row: Row) => string | null, choose: (row: Row) => void): Column<Row> => ({
@@ -62,7 +68,7 @@ const abortColumn = <Row,>(nameOf: (row: Row) => string | null, choose: (row: Ro
   isLabelHidden: true,
   isNumeric: true,
   width: 90,
-  cell: (row) => nameOf(row) !== null && <Button kind="danger" label={`Abort ${nameOf(row)}`} onClick={() => choose(row)}>Abort</Button>,
+  cell: (row) => nameOf(row) !== null && <Button kind="quiet" label={`Abort ${nameOf(row)}`} onClick={() => choose(row)}>Abort</Button>,
 });
 
 function OpenTransactions() {
@@ -70,10 +76,10 @@ function OpenTransactions() {
   const [chosen, choose] = useState<Open | null>(null);
   const columns: Column<Open>[] = [
     { label: "Transactional id", cell: (row) => <Name>{row.transactionalId}</Name>, sortBy: (row) => row.transactionalId },
-    { label: "Started", cell: (row) => formatTime(row.startedAtMs), width: 230 },
+    { label: "Started", cell: (row) => formatTime(row.startedAtMs), width: 230, isSecondary: true },
     PRODUCER,
     { label: "Age", cell: (row) => ageText(row.startedAtMs), sortBy: (row) => -(row.startedAtMs ?? Infinity), isNumeric: true, width: 110 },
-    { label: "Timeout", cell: (row) => formatDuration(row.timeoutMs), isNumeric: true, width: 100 },
+    { label: "Timeout", cell: (row) => formatDuration(row.timeoutMs), isNumeric: true, width: 100, isSecondary: true },
     abortColumn<Open>(({ transactionalId: id }) => may("write", "transactional-id", id) ? id : null, choose),
   ];
   const empty = <Empty title="No open transactions">A transaction appears here from its first record until its commit or abort.</Empty>;
@@ -124,7 +130,7 @@ function HangingTransactions() {
       ),
     },
     { label: "Partition", cell: ({ partition }) => partition, isNumeric: true, width: 90 },
-    { label: "First offset", cell: ({ startOffset }) => formatCount(startOffset), isNumeric: true, width: 140 },
+    { label: "First offset", cell: ({ startOffset }) => formatCount(startOffset), isNumeric: true, width: 140, isSecondary: true },
     PRODUCER,
     { label: "Idle for", cell: ({ lastWriteMs }) => ageText(lastWriteMs), isNumeric: true, width: 110 },
     abortColumn<Hanging>((row) => may("alter", "cluster") ? nameOf(row) : null, choose),

@@ -23,7 +23,7 @@ export function formatBytes(bytes: Int64 | null | undefined): string {
   const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
   let [value, unit] = [Number(bytes), 0];
   for (; Math.abs(value) >= 1_000 && unit < units.length - 1; unit++) value /= 1024;
-  return `${short.format(value)} ${units[unit]}`;
+  return `${short.format(Math.abs(value) < 1 && unit > 0 ? Math.round(value * 100) / 100 : value)} ${units[unit]}`;
 }
 
 /** Returns `250 ms`, `1.5 s` or `2 h 5 min`. */

@@ -91,7 +91,7 @@ function appearance(
     cursor: { y: false, drag: { x: false, y: false }, sync: { key: "time", scales: ["x", null] } },
     scales: { y: { range: (_plot, _min, max) => [0, max > 0 ? max * 1.1 : 1] } },
     axes: [
-      { ...axis, size: 24, space: 80, grid: { show: false }, values: clock },
+      { ...axis, size: 26, gap: 10, space: 70, grid: { show: false }, values: clock },
       {
         ...axis,
         ...incrs && { incrs },

@@ -1,4 +1,5 @@
 /** A sortable table. A long one renders only the visible rows, so all rows have one line and the same height. */
+import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { param, setParams } from "./router.ts";
@@ -9,6 +10,10 @@ const ROWS_RENDERED = 100;
 /** The rendered rows change in steps of this size. */
 const ROWS_STEP = 20;
 const FLEXIBLE_COLUMN_PX = 160;
+
+const narrowWindow = matchMedia("(max-width: 760px)");
+const isNarrow = signal(narrowWindow.matches);
+narrowWindow.addEventListener("change", () => isNarrow.value = narrowWindow.matches);
 
 type SortKey = string | number | bigint | null | undefined;
 
@@ -21,6 +26,8 @@ export interface Column<Row> {
   readonly width?: number;
   /** Aligns the column to the right. The first click sorts it in descending order. */
   readonly isNumeric?: boolean;
+  /** In a narrow window, moves the column behind the others, so that those are visible without scrolling. */
+  readonly isSecondary?: boolean;
   /** Shows the label only to screen readers, for a column of buttons. */
   readonly isLabelHidden?: boolean;
 }
@@ -49,6 +56,7 @@ export function Table<Row>({ label, rows, columns, keyOf, empty, sortParam = "so
   if (rows.length === 0) return <>{empty}</>;
   const first = Math.max(0, Math.min((step - 1) * ROWS_STEP, rows.length - ROWS_RENDERED));
   const visible = sorted.slice(first, first + ROWS_RENDERED);
+  const arranged = isNarrow.value ? columns.toSorted((a, b) => Number(a.isSecondary ?? false) - Number(b.isSecondary ?? false)) : columns;
   const spacer = (count: number) => count > 0 && <tr aria-hidden="true" style={{ height: `${count * ROW_PX}px` }} />;
   const minWidth = `${columns.reduce((sum, { width = FLEXIBLE_COLUMN_PX }) => sum + width, 0)}px`;
   return (
@@ -56,7 +64,7 @@ export function Table<Row>({ label, rows, columns, keyOf, empty, sortParam = "so
       <table aria-label={label} aria-rowcount={rows.length + 1} style={{ minWidth }}>
         <thead>
           <tr aria-rowindex={1}>
-            {columns.map((column) => <Heading key={column.label} column={column} order={order} sortParam={sortParam} />)}
+            {arranged.map((column) => <Heading key={column.label} column={column} order={order} sortParam={sortParam} />)}
           </tr>
         </thead>
         <tbody>
@@ -68,7 +76,7 @@ export function Table<Row>({ label, rows, columns, keyOf, empty, sortParam = "so
               class={`${onRowClick ? "clickable" : ""} ${isSelected?.(row) ? "selected" : ""}`}
               onClick={({ target }) => (target as Element).closest("a, button, input, dialog") ?? onRowClick?.(row)}
             >
-              {columns.map(({ label, cell, isNumeric }) => <td key={label} class={isNumeric ? "numeric" : ""}>{cell(row)}</td>)}
+              {arranged.map(({ label, cell, isNumeric }) => <td key={label} class={isNumeric ? "numeric" : ""}>{cell(row)}</td>)}
             </tr>
           ))}
           {spacer(rows.length - first - visible.length)}

@@ -47,6 +47,10 @@ test("a user finds out why a group is behind, replays a day, and deletes the gro
   await using page = await openEager(`${consoleUrl(cluster)}#/groups?q=invoices`);
   await page.getByRole("row", { name: "invoices No members classic 0 1 2 h" }).waitFor();
   await checkView(page, "groups");
+  const size = page.viewportSize()!;
+  await page.setViewportSize({ width: 380, height: 800 });
+  await page.getByRole("row", { name: "Group Lag Time behind Topics" }).waitFor();
+  await page.setViewportSize(size);
   await open(page, groupId);
   await page.getByText("Behind, because no consumer runs").waitFor();
   await checkView(page, "group");

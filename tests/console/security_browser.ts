@@ -85,10 +85,11 @@ test("an administrator creates a user with ACLs and a quota, and deletes them", 
 
 test("a user sees only what the ACLs allow, until the password changes", async () => {
   await using broker = await start();
-  await using page = await open(broker, "topics");
+  await using page = await open(broker, "");
   await logIn(page, "alice");
+  // Alice may not see the overview, so she starts with her topics.
   await page.getByRole("link", { name: "orders" }).waitFor();
-  expect(await page.locator("body").innerText()).not.toMatch(/salaries|Create topic|Security|\bLog\n/);
+  expect(await page.locator("body").innerText()).not.toMatch(/salaries|Overview|Create topic|Security|\bLog\n/);
   await send(broker.adminAddress!.port, basic("admin"), "PUT /v1/users/alice", { password: "new" });
   await page.getByRole("link", { name: "orders" }).click();
   await logIn(page, "alice", "new");

@@ -189,7 +189,7 @@ const topics = [
 /** Broker settings that are the defaults of topic settings. */
 const logs = [
   list("log.cleanup.policy", ["delete"], "Default of cleanup.policy", { oneOf: ["compact", "delete"], ...live }),
-  text("compression.type", "producer", "Default of compression.type", {
+  text("compression.type", "producer", "Codec of stored batches, for topics without their own compression.type", {
     oneOf: ["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"],
     ...live,
   }),

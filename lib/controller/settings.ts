@@ -1,7 +1,7 @@
 /** Settings of the controller. Some of them apply only when a new cluster is created. */
 import type { NodeId, Uuid } from "../protocol/ids.ts";
 import { defaultRaftSettings, type RaftSettings } from "../raft/mod.ts";
-import type { MetadataRules } from "../state/mod.ts";
+import { type MetadataRules, VERSION_FEATURE, VERSION_LEVEL_MAX } from "../state/mod.ts";
 import { defaultRaftDriverSettings, type RaftDriverSettings } from "./quorum/raft_driver.ts";
 import { BASE_ROUND_TRIP_MAX_MS, type MeasuredRoundTrips, RoundTrips } from "../peers/mod.ts";
 
@@ -39,7 +39,7 @@ export function loneController(nodeId: NodeId, rules: MetadataRules, clusterId: 
     raft: defaultRaftSettings,
     driver: defaultRaftDriverSettings,
     roundTrips: new RoundTrips(),
-    features: new Map(),
+    features: new Map([[VERSION_FEATURE, VERSION_LEVEL_MAX]]),
     producerIdBlock: 1_000,
     startMs: 30_000,
     sessionMs: 1_000,

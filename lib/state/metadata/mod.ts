@@ -13,4 +13,5 @@ export { rescueRecords } from "./rescue.ts";
 export { stateChecksum } from "./checksum.ts";
 export { decodeSnapshot, encodeSnapshot, snapshotHash, stateHash } from "./snapshot.ts";
 export { MetadataState } from "./state.ts";
+export * from "./version_level.ts";
 export { isInternalTopic, topicNameProblem } from "./topic_name.ts";

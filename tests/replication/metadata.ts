@@ -25,6 +25,7 @@ export function metadataImage(
     topics: new Map(topics.map((topic) => [topic.name, topic])),
     topicById: (id) => topics.find((topic) => topic.topicId === id) ?? null,
     deletedTopics: new Set(deletedTopics),
+    leaving: new Set(),
     configs: () => new Map(),
     configured: () => [],
     features: new Map(),

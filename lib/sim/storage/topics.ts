@@ -85,6 +85,7 @@ export class Topics {
       topics: new Map(images.map((topic) => [topic.name, topic])),
       topicById: (id) => images.find((topic) => topic.topicId === id) ?? null,
       deletedTopics: this.#deleted,
+      leaving: new Set(),
       configs: () => new Map(),
       configured: () => [],
       features: new Map(),

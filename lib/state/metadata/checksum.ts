@@ -15,6 +15,7 @@ const MODULUS = 2 ** 52;
 export function stateChecksum(state: MetadataState): number {
   let sum = hashOf(smallParts(state));
   for (const broker of state.brokers.values()) sum = (sum + hashOnce(broker, brokerParts)) % MODULUS;
+  for (const id of state.leaving) sum = (sum + hashOf(["leaving", id])) % MODULUS;
   for (const topic of state.topics.values()) sum = (sum + hashOnce(topic, topicParts)) % MODULUS;
   for (const record of state.access.records.values()) sum = (sum + hashOnce(record, accessParts)) % MODULUS;
   return sum;

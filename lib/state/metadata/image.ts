@@ -63,6 +63,8 @@ export interface MetadataImage {
   readonly index: number;
   readonly clusterId: Uuid;
   readonly brokers: ReadonlyMap<NodeId, BrokerImage>;
+  /** Nodes that are being removed. They get no new replicas and no vote, and give up those that they have. */
+  readonly leaving: ReadonlySet<NodeId>;
   readonly topics: ReadonlyMap<string, TopicImage>;
   topicById(topicId: Uuid): TopicImage | null;
   /** Ids of deleted topics. A broker deletes a local log only if its topic is listed here, not merely because the topic is unknown. */

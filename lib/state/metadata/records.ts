@@ -31,6 +31,8 @@ export type MetadataRecord =
   | { readonly type: "clusterCreated"; readonly clusterId: Uuid }
   | { readonly type: "brokerRegistered"; readonly broker: BrokerImage }
   | { readonly type: "brokerFenced"; readonly id: NodeId; readonly fenced: boolean }
+  /** Starts or cancels the removal of a node. */
+  | { readonly type: "nodeLeaving"; readonly id: NodeId; readonly isLeaving: boolean }
   | { readonly type: "topicCreated"; readonly topic: TopicImage }
   | { readonly type: "topicDeleted"; readonly topicId: Uuid }
   | { readonly type: "partitionsAdded"; readonly topicId: Uuid; readonly partitions: readonly PartitionImage[] }
@@ -136,6 +138,12 @@ const codecs: Readonly<Record<MetadataRecord["type"], Codec>> = {
     schema.brokerFenced,
     ({ id, fenced }) => ({ id, fenced }),
     ({ id, fenced }) => ({ type: "brokerFenced", id: nodeId(id), fenced }),
+  ),
+  nodeLeaving: codec<"nodeLeaving", Infer<typeof schema.nodeLeaving>, Draft<typeof schema.nodeLeaving>>(
+    21,
+    schema.nodeLeaving,
+    ({ id, isLeaving }) => ({ id, isLeaving }),
+    ({ id, isLeaving }) => ({ type: "nodeLeaving", id: nodeId(id), isLeaving }),
   ),
   configsChanged: codec<"configsChanged", Infer<typeof schema.configsChanged>, Draft<typeof schema.configsChanged>>(
     6,

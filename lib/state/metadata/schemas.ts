@@ -57,6 +57,8 @@ export const brokerRegistered = message({
 
 export const brokerFenced = message({ name: "BrokerFenced", ...stored, fields: { id: int32, fenced: bool } });
 
+export const nodeLeaving = message({ name: "NodeLeaving", ...stored, fields: { id: int32, isLeaving: bool } });
+
 const topic = {
   name: string,
   topicId: uuid,

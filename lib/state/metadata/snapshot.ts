@@ -26,6 +26,7 @@ function* records(state: MetadataState): Iterable<MetadataRecord> {
   if (state.clusterId !== ZERO_UUID) yield { type: "clusterCreated", clusterId: state.clusterId };
   for (const [feature, level] of [...state.features].sort(byKey)) yield { type: "featureSet", feature, level };
   for (const broker of [...state.brokers.values()].sort((a, b) => a.id - b.id)) yield { type: "brokerRegistered", broker };
+  for (const id of [...state.leaving].sort((a, b) => a - b)) yield { type: "nodeLeaving", id, isLeaving: true };
   if (state.nextProducerId > 0) yield { type: "producerIdsReserved", next: producerId(state.nextProducerId) };
   for (const topicId of state.deletedTopics) yield { type: "topicDeleted", topicId };
   for (const [, topic] of [...state.topics].sort(byKey)) yield { type: "topicCreated", topic };

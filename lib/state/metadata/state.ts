@@ -19,6 +19,7 @@ export class MetadataState implements MetadataImage {
   index = 0;
   #clusterId: Uuid = ZERO_UUID;
   #brokers = new Map<NodeId, BrokerImage>();
+  #leaving = new Set<NodeId>();
   #topics = new Map<string, TopicImage>();
   #names = new Map<Uuid, string>();
   /** Ids of the most recently deleted topics, oldest first. */
@@ -40,6 +41,9 @@ export class MetadataState implements MetadataImage {
   }
   get brokers(): ReadonlyMap<NodeId, BrokerImage> {
     return this.#brokers;
+  }
+  get leaving(): ReadonlySet<NodeId> {
+    return this.#leaving;
   }
   get topics(): ReadonlyMap<string, TopicImage> {
     return this.#topics;
@@ -98,6 +102,10 @@ export class MetadataState implements MetadataImage {
         return this.#delta.brokers();
       case "brokerFenced":
         return this.#fence(record.id, record.fenced);
+      case "nodeLeaving":
+        if (record.isLeaving) this.#leaving.add(record.id);
+        else this.#leaving.delete(record.id);
+        return this.#delta.brokers();
       case "topicCreated":
         return this.#create(record.topic);
       case "topicDeleted":
@@ -137,6 +145,7 @@ export class MetadataState implements MetadataImage {
     copy.index = this.index;
     copy.#clusterId = this.#clusterId;
     copy.#brokers = new Map(this.#brokers);
+    copy.#leaving = new Set(this.#leaving);
     copy.#topics = new Map(this.#topics);
     copy.#names = new Map(this.#names);
     copy.#deletedTopics = new Set(this.#deletedTopics);

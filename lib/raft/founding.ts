@@ -26,7 +26,7 @@ export class Founding {
    * learner to voter. Returns true if this reply caused that change.
    */
   answered({ from, isEmpty = false }: Answer, state: RaftState): boolean {
-    if (state.learnerId === 0) return false;
+    if (state.learnerId === 0 || !state.voters.includes(state.id) || !state.voters.includes(from)) return false;
     if (isEmpty) this.#empty.add(from);
     else this.#empty.delete(from);
     if (!state.voters.except(state.id).every((id) => this.#empty.has(id))) return false;

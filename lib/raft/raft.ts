@@ -18,10 +18,10 @@ import { LeaderContact } from "./leader_contact.ts";
 import type { RaftLog } from "./log.ts";
 import { type LogEnd, LongestLog } from "./longest_log.ts";
 import { majority } from "./quorum.ts";
-import { Replication } from "./replication.ts";
+import { NOOP, Replication } from "./replication.ts";
 import { checkRaftSettings, type RaftSettings } from "./settings.ts";
 import { type RaftOptions, RaftState } from "./state.ts";
-import type { Entry, Input, Message, RaftStatus, Ready, Role, SnapshotMeta } from "./types.ts";
+import type { Entry, FollowerStatus, Input, Message, RaftStatus, Ready, Role, SnapshotMeta } from "./types.ts";
 import { differsByOne, encodeVoters, type Voters } from "./voters.ts";
 
 type VoteRequest = Extract<Message, { readonly lastIndex: number }>;
@@ -45,7 +45,7 @@ export class Raft {
 
   readonly #longestLog = new LongestLog();
   #started = false;
-  #votes = new Map<NodeId, boolean>();
+  readonly #votes = new Map<NodeId, boolean>();
 
   constructor(options: RaftOptions) {
     checkRaftSettings(options.settings);
@@ -93,6 +93,10 @@ export class Raft {
   }
   get lastIndex(): number {
     return this.#log.lastIndex;
+  }
+  /** Returns the leader's knowledge of another voter or observer. Undefined if this node is not the leader. */
+  follower(id: NodeId): FollowerStatus | undefined {
+    return this.#replication?.follower(id);
   }
   get status(): RaftStatus {
     return {
@@ -158,6 +162,9 @@ export class Raft {
         return this.#propose(input.data, input.now);
       case "changeVoters":
         return this.#changeVoters(input.voters, input.now);
+      case "setNodes":
+        this.#state.nodes = input.nodes;
+        return this.#replication?.updateFollowers(input.now);
       case "resign":
         return this.#resign(input.now);
       case "peerDown":
@@ -187,8 +194,9 @@ export class Raft {
       if (!replication.hasQuorumContact(now)) return this.#becomeFollower(this.#state.term, null, now); // No majority has replied recently.
       return replication.tick(now);
     }
-    if (now < this.#election.at || !this.#voters.includes(this.#id)) return;
-    if (this.#state.isOnlyVoter && this.#state.learnerId === 0) this.#campaign(now);
+    if (now < this.#election.at) return;
+    if (!this.#state.mayCampaign) this.#askForLeader(now);
+    else if (this.#state.isOnlyVoter && this.#state.learnerId === 0) this.#campaign(now);
     else this.#preCampaign(now);
   }
 
@@ -205,18 +213,29 @@ export class Raft {
   }
 
   #wakeAt(): number | null {
-    if (this.#replication !== null) return this.#replication.wakeAt;
-    return this.#voters.includes(this.#id) ? this.#election.at : null;
+    return this.#replication === null ? this.#election.at : this.#replication.wakeAt;
   }
 
   // ── elections ───────────────────────────────────────────────────────────────────────────────────────────────────────
+
+  /**
+   * Forgets the silent leader on an observer, and asks the voters whether they have one. The question is a pre-vote for term 0, which has no
+   * effect on its receiver. The replies show whether this node is cut off from the leader.
+   */
+  #askForLeader(now: number): void {
+    this.#become("follower", null);
+    this.#election.reset(now);
+    for (const to of this.#voters.current) {
+      this.#state.ready.send({ kind: "preVote", from: this.#id, to, term: 0, lastIndex: 0, lastTerm: 0 });
+    }
+  }
 
   /** Asks the other voters whether an election could succeed, without raising the term (thesis 9.6). */
   #preCampaign(now: number): void {
     this.#become("precandidate", null);
     this.#election.reset(now);
     if (this.#hasLeaderContact(now)) this.#electSoon(now); // The other nodes will not vote yet.
-    this.#votes = new Map([[this.#id, true]]);
+    this.#voteForSelf();
     const base = { kind: "preVote" as const, lastIndex: this.#log.lastIndex, lastTerm: this.#log.lastTerm };
     for (const to of this.#voters.except(this.#id)) {
       this.#state.sendOnceTermDurable({ ...base, from: this.#id, to, term: this.#state.term + 1 });
@@ -230,7 +249,7 @@ export class Raft {
     this.#state.votedFor = this.#id;
     this.#become("candidate", null);
     this.#election.campaigned(now);
-    this.#votes = new Map([[this.#id, true]]);
+    this.#voteForSelf();
     // A single voter becomes leader at once. Its vote and its first entry are written to disk together.
     if (this.#state.isOnlyVoter) return this.#lead(now);
     const transfer = isTransfer ? { isTransfer } : {};
@@ -240,13 +259,17 @@ export class Raft {
     }
   }
 
+  #voteForSelf(): void {
+    if (this.#voters.includes(this.#id)) this.#votes.set(this.#id, true);
+  }
+
   #lead(now: number): void {
     const votes = new Map(this.#votes);
     this.#become("leader", this.#id);
     this.#state.lease.end();
     this.#replication = new Replication(this.#state, now, this.#leaderContact.leaderOf(this.#state.term - 1), votes);
     // Committing this entry also commits the entries of earlier terms (thesis 3.6.2).
-    this.#replication.append([{ kind: "noop", data: NO_DATA }], now);
+    this.#replication.append([NOOP], now);
   }
 
   #becomeFollower(term: number, leader: NodeId | null, now: number): void {
@@ -281,7 +304,7 @@ export class Raft {
     this.#longestLog.seen(message);
     const isPossible = !this.#hasLeaderContact(now) && this.#state.learnerId === 0;
     const granted = isPossible && message.term > this.#state.term && this.#mayLead(message, now);
-    if (isPossible && !granted) this.#electSoon(now); // The other node cannot win, but this one may.
+    if (isPossible && !granted && message.term > 0) this.#electSoon(now); // The other node cannot win, but this one may.
     // Forget the sender's lease only after deciding. Otherwise nodes that start together would all win a pre-vote and split the votes.
     if (message.term > this.#state.term) this.#doesNotLead(message.from, now);
     // A granted vote contains the candidate's term. A rejection contains this node's term, so that a candidate with an older term can
@@ -387,7 +410,7 @@ export class Raft {
   }
 
   #changeVoters(voters: readonly NodeId[], now: number): void {
-    if (!this.mayChangeVoters || !differsByOne(this.#voters.current, voters)) return;
+    if (!this.mayChangeVoters || voters.length === 0 || !differsByOne(this.#voters.current, voters)) return;
     this.#replication?.append([{ kind: "membership", data: encodeVoters(voters) }], now);
   }
 
@@ -400,7 +423,7 @@ export class Raft {
   /** Resigns if this node was removed from the voters and that change is committed (thesis 4.2.2). */
   #resignIfRemoved(now: number): void {
     const isRemoved = this.#replication !== null && !this.#voters.includes(this.#id) && this.#voters.changedAt <= this.#state.commit;
-    if (isRemoved) this.#becomeFollower(this.#state.term, null, now);
+    if (isRemoved) this.#resign(now);
   }
 
   // ── output of a step ────────────────────────────────────────────────────────────────────────────────────────────────
@@ -417,5 +440,3 @@ export class Raft {
     return this.#reported = { role: this.#role, term: this.#state.term, leader: this.#leader };
   }
 }
-
-const NO_DATA = new Uint8Array(0);

@@ -9,6 +9,7 @@ import { reachedByMajority } from "./quorum.ts";
 import { NO_ENTRIES } from "./ready.ts";
 import type { RaftState } from "./state.ts";
 import type { Entry, Message } from "./types.ts";
+import { encodeVoters } from "./voters.ts";
 
 /** A follower that has been silent for this many heartbeat intervals is not chosen as the successor of a resigning leader. */
 const SILENT_HEARTBEATS = 3;
@@ -20,7 +21,12 @@ export class Replication {
   readonly #term: number;
   #heartbeatAt: number;
   /** All voters and observers except this node. */
-  #followers: Progress[];
+  #followers: readonly Progress[] = [];
+  #followersById = new Map<NodeId, Progress>();
+  /** The followers that are voters. Only these are visited for each reply, so that its cost does not depend on the number of observers. */
+  #voters: readonly Progress[] = [];
+  /** Index of the entry that names the voters who have elected this leader. */
+  readonly #electedByIndex: number;
   /** Reused buffer for majority calculations. */
   readonly #values: number[] = [];
 
@@ -33,8 +39,8 @@ export class Replication {
     this.#state = state;
     this.#term = state.term;
     this.#heartbeatAt = now + state.settings.heartbeatMs;
-    const next = state.log.lastIndex + 1;
-    this.#followers = state.others.map((id) => new Progress(id, next, now));
+    this.#electedByIndex = state.voters.changedAt;
+    this.updateFollowers(now);
     for (const follower of this.#followers) {
       follower.hasResponded = votes.get(follower.id) === true;
       if (follower.id === deposed) follower.replyReceivedAt = -Infinity;
@@ -43,6 +49,18 @@ export class Replication {
 
   get followers(): readonly Progress[] {
     return this.#followers;
+  }
+
+  follower(id: NodeId): Progress | undefined {
+    return this.#followersById.get(id);
+  }
+
+  /** Rebuilds the list of followers after a change of the voters or the nodes. New followers get the log with the next heartbeat. */
+  updateFollowers(now: number): void {
+    const { log, others, voters } = this.#state;
+    this.#followers = others.map((id) => this.follower(id) ?? new Progress(id, log.lastIndex + 1, now));
+    this.#followersById = new Map(this.#followers.map((follower) => [follower.id, follower]));
+    this.#voters = this.#followers.filter(({ id }) => voters.includes(id));
   }
 
   /**
@@ -57,10 +75,9 @@ export class Replication {
   successor(now: number): NodeId | undefined {
     const respondedAfter = now - SILENT_HEARTBEATS * this.#state.settings.heartbeatMs;
     let best: Progress | undefined;
-    for (const follower of this.#followers) {
+    for (const follower of this.#voters) {
       const isResponsive = follower.hasResponded && follower.replyReceivedAt > respondedAfter;
-      const isVoter = follower.learnerId === 0 && this.#state.voters.includes(follower.id);
-      if (isVoter && isResponsive && (best === undefined || follower.match > best.match)) best = follower;
+      if (follower.learnerId === 0 && isResponsive && (best === undefined || follower.match > best.match)) best = follower;
     }
     return best?.id;
   }
@@ -70,7 +87,7 @@ export class Replication {
     if (this.#followers.length === 0) return null;
     const { electionMinMs } = this.#state.settings;
     let late = 0;
-    for (const follower of this.#followers) if (follower.answeredSentAt + electionMinMs < this.#heartbeatAt) late++;
+    for (const follower of this.#voters) if (follower.answeredSentAt + electionMinMs < this.#heartbeatAt) late++;
     if (late === 0) return this.#heartbeatAt;
     return Math.min(this.#heartbeatAt, this.#reached(Infinity, answeredSentAt) + electionMinMs);
   }
@@ -95,23 +112,18 @@ export class Replication {
     const first = state.log.lastIndex + 1;
     const entries = added.map(({ kind, data }, at): Entry => ({ index: first + at, term: this.#term, kind, data }));
     state.append(entries);
-    if (state.voters.changedAt >= first) this.#followVoters(now);
+    if (state.voters.changedAt >= first) this.updateFollowers(now);
     for (const follower of this.#followers) this.#sendAppend(follower, now, false);
   }
 
-  /** Rebuilds the list of followers from the current voters. Called as soon as a membership change is appended to the log. */
-  #followVoters(now: number): void {
-    const { log, others } = this.#state;
-    this.#followers = others.map((id) => this.#follower(id) ?? new Progress(id, log.lastIndex, now));
-  }
-
   received(message: AppendReply, now: number): void {
-    const progress = this.#follower(message.from);
+    const progress = this.follower(message.from);
     if (progress === undefined) return;
     const { log } = this.#state;
     const { learnerId = 0 } = message;
     if (learnerId !== progress.learnerId) progress.setLearnerId(learnerId, message.prevIndex + 1);
-    progress.contact(message.sentAt, message.success, message.commit ?? 0);
+    // After a restart, a node protects only the leases of voters that it knows (`leader_contact.ts`).
+    progress.contact(message.sentAt, message.success && message.index >= this.#electedByIndex, message.commit ?? 0);
     progress.replyReceivedAt = now;
     progress.repliedAt = message.repliedAt ?? 0;
     if (message.success) {
@@ -124,7 +136,9 @@ export class Replication {
     }
     if (learnerId === 0 || progress.votesFrom !== null) return;
     progress.votesFrom = log.lastIndex + 1;
-    this.append([{ kind: "noop", data: NO_DATA }], now);
+    // The founders are not in the log, so a new observer needs an entry that repeats the current voters.
+    const { voters } = this.#state;
+    this.append([voters.includes(progress.id) ? NOOP : { kind: "membership", data: encodeVoters(voters.current) }], now);
   }
 
   /**
@@ -147,7 +161,8 @@ export class Replication {
 
   /** Sends new entries to a follower. @param force Also sends a message without entries, for heartbeats and new commit indexes. */
   #sendAppend(progress: Progress, now: number, force: boolean): void {
-    const { id: from, log, ready, commit, settings } = this.#state;
+    const state = this.#state;
+    const { id: from, log, commit, settings } = state;
     const { appendEntriesMax, appendBytesMax, inflightMax, electionMaxMs, leaseMs } = settings;
     const to = progress.id;
     const term = this.#term;
@@ -164,7 +179,20 @@ export class Replication {
       const promotes = votesFrom !== null && votesFrom <= Math.min(match, commit) ? { promotes: learnerId } : {};
       const hasLease = progress.repliedAt > 0 && prevIndex + entries.length === log.lastIndex && this.ackedSentAt + leaseMs > now;
       const lease = hasLease ? { leaseFrom: progress.repliedAt } : {};
-      ready.send({ kind: "append", from, to, term, prevIndex, prevTerm, entries, commit, sentAt: now, ...promotes, ...lease });
+      // A single voter leads before its term is on disk. After a crash, it could otherwise send other entries with the same term.
+      state.sendOnceTermDurable({
+        kind: "append",
+        from,
+        to,
+        term,
+        prevIndex,
+        prevTerm,
+        entries,
+        commit,
+        sentAt: now,
+        ...promotes,
+        ...lease,
+      });
       progress.sent(prevIndex + entries.length, entries.length);
       progress.sentCommit = Math.max(progress.sentCommit, Math.min(commit, prevIndex + entries.length));
       force = false;
@@ -172,17 +200,12 @@ export class Replication {
   }
 
   #sendSnapshot(progress: Progress, now: number): void {
-    const { id: from, log, ready } = this.#state;
+    const { id: from, log } = this.#state;
     const { snapshot } = log;
     invariant(snapshot !== null, "entries are missing without a snapshot");
     const { meta, data } = snapshot;
     progress.snapshotSent(meta.index, now);
-    ready.send({ kind: "snapshot", from, to: progress.id, term: this.#term, meta, data, sentAt: now });
-  }
-
-  #follower(id: NodeId): Progress | undefined {
-    for (const follower of this.#followers) if (follower.id === id) return follower;
-    return undefined;
+    this.#state.sendOnceTermDurable({ kind: "snapshot", from, to: progress.id, term: this.#term, meta, data, sentAt: now });
   }
 
   /**
@@ -195,14 +218,12 @@ export class Replication {
     const values = this.#values;
     let count = 0;
     if (voters.includes(id)) values[count++] = own;
-    for (const follower of this.#followers) {
-      if (voters.includes(follower.id)) values[count++] = follower.learnerId === 0 ? of(follower) : -Infinity;
-    }
+    for (const follower of this.#voters) values[count++] = follower.learnerId === 0 ? of(follower) : -Infinity;
     return reachedByMajority(values, count);
   }
 }
 
-const NO_DATA = new Uint8Array(0);
+export const NOOP = { kind: "noop", data: new Uint8Array(0) } as const;
 const match = (follower: Progress): number => follower.match;
 const answeredSentAt = (follower: Progress): number => follower.answeredSentAt;
 const ackedSentAt = (follower: Progress): number => follower.ackedSentAt;

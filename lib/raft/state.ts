@@ -14,8 +14,8 @@ import { Voters } from "./voters.ts";
 export interface RaftOptions {
   readonly id: NodeId;
   /**
-   * All nodes of the cluster. They are the voters, unless `recovered` contains a snapshot or a membership entry with other voters. A node
-   * that is not a voter receives the log as an observer.
+   * The founders of the cluster. They are the voters until the log or a snapshot names others, and the list of nodes until the input
+   * `setNodes`. Empty on a node that joins a running cluster: it learns the voters from the log.
    */
   readonly voters: readonly NodeId[];
   /**
@@ -48,7 +48,7 @@ export class RaftState {
   readonly log: RaftLog;
   readonly voters: Voters;
   /** All nodes of the cluster, including those that are not voters. */
-  readonly members: readonly NodeId[];
+  nodes: readonly NodeId[];
   readonly ready = new ReadyBuilder();
   readonly lease: FollowerLease;
 
@@ -80,7 +80,7 @@ export class RaftState {
     this.lease = new FollowerLease(learnerId);
     this.log = new RaftLog(snapshot, entries);
     this.voters = new Voters(voters, snapshot?.meta ?? null, entries);
-    this.members = voters;
+    this.nodes = voters;
     this.term = Math.max(hardState?.term ?? 0, this.log.lastTerm);
     this.votedFor = this.term === hardState?.term ? hardState.votedFor : null;
     // Do not test whether the log is empty: it may contain a snapshot from the leader, which is stored before the first hard state.
@@ -108,9 +108,16 @@ export class RaftState {
   get isOnlyVoter(): boolean {
     return this.voters.current.length === 1 && this.voters.current[0] === this.id;
   }
+  /**
+   * Whether this node may start elections. A removed voter may do so until it knows that its removal is committed, because it may have the
+   * only log that can win (thesis 4.2.2).
+   */
+  get mayCampaign(): boolean {
+    return this.voters.includes(this.id) || this.voters.at(this.commit).includes(this.id);
+  }
   /** The nodes to which this node sends its log if it leads: all other voters and observers. */
   get others(): readonly NodeId[] {
-    return [...new Set([...this.voters.current, ...this.members])].filter((id) => id !== this.id);
+    return [...new Set([...this.voters.current, ...this.nodes])].filter((id) => id !== this.id);
   }
 
   // ── changes of the log ──────────────────────────────────────────────────────────────────────────────────────────────

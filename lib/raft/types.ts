@@ -74,19 +74,22 @@ export interface RaftStatus {
   readonly voters: readonly NodeId[];
   /** Whether this node may not vote yet, because it has started without data or with an old copy of it. */
   readonly isLearner: boolean;
-  /** State of the followers. Empty if this node is not the leader. Times are monotonic milliseconds of this node; -Infinity means never. */
-  readonly followers: readonly {
-    readonly id: NodeId;
-    readonly match: number;
-    /** 0 unless the follower is a learner. */
-    readonly learnerId: number;
-    /** Index of the last entry that the follower has certainly applied. */
-    readonly applied: number;
-    readonly answeredSentAt: number;
-    /** Arrival time of the follower's latest reply. The follower's read lease cannot have started later than this. */
-    readonly replyReceivedAt: number;
-    readonly caughtUpAt: number;
-  }[];
+  /** All other voters and observers. Empty if this node is not the leader. */
+  readonly followers: readonly FollowerStatus[];
+}
+
+/** The leader's knowledge of a voter or observer. Times are monotonic milliseconds of the leader; -Infinity means never. */
+export interface FollowerStatus {
+  readonly id: NodeId;
+  readonly match: number;
+  /** 0 unless the follower is a learner. */
+  readonly learnerId: number;
+  /** Index of the last entry that the follower has certainly applied. */
+  readonly applied: number;
+  readonly answeredSentAt: number;
+  /** Arrival time of the follower's latest reply. The follower's read lease cannot have started later than this. */
+  readonly replyReceivedAt: number;
+  readonly caughtUpAt: number;
 }
 
 export type Role = "follower" | "precandidate" | "candidate" | "leader";
@@ -101,6 +104,11 @@ export type Input =
    * other membership change in progress.
    */
   | { readonly kind: "changeVoters"; readonly voters: readonly NodeId[]; readonly now: number }
+  /**
+   * Sets the ids of all nodes of the cluster, in any role of the local node. Those that are not voters are observers: they receive the log,
+   * heartbeats and read leases, but never count toward a majority. Voters receive the log even if they are not in the list.
+   */
+  | { readonly kind: "setNodes"; readonly nodes: readonly NodeId[]; readonly now: number }
   /** Makes the leader step down and ask its most up-to-date follower to start an election (thesis 3.10). Ignored on a non-leader. */
   | { readonly kind: "resign"; readonly now: number }
   /**

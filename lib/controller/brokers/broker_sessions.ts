@@ -70,12 +70,11 @@ export class BrokerSessions {
     if (this.#isClosed || this.#isFencing || raft.role !== "leader") return;
     // Without a lease, this node may have been paused or cut off itself. Then it cannot know which brokers respond.
     if (raft.leaseUntil <= now) return this.#checkLater();
-    const { followers } = raft.status;
     const ended: BrokerInstance[] = [];
     let nextEnd = Infinity;
     for (const { id, brokerEpoch, fenced } of brokers.values()) {
       if (fenced || id === raft.id) continue;
-      const { answeredSentAt, replyReceivedAt } = followers.find((follower) => follower.id === id) ?? NEVER;
+      const { answeredSentAt, replyReceivedAt } = raft.follower(id) ?? NEVER;
       const isDown = this.#isDown(id);
       // `replyReceivedAt` is -Infinity only for the previous Raft leader, until its first reply.
       // Its `answeredSentAt` is then the time of the election.

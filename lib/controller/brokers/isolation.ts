@@ -48,7 +48,7 @@ export class Isolation {
     this.#timer = null;
     if (controller.isClosed) return;
     const others = voters.filter((id) => id !== own);
-    const hasMajority = 2 * (1 + others.filter((id) => peers.isConnected(id)).length) > voters.length;
+    const hasMajority = 2 * voters.filter((id) => id === own || peers.isConnected(id)).length > voters.length;
     const othersMayHaveLeader = 2 * others.filter((id) => peers.mayRun(id)).length > voters.length;
     const now = io.clock.mono();
     const missesLeader = leader === null && others.some((id) => peers.reportsLeader(id) && peers.isConnected(id));

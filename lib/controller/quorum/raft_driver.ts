@@ -155,6 +155,11 @@ export class RaftDriver {
     this.submit({ kind: "propose", data: [data], now: this.#io.clock.mono() });
     return index;
   }
+  /** Sets the ids of all nodes. The leader sends its log to those that are not voters as well. May be called during a step. */
+  setNodes(nodes: readonly NodeId[]): void {
+    this.submit({ kind: "setNodes", nodes, now: this.#io.clock.mono() });
+  }
+
   /** True while the Raft core is processing an input. `propose` must not be called during that time. */
   get stepping(): boolean {
     return this.#stepping;

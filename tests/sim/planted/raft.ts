@@ -170,8 +170,8 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a lease starts when the answer arrives, not when the request was sent",
     tier,
     file: REPLICATION,
-    line: "progress.contact(message.sentAt, message.success,",
-    wrong: "progress.contact(now, message.success,",
+    line: "progress.contact(message.sentAt, message.success",
+    wrong: "progress.contact(now, message.success",
   },
   // ── the driver ──
   {

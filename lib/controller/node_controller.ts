@@ -5,7 +5,7 @@
 import type { Deadline } from "../io/deadline.ts";
 import { Closed } from "../io/mod.ts";
 import type { Io } from "../io/io.ts";
-import type { ProducerId, Uuid } from "../protocol/ids.ts";
+import type { NodeId, ProducerId, Uuid } from "../protocol/ids.ts";
 import { type Entry, Raft, type SnapshotMeta } from "../raft/mod.ts";
 import {
   type AccessRecord,
@@ -18,6 +18,9 @@ import {
   type MetadataImage,
   MetadataMachine,
   MetadataState,
+  type NodeImage,
+  type NodeListToCreate,
+  type NodeToJoin,
   type PartitionImage,
   stateChecksum,
   stateHash,
@@ -113,7 +116,7 @@ export class NodeController implements Controller, RaftHost {
     this.readLease = new ReadLease(io, raft, settings);
     this.#proposals = new Proposals(
       io,
-      new MetadataMachine(settings.rules),
+      new MetadataMachine(settings.rules, () => raft.voters),
       () => this.#driver,
       (index, deadline) => this.#propagation.applied(index, deadline),
     );
@@ -261,6 +264,18 @@ export class NodeController implements Controller, RaftHost {
       return { ok: false, error: "UNSUPPORTED_VERSION", message };
     }
     return (await this.#commands.run({ kind: "changeAccess", changes }, deadline))[0];
+  }
+  async createNodeList(list: NodeListToCreate, deadline: Deadline): Promise<Row<null>> {
+    return (await this.#commands.run({ kind: "createNodeList", list }, deadline))[0];
+  }
+  async joinNode(node: NodeToJoin, deadline: Deadline): Promise<Row<NodeId>> {
+    return (await this.#commands.run({ kind: "joinNode", node }, deadline))[0];
+  }
+  async updateNode(node: NodeImage, deadline: Deadline): Promise<Row<null>> {
+    return (await this.#commands.run({ kind: "updateNode", node }, deadline))[0];
+  }
+  async removeNode(id: NodeId, deadline: Deadline): Promise<Row<null>> {
+    return (await this.#commands.run({ kind: "removeNode", id }, deadline))[0];
   }
   async registerBroker(broker: BrokerRegistration, deadline: Deadline, onCommitted?: (brokerEpoch: number) => void): Promise<number> {
     return await this.#commands.run({ kind: "registerBroker", broker }, deadline, false, true, onCommitted);

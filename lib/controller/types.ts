@@ -89,6 +89,8 @@ export interface Controller {
   changeConfigs(changes: readonly ConfigChange[], validateOnly: boolean, deadline: Deadline): Promise<readonly Row<null>[]>;
   /** Changes users, ACLs and quotas with one Raft entry: all changes or none. The caller validates them. */
   changeAccess(changes: readonly AccessRecord[], deadline: Deadline): Promise<Row<null>>;
+  /** Removes a node and its broker. Refuses while the node votes or has replicas. The removed process exits. */
+  removeNode(id: NodeId, deadline: Deadline): Promise<Row<null>>;
   /**
    * Registers this node with its endpoints and returns its broker epoch. Called once per start, before clients can connect.
    * @param onCommitted called if another node has committed the registration, even if this node cannot apply it yet.

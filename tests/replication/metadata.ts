@@ -21,6 +21,8 @@ export function metadataImage(
   return {
     index: 1,
     clusterId: ZERO_UUID,
+    originId: ZERO_UUID,
+    nodes: new Map(),
     brokers: new Map<NodeId, BrokerImage>(brokers.map((broker) => [broker.id, broker])),
     topics: new Map(topics.map((topic) => [topic.name, topic])),
     topicById: (id) => topics.find((topic) => topic.topicId === id) ?? null,

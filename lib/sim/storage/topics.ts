@@ -81,6 +81,8 @@ export class Topics {
     return {
       index: 1,
       clusterId: ZERO_UUID,
+      originId: ZERO_UUID,
+      nodes: new Map(),
       brokers: new Map(),
       topics: new Map(images.map((topic) => [topic.name, topic])),
       topicById: (id) => images.find((topic) => topic.topicId === id) ?? null,

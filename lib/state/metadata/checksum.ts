@@ -1,7 +1,7 @@
 /** Computes a checksum of all metadata. Nodes compare their checksums to detect diverging state. */
 import { keyOf } from "../access/state.ts";
 import type { AccessRecord } from "../access/types.ts";
-import type { BrokerImage, ConfigResourceType, TopicImage } from "./image.ts";
+import type { BrokerImage, ConfigResourceType, NodeImage, TopicImage } from "./image.ts";
 import { byKey } from "./records.ts";
 import type { MetadataState } from "./state.ts";
 
@@ -14,6 +14,7 @@ const MODULUS = 2 ** 52;
 /** Returns the same number for equal states. Fast if few topics have changed since the last call. */
 export function stateChecksum(state: MetadataState): number {
   let sum = hashOf(smallParts(state));
+  for (const node of state.nodes.values()) sum = (sum + hashOnce(node, nodeParts)) % MODULUS;
   for (const broker of state.brokers.values()) sum = (sum + hashOnce(broker, brokerParts)) % MODULUS;
   for (const id of state.leaving) sum = (sum + hashOf(["leaving", id])) % MODULUS;
   for (const topic of state.topics.values()) sum = (sum + hashOnce(topic, topicParts)) % MODULUS;
@@ -41,6 +42,10 @@ const topicParts = ({ name, topicId, internal, partitions, configs }: TopicImage
     [partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr] as const
   ),
 ];
+
+const nodeParts = (
+  { id, address, isBroker, mayVote, directoryId }: NodeImage,
+): Parts => [id, address.host, address.port, isBroker, mayVote, directoryId];
 
 const brokerParts = ({ id, rack, brokerEpoch, directoryId, fenced, endpoints }: BrokerImage): Parts => [
   id,

@@ -2,7 +2,7 @@
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { NodeId, ProducerId, Uuid } from "../../protocol/ids.ts";
 import type { AccessRecord } from "../access/types.ts";
-import type { ConfigResourceType, EndpointImage, PartitionImage, TopicImage } from "./image.ts";
+import type { ConfigResourceType, EndpointImage, NodeImage, PartitionImage, TopicImage } from "./image.ts";
 
 /** Result for one item of a request: a value or an error. */
 export type Row<T> = { readonly ok: true; readonly value: T } | Refusal;
@@ -55,6 +55,15 @@ export interface ConfigsToChange {
   readonly replaceAll: boolean;
 }
 
+export interface NodeListToCreate {
+  readonly originId: Uuid;
+  /** The nodes that have started the cluster. */
+  readonly founders: readonly NodeImage[];
+}
+
+/** A new node. If `id` is null, the controller chooses one. */
+export type NodeToJoin = Omit<NodeImage, "id"> & { readonly id: NodeId | null };
+
 export interface BrokerToRegister {
   readonly id: NodeId;
   /** Identifies the data directory. Absent if unknown. */
@@ -104,6 +113,11 @@ export type MetadataCommand = Command & {
 
 type Command =
   | { readonly kind: "createCluster"; readonly clusterId: Uuid; readonly features: ReadonlyMap<string, number> }
+  | { readonly kind: "createNodeList"; readonly list: NodeListToCreate }
+  | { readonly kind: "joinNode"; readonly node: NodeToJoin }
+  | { readonly kind: "updateNode"; readonly node: NodeImage }
+  /** Removes a node that has no replicas and no vote. With `isRetry`, a missing node counts as a success. */
+  | { readonly kind: "removeNode"; readonly id: NodeId }
   | { readonly kind: "registerBroker"; readonly broker: BrokerToRegister }
   /** Fences brokers that do not respond, have a stalled disk, or are stopping: removes them from all ISRs and elects other leaders. */
   | { readonly kind: "fenceBrokers"; readonly brokers: readonly BrokerInstance[] }
@@ -135,6 +149,10 @@ type Command =
 export interface MetadataReplies {
   /** The cluster id. An existing cluster keeps its id. */
   createCluster: Uuid;
+  createNodeList: readonly [Row<null>];
+  joinNode: readonly [Row<NodeId>];
+  updateNode: readonly [Row<null>];
+  removeNode: readonly [Row<null>];
   /** The new broker epoch. */
   registerBroker: number;
   fenceBrokers: null;

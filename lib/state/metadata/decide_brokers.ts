@@ -2,7 +2,7 @@
 import { type ConfiguredMinInSync, effectiveMinInSync, type NodeId, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Decision } from "../machine.ts";
 import type { BrokerInstance, BrokerToRegister } from "./commands.ts";
-import type { PartitionImage, TopicImage } from "./image.ts";
+import { LOST_BROKER_EPOCH, type PartitionImage, type TopicImage } from "./image.ts";
 import { electLeader, eligibleReplicas, forgetReplica, shrinkInSync, withInSync } from "./leadership.ts";
 import type { MetadataRecord } from "./records.ts";
 import { type MetadataRules, minInSyncOf } from "./rules.ts";
@@ -20,6 +20,8 @@ export function registerBroker(
   { directoryId = ZERO_UUID, shorterLogs = [], ...broker }: BrokerToRegister,
   rules: MetadataRules,
 ): Decision<MetadataRecord, number> {
+  // The node was removed during its start. It exits when it learns that.
+  if (state.nodes.size > 0 && !state.nodes.has(broker.id)) return { records: [], reply: LOST_BROKER_EPOCH };
   const brokerEpoch = state.brokerEpoch + 1;
   const before = state.brokers.get(broker.id)?.directoryId ?? ZERO_UUID;
   const hasLostData = before !== ZERO_UUID && before !== directoryId;

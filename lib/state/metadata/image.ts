@@ -25,6 +25,19 @@ export interface BrokerImage {
   readonly fenced: boolean;
 }
 
+/** A process that belongs to the cluster. The Raft log says whether it votes, and `brokers` whether it has served clients. */
+export interface NodeImage {
+  readonly id: NodeId;
+  /** Address at which the other nodes reach this one. */
+  readonly address: { readonly host: string; readonly port: number };
+  /** Whether `process.roles` contains `broker`. */
+  readonly isBroker: boolean;
+  /** Whether `process.roles` contains `controller`. */
+  readonly mayVote: boolean;
+  /** `ZERO_UUID` for a founder that has not reported it yet. */
+  readonly directoryId: Uuid;
+}
+
 export interface PartitionImage {
   readonly partition: number;
   /** Node id of the leader, or -1 if there is none. */
@@ -62,6 +75,10 @@ export interface MetadataImage {
   /** Raft index of the last applied entry. */
   readonly index: number;
   readonly clusterId: Uuid;
+  /** Random id of the list of nodes, or `ZERO_UUID` without a list. It tells two clusters apart that were given the same cluster id. */
+  readonly originId: Uuid;
+  /** Empty below version level 2, and on a single node that has never listened for other nodes. */
+  readonly nodes: ReadonlyMap<NodeId, NodeImage>;
   readonly brokers: ReadonlyMap<NodeId, BrokerImage>;
   /** Nodes that are being removed. They get no new replicas and no vote, and give up those that they have. */
   readonly leaving: ReadonlySet<NodeId>;
@@ -84,6 +101,7 @@ export interface MetadataDelta {
   readonly topicsDeleted: readonly TopicImage[];
   /** Topics with changed partitions, leaders, replicas or settings. */
   readonly topicsChanged: readonly TopicImage[];
+  /** Whether `brokers` or `nodes` has changed. */
   readonly brokersChanged: boolean;
   readonly configsChanged: readonly { readonly type: ConfigResourceType; readonly name: string }[];
 }

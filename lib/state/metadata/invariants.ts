@@ -5,6 +5,7 @@
 import { broken, invariant } from "../../invariant.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import { isActive } from "./decide_brokers.ts";
+import { topicWithReplicaOn } from "./decide_nodes.ts";
 import type { PartitionImage, TopicImage } from "./image.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataState } from "./state.ts";
@@ -15,6 +16,7 @@ type IsActive = (id: NodeId) => boolean;
 export function checkDecision(state: MetadataState, records: readonly MetadataRecord[]): void {
   const fenced = new Map<NodeId, boolean>();
   for (const record of records) {
+    if (record.type === "nodeRemoved") invariant(topicWithReplicaOn(state, record.id) === null, "a removed node has no replicas");
     if (record.type === "brokerFenced") fenced.set(record.id, record.fenced);
     if (record.type !== "brokerRegistered") continue;
     invariant(record.broker.brokerEpoch > state.brokerEpoch, "each registration has a new broker epoch");

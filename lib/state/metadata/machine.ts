@@ -1,11 +1,12 @@
 /** The state machine of the cluster metadata. Handles metadata commands with Kafka's rules. Runs on the controller. */
-import { type ProducerId, producerId, ZERO_UUID } from "../../protocol/mod.ts";
+import { type NodeId, type ProducerId, producerId, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Decision, Machine } from "../machine.ts";
 import { type MetadataCommand, type MetadataReplies, type MetadataReply, refused, type Row } from "./commands.ts";
 import { changeAccess } from "./decide_access.ts";
 import { fenceBrokers, onlyCopies, registerBroker, unfenceBroker } from "./decide_brokers.ts";
 import { changeConfigs } from "./decide_configs.ts";
 import { changeInSync, electLeaders } from "./decide_leaders.ts";
+import { createNodeList, joinNode, removeNode, updateNode } from "./decide_nodes.ts";
 import { createPartitions, createTopics, deleteTopics } from "./decide_topics.ts";
 import { checkDecision } from "./invariants.ts";
 import { handOverPartitions } from "./full_disk.ts";
@@ -17,7 +18,8 @@ type CommandOf<Kind extends MetadataCommand["kind"]> = Extract<MetadataCommand, 
 type DecisionOf<Kind extends MetadataCommand["kind"]> = Decision<MetadataRecord, MetadataReplies[Kind]>;
 
 export class MetadataMachine implements Machine<MetadataState, MetadataCommand, MetadataRecord, MetadataReply> {
-  constructor(readonly rules: MetadataRules) {}
+  /** @param voters returns the voters in the Raft log. */
+  constructor(readonly rules: MetadataRules, readonly voters: () => readonly NodeId[] = () => []) {}
 
   decide<Kind extends MetadataCommand["kind"]>(state: MetadataState, command: CommandOf<Kind>): DecisionOf<Kind>;
   decide(state: MetadataState, command: MetadataCommand): Decision<MetadataRecord, MetadataReply> {
@@ -30,6 +32,14 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
     switch (command.kind) {
       case "createCluster":
         return createCluster(state, command);
+      case "createNodeList":
+        return createNodeList(state, command.list);
+      case "joinNode":
+        return joinNode(state, command.node);
+      case "updateNode":
+        return updateNode(state, command.node, this.voters());
+      case "removeNode":
+        return removeNode(state, command.id, this.voters(), command.isRetry);
       case "registerBroker":
         return registerBroker(state, command.broker, this.rules);
       case "fenceBrokers":

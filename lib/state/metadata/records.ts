@@ -23,12 +23,17 @@ import {
   Writer,
 } from "../../protocol/mod.ts";
 import { type AccessRecord, QUOTA_KEYS, SCRAM_MECHANISMS } from "../access/types.ts";
-import type { BrokerImage, ConfigResourceType, EndpointImage, PartitionImage, TopicImage } from "./image.ts";
+import type { BrokerImage, ConfigResourceType, EndpointImage, NodeImage, PartitionImage, TopicImage } from "./image.ts";
 import * as schema from "./schemas.ts";
 
 export type MetadataRecord =
   | AccessRecord
   | { readonly type: "clusterCreated"; readonly clusterId: Uuid }
+  | { readonly type: "nodeListCreated"; readonly originId: Uuid }
+  /** Adds a node, or replaces its entry. */
+  | { readonly type: "nodeRegistered"; readonly node: NodeImage }
+  /** Removes a node and its broker. Has the last assigned broker epoch, because no remaining broker may have it. */
+  | { readonly type: "nodeRemoved"; readonly id: NodeId; readonly brokerEpoch: number }
   | { readonly type: "brokerRegistered"; readonly broker: BrokerImage }
   | { readonly type: "brokerFenced"; readonly id: NodeId; readonly fenced: boolean }
   /** Starts or cancels the removal of a node. */
@@ -101,6 +106,24 @@ const codecs: Readonly<Record<MetadataRecord["type"], Codec>> = {
       type: "brokerRegistered",
       broker: { ...wire, id: nodeId(wire.id), endpoints: wire.endpoints.map(endpointFromWire) },
     }),
+  ),
+  nodeRegistered: codec<"nodeRegistered", Infer<typeof schema.nodeRegistered>, Draft<typeof schema.nodeRegistered>>(
+    17,
+    schema.nodeRegistered,
+    ({ node }) => ({ ...node, ...node.address }),
+    ({ id, host, port, ...wire }) => ({ type: "nodeRegistered", node: { ...wire, id: nodeId(id), address: { host, port } } }),
+  ),
+  nodeRemoved: codec<"nodeRemoved", Infer<typeof schema.nodeRemoved>, Draft<typeof schema.nodeRemoved>>(
+    18,
+    schema.nodeRemoved,
+    ({ id, brokerEpoch }) => ({ id, brokerEpoch }),
+    ({ id, brokerEpoch }) => ({ type: "nodeRemoved", id: nodeId(id), brokerEpoch }),
+  ),
+  nodeListCreated: codec<"nodeListCreated", Infer<typeof schema.nodeListCreated>, Draft<typeof schema.nodeListCreated>>(
+    19,
+    schema.nodeListCreated,
+    ({ originId }) => ({ originId }),
+    ({ originId }) => ({ type: "nodeListCreated", originId }),
   ),
   topicCreated: codec<"topicCreated", Infer<typeof schema.topicCreated>, Draft<typeof schema.topicCreated>>(
     3,

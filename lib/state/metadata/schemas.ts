@@ -59,6 +59,16 @@ export const brokerFenced = message({ name: "BrokerFenced", ...stored, fields: {
 
 export const nodeLeaving = message({ name: "NodeLeaving", ...stored, fields: { id: int32, isLeaving: bool } });
 
+export const nodeRegistered = message({
+  name: "NodeRegistered",
+  ...stored,
+  fields: { id: int32, host: string, port: int32, isBroker: bool, mayVote: bool, directoryId: uuid },
+});
+
+export const nodeRemoved = message({ name: "NodeRemoved", ...stored, fields: { id: int32, brokerEpoch: int64 } });
+
+export const nodeListCreated = message({ name: "NodeListCreated", ...stored, fields: { originId: uuid } });
+
 const topic = {
   name: string,
   topicId: uuid,

@@ -2,7 +2,7 @@
  * Encodes the whole metadata as a list of records in a fixed order. Equal states have equal bytes, so that nodes can compare a hash of
  * their snapshots.
  */
-import { producerId, ZERO_UUID } from "../../protocol/mod.ts";
+import { nodeId, producerId, ZERO_UUID } from "../../protocol/mod.ts";
 import type { ConfigResourceType } from "./image.ts";
 import { byKey, decodeRecords, encodeRecords, type MetadataRecord } from "./records.ts";
 import { MetadataState } from "./state.ts";
@@ -25,6 +25,12 @@ export function decodeSnapshot(bytes: Uint8Array, index: number): MetadataState 
 function* records(state: MetadataState): Iterable<MetadataRecord> {
   if (state.clusterId !== ZERO_UUID) yield { type: "clusterCreated", clusterId: state.clusterId };
   for (const [feature, level] of [...state.features].sort(byKey)) yield { type: "featureSet", feature, level };
+  if (state.originId !== ZERO_UUID) {
+    yield { type: "nodeListCreated", originId: state.originId };
+    // Keeps the counters that removed nodes have raised. If this node still exists, the next records add it again.
+    yield { type: "nodeRemoved", id: nodeId(state.highestNodeId), brokerEpoch: state.brokerEpoch };
+    for (const node of [...state.nodes.values()].sort((a, b) => a.id - b.id)) yield { type: "nodeRegistered", node };
+  }
   for (const broker of [...state.brokers.values()].sort((a, b) => a.id - b.id)) yield { type: "brokerRegistered", broker };
   for (const id of [...state.leaving].sort((a, b) => a - b)) yield { type: "nodeLeaving", id, isLeaving: true };
   if (state.nextProducerId > 0) yield { type: "producerIdsReserved", next: producerId(state.nextProducerId) };

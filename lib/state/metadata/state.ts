@@ -6,7 +6,7 @@ import { type NodeId, type ProducerId, producerId, type Uuid, ZERO_UUID } from "
 import { AccessState } from "../access/state.ts";
 import { configBytesOf } from "./config_budget.ts";
 import { DeltaRecorder } from "./delta.ts";
-import type { BrokerImage, ConfigResourceType, MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "./image.ts";
+import type { BrokerImage, ConfigResourceType, MetadataDelta, MetadataImage, NodeImage, PartitionImage, TopicImage } from "./image.ts";
 import type { MetadataRecord } from "./records.ts";
 
 /**
@@ -18,6 +18,9 @@ const NO_CONFIGS: ReadonlyMap<string, string> = new Map();
 export class MetadataState implements MetadataImage {
   index = 0;
   #clusterId: Uuid = ZERO_UUID;
+  #originId: Uuid = ZERO_UUID;
+  #nodes = new Map<NodeId, NodeImage>();
+  #highestNodeId = -1;
   #brokers = new Map<NodeId, BrokerImage>();
   #leaving = new Set<NodeId>();
   #topics = new Map<string, TopicImage>();
@@ -38,6 +41,16 @@ export class MetadataState implements MetadataImage {
 
   get clusterId(): Uuid {
     return this.#clusterId;
+  }
+  get originId(): Uuid {
+    return this.#originId;
+  }
+  get nodes(): ReadonlyMap<NodeId, NodeImage> {
+    return this.#nodes;
+  }
+  /** The highest id that was ever in `nodes`, or -1. A node that joins without an id gets the next one. */
+  get highestNodeId(): number {
+    return this.#highestNodeId;
   }
   get brokers(): ReadonlyMap<NodeId, BrokerImage> {
     return this.#brokers;
@@ -96,6 +109,15 @@ export class MetadataState implements MetadataImage {
       case "clusterCreated":
         this.#clusterId = record.clusterId;
         return;
+      case "nodeListCreated":
+        this.#originId = record.originId;
+        return;
+      case "nodeRegistered":
+        this.#nodes.set(record.node.id, record.node);
+        this.#highestNodeId = Math.max(this.#highestNodeId, record.node.id);
+        return this.#delta.brokers();
+      case "nodeRemoved":
+        return this.#removeNode(record.id, record.brokerEpoch);
       case "brokerRegistered":
         this.#brokers.set(record.broker.id, record.broker);
         this.#brokerEpoch = Math.max(this.#brokerEpoch, record.broker.brokerEpoch);
@@ -144,6 +166,9 @@ export class MetadataState implements MetadataImage {
     const copy = new MetadataState();
     copy.index = this.index;
     copy.#clusterId = this.#clusterId;
+    copy.#originId = this.#originId;
+    copy.#nodes = new Map(this.#nodes);
+    copy.#highestNodeId = this.#highestNodeId;
     copy.#brokers = new Map(this.#brokers);
     copy.#leaving = new Set(this.#leaving);
     copy.#topics = new Map(this.#topics);
@@ -198,6 +223,15 @@ export class MetadataState implements MetadataImage {
     const partitions = [...topic.partitions];
     for (const partition of changed) if (partition.partition < partitions.length) partitions[partition.partition] = partition;
     this.#change({ ...topic, partitions });
+  }
+
+  #removeNode(id: NodeId, brokerEpoch: number): void {
+    this.#nodes.delete(id);
+    this.#brokers.delete(id);
+    this.#leaving.delete(id);
+    this.#highestNodeId = Math.max(this.#highestNodeId, id);
+    this.#brokerEpoch = Math.max(this.#brokerEpoch, brokerEpoch);
+    this.#delta.brokers();
   }
 
   #fence(id: NodeId, fenced: boolean): void {

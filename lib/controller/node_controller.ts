@@ -22,9 +22,11 @@ import {
   type NodeListToCreate,
   type NodeToJoin,
   type PartitionImage,
+  refusalBelowLevel,
   stateChecksum,
   stateHash,
   type TopicImage,
+  VERSION_LEVELS,
 } from "../state/mod.ts";
 import type { RaftStore } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
@@ -55,6 +57,7 @@ import type {
   NewTopic,
   PartitionKey,
   QuorumStatus,
+  Reassignment,
   Row,
 } from "./types.ts";
 import { randomUuid } from "./uuid.ts";
@@ -294,6 +297,12 @@ export class NodeController implements Controller, RaftHost {
   }
   async electLeaders(partitions: readonly PartitionKey[] | null, isUnclean: boolean, deadline: Deadline): Promise<readonly Election[]> {
     return await this.#commands.run({ kind: "electLeaders", partitions, isUnclean }, deadline);
+  }
+  async reassignPartitions(reassignments: readonly Reassignment[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]> {
+    // A controller of an older version does not know this command.
+    const tooOld = refusalBelowLevel(this.#state, VERSION_LEVELS.elastic, "move partitions");
+    if (tooOld !== null) return reassignments.map(() => tooOld);
+    return await this.#commands.run({ kind: "reassignPartitions", reassignments }, deadline);
   }
   async setFeature(feature: string, level: number, deadline: Deadline): Promise<void> {
     await this.#commands.run({ kind: "setFeature", feature, level }, deadline);

@@ -12,6 +12,7 @@ import type {
   InSyncChange,
   PartitionKey,
   PartitionsToAdd as NewPartitions,
+  Reassignment,
   Row,
 } from "../state/metadata/mod.ts";
 import type { AccessRecord } from "../state/mod.ts";
@@ -20,7 +21,7 @@ import type { ReadLease } from "./brokers/read_lease.ts";
 import type { MeasuredRoundTrips } from "../peers/mod.ts";
 import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "../state/metadata/image.ts";
 
-export type { BrokerInstance, BrokerRegistration, ConfigChange, Election, InSyncChange, NewPartitions, PartitionKey, Row };
+export type { BrokerInstance, BrokerRegistration, ConfigChange, Election, InSyncChange, NewPartitions, PartitionKey, Reassignment, Row };
 
 export interface NewTopic {
   readonly name: string;
@@ -111,6 +112,8 @@ export interface Controller {
    *   records.
    */
   electLeaders(partitions: readonly PartitionKey[] | null, isUnclean: boolean, deadline: Deadline): Promise<readonly Election[]>;
+  /** Starts, replaces or cancels moves of partitions, with one Raft entry. Does not wait for their end. Results have the same order. */
+  reassignPartitions(reassignments: readonly Reassignment[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]>;
   /** Changes the level of a feature (KIP-584). */
   setFeature(feature: string, level: number, deadline: Deadline): Promise<void>;
   /** Returns a producer id that was never used before. */

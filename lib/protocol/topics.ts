@@ -19,12 +19,18 @@ export const defaultMinInSync = (replicaCount: number): number => replicaCount >
 
 /**
  * Returns the number of in-sync replicas that a partition needs to commit records. The controller and the leader must agree on it (KIP-966).
- * It never exceeds the number of replicas, so a partition with one replica stays writable with any setting. Replicas that are still being
- * added do not count.
+ * It never exceeds the number of replicas, so a partition with one replica stays writable with any setting. Replicas that a move adds,
+ * or that have never been in sync, do not count.
  */
 export function effectiveMinInSync(
   configured: ConfiguredMinInSync,
-  { replicas, adding }: { readonly replicas: readonly number[]; readonly adding?: readonly number[] },
+  { replicas, adding, neverInSync }: {
+    readonly replicas: readonly number[];
+    readonly adding?: readonly number[] | undefined;
+    readonly neverInSync?: readonly number[] | undefined;
+  },
 ): number {
-  return Math.min(configured ?? defaultMinInSync(replicas.length), replicas.length - (adding?.length ?? 0));
+  const original = replicas.length - (adding?.length ?? 0);
+  const missing = neverInSync?.filter((id) => replicas.includes(id) && !adding?.includes(id)).length ?? 0;
+  return Math.min(configured ?? defaultMinInSync(original), Math.max(1, original - missing));
 }

@@ -1,7 +1,7 @@
 /** Copies the records of the partitions that this node leads to their followers, and keeps the in-sync replicas up to date. */
 import type { PeerNetwork } from "../peers/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
-import type { ShorterLog } from "../state/mod.ts";
+import { isMoving, type ShorterLog } from "../state/mod.ts";
 import { type FollowerLag, FollowerLags } from "./leader/follower_lags.ts";
 import { defaultSenderSettings, FollowerSender, type SenderEvents, type SenderSettings } from "./leader/sender.ts";
 import { FollowerProgress } from "./leader/follower_progress.ts";
@@ -47,7 +47,8 @@ export class Replicator implements ReplicationListener {
         partition.followerDurable(follower, durableEnd, logStart);
         this.#lags.reported(partition, follower, durableEnd);
         if (partition.highWatermark < partition.logEndOffset) this.committed();
-        if (partition.image.isr.length < partition.image.replicas.length) this.#inSync.check(partition);
+        const { image } = partition;
+        if (image.isr.length < image.replicas.length || isMoving(image)) this.#inSync.check(partition);
       },
       lost: (partition, follower) => {
         partition.followerLost(follower);

@@ -44,7 +44,7 @@ test("a rescued node serves its records, groups and new topics alone, and empty 
   expect(await readAll(cluster)).toEqual(inEachPartition("before", "alone"));
   // Two copies are required again.
   const { controller } = cluster.node(2);
-  expect(controller.image.topics.get("orders")!.partitions.flatMap(({ adding = [] }) => adding)).toEqual([]);
+  expect(controller.image.topics.get("orders")!.partitions.flatMap(({ neverInSync = [] }) => neverInSync)).toEqual([]);
 });
 
 test("nodes that return with their old data after a rescue adopt the rescued state", async () => {

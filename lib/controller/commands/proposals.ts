@@ -32,7 +32,13 @@ interface Waiting {
  * Kinds of commands that complete only after all active brokers have applied them. A client's next Metadata request then shows the change,
  * whichever broker receives the request.
  */
-const PROPAGATED: ReadonlySet<MetadataCommand["kind"]> = new Set(["createTopics", "createPartitions", "deleteTopics", "fenceBrokers"]);
+const PROPAGATED: ReadonlySet<MetadataCommand["kind"]> = new Set([
+  "createTopics",
+  "createPartitions",
+  "deleteTopics",
+  "fenceBrokers",
+  "reassignPartitions",
+]);
 
 /** Maximum number of pending proposals. At the limit, new ones fail with `Overloaded`. */
 const WAITING_MAX = 10_000;

@@ -1,10 +1,10 @@
 /**
  * Asks the controller to change the in-sync replicas (ISR). A follower is added once it has all committed records, and removed if it is too
- * slow. Changes to several partitions are batched into one request. Source: KIP-497.
+ * slow. Also asks to end a move. Changes to several partitions are batched into one request. Sources: KIP-497, KIP-455.
  */
 import { type Io, stopIfBroken } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/ids.ts";
-import type { InSyncChange, PartitionImage, Row } from "../../state/mod.ts";
+import { type InSyncChange, isMoving, mayEndMove, type PartitionImage, type Row } from "../../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import type { LocalPartition } from "../partition/partition.ts";
 
@@ -46,7 +46,7 @@ export class InSyncChanges {
 
   /** Call this when a follower may have caught up, or may have been behind for too long. Changes the in-sync replicas if necessary. */
   check(partition: LocalPartition): void {
-    if (this.#due.has(partition) || this.#next(partition) === null) return;
+    if (this.#due.has(partition) || this.#next(partition) === null && !endsMove(partition, partition.image.isr)) return;
     this.#due.add(partition);
     this.#schedule(0);
   }
@@ -90,12 +90,13 @@ export class InSyncChanges {
       if (changes.length === CHANGES_MAX) break;
       this.#due.delete(partition);
       if (!partition.isLeader) this.#uncertain.delete(partition);
-      const isr = this.#next(partition) ?? (this.#uncertain.has(partition) ? partition.image.isr : null);
+      const isr = this.#next(partition) ??
+        (this.#uncertain.has(partition) || endsMove(partition, partition.image.isr) ? partition.image.isr : null);
       if (isr === null) continue;
       const { topicId, partition: index, image: { leaderEpoch, partitionEpoch } } = partition;
       partition.inSyncRequested(isr);
       partitions.push(partition);
-      changes.push({ topicId, partition: index, leaderEpoch, partitionEpoch, isr });
+      changes.push({ topicId, partition: index, leaderEpoch, partitionEpoch, isr, ...endsMove(partition, isr) && { endsMove: true } });
     }
     if (changes.length === 0) return;
     this.#isRequesting = true;
@@ -128,4 +129,15 @@ export class InSyncChanges {
     this.#isRequesting = false;
     this.#schedule(retryMs);
   }
+}
+
+/**
+ * Returns whether the leader asks to end the move of a partition with these in-sync replicas. Each in-sync follower that the move removes
+ * must have answered in this leader epoch. It may otherwise be a former leader that still serves consumers, who would miss new records.
+ */
+function endsMove(partition: LocalPartition, isr: readonly NodeId[]): boolean {
+  const { image, settings } = partition;
+  if (!isMoving(image) || !partition.isLeader || !isr.includes(image.leader as NodeId)) return false;
+  const mayStillLead = (id: NodeId) => id !== image.leader && isr.includes(id) && partition.followerEnd(id) === null;
+  return !image.removing?.some(mayStillLead) && mayEndMove({ ...image, isr }, settings.minInsyncReplicas);
 }

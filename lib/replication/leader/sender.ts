@@ -386,7 +386,8 @@ function hasNews(partition: LocalPartition, progress: FollowerProgress, follower
   const { highWatermark, logStartOffset, logEndOffset, image } = partition;
   if (progress.isMatched) return progress.sentHighWatermark < highWatermark || progress.sentLogStart < logStartOffset;
   // The logs of a new topic are all empty. Thousands of topics may be created at once, so compare them only after the first append.
-  return logEndOffset > 0 || !image.isr.includes(follower);
+  // A move ends only after the followers that it removes have answered.
+  return logEndOffset > 0 || !image.isr.includes(follower) || image.removing !== undefined;
 }
 
 /** Returns the offset after the last record in `chunks`, or `next` if `chunks` has no records. */

@@ -6,7 +6,7 @@ import type { TopicConfig } from "../../config/mod.ts";
 import { type BufferRef, type Deadline, invariant, type Io, unpooled } from "../../io/mod.ts";
 import type { Int64, KafkaErrorName, NodeId, Uuid } from "../../protocol/mod.ts";
 import { BATCH_HEADER_BYTES, encodeEndTransactionMarker, validateProduceBatch } from "../../protocol/records/mod.ts";
-import type { PartitionImage } from "../../state/metadata/image.ts";
+import { isMoving, type PartitionImage } from "../../state/mod.ts";
 import type { ActiveProducer, EpochEnd, LogRead, PartitionLog, TimestampOffset, TransactionMarker } from "../../storage/types.ts";
 import { Acknowledgements } from "./acknowledgements.ts";
 import { Deletions, deletionTarget } from "./deletions.ts";
@@ -56,6 +56,11 @@ export class LocalPartition implements Partition {
   #nextImage: PartitionImage | null = null;
   /** Log end offset at the start of the current leader epoch. All records committed in earlier epochs are below this offset. */
   #epochStart = 0;
+  /**
+   * Log end offset when the partition got its second replica. Earlier transaction markers rely on a decision in the same group commit
+   * (`coordinator/transactions/transaction_shard.ts`). So no follower may join the ISR before this node has synced them.
+   */
+  #aloneUntil = 0;
   readonly #readableBytes: ReadableBytes;
   #settings: TopicConfig;
   #isClosed = false;
@@ -331,8 +336,14 @@ export class LocalPartition implements Partition {
     this.#step({ kind: "followerLost", follower });
   }
 
+  /** Returns the end of the records on a follower's disk, or null if the follower has not reported it in this leader epoch. */
+  followerEnd(follower: NodeId): number | null {
+    return this.#state.followerEnd(follower);
+  }
+
   /** Returns whether a follower may join the ISR: it must have all committed records and have applied every completed DeleteRecords. */
   mayJoinIsr(follower: NodeId): boolean {
+    if (this.highWatermark < this.#aloneUntil) return false;
     const end = this.#state.followerEnd(follower);
     return end !== null && end >= Math.max(this.highWatermark, this.#epochStart) && this.#deletions.hasAll(follower);
   }
@@ -351,6 +362,7 @@ export class LocalPartition implements Partition {
     invariant(!this.isLeader, "the log of a leader is never truncated");
     this.#state.step({ kind: "truncated", start: this.#log.logStartOffset, end: this.#log.logEndOffset });
     this.#readableBytes.truncated(this.#log.logEndOffset);
+    this.#aloneUntil = 0;
     const next = this.#nextImage;
     this.#nextImage = null;
     if (next !== null && !this.#isClosed) this.update(next);
@@ -366,6 +378,7 @@ export class LocalPartition implements Partition {
       this.#state.step({ kind: "durable", end: this.#log.durableEndOffset });
       if (this.#log.durableEndOffset < this.#log.logEndOffset) this.#awaitSync();
     }
+    if (!this.isReplicated && state.replicas.length > 1) this.#aloneUntil = this.#log.logEndOffset;
     if (state.leaderEpoch >= this.leaderEpoch) this.#image = state;
     this.#tombstones.update(this.#image);
     this.#step({ kind: "metadata", state });
@@ -379,6 +392,7 @@ export class LocalPartition implements Partition {
     this.#settings = settings;
     this.#tombstones.configure(settings.log);
     this.#step({ kind: "minInsyncReplicas", count: settings.minInsyncReplicas });
+    if (isMoving(this.#image)) this.#listener?.updated(this); // The move may have waited for a lower `min.insync.replicas`.
   }
 
   /** Rejects all pending and future requests with `reason`, because the partition is deleted or moved, or this node stops. */

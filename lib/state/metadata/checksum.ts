@@ -37,9 +37,9 @@ const topicParts = ({ name, topicId, internal, partitions, configs }: TopicImage
   topicId,
   internal,
   configParts(configs),
-  // Omits `uncleanEpoch` and `adding`. A node with an older version does not have these fields, and a different checksum would stop it.
-  ...partitions.map(({ partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr }) =>
-    [partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr] as const
+  // Omits `uncleanEpoch` and `neverInSync`. A node with an older version does not have these fields, and a different checksum would stop it.
+  ...partitions.map(({ partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr, adding, removing }) =>
+    [partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr, ...adding || removing ? [adding, removing] : []] as const
   ),
 ];
 

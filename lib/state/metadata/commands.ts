@@ -95,11 +95,20 @@ export interface InSyncChange {
   readonly leaderEpoch: number;
   readonly partitionEpoch: number;
   readonly isr: readonly NodeId[];
+  /** Whether to end the move of the partition, too. `isr` still has the replicas that the move removes. */
+  readonly endsMove?: boolean;
 }
 
 export interface PartitionKey {
   readonly topic: string;
   readonly partition: number;
+}
+
+export interface Reassignment extends PartitionKey {
+  /** The target replicas, with the preferred leader first. Null cancels the running move. */
+  readonly replicas: readonly number[] | null;
+  /** Whether to refuse a target with another number of replicas. */
+  readonly keepsReplicationFactor?: boolean;
 }
 
 export interface Election extends PartitionKey {
@@ -133,6 +142,8 @@ type Command =
    * @param isUnclean if true, instead elects any available replica for each leaderless partition. This can lose records.
    */
   | { readonly kind: "electLeaders"; readonly partitions: readonly PartitionKey[] | null; readonly isUnclean: boolean }
+  /** Starts, replaces or cancels moves of partitions. */
+  | { readonly kind: "reassignPartitions"; readonly reassignments: readonly Reassignment[] }
   | { readonly kind: "createTopics"; readonly topics: readonly TopicToCreate[] }
   /** Deletes topics. With `isRetry`, a missing topic counts as a success. */
   | { readonly kind: "deleteTopics"; readonly topics: readonly TopicKey[] }
@@ -162,6 +173,7 @@ export interface MetadataReplies {
   findOnlyCopies: string | null;
   changeInSync: readonly Row<PartitionImage>[];
   electLeaders: readonly Election[];
+  reassignPartitions: readonly Row<PartitionImage>[];
   createTopics: readonly Row<TopicImage>[];
   deleteTopics: readonly Row<TopicImage>[];
   createPartitions: readonly Row<TopicImage>[];

@@ -4,6 +4,7 @@ import type { Decision } from "../machine.ts";
 import type { BrokerInstance, BrokerToRegister } from "./commands.ts";
 import { LOST_BROKER_EPOCH, type PartitionImage, type TopicImage } from "./image.ts";
 import { electLeader, eligibleReplicas, forgetReplica, shrinkInSync, withInSync } from "./leadership.ts";
+import { targetReplicas } from "./moves.ts";
 import type { MetadataRecord } from "./records.ts";
 import { type MetadataRules, minInSyncOf } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
@@ -126,9 +127,10 @@ export function withoutEligible(state: MetadataState, minInSync: (topic: TopicIm
   });
 }
 
-/** Adds a replica on this broker to a partition of an internal topic, if the partition has too few replicas. */
+/** Adds a replica on this broker to a partition of an internal topic, if the partition has too few replicas. Writes do not wait for it. */
 function withReplica(partition: PartitionImage, id: NodeId, replicationFactor: number): PartitionImage {
-  const { replicas, partitionEpoch } = partition;
-  if (replicas.length >= replicationFactor || replicas.includes(id)) return partition;
-  return { ...partition, replicas: [...replicas, id], partitionEpoch: partitionEpoch + 1 };
+  const { replicas, removing = [], neverInSync = [], partitionEpoch } = partition;
+  const target = targetReplicas(partition);
+  if (target.length >= replicationFactor || replicas.includes(id)) return partition;
+  return { ...partition, replicas: [...target, id, ...removing], neverInSync: [...neverInSync, id], partitionEpoch: partitionEpoch + 1 };
 }

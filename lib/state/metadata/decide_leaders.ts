@@ -5,6 +5,7 @@ import { done, type Election, type InSyncChange, type MetadataCommand, type Part
 import { changePartitions, isActive } from "./decide_brokers.ts";
 import type { PartitionImage, TopicImage } from "./image.ts";
 import { electLeader, electPreferred, electUnclean, forgetReplica, withInSync } from "./leadership.ts";
+import { endMove, mayEndMove } from "./moves.ts";
 import type { MetadataRecord } from "./records.ts";
 import { type MetadataRules, minInSyncOf } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
@@ -16,7 +17,7 @@ type ElectLeaders = Extract<MetadataCommand, { readonly kind: "electLeaders" }>;
  * Groups partition changes into one metadata record per topic. One record per partition would be slow, because applying a record copies the
  * topic's whole partition list.
  */
-class ChangedPartitions {
+export class ChangedPartitions {
   readonly #byTopic = new Map<Uuid, PartitionImage[]>();
 
   add({ topicId }: TopicImage, partition: PartitionImage): void {
@@ -51,7 +52,11 @@ export function changeInSync(
       ? forgetReplica(partition, leader, minInSync)
       : withInSync(partition, partition.replicas.filter((id) => change.isr.includes(id)), minInSync);
     // Elect a new leader if the current one has removed itself from the ISR, because its log is damaged.
-    const next = electLeader(withIsr, (id) => isActive(state, id), minInSync);
+    let next = electLeader(withIsr, (id) => isActive(state, id), minInSync);
+    if (change.endsMove === true) {
+      if (mayEndMove(next, minInSync)) next = endMove(next);
+      else if (isSame(partition.isr, change.isr)) return refused("INVALID_REQUEST", "Too few replicas are in sync to end the move");
+    }
     changed.add(topic, next);
     return done(next);
   });

@@ -6,6 +6,7 @@ import { done, type PartitionsToAdd, refused, type Row, type TopicKey, type Topi
 import { ConfigBudget, configBytesOf } from "./config_budget.ts";
 import type { BrokerImage, PartitionImage, TopicImage } from "./image.ts";
 import { newPartition, place, withEligibleReplicas } from "./placement.ts";
+import { targetReplicas } from "./moves.ts";
 import type { MetadataRecord } from "./records.ts";
 import { type MetadataRules, minInSyncOf, PARTITIONS_PER_REQUEST_MAX } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
@@ -108,7 +109,7 @@ function partitionsToAdd(state: MetadataState, request: PartitionsToAdd, rules: 
   }
   const limit = limitRefusal(topic.name, totalCount, count, planned, rules);
   if (limit !== null) return limit;
-  const replicationFactor = topic.partitions[0]!.replicas.length;
+  const replicationFactor = targetReplicas(topic.partitions[0]!).length;
   if (assignments === null) {
     const brokers = brokersFor(state, replicationFactor, cannot);
     if (!brokers.ok) return brokers;

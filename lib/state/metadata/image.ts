@@ -54,8 +54,12 @@ export interface PartitionImage {
   readonly elr: readonly NodeId[];
   /** Leader epoch that began with the latest unclean election. 0 if there was none. */
   readonly uncleanEpoch: number;
-  /** Replicas that have never been in sync. They do not count for `min.insync.replicas` yet. Only set after a rescue. */
+  /** Replicas that have never been in sync. They do not count for `min.insync.replicas` yet. */
+  readonly neverInSync?: readonly NodeId[];
+  /** Replicas that the partition did not have before its move (KIP-455). Absent if there are none. See `moves.ts`. */
   readonly adding?: readonly NodeId[];
+  /** Replicas that are removed at the end of the move. After a cancellation, they may also be in `adding`. Absent if there are none. */
+  readonly removing?: readonly NodeId[];
 }
 
 export interface TopicImage {

@@ -51,9 +51,13 @@ export function checkDecision(state: MetadataState, records: readonly MetadataRe
 }
 
 /** Returns the first rule that the state of a partition breaks, or null. */
-function brokenRule({ leader, leaderEpoch, uncleanEpoch, replicas, isr, elr }: PartitionImage, isActive: IsActive): string | null {
+function brokenRule(partition: PartitionImage, isActive: IsActive): string | null {
+  const { leader, leaderEpoch, uncleanEpoch, replicas, isr, elr, adding, removing } = partition;
   if (replicas.length === 0 || !isSubset(replicas, replicas)) return "a partition has replicas, each on another broker";
   if (!isSubset(isr, replicas) || !isSubset(elr, replicas)) return "the ISR and the ELR are subsets of the replicas";
+  const isPart = (ids?: readonly NodeId[]) =>
+    ids === undefined || ids.length > 0 && ids.length < replicas.length && isSubset(ids, replicas);
+  if (!isPart(adding) || !isPart(removing)) return "a move adds and removes some of the replicas, but not all";
   if (elr.some((id) => isr.includes(id))) return "no replica is in both the ISR and the ELR";
   if (leader !== -1 && !isr.includes(leader as NodeId)) return "the leader is in the ISR";
   if (!isr.every(isActive)) return "no fenced broker is in an ISR";
@@ -64,6 +68,11 @@ function brokenRule({ leader, leaderEpoch, uncleanEpoch, replicas, isr, elr }: P
 function brokenRuleOfChange(before: PartitionImage, next: PartitionImage): string | null {
   if (next.partitionEpoch <= before.partitionEpoch) return "each change raises the partition epoch";
   if (next.leaderEpoch < before.leaderEpoch || next.uncleanEpoch < before.uncleanEpoch) return "epochs never decrease";
+  if (!isSubset(before.replicas, next.replicas)) {
+    if (next.leaderEpoch === before.leaderEpoch) return "the removal of a replica begins a new leader epoch";
+    if (!next.replicas.includes(before.leader as NodeId) && before.leader !== -1) return "a leader hands over before it is removed";
+    if (next.isr.length === 0 && before.isr.length + before.elr.length > next.elr.length) return "a move keeps the committed records";
+  }
   if (next.leader === before.leader) return null;
   if (next.leaderEpoch === before.leaderEpoch) return "a new leader has a new leader epoch";
   const leader = next.leader as NodeId;

@@ -17,7 +17,8 @@ export function shrinkInSync(partition: PartitionImage, isRemoved: IsActive, min
 }
 
 export function withInSync(partition: PartitionImage, isr: readonly NodeId[], minInSync: ConfiguredMinInSync): PartitionImage {
-  const next = partition.adding === undefined ? partition : { ...partition, adding: partition.adding.filter((id) => !isr.includes(id)) };
+  const neverInSync = partition.neverInSync?.filter((id) => !isr.includes(id));
+  const next = neverInSync === undefined ? partition : { ...partition, neverInSync };
   return { ...next, isr, elr: eligibleReplicas(next, isr, minInSync), partitionEpoch: partition.partitionEpoch + 1 };
 }
 
@@ -60,7 +61,10 @@ export function electPreferred(partition: PartitionImage): PartitionImage {
 
 /** Performs an unclean election: if the partition has no leader, elects its first active replica. Committed records may be lost. */
 export function electUnclean(partition: PartitionImage, isActive: IsActive): PartitionImage {
-  const next = partition.leader === -1 ? partition.replicas.find(isActive) : undefined;
+  const { leader, replicas, adding } = partition;
+  if (leader !== -1) return partition;
+  // A replica that a move adds may have only the oldest records.
+  const next = replicas.find((id) => isActive(id) && !adding?.includes(id)) ?? replicas.find(isActive);
   if (next === undefined) return partition;
   const elected = withLeader(partition, next);
   return { ...elected, isr: [next], elr: [], uncleanEpoch: elected.leaderEpoch };

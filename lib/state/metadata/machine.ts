@@ -7,6 +7,7 @@ import { fenceBrokers, onlyCopies, registerBroker, unfenceBroker } from "./decid
 import { changeConfigs } from "./decide_configs.ts";
 import { changeInSync, electLeaders } from "./decide_leaders.ts";
 import { createNodeList, joinNode, removeNode, updateNode } from "./decide_nodes.ts";
+import { reassignPartitions } from "./decide_moves.ts";
 import { createPartitions, createTopics, deleteTopics } from "./decide_topics.ts";
 import { checkDecision } from "./invariants.ts";
 import { handOverPartitions } from "./full_disk.ts";
@@ -54,6 +55,8 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
         return changeInSync(state, command, this.rules);
       case "electLeaders":
         return electLeaders(state, command, this.rules);
+      case "reassignPartitions":
+        return reassignPartitions(state, command.reassignments);
       case "createTopics":
         return createTopics(state, command.topics, this.rules);
       case "deleteTopics":

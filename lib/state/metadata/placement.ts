@@ -40,9 +40,9 @@ function placeOnRing(ring: readonly NodeId[], count: number, replicationFactor: 
  */
 export function newPartition(partition: number, replicas: readonly NodeId[], brokers: ReadonlyMap<NodeId, BrokerImage>): PartitionImage {
   const isr = replicas.filter((id) => brokers.get(id)?.fenced === false);
-  const adding = replicas.filter((id) => brokers.get(id)?.brokerEpoch === LOST_BROKER_EPOCH);
+  const neverInSync = replicas.filter((id) => brokers.get(id)?.brokerEpoch === LOST_BROKER_EPOCH);
   const created = { partition, leader: isr[0]!, leaderEpoch: 0, partitionEpoch: 0, replicas, isr, elr: [], uncleanEpoch: 0 };
-  return adding.length === 0 ? created : { ...created, adding };
+  return neverInSync.length === 0 ? created : { ...created, neverInSync };
 }
 
 /**

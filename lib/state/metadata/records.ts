@@ -324,12 +324,16 @@ const endpointFromWire = (wire: Infer<typeof schema.brokerRegistered>["endpoints
   securityProtocol: known(protocols, wire.securityProtocol, "security protocol"),
 });
 
-const partitionFromWire = ({ adding, ...wire }: Infer<typeof schema.topicCreated>["partitions"][number]): PartitionImage => ({
+const partitionFromWire = (
+  { neverInSync, adding, removing, ...wire }: Infer<typeof schema.topicCreated>["partitions"][number],
+): PartitionImage => ({
   ...wire,
   replicas: wire.replicas.map(nodeId),
   isr: wire.isr.map(nodeId),
   elr: wire.elr.map(nodeId),
-  ...(adding.length === 0 ? {} : { adding: adding.map(nodeId) }),
+  ...neverInSync.length > 0 && { neverInSync: neverInSync.map(nodeId) },
+  ...adding.length > 0 && { adding: adding.map(nodeId) },
+  ...removing.length > 0 && { removing: removing.map(nodeId) },
 });
 
 export const byKey = (a: readonly [string, unknown], b: readonly [string, unknown]): number => (a[0] < b[0] ? -1 : a[0] > b[0] ? 1 : 0);

@@ -35,6 +35,6 @@ function rescued(partition: PartitionImage, survivor: NodeId): PartitionImage {
   const leaderEpoch = partition.leaderEpoch + EPOCH_JUMP;
   const next = { ...partition, leaderEpoch, partitionEpoch: partition.partitionEpoch + EPOCH_JUMP, elr: [] };
   if (!partition.replicas.includes(survivor)) return { ...next, leader: -1, isr: [] };
-  const adding = partition.replicas.filter((id) => id !== survivor);
-  return { ...next, leader: survivor, isr: [survivor], uncleanEpoch: leaderEpoch, adding };
+  const neverInSync = partition.replicas.filter((id) => id !== survivor);
+  return { ...next, leader: survivor, isr: [survivor], uncleanEpoch: leaderEpoch, neverInSync };
 }

@@ -30,7 +30,9 @@ const partition = {
   isr: array(int32),
   elr: tagged(0, 0, array(int32), []),
   uncleanEpoch: tagged(1, 0, int32, 0),
-  adding: tagged(2, 0, array(int32), []),
+  neverInSync: tagged(2, 0, array(int32), []),
+  adding: tagged(3, 0, array(int32), []),
+  removing: tagged(4, 0, array(int32), []),
 } as const;
 
 /** Schema of a Raft entry or snapshot: a list of records. A reader may skip a record of an unknown type only if `required` is false. */

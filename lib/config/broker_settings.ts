@@ -64,6 +64,12 @@ const identity = [
     "Longest round trip between two nodes with which the cluster must work. Higher values delay the failover from a node that is cut off",
     { min: 100, max: 2_000, ...own },
   ),
+  limit(
+    "version.level.delay.ms",
+    HOUR,
+    "How long all nodes must have run a newer version before the version level rises. Until then, nodes can go back. The longest value of any node counts; -1 means never",
+    own,
+  ),
   text("broker.rack", "", "Rack of this broker. Clients use it to read from the nearest replica"),
   text("log.dirs", "./data", "The data directory; exactly one", {
     flag: "data",

@@ -19,6 +19,7 @@ export { RemoteCommands } from "./commands/remote_commands.ts";
 export { hasLostData, logCopying } from "./brokers/replacement.ts";
 export { followBrokerConfigs, metadataRules } from "./configs.ts";
 export { type ControllerSettings, loneController, raftSettingsFor } from "./settings.ts";
+export { type LevelSettings, releaseOf, type VersionStatus } from "./version_levels.ts";
 export { randomUuid } from "./uuid.ts";
 
 /** Connections of the controller with the other nodes. */

@@ -60,6 +60,7 @@ import type {
   Reassignment,
   Row,
 } from "./types.ts";
+import { VersionLevels } from "./version_levels.ts";
 import { randomUuid } from "./uuid.ts";
 
 const log = logOf("controller");
@@ -81,6 +82,7 @@ export class NodeController implements Controller, RaftHost {
   readonly #producerIds: ProducerIds;
   readonly #reads: MetadataReads;
   readonly readLease: ReadLease;
+  readonly versions: VersionLevels;
   /** Tracks the controller's startup. Null except during startup. */
   #start: StartPhases | null = null;
   #isStarted = false;
@@ -136,10 +138,12 @@ export class NodeController implements Controller, RaftHost {
     const confirm = (deadline: Deadline) => this.#commands.run({ kind: "createTopics", topics: [] }, deadline, true);
     this.#reads = new MetadataReads(io, raft, settings.roundTrips, confirm);
     this.#remote = remote;
+    const raise = (level: number, deadline: Deadline) => this.#commands.run({ kind: "raiseVersionLevel", level }, deadline);
+    this.versions = new VersionLevels(io, settings, remote?.network ?? null, () => this.#state, raise);
     remote?.serve({
       execute: (command, isDryRun, deadline) => this.#execute(command, isDryRun, deadline),
       quorum: () => this.quorum(),
-      onConnected: () => this.#commands.changed(),
+      onConnected: () => this.#connected(),
     });
     this.#leaderTasks = new LeaderTasks({
       io,
@@ -173,15 +177,15 @@ export class NodeController implements Controller, RaftHost {
 
   /** Starts Raft and waits until the metadata is usable. @throws {Closed} after `close`. */
   async start(): Promise<void> {
-    const { startMs, clusterId, features } = this.#settings;
-    const created = { kind: "createCluster" as const, clusterId: clusterId ?? randomUuid(this.#io), features };
+    const { startMs, clusterId } = this.#settings;
+    const created = { kind: "createCluster" as const, clusterId: clusterId ?? randomUuid(this.#io) };
     this.#driver.start();
     const start = this.#start = new StartPhases({
       io: this.#io,
       raft: this.#driver.raft,
       image: () => this.#state,
       appliedTerm: () => this.#appliedTerm,
-      createCluster: (deadline) => this.#proposals.propose(created, deadline),
+      createCluster: (deadline) => this.#proposals.propose({ ...created, features: this.versions.ofNewCluster() }, deadline),
       startMs,
     });
     if (this.#failure !== null) start.fail(this.#failure);
@@ -190,6 +194,7 @@ export class NodeController implements Controller, RaftHost {
     await start.finished();
     this.#start = null;
     this.#isStarted = true;
+    this.versions.check();
   }
 
   get isClosed(): boolean {
@@ -261,11 +266,6 @@ export class NodeController implements Controller, RaftHost {
     return await this.#commands.run({ kind: "changeConfigs", changes }, deadline, validateOnly);
   }
   async changeAccess(changes: readonly AccessRecord[], deadline: Deadline): Promise<Row<null>> {
-    const older = this.#remote?.votersWithoutAccessRecords() ?? [];
-    if (older.length > 0) {
-      const message = `Cannot change users, ACLs or quotas while nodes run an older version: upgrade node ${older.join(" and node ")}`;
-      return { ok: false, error: "UNSUPPORTED_VERSION", message };
-    }
     return (await this.#commands.run({ kind: "changeAccess", changes }, deadline))[0];
   }
   async createNodeList(list: NodeListToCreate, deadline: Deadline): Promise<Row<null>> {
@@ -329,6 +329,7 @@ export class NodeController implements Controller, RaftHost {
     this.onLeaderChanged();
     this.#start?.fail(new Closed("the metadata"));
     this.#leaderTasks.close();
+    this.versions.close();
     this.#stateCheck?.close();
     this.#commands.close();
     await this.#driver.close();
@@ -418,6 +419,11 @@ export class NodeController implements Controller, RaftHost {
         log("info", "Cannot compare the metadata of the nodes. The next change starts another comparison", { cause: String(error) });
       }
     });
+  }
+
+  #connected(): void {
+    this.#commands.changed();
+    if (this.#isStarted) this.versions.check();
   }
 
   /** Notifies the startup sequence and pending commands that the metadata, the Raft leader or a connection has changed. */

@@ -1,7 +1,7 @@
 /** Settings of the controller. Some of them apply only when a new cluster is created. */
 import type { NodeId, Uuid } from "../protocol/ids.ts";
 import { defaultRaftSettings, type RaftSettings } from "../raft/mod.ts";
-import { type MetadataRules, VERSION_FEATURE, VERSION_LEVEL_MAX } from "../state/mod.ts";
+import { type MetadataRules, VERSION_LEVEL_MAX } from "../state/mod.ts";
 import { defaultRaftDriverSettings, type RaftDriverSettings } from "./quorum/raft_driver.ts";
 import { BASE_ROUND_TRIP_MAX_MS, type MeasuredRoundTrips, RoundTrips } from "../peers/mod.ts";
 
@@ -15,8 +15,12 @@ export interface ControllerSettings {
   readonly raft: RaftSettings;
   readonly driver: RaftDriverSettings;
   readonly roundTrips: MeasuredRoundTrips;
-  /** Feature levels of a new cluster. */
-  readonly features: ReadonlyMap<string, number>;
+  /** Version of the executable. */
+  readonly release: string;
+  /** Highest version level that this node supports. Only the simulator and tests lower it. */
+  readonly levelMax: number;
+  /** Time after which the version level rises, once all nodes support a higher one. -1 means never. */
+  readonly levelDelayMs: number;
   /** Number of producer ids that a node reserves at a time (KIP-730). The unused ones are lost when the node stops. */
   readonly producerIdBlock: number;
   /**
@@ -39,7 +43,9 @@ export function loneController(nodeId: NodeId, rules: MetadataRules, clusterId: 
     raft: defaultRaftSettings,
     driver: defaultRaftDriverSettings,
     roundTrips: new RoundTrips(),
-    features: new Map([[VERSION_FEATURE, VERSION_LEVEL_MAX]]),
+    release: "",
+    levelMax: VERSION_LEVEL_MAX,
+    levelDelayMs: 0,
     producerIdBlock: 1_000,
     startMs: 30_000,
     sessionMs: 1_000,

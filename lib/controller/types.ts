@@ -18,6 +18,7 @@ import type {
 import type { AccessRecord } from "../state/mod.ts";
 import type { HistogramCounts } from "../telemetry/mod.ts";
 import type { ReadLease } from "./brokers/read_lease.ts";
+import type { VersionLevels } from "./version_levels.ts";
 import type { MeasuredRoundTrips } from "../peers/mod.ts";
 import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "../state/metadata/image.ts";
 
@@ -66,6 +67,7 @@ export interface Controller {
    */
   current(deadline: Deadline): Promise<boolean>;
   readonly readLease: Pick<ReadLease, "isValid" | "confirmed" | "suspend" | "maxMs" | "expiredMs">;
+  readonly versions: Pick<VersionLevels, "levelMax" | "status" | "raise">;
   /** The round trips to the other nodes. Empty on a single node. */
   readonly roundTrips: MeasuredRoundTrips;
   /** Calls `listener` after each applied entry, before the promise of its proposal resolves. */

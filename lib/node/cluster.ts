@@ -4,10 +4,12 @@ import type { BrokerSettings, ClusterAddresses } from "../config/mod.ts";
 import {
   DiskStalls,
   Isolation,
+  type LevelSettings,
   type Membership,
   type NodeController,
   RaftPeers,
   randomUuid,
+  releaseOf,
   RemoteCommands,
   sameVoters,
 } from "../controller/mod.ts";
@@ -61,6 +63,7 @@ export interface ClusterLinksOptions {
   /** Called if another node shows during the start that the data directory is an old copy. */
   readonly onOutdated: (error: OutdatedDirectory) => void;
   readonly tuning: Partial<SenderSettings>;
+  readonly levels: LevelSettings;
 }
 
 /** The modules that communicate with other nodes. They connect when `network` starts. */
@@ -80,7 +83,7 @@ export class ClusterLinks {
   readonly outgoing: OutgoingRequests;
   #controller: NodeController | null = null;
 
-  constructor({ io, settings, storage, cluster, security, clusterId, onOutdated, tuning }: ClusterLinksOptions) {
+  constructor({ io, settings, storage, cluster, security, clusterId, onOutdated, tuning, levels }: ClusterLinksOptions) {
     const controller = () => this.#controller;
     this.disk = new OutdatedCheck(io, storage, controller, onOutdated);
     const local = {
@@ -91,6 +94,7 @@ export class ClusterLinks {
         const current = this.#controller?.image.clusterId ?? ZERO_UUID;
         return current === ZERO_UUID ? clusterId : current;
       },
+      release: () => releaseOf(levels, this.#controller?.image ?? null),
       probeDisk: (done: () => void) => storage.probe(done),
     };
     const network = this.network = peerNetwork(io, local, cluster, settings);

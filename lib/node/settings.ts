@@ -4,8 +4,10 @@ import type { BrokerLimits } from "../broker/mod.ts";
 import type { BrokerSettings, ClusterAddresses, NodeSettings } from "../config/mod.ts";
 import { type ControllerSettings, loneController, metadataRules, type RaftDriverSettings, raftSettingsFor } from "../controller/mod.ts";
 import type { RoundTrips } from "../peers/mod.ts";
+import { VERSION_LEVEL_MAX } from "../state/mod.ts";
 import { DEFAULT_STORAGE_SETTINGS, MEMORY_STORAGE_SETTINGS, type StorageSettings } from "../storage/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
+import { VERSION } from "../version.ts";
 
 export function storageSettings(settings: BrokerSettings, inMemory: boolean): StorageSettings {
   return {
@@ -32,6 +34,10 @@ export function storageSettings(settings: BrokerSettings, inMemory: boolean): St
 
 /** Overrides for the Raft settings that users cannot change. */
 export type RaftTuning = Partial<RaftDriverSettings>;
+
+export const levelSettings = ({ versionLevelDelayMs }: BrokerSettings, levelMax = VERSION_LEVEL_MAX) => (
+  { release: VERSION, levelMax, levelDelayMs: Math.min(toNumberOrInfinity(versionLevelDelayMs), Number.MAX_SAFE_INTEGER) }
+);
 
 /** Builds the controller's settings from the broker's settings. `cluster` and `roundTrips` are null for a single node. */
 export function controllerSettings(

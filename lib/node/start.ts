@@ -57,7 +57,7 @@ import { openOrRepair, OutdatedDirectory } from "./repair.ts";
 import { START_MS, StartAttempt } from "./start_attempt.ts";
 import { type BoundListener, type NodeParts, stopNode } from "./stop.ts";
 import { NodeTls } from "./tls.ts";
-import { CLUSTER_LIMITS, controllerSettings, kafkaLimits, type RaftTuning, storageSettings } from "./settings.ts";
+import { CLUSTER_LIMITS, controllerSettings, kafkaLimits, levelSettings, type RaftTuning, storageSettings } from "./settings.ts";
 import { type MetadataRules, topicNameProblem } from "../state/mod.ts";
 import {
   type DirectoryRepair,
@@ -98,6 +98,8 @@ export interface NodeTuning {
   readonly limits?: Partial<BrokerLimits>;
   readonly replication?: Partial<SenderSettings>;
   readonly raft?: RaftTuning;
+  /** Makes the node behave like an older version that supports only this version level. */
+  readonly levelMax?: number;
 }
 
 export interface BootTopic {
@@ -304,6 +306,7 @@ async function connectToCluster(context: StartContext, storage: NodeStorage, fac
     clusterId: clusterId ?? storage.identity.clusterId,
     onOutdated: (error) => attempt.interrupt(error),
     tuning: tuning?.replication ?? {},
+    levels: levelSettings(settings, tuning?.levelMax),
   });
   attempt.onFailure(() => links.close());
   facts.connect(links);
@@ -317,7 +320,8 @@ async function connectToCluster(context: StartContext, storage: NodeStorage, fac
 async function startController(context: StartContext, storage: NodeStorage, links: ClusterLinks | null, topicNames: TopicNameLog) {
   const { io, config, nodeId, cluster, clusterId, directory, tuning, attempt } = context;
   const settings = controllerSettings(nodeId, config, clusterId, cluster, links?.roundTrips ?? null, tuning?.raft);
-  const controller = await attempt.unlessInterrupted(openController(io, settings, storage.raft, links));
+  const levels = levelSettings(config.values, tuning?.levelMax);
+  const controller = await attempt.unlessInterrupted(openController(io, { ...settings, ...levels }, storage.raft, links));
   links?.wait.end();
   topicNames.release((topicId) => controller.image.topicById(topicId)?.name);
   attempt.onFailure(() => controller.close());

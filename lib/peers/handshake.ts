@@ -6,8 +6,19 @@ import type { RoundTrips } from "./round_trips.ts";
 /** Name that identifies Raft connections in the handshake between nodes. */
 export const RAFT_PURPOSE = "raft";
 
+/** The executable of a node, and its part in an upgrade (decision 59). */
+export interface Release {
+  /** Version of the executable. Empty if it is too old to report one. */
+  readonly release: string;
+  /** The node's `version.level.delay.ms`. */
+  readonly levelDelayMs: number;
+  /** Versions of the protocol between nodes. The lowest one rises with the version level of the cluster. */
+  readonly minVersion: number;
+  readonly maxVersion: number;
+}
+
 /** Data with which a node introduces itself in the handshake. */
-export interface Introduction {
+export interface Introduction extends Partial<Release> {
   /** Null if the node does not belong to a cluster yet. */
   readonly clusterId: string | null;
   readonly nodeId: number;
@@ -34,6 +45,8 @@ export interface LocalNode {
   readonly voters: VoterRule;
   /** Returns null until the node belongs to a cluster. */
   clusterId(): Uuid | null;
+  /** Default: all versions of the protocol. */
+  readonly release?: () => Release;
   /** Calls `done` when the disk has completed a sync. Absent if the node has no disk. */
   readonly probeDisk?: (done: () => void) => void;
   /** Absent if the node has no usable data directory. */
@@ -84,8 +97,8 @@ export class Identity {
    * from connecting to two different clusters.
    */
   #firstClusterId: string | null = null;
-  /** The highest protocol version of each node at its latest handshake. */
-  readonly #maxVersions = new Map<number, number>();
+  /** The introduction of each node at its latest handshake. */
+  readonly #introductions = new Map<number, Introduction>();
 
   /** @param nodes returns the current list of nodes. */
   constructor(local: LocalNode, nodes: () => readonly NodeId[], roundTrips: RoundTrips) {
@@ -100,7 +113,15 @@ export class Identity {
   introduce(): Introduction {
     const { nodeId, incarnationId } = this.#local;
     const clusterId = this.#local.clusterId() ?? this.#firstClusterId;
-    return { nodeId, incarnationId, clusterId, voters: this.voters.ids, ...PEER_VERSIONS, roundTripMaxMs: this.#roundTrips.ownLimitMs };
+    return {
+      nodeId,
+      incarnationId,
+      clusterId,
+      voters: this.voters.ids,
+      ...PEER_VERSIONS,
+      ...this.#local.release?.(),
+      roundTripMaxMs: this.#roundTrips.ownLimitMs,
+    };
   }
 
   /** See `problemBetween`. */
@@ -109,15 +130,16 @@ export class Identity {
   }
 
   /** Remembers the cluster, the version and the round-trip limit of the other node. Call this after each successful handshake. */
-  accepted({ nodeId, clusterId, maxVersion, roundTripMaxMs }: Introduction): void {
-    this.#maxVersions.set(nodeId, maxVersion);
+  accepted(other: Introduction): void {
+    const { nodeId, clusterId, roundTripMaxMs } = other;
+    this.#introductions.set(nodeId, other);
     this.#firstClusterId ??= clusterId;
     this.#roundTrips.announced(nodeId, roundTripMaxMs);
   }
 
-  /** Returns the voters that did not support a version of the protocol at their latest handshake with this process. */
-  votersBefore(version: number): readonly NodeId[] {
-    return this.voters.ids.filter((id) => (this.#maxVersions.get(id) ?? version) < version);
+  /** Returns the introduction of a node at its latest handshake with this process, or null if there was none. */
+  introductionOf(node: NodeId): Introduction | null {
+    return this.#introductions.get(node) ?? null;
   }
 }
 

@@ -124,7 +124,7 @@ export class IncomingConnection implements FrameHandler {
     this.socket.write(this.#encode(Hello, 0, this.#greetingId!, { ...own, problem: null, reportedSequence }));
     // The other node sends the pings, and closes the connection if this node does not answer them. This check only detects that the other
     // node has disappeared.
-    this.socket.watch(longestPingInterval(settings, peer.purpose, this.#opened.version) * settings.missedPingsMax, 2, () => true);
+    this.socket.watch(longestPingInterval(settings, peer.purpose) * settings.missedPingsMax, 2, () => true);
   }
 
   /**

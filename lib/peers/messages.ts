@@ -55,6 +55,8 @@ const introduction = {
   maxVersion: uint16,
 };
 
+const release = { release: tagged(20, 0, string, ""), levelDelayMs: tagged(21, 0, int64, 0) };
+
 /** The sender's `peer.round.trip.max.ms`. */
 const roundTripMaxMs = tagged(2, 0, int32, BASE_ROUND_TRIP_MAX_MS);
 
@@ -80,6 +82,7 @@ export const Hello = api(
       /** WAL sequence number that the sender had when it started. */
       recoveredSequence: tagged(1, 0, int64, 0),
       roundTripMaxMs,
+      ...release,
     },
   }),
   message({
@@ -94,6 +97,7 @@ export const Hello = api(
       /** WAL sequence number that earlier processes have reported for the data directory in the request. 0 if there is none. */
       reportedSequence: tagged(0, 0, int64, 0),
       roundTripMaxMs,
+      ...release,
     },
   }),
 );

@@ -282,7 +282,7 @@ export class OutgoingConnection implements FrameHandler {
     this.problem = null;
     this.#attempts = 0;
     socket.frameBytesMax = messageBytesMax;
-    const pings = this.#pings = new PingSchedule(this.#context.settings, this.#purpose, version);
+    const pings = this.#pings = new PingSchedule(this.#context.settings, this.#purpose);
     socket.watch(pingMs, missedPingsMax, () => {
       const isDue = pings.tick(this.#pending.size > 0);
       if (!isDue) return false;

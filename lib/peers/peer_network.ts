@@ -146,6 +146,10 @@ export class PeerNetwork {
     for (const connection of this.#connections) if (connection.peerId === node) connection.pingSoon();
   }
 
+  isConnectedTo(node: NodeId): boolean {
+    return this.#connections.some((connection) => connection.peerId === node && connection.isOpen);
+  }
+
   /** Returns whether a node has stopped answering pings on any connection, or has been unreachable for longer than a reconnect takes. */
   isCutOff(node: NodeId): boolean {
     return this.#connections.some((connection) => connection.peerId === node && connection.isCutOff);

@@ -5,20 +5,17 @@
 import { RAFT_PURPOSE } from "./handshake.ts";
 import type { PeerSettings } from "./settings.ts";
 
-/** Nodes with an older version of the protocol close a connection that is silent for a few seconds. */
-const RARE_PINGS_SINCE = 2;
-
 /** Returns the longest time between two pings on a connection, in milliseconds. */
-export function longestPingInterval({ pingMs, unusedPingMs }: PeerSettings, purpose: string, version: number): number {
-  return purpose === RAFT_PURPOSE || version < RARE_PINGS_SINCE ? pingMs : unusedPingMs;
+export function longestPingInterval({ pingMs, unusedPingMs }: PeerSettings, purpose: string): number {
+  return purpose === RAFT_PURPOSE ? pingMs : unusedPingMs;
 }
 
 export class PingSchedule {
   readonly #ticksMax: number;
   #ticksSincePing = 0;
 
-  constructor(settings: PeerSettings, purpose: string, version: number) {
-    this.#ticksMax = longestPingInterval(settings, purpose, version) / settings.pingMs;
+  constructor(settings: PeerSettings, purpose: string) {
+    this.#ticksMax = longestPingInterval(settings, purpose) / settings.pingMs;
   }
 
   /** Makes the next tick send a ping. */

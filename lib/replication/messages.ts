@@ -23,8 +23,6 @@ const REPLICATE_KEY = 10_020;
 const READ_REPLICA_KEY = 10_021;
 const DIGEST_REPLICA_KEY = 10_022;
 const LOG_ENDS_KEY = 10_023;
-/** First version of the protocol between nodes that has `LogEnds`. */
-export const LOG_ENDS_SINCE = 4;
 
 export const Replicate = api(
   "PeerReplicate",
@@ -70,9 +68,6 @@ export const Replicate = api(
     },
   }),
 );
-
-/** First version of the protocol between nodes that has `ReadReplica` and `DigestReplica`. */
-export const READ_REPLICA_VERSION = 4;
 
 const range = { topicId: uuid, partition: int32, fromOffset: int64, endOffset: int64 };
 /** Why the node cannot answer, or null. The other fields are valid only without a problem. */

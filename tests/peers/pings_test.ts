@@ -93,7 +93,6 @@ test("a second node with the same id cannot replace an unused connection", () =>
   expect([connection.created, connection.isOpen, duplicate.isOpen]).toEqual([1, true, false]);
 });
 
-test("Raft connections, and connections to nodes of version 1, always send frequent pings", () => {
-  const interval = (purpose: string, version: number) => longestPingInterval(defaultPeerSettings, purpose, version);
-  expect([interval("raft", 2), interval("test", 1), interval("test", 2)]).toEqual([pingMs, pingMs, unusedPingMs]);
+test("only Raft connections always send frequent pings", () => {
+  expect(["raft", "test"].map((purpose) => longestPingInterval(defaultPeerSettings, purpose))).toEqual([pingMs, unusedPingMs]);
 });

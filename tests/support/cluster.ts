@@ -8,7 +8,7 @@ import { createCpu } from "../../lib/io/cpu.ts";
 import { type Address, createDeadlines, type Disk, type Io, IoFailed, type Net, type Socket, type Timer } from "../../lib/io/mod.ts";
 import { createMemoryDisk, createMemoryIo, type MemoryDisk } from "../../lib/io/memory/mod.ts";
 import { createRealNet } from "../../lib/io/real/net.ts";
-import { type BootTopic, type RunningNode, startNode } from "../../lib/node/mod.ts";
+import { type BootTopic, type NodeTuning, type RunningNode, startNode } from "../../lib/node/mod.ts";
 import type { MetadataImage } from "../../lib/state/mod.ts";
 import type { LogRing } from "../../lib/telemetry/mod.ts";
 import { copyFolder } from "./files.ts";
@@ -30,6 +30,8 @@ export interface ClusterOptions {
   readonly topics?: readonly BootTopic[];
   /** Returns the log lines that the HTTP API of a node shows. */
   readonly logsOf?: (id: number) => LogRing | null;
+  /** Returns the internal settings of a node. Called at each of its starts. */
+  readonly tuningOf?: (id: number) => NodeTuning;
 }
 
 /** A node that runs, or that can be started again with the data on its disk. */
@@ -48,6 +50,7 @@ export class TestCluster implements AsyncDisposable {
   readonly #members = new Map<number, Member>();
   readonly #settings: Readonly<Record<string, string>>;
   readonly #topics: readonly BootTopic[];
+  readonly #tuningOf: (id: number) => NodeTuning;
   readonly #logsOf: (id: number) => LogRing | null;
   /** Ports on which the nodes listen for each other, by host name. */
   readonly #peerPorts = new Map<string, number>();
@@ -55,8 +58,9 @@ export class TestCluster implements AsyncDisposable {
   readonly failures: string[] = [];
   #onFailure: (message: string) => void = () => {};
 
-  private constructor({ nodes = 3, settings = {}, topics = [], logsOf = () => null }: ClusterOptions) {
+  private constructor({ nodes = 3, settings = {}, topics = [], logsOf = () => null, tuningOf = () => ({}) }: ClusterOptions) {
     this.#logsOf = logsOf;
+    this.#tuningOf = tuningOf;
     this.#topics = topics;
     this.#settings = settings;
     for (let id = 1; id <= nodes; id++) {
@@ -129,6 +133,7 @@ export class TestCluster implements AsyncDisposable {
       inMemory: true,
       topics: this.#topics,
       logs: this.#logsOf(id),
+      tuning: this.#tuningOf(id),
     });
     member.address = running.listeners[0]!.bound;
     return member.running = running;

@@ -190,7 +190,21 @@ export const MODULES: Readonly<Record<string, Module>> = {
   invariant: { imports: {} },
   node: {
     imports: Object.fromEntries(
-      ["admin", "broker", "config", "controller", "coordinator", "io", "peers", "protocol", "replication", "state", "storage", "telemetry"]
+      [
+        "admin",
+        "broker",
+        "config",
+        "controller",
+        "coordinator",
+        "io",
+        "peers",
+        "protocol",
+        "replication",
+        "state",
+        "storage",
+        "telemetry",
+        "version",
+      ]
         .map(
           (name) => [name, "creates all parts of a broker"],
         ),

@@ -8,7 +8,15 @@
  * Source: KIP-35, KIP-511, KIP-584.
  */
 import { advertisedVersions, ApiVersions, type ApiVersionsRequest, type ApiVersionsResponse, errorCode } from "../../protocol/mod.ts";
-import { FEATURE_LEVELS, featureLevels, type MetadataImage } from "../../state/mod.ts";
+import {
+  FEATURE_LEVELS,
+  featureLevels,
+  type MetadataImage,
+  VERSION_FEATURE,
+  VERSION_LEVEL_MAX,
+  VERSION_LEVELS,
+  versionLevel,
+} from "../../state/mod.ts";
 import { anyone } from "../access/rules.ts";
 import { type AnyHandler, type Handler, handler } from "../handler.ts";
 
@@ -49,13 +57,17 @@ export function apiVersions(handlers: () => readonly AnyHandler[]): Handler<ApiV
 
 function features(image: MetadataImage, apiVersion: number) {
   const finalizedFeatures = [];
-  for (const [name, level] of featureLevels(image)) {
+  for (const [name, level] of [...featureLevels(image), [VERSION_FEATURE, versionLevel(image)] as const]) {
     // Leaves out disabled features, which have level 0.
     if (level > 0) finalizedFeatures.push({ name, maxVersionLevel: level, minVersionLevel: level });
   }
-  // Clients that use v3 reject features with the minimum level 0 (KIP-1022). All features have it, so these clients get an empty list.
+  // Clients that use v3 reject features with the minimum level 0 (KIP-1022). All of Kafka's features have it, and these clients get an empty list.
   const supportedFeatures = apiVersion >= LEVEL_0_SINCE ? SUPPORTED_FEATURES : [];
   return { supportedFeatures, finalizedFeatures, finalizedFeaturesEpoch: image.index };
 }
 
-const SUPPORTED_FEATURES = Array.from(FEATURE_LEVELS, ([name, maxVersion]) => ({ name, minVersion: 0, maxVersion }));
+const SUPPORTED_FEATURES = [...Array.from(FEATURE_LEVELS, ([name, maxVersion]) => ({ name, minVersion: 0, maxVersion })), {
+  name: VERSION_FEATURE,
+  minVersion: VERSION_LEVELS.first,
+  maxVersion: VERSION_LEVEL_MAX,
+}];

@@ -9,9 +9,6 @@ import { Facts } from "./messages.ts";
 /** The facts of a node with the version of its program, or the reason why they are missing. */
 export type FactsAnswer = { readonly version: string; readonly json: string } | { readonly failure: string };
 
-/** First version of the protocol between nodes that has the request. */
-const FACTS_SINCE = 4;
-
 export class FactExchange {
   readonly #io: Io;
   readonly #connections: ReadonlyMap<number, OutgoingConnection>;
@@ -39,7 +36,6 @@ export class FactExchange {
     const { host, port } = connection.address;
     const failed = (why: string) => ({ failure: `${host}:${port}: ${why}` });
     if (!connection.isOpen) return failed(connection.problem ?? "not connected yet");
-    if (connection.version < FACTS_SINCE) return { version: "unknown (older)", json: "" };
     try {
       return await this.#io.deadlines.call<FactsAnswer>(deadline, `node ${node}`, (resolver) => {
         connection.request(

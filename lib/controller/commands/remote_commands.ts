@@ -30,8 +30,6 @@ export interface CommandExecutor {
 }
 
 const PURPOSE = "commands";
-/** First version of the protocol between nodes whose nodes can apply the records of users, ACLs and quotas. */
-const ACCESS_RECORDS_SINCE = 5;
 /** Longest timeout that fits into the int32 field of a forwarded command. A longer configured timeout is reduced to this value. */
 const BUDGET_MS_MAX = 2 ** 31 - 1;
 /** Space in a message for the header and for all fields except the command or the reply. */
@@ -95,9 +93,8 @@ export class RemoteCommands implements PurposeHandler {
     });
   }
 
-  /** Returns the voters that are known to be too old for the records of users, ACLs and quotas. Such a record would stop them. */
-  votersWithoutAccessRecords(): readonly NodeId[] {
-    return this.#network.context.identity.votersBefore(ACCESS_RECORDS_SINCE);
+  get network(): PeerNetwork {
+    return this.#network;
   }
 
   /** Returns the state of the Raft group as its leader knows it. @throws {NotController} @throws {DeadlineExceeded} */

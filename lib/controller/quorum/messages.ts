@@ -54,9 +54,6 @@ export const SnapshotChunk = api(
   }),
 );
 
-/** First version in which nodes send `WalProgress`. */
-export const WAL_PROGRESS_SINCE = 4;
-
 /** Reports that the sender has synced all WAL frames below `sequence`. Precedes Raft messages and pings, and has no response. */
 export const WalProgress = message({ name: "PeerWalProgress", apiKey: 10_011, versions, flexible: 0, fields: { sequence: int64 } });
 

@@ -2,7 +2,7 @@
 import { type NodeId, Writer } from "../../protocol/mod.ts";
 import type { Message } from "../../raft/types.ts";
 import { type IncomingConnection, type OutgoingConnection, type PeerContext, type PeerNetwork, RAFT_PURPOSE } from "../../peers/mod.ts";
-import { WAL_PROGRESS_SINCE, WalProgress } from "./messages.ts";
+import { WalProgress } from "./messages.ts";
 import { encodeRaft, frameOf, type RaftMessage } from "./raft_codec.ts";
 import { SendQueue } from "./send_queue.ts";
 import { SnapshotReceiver, SnapshotSender } from "./snapshot_transfer.ts";
@@ -92,7 +92,7 @@ export class RaftPeer {
   #progressFrames(): readonly Uint8Array[] {
     const sequence = this.#context.identity.disk?.sequence() ?? 0;
     const { version } = this.connection;
-    if (sequence <= this.#reportedSequence || version < WAL_PROGRESS_SINCE) return [];
+    if (sequence <= this.#reportedSequence) return [];
     this.#reportedSequence = sequence;
     return [frameOf(WalProgress, { sequence }, version, this.#writer)];
   }

@@ -6,7 +6,7 @@ import type { OutgoingConnection } from "../../peers/mod.ts";
 import { type Deadline, DeadlineExceeded, InvariantBroken, type Io } from "../../io/mod.ts";
 import type { Draft, Infer, NodeId, TopicIdPartition } from "../../protocol/mod.ts";
 import type { LogDigest, PartitionLog, ReplicaCopy } from "../../storage/types.ts";
-import { DigestReplica, READ_REPLICA_VERSION, ReadReplica } from "../messages.ts";
+import { DigestReplica, ReadReplica } from "../messages.ts";
 
 /** Timeout of a request for a copy. The node then asks the next replica. */
 const COPY_MS = 10_000;
@@ -64,7 +64,6 @@ export class RemoteReplicas {
   ): Promise<Response | string> {
     const connection = this.#nodes.get(node)?.connection;
     if (connection?.isOpen !== true) return "it is not reachable";
-    if (connection.version < READ_REPLICA_VERSION) return "it needs an upgrade";
     const response = new Promise<Response | string>((resolve) => send(connection, resolve, () => resolve("the connection to it was lost")));
     try {
       return await this.#io.deadlines.guard(deadline, `node ${node}`, response);

@@ -9,7 +9,7 @@ import { CorruptLog, OffsetOutOfRange, RecordsUnavailable } from "../../storage/
 import type { LogRead } from "../../storage/types.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { FollowerProgress } from "./follower_progress.ts";
-import { COPY_RESULTS, type CopyResult, LOG_ENDS_SINCE, Replicate } from "../messages.ts";
+import { COPY_RESULTS, type CopyResult, Replicate } from "../messages.ts";
 import type { LocalPartition } from "../partition/partition.ts";
 import { outOfSyncEpochOf } from "../partition/tombstone_retention.ts";
 import { SlowFollowerCheck, type SlowFollowerEvents, type SlowFollowerSettings } from "./slow_follower_check.ts";
@@ -147,7 +147,7 @@ export class FollowerSender {
   /** Lets the comparison of logs use the connection. See `ComparedNode`. */
   whileConnected(use: (connection: OutgoingConnection) => void): { cancel(): void } {
     const connection = this.#connection;
-    this.#onConnected = () => void (connection.version >= LOG_ENDS_SINCE && use(connection));
+    this.#onConnected = () => use(connection);
     if (connection.isOpen) this.#onConnected();
     return { cancel: () => void (this.#onConnected = null) };
   }

@@ -7,7 +7,7 @@ import { RoundTrips } from "../../peers/mod.ts";
 import { EXIT_SOFTWARE, type Io } from "../../io/mod.ts";
 import { type NodeId, nodeId } from "../../protocol/mod.ts";
 import type { Entry, Raft, SnapshotMeta } from "../../raft/mod.ts";
-import { type MetadataRules, snapshotHash } from "../../state/mod.ts";
+import { type MetadataRules, snapshotHash, VERSION_LEVEL_MAX } from "../../state/mod.ts";
 import { openStorage, type RaftStore, type StorageSettings } from "../../storage/mod.ts";
 import { PageCacheDisk } from "../disk/disk.ts";
 import { formatRecordId } from "../disk/types.ts";
@@ -127,7 +127,9 @@ class MetadataMember implements Member {
       rules: RULES,
       raft: knobs.raft,
       driver: knobs.driver,
-      features: new Map<string, number>(),
+      release: "",
+      levelMax: VERSION_LEVEL_MAX,
+      levelDelayMs: 0,
       producerIdBlock: 10,
       startMs: START_MS,
       roundTrips: new RoundTrips(),

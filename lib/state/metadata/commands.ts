@@ -153,6 +153,8 @@ type Command =
   | { readonly kind: "changeAccess"; readonly changes: readonly AccessRecord[] }
   | { readonly kind: "reserveProducerIds"; readonly count: number }
   | { readonly kind: "setFeature"; readonly feature: string; readonly level: number }
+  /** Does nothing if the cluster has this level or a higher one. The sender has checked that all nodes support the level. */
+  | { readonly kind: "raiseVersionLevel"; readonly level: number }
   | { readonly kind: "checkState" }
   | { readonly kind: "reportState"; readonly id: NodeId; readonly index: number; readonly checksum: number };
 
@@ -182,6 +184,7 @@ export interface MetadataReplies {
   /** The first id of the reserved block. */
   reserveProducerIds: ProducerId;
   setFeature: null;
+  raiseVersionLevel: null;
   checkState: null;
   reportState: null;
 }

@@ -7,13 +7,15 @@ import type { NodeId } from "../../protocol/ids.ts";
 import { isActive } from "./decide_brokers.ts";
 import { topicWithReplicaOn } from "./decide_nodes.ts";
 import type { PartitionImage, TopicImage } from "./image.ts";
-import type { MetadataRecord } from "./records.ts";
+import { levelOfRecord, type MetadataRecord } from "./records.ts";
 import type { MetadataState } from "./state.ts";
+import { VERSION_FEATURE, versionLevel } from "./version_level.ts";
 
 type IsActive = (id: NodeId) => boolean;
 
 /** Checks the records of one decision against the state before them. @throws {InvariantBroken} */
 export function checkDecision(state: MetadataState, records: readonly MetadataRecord[]): void {
+  checkVersionLevel(versionLevel(state), records);
   const fenced = new Map<NodeId, boolean>();
   for (const record of records) {
     if (record.type === "nodeRemoved") invariant(topicWithReplicaOn(state, record.id) === null, "a removed node has no replicas");
@@ -47,6 +49,16 @@ export function checkDecision(state: MetadataState, records: readonly MetadataRe
   if (![...fenced.values()].includes(true)) return;
   for (const topic of state.topics.values()) {
     for (const partition of topic.partitions) if (!replaced.has(partition)) check(topic, partition, partition);
+  }
+}
+
+function checkVersionLevel(level: number, records: readonly MetadataRecord[]): void {
+  for (const record of records) {
+    if (record.type === "featureSet" && record.feature === VERSION_FEATURE) {
+      invariant(record.level >= level, "the version level never decreases");
+      level = record.level;
+    }
+    if (levelOfRecord(record) > level) broken(`no record is above the version level, but "${record.type}" is written at level ${level}`);
   }
 }
 

@@ -14,6 +14,7 @@ import { handOverPartitions } from "./full_disk.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataRules } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
+import { VERSION_FEATURE, versionLevel } from "./version_level.ts";
 
 type CommandOf<Kind extends MetadataCommand["kind"]> = Extract<MetadataCommand, { readonly kind: Kind }>;
 type DecisionOf<Kind extends MetadataCommand["kind"]> = Decision<MetadataRecord, MetadataReplies[Kind]>;
@@ -71,6 +72,8 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
         return reserveProducerIds(state.nextProducerId, command.count);
       case "setFeature":
         return { records: [{ type: "featureSet", feature: command.feature, level: command.level }], reply: null };
+      case "raiseVersionLevel":
+        return raiseVersionLevel(state, command.level);
       case "checkState":
         return { records: [{ type: "stateCheckRequested" }], reply: null };
       case "reportState":
@@ -100,6 +103,10 @@ function createCluster(state: MetadataState, { clusterId, features }: CommandOf<
   if (state.clusterId !== ZERO_UUID) return { records: [], reply: state.clusterId };
   const levels = [...features].map(([feature, level]): MetadataRecord => ({ type: "featureSet", feature, level }));
   return { records: [{ type: "clusterCreated", clusterId }, ...levels], reply: clusterId };
+}
+
+function raiseVersionLevel(state: MetadataState, level: number): DecisionOf<"raiseVersionLevel"> {
+  return { records: level > versionLevel(state) ? [{ type: "featureSet", feature: VERSION_FEATURE, level }] : [], reply: null };
 }
 
 function reserveProducerIds(first: ProducerId, count: number): DecisionOf<"reserveProducerIds"> {

@@ -8,7 +8,7 @@ export { FEATURE_LEVELS, featureLevel, featureLevels } from "./features.ts";
 export type * from "./image.ts";
 export { MetadataMachine } from "./machine.ts";
 export { isMoving, isUnderReplicated, mayEndMove, newReplicas, originalReplicas, targetReplicas } from "./moves.ts";
-export { decodeRecords, encodeRecords, type MetadataRecord, UnreadableMetadata } from "./records.ts";
+export { decodeRecords, encodeRecords, levelOfRecord, type MetadataRecord, UnreadableMetadata } from "./records.ts";
 export { type MetadataRules, PARTITIONS_PER_REQUEST_MAX } from "./rules.ts";
 export { rescueRecords } from "./rescue.ts";
 export { stateChecksum } from "./checksum.ts";

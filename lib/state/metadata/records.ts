@@ -25,6 +25,7 @@ import {
 import { type AccessRecord, QUOTA_KEYS, SCRAM_MECHANISMS } from "../access/types.ts";
 import type { BrokerImage, ConfigResourceType, EndpointImage, NodeImage, PartitionImage, TopicImage } from "./image.ts";
 import * as schema from "./schemas.ts";
+import { levelOfRecordId, VERSION_FEATURE, VERSION_LEVEL_MAX, VERSION_LEVELS } from "./version_level.ts";
 
 export type MetadataRecord =
   | AccessRecord
@@ -269,13 +270,36 @@ const codecs: Readonly<Record<MetadataRecord["type"], Codec>> = {
   ),
 };
 
-const byId: ReadonlyMap<number, Codec> = new Map(Object.values(codecs).map((each) => [each.id, each]));
+/** Levels above the first have their own record type. A version that lacks the level thus stops here, before it misreads later records. */
+const levelCodec = codec<"featureSet", Infer<typeof schema.versionLevelSet>, Draft<typeof schema.versionLevelSet>>(
+  23,
+  schema.versionLevelSet,
+  ({ level }) => ({ level }),
+  ({ level }) => {
+    if (level < VERSION_LEVELS.first || level > VERSION_LEVEL_MAX) throw newer(`version level ${level}`);
+    return { type: "featureSet", feature: VERSION_FEATURE, level };
+  },
+);
+
+const byId: ReadonlyMap<number, Codec> = new Map([...Object.values(codecs), levelCodec].map((each) => [each.id, each]));
+
+function codecOf(record: MetadataRecord): Codec {
+  const raisesLevel = record.type === "featureSet" && record.feature === VERSION_FEATURE && record.level > VERSION_LEVELS.first;
+  return raisesLevel ? levelCodec : codecs[record.type];
+}
+
+/** Returns the lowest version level at which a record may be written. Add a rule here for each new field of an existing record type. */
+export function levelOfRecord(record: MetadataRecord): number {
+  const partitions = record.type === "topicCreated" ? record.topic.partitions : "partitions" in record ? record.partitions : [];
+  const isMoving = partitions.some(({ adding, removing }) => adding !== undefined || removing !== undefined);
+  return isMoving ? VERSION_LEVELS.elastic : levelOfRecordId(codecOf(record).id);
+}
 
 /** Encodes the records of one request as a Raft entry. */
 export function encodeRecords(records: readonly MetadataRecord[]): Uint8Array {
   const bodies = new Writer(BODY_BYTES);
   const rows = records.map((record) => {
-    const { id, version, write } = codecs[record.type];
+    const { id, version, write } = codecOf(record);
     write(record, bodies);
     return { type: id, version, required: true, body: bodies.finishJoined() };
   });

@@ -101,6 +101,8 @@ export const stateReported = message({ name: "StateReported", ...stored, fields:
 
 export const featureSet = message({ name: "FeatureSet", ...stored, fields: { feature: string, level: int16 } });
 
+export const versionLevelSet = message({ name: "VersionLevelSet", ...stored, fields: { level: int16 } });
+
 export const aclChanged = message({
   name: "AclChanged",
   ...stored,

@@ -15,8 +15,23 @@ export const VERSION_LEVELS = {
   elastic: 2,
 } as const;
 
+/** What each level permits, starting with level 1. Never change the row of a released level: add a level instead. */
+const LEVELS = [
+  { lastRecordId: 16, peerVersion: 5 },
+  { lastRecordId: 24, peerVersion: 6 },
+] as const;
+
 /** The highest level that this version supports. */
-export const VERSION_LEVEL_MAX: number = VERSION_LEVELS.elastic;
+export const VERSION_LEVEL_MAX: number = LEVELS.length;
+
+/** Returns the version of the protocol between nodes that all nodes of a cluster with this level must support. */
+export const peerVersionOf = (level: number): number => LEVELS[level - 1]!.peerVersion;
+
+/** Returns the highest level that a node supports, given its highest version of the protocol between nodes. */
+export const levelOfPeerVersion = (version: number): number => LEVELS.findLastIndex(({ peerVersion }) => peerVersion <= version) + 1;
+
+/** Returns the first level that has the record type with this number on disk. Infinity if no level has it. */
+export const levelOfRecordId = (id: number): number => LEVELS.findIndex(({ lastRecordId }) => id <= lastRecordId) + 1 || Infinity;
 
 type Features = Pick<MetadataImage, "features">;
 

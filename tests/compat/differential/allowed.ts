@@ -33,6 +33,7 @@ export const ALLOWED: readonly Allowed[] = [
     reason: `not supported: ${feature}`,
   })),
   { where: /^ApiVersions .* (supported|finalized)Features \S+$/, barnabas: ABSENT, reason: GROUPS },
+  { where: /^ApiVersions .* (supported|finalized)Features .*barnabas\.version$/, reason: "docs/decisions/59_version_level.md" },
   {
     where: /^FindCoordinator .*: share/,
     reason: "share groups are not supported",

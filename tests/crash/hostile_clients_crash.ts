@@ -38,6 +38,7 @@ const seed = Number(process.env["HOSTILE_SEED"] ?? 1);
 let directory: string;
 let node: Running;
 let honest: HonestClient;
+let startedAt: number;
 const io = createRealIo({
   onFatal: (_code, why) => {
     throw new Error(why);
@@ -45,6 +46,7 @@ const io = createRealIo({
 });
 
 beforeEach(async () => {
+  startedAt = performance.now();
   directory = ownFolder("barnabas-hostile-");
   const settings = [
     "max.connection.creation.rate=100000",
@@ -68,7 +70,8 @@ afterEach(async () => {
     expect(await residentBytesMax()).toBeLessThan(RESIDENT_BYTES_MAX);
     const lines = (await node.said()).split("\n").filter((line) => line !== "");
     expect(lines.filter((line) => line.includes(`"error"`) || line.includes("bug"))).toEqual([]);
-    expect(lines.length).toBeLessThan(100);
+    // The node limits its lines in each period of 10 seconds, and a busy machine needs more periods than the usual two.
+    expect(lines.length).toBeLessThan(50 * Math.max(2, Math.ceil((performance.now() - startedAt) / 10_000)));
     for (const line of lines) {
       if (line.includes(`"kind"`) && !line.includes("Suppressed repeated")) expect(line).toContain(`"peer":"127.0.0.1:`);
     }

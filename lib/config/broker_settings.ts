@@ -24,6 +24,7 @@ import { quotaSettings } from "./security/quota_settings.ts";
 import type { Setting } from "./setting.ts";
 
 const HOUR = 3_600_000;
+const RACK_AWARE = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 const live = { live: true };
 const own = { own: true } as const;
 const bounded = { kafka: "has no limit by default (2147483647)" };
@@ -70,7 +71,16 @@ const identity = [
     "How long all nodes must have run a newer version before the version level rises. Until then, nodes can go back. The longest value of any node counts; -1 means never",
     own,
   ),
-  text("broker.rack", "", "Rack of this broker. Clients use it to read from the nearest replica"),
+  text("broker.rack", "", "Rack of this broker. Consumers with the same client.rack read from its replicas"),
+  text(
+    "replica.selector.class",
+    RACK_AWARE,
+    "By default, consumers read from an in-sync replica in their rack. If empty, they read from the leader",
+    {
+      oneOf: [RACK_AWARE, ""],
+      kafka: "is empty by default, and takes any Java class",
+    },
+  ),
   text("log.dirs", "./data", "The data directory; exactly one", {
     flag: "data",
     form: { accepted: "the path of one directory" },

@@ -64,6 +64,8 @@ export const Replicate = api(
         result: int8,
         endOffset: int64,
         epoch: int32,
+        /** Whether consumers read from the follower, so that it needs each new high watermark at once. */
+        hasConsumers: tagged(0, 6, bool, false),
       }),
     },
   }),

@@ -130,8 +130,8 @@ export class Replicator implements ReplicationListener {
     this.committed();
   }
 
-  committed(): void {
-    for (const sender of this.#senders.values()) sender.committed();
+  committed(partition?: LocalPartition): void {
+    for (const sender of this.#senders.values()) sender.committed(partition);
   }
 
   /** Returns how far each connected follower is behind. */

@@ -2,7 +2,7 @@
 import type { Deadline } from "../io/deadline.ts";
 import type { BufferRef } from "../io/buffers.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
-import type { Uuid } from "../protocol/ids.ts";
+import type { NodeId, Uuid } from "../protocol/ids.ts";
 import type { Int64 } from "../protocol/int64.ts";
 import type { ValidationBudget } from "../protocol/mod.ts";
 import type { AbortedTransaction, ActiveProducer, EpochEnd, LogRead, TimestampOffset, TransactionMarker } from "../storage/types.ts";
@@ -92,6 +92,12 @@ export interface Partition {
    * may lag behind, and it cannot tell whether that leader still leads.
    */
   readonly isReadableFollower: boolean;
+  /** Whether this node is a readable follower and in sync, so that consumers in its rack may read from it (KIP-392). */
+  readonly servesConsumers: boolean;
+  /** Returns the in-sync followers that have reported the records below `offset`. Empty on a follower, and for a compacted log. */
+  followersWith(offset: number): readonly NodeId[];
+  /** Call this when a consumer reads from this follower. For some time, the leader then sends each new high watermark at once. */
+  consumerFetched(): void;
   readonly highWatermark: number;
   /**
    * False on a new leader until it knows which records of earlier leaders are committed. Until then, its high watermark may be too low
@@ -143,7 +149,7 @@ export interface Partition {
    * Returns an error if the request's leader epoch is not the current one (KIP-320), this broker is not the leader, or the log is offline.
    * Pass -1 to skip the epoch check.
    */
-  checkEpoch(currentLeaderEpoch: number): KafkaErrorName | null;
+  checkEpoch(currentLeaderEpoch: number, allowsFollower?: boolean): KafkaErrorName | null;
   epochEnd(leaderEpoch: number): EpochEnd;
   epochAt(offset: number): number;
   findTimestamp(timestamp: Int64, deadline: Deadline): Promise<TimestampOffset | null>;

@@ -30,6 +30,8 @@ export interface ClusterOptions {
   readonly topics?: readonly BootTopic[];
   /** Returns the log lines that the HTTP API of a node shows. */
   readonly logsOf?: (id: number) => LogRing | null;
+  /** Returns further settings of one node. */
+  readonly settingsOf?: (id: number) => Readonly<Record<string, string>>;
   /** Returns the internal settings of a node. Called at each of its starts. */
   readonly tuningOf?: (id: number) => NodeTuning;
 }
@@ -50,6 +52,7 @@ export class TestCluster implements AsyncDisposable {
   readonly #members = new Map<number, Member>();
   readonly #settings: Readonly<Record<string, string>>;
   readonly #topics: readonly BootTopic[];
+  readonly #settingsOf: NonNullable<ClusterOptions["settingsOf"]>;
   readonly #tuningOf: (id: number) => NodeTuning;
   readonly #logsOf: (id: number) => LogRing | null;
   /** Ports on which the nodes listen for each other, by host name. */
@@ -58,8 +61,11 @@ export class TestCluster implements AsyncDisposable {
   readonly failures: string[] = [];
   #onFailure: (message: string) => void = () => {};
 
-  private constructor({ nodes = 3, settings = {}, topics = [], logsOf = () => null, tuningOf = () => ({}) }: ClusterOptions) {
+  private constructor(
+    { nodes = 3, settings = {}, topics = [], logsOf = () => null, settingsOf = () => ({}), tuningOf = () => ({}) }: ClusterOptions,
+  ) {
     this.#logsOf = logsOf;
+    this.#settingsOf = settingsOf;
     this.#tuningOf = tuningOf;
     this.#topics = topics;
     this.#settings = settings;
@@ -120,7 +126,7 @@ export class TestCluster implements AsyncDisposable {
       ["controller.quorum.voters", this.ids.map((voter) => `${voter}@${hostOf(voter)}:${PEER_PORT}`).join(",")],
       ["listeners", `${host}:${port}`],
       ["admin.listener", "none"],
-      ...Object.entries({ ...this.#settings, ...settings }),
+      ...Object.entries({ ...this.#settings, ...this.#settingsOf(id), ...settings }),
     ]);
     const { given, errors } = loadSettings({ flags });
     if (errors.length > 0) throw new Error(errors.join("; "));

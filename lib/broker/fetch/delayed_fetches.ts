@@ -9,6 +9,7 @@ import type { FetchTarget } from "./fetch_session.ts";
 export interface WatchedPartition {
   readonly partition: Partition;
   readonly target: Pick<FetchTarget, "fetchOffset" | "maxBytes" | "currentLeaderEpoch">;
+  readonly allowsFollower?: boolean;
   /** Value of `partition.readableBytes()` before the fetch's first read. Any growth since then counts towards `min_bytes`. */
   readonly readableBytesBefore: number;
 }
@@ -78,13 +79,14 @@ class DelayedFetch {
 
   begin(deadlines: Deadlines, partitions: readonly WatchedPartition[], reader: Reader, deadline: Deadline): void {
     if (this.#done) return;
-    for (const { partition, target, readableBytesBefore } of partitions) {
+    for (const watched of partitions) {
+      const { partition, target, readableBytesBefore } = watched;
       let counted = readableBytesBefore;
       const check = () => {
         const readable = partition.readableBytes(reader);
         this.#missingBytes -= Math.min(readable - counted, target.maxBytes);
         counted = readable;
-        if (this.#missingBytes <= 0 || mustRespond(partition, target)) this.finish();
+        if (this.#missingBytes <= 0 || mustRespond(watched)) this.finish();
       };
       // Check once now, because records may have arrived since the partition was read.
       check();
@@ -107,7 +109,7 @@ class DelayedFetch {
  * Returns true if the delayed fetch must respond at once: the partition has a new leader or epoch, was closed, or no longer contains the
  * fetch offset.
  */
-function mustRespond(partition: Partition, target: WatchedPartition["target"]): boolean {
-  return partition.checkEpoch(target.currentLeaderEpoch) !== null ||
+function mustRespond({ partition, target, allowsFollower }: WatchedPartition): boolean {
+  return partition.checkEpoch(target.currentLeaderEpoch, allowsFollower) !== null ||
     target.fetchOffset < partition.logStartOffset || target.fetchOffset > partition.logEndOffset;
 }

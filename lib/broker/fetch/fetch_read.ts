@@ -21,6 +21,8 @@ const READ_COMMITTED = 1;
 export interface FetchCandidate {
   readonly target: FetchTarget;
   readonly partition: Partition;
+  /** Whether an in-sync follower may serve the consumer, because both are in the same rack. */
+  readonly allowsFollower?: boolean;
 }
 
 /** Result for one requested partition: records or an error. */
@@ -70,19 +72,20 @@ export function errorRow(target: FetchTarget, error: KafkaErrorName): FetchRow {
 
 /** Returns a result for each partition that has an error or no new records, and null for each partition whose log must be read. */
 function rowsWithoutRecords(candidates: readonly FetchCandidate[], reader: Reader): (FetchRow | null)[] {
-  return candidates.map(({ target, partition }) => {
+  return candidates.map((candidate) => {
+    const { target, partition } = candidate;
     const { fetchOffset } = target;
-    const refused = partition.checkEpoch(target.currentLeaderEpoch);
+    const refused = partition.checkEpoch(target.currentLeaderEpoch, candidate.allowsFollower);
     if (refused !== null) return errorRow(target, refused);
     if (target.lastFetchedEpoch >= 0) {
       const end = partition.epochEnd(target.lastFetchedEpoch);
       if (end.endOffset < 0 || end.leaderEpoch < 0 || fetchOffset < partition.logStartOffset) {
         return errorRow(target, "OFFSET_OUT_OF_RANGE");
       }
-      if (end.leaderEpoch < target.lastFetchedEpoch || end.endOffset < fetchOffset) return emptyRow(target, partition, reader, end);
+      if (end.leaderEpoch < target.lastFetchedEpoch || end.endOffset < fetchOffset) return emptyRow(candidate, reader, end);
     }
     if (fetchOffset < partition.logStartOffset || fetchOffset > partition.logEndOffset) return errorRow(target, "OFFSET_OUT_OF_RANGE");
-    return wantedBytes({ target, partition }, reader) > 0 ? null : emptyRow(target, partition, reader, null);
+    return wantedBytes(candidate, reader) > 0 ? null : emptyRow(candidate, reader, null);
   });
 }
 
@@ -96,9 +99,7 @@ export const readerOf = ({ isolationLevel }: FetchRequest): Reader => isolationL
 
 /** Returns a result without records. Used when there is not enough memory to read any. */
 export function emptyResult(candidates: readonly FetchCandidate[], reader: Reader): FetchResult {
-  const rows = rowsWithoutRecords(candidates, reader).map((row, at) =>
-    row ?? emptyRow(candidates[at]!.target, candidates[at]!.partition, reader, null)
-  );
+  const rows = rowsWithoutRecords(candidates, reader).map((row, at) => row ?? emptyRow(candidates[at]!, reader, null));
   return { rows, byteLength: 0, bufferRefs: [], urgent: rows.some(isUrgent) };
 }
 
@@ -123,7 +124,7 @@ export async function readRecords(
   for (let next = 0; next < unread.length;) {
     if (left === 0 && byteLength > 0) {
       // The response is full. The next request of the fetch session reads the remaining partitions first.
-      for (const at of unread.slice(next)) rows[at] = emptyRow(candidates[at]!.target, candidates[at]!.partition, reader, null);
+      for (const at of unread.slice(next)) rows[at] = emptyRow(candidates[at]!, reader, null);
       break;
     }
     // Reads partitions concurrently only if the response has room for the maximum size of each. The result is then the same as with
@@ -132,11 +133,12 @@ export async function readRecords(
     const from = next;
     let reserved = 0;
     while (next < unread.length && reads.length < CONCURRENT_READS_MAX) {
-      const { target, partition } = candidates[unread[next]!]!;
+      const candidate = candidates[unread[next]!]!;
+      const { target } = candidate;
       const bytes = Math.min(target.maxBytes, left - reserved);
       if (reads.length > 0 && bytes < target.maxBytes) break;
       const atLeastOne = byteLength === 0 && reads.length === 0;
-      reads.push(readRow(target, partition, reader, Math.max(0, bytes), atLeastOne, bufferRefs, deadline));
+      reads.push(readRow(candidate, reader, Math.max(0, bytes), atLeastOne, bufferRefs, deadline));
       reserved += bytes;
       next++;
     }
@@ -181,15 +183,14 @@ function isUrgent(row: FetchRow): boolean {
 }
 
 async function readRow(
-  target: FetchTarget,
-  partition: Partition,
+  { target, partition, allowsFollower }: FetchCandidate,
   reader: Reader,
   maxBytes: number,
   atLeastOne: boolean,
   bufferRefs: BufferRef[],
   deadline: Deadline,
 ): Promise<FetchRow> {
-  const led = leadershipOf(partition);
+  const led = leadershipOf(partition, allowsFollower);
   try {
     const read = await partition.read({ fetchOffset: target.fetchOffset, maxBytes, atLeastOne, reader }, deadline);
     if (read.records.byteLength > 0) bufferRefs.push(read.records.bufferRef);
@@ -211,10 +212,10 @@ async function readRow(
   }
 }
 
-function emptyRow(target: FetchTarget, partition: Partition, reader: Reader, diverging: EpochEnd | null): FetchRow {
+function emptyRow({ target, partition, allowsFollower }: FetchCandidate, reader: Reader, diverging: EpochEnd | null): FetchRow {
   return {
     target,
-    led: leadershipOf(partition),
+    led: leadershipOf(partition, allowsFollower),
     error: null,
     highWatermark: partition.highWatermark,
     lastStableOffset: partition.lastStableOffset,

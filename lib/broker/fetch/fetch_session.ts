@@ -26,6 +26,8 @@ export interface FetchOutcome {
   readonly logStartOffset: number;
   readonly byteLength: number;
   readonly diverging: boolean;
+  /** The node from which the consumer should read instead (KIP-392). */
+  readonly preferredReplica?: number;
 }
 
 export interface SessionRequest {
@@ -298,7 +300,7 @@ function incremental(session: FetchSession): SessionFetch {
 function updateIfChanged(session: FetchSession, outcome: FetchOutcome): boolean {
   const cached = session.partitions.get(keyOf(outcome.target));
   if (cached === undefined) return true;
-  let hasChanged = outcome.byteLength > 0 || outcome.diverging;
+  let hasChanged = outcome.byteLength > 0 || outcome.diverging || outcome.preferredReplica !== undefined;
   if (cached.highWatermark !== outcome.highWatermark) {
     hasChanged = true;
     cached.highWatermark = outcome.highWatermark;

@@ -7,7 +7,7 @@
  * - `max_bytes` limits the response and `partition_max_bytes` each partition, but the first batch is always whole (KIP-74).
  * - Errors include the current leader (KIP-951). `lastFetchedEpoch` detects diverging logs (KIP-595).
  * - Clients cannot read as a replica: followers get their records over the connections between nodes (lib/replication).
- * Not supported: clients that choose a follower to read from (KIP-392). Racks are ignored, and responses name no preferred replica.
+ * - A consumer that names its rack reads from an in-sync replica there (KIP-392, `fetch/rack_reads.ts`).
  */
 import { type Deadline, narrow } from "../../io/mod.ts";
 import {
@@ -37,6 +37,7 @@ import {
   WITHOUT_RECORDS,
 } from "../fetch/fetch_read.ts";
 import type { FetchTarget, SessionRequest } from "../fetch/fetch_session.ts";
+import { RackReads } from "../fetch/rack_reads.ts";
 import { checkedByHandler, topicDenial } from "../access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { confirmLeadership } from "../operations/leadership.ts";
@@ -66,13 +67,18 @@ export const fetch = handler<FetchRequest, FetchResponse>({
     if (typeof fetch === "string") return response(fetch, 0, [], context);
 
     const { permitted, denied } = authorizeTargets(fetch.targets, context);
-    const { candidates, unknown } = resolve(permitted, byId, services);
+    const { candidates: local, unknown } = resolve(permitted, byId, services);
+    const racks = RackReads.of(request.rackId, context);
+    const { candidates, redirected } = racks?.route(local) ?? { candidates: local, redirected: [] };
     // As in Kafka, the client learns at once that another node leads a partition. Unknown topics do not end the wait.
-    const minBytes = unknown.some(({ error }) => error === "NOT_LEADER_OR_FOLLOWER") ? 0 : request.minBytes;
+    const minBytes = redirected.length > 0 || unknown.some(({ error }) => error === "NOT_LEADER_OR_FOLLOWER") ? 0 : request.minBytes;
     const result = candidates.length === 0 ? null : await fetchRecords(request, minBytes, candidates, context);
     const read = await confirmed(result?.rows ?? [], context);
     countFetched(read, services, context.connection);
-    const { error, sessionId, rows } = fetch.complete([...read, ...unknown, ...denied]);
+    const outcomes = racks === null
+      ? [...read, ...unknown, ...denied]
+      : [...racks.sendBack([...read, ...unknown]), ...redirected, ...denied];
+    const { error, sessionId, rows } = fetch.complete(outcomes);
     if (result !== null) { for (const bufferRef of result.bufferRefs) context.holdUntilSent(bufferRef); }
     return response(error, sessionId, rows, context);
   },
@@ -275,7 +281,7 @@ export function partitionResponse(row: FetchRow, leader: LeaderHint): PartitionR
     currentLeader: leader,
     snapshotId: NO_SNAPSHOT,
     abortedTransactions: row.abortedTransactions,
-    preferredReadReplica: -1,
+    preferredReadReplica: row.preferredReplica ?? -1,
     records: row.chunks,
   };
 }

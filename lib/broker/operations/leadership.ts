@@ -9,12 +9,19 @@ import type { RequestContext } from "../handler.ts";
 export interface Leadership {
   readonly partition: Partition;
   readonly leaderEpoch: number;
+  /** Whether an in-sync follower may serve the read, too (KIP-392). */
+  readonly allowsFollower?: boolean;
 }
 
 /** Captures the partition's current leader epoch for `confirmLeadership`. Call this before reading the partition. */
-export const leadershipOf = (partition: Partition): Leadership => ({ partition, leaderEpoch: partition.leaderEpoch });
+export const leadershipOf = (partition: Partition, allowsFollower = false): Leadership => ({
+  partition,
+  leaderEpoch: partition.leaderEpoch,
+  allowsFollower,
+});
 
-const continues = ({ partition, leaderEpoch }: Leadership): boolean => partition.isLeader && partition.leaderEpoch === leaderEpoch;
+const continues = ({ partition, leaderEpoch, allowsFollower }: Leadership): boolean =>
+  (partition.isLeader || allowsFollower === true && partition.servesConsumers) && partition.leaderEpoch === leaderEpoch;
 
 /**
  * Checks that this broker still leads the partitions that it has just read. Call this right before responding. If the broker's leader lease

@@ -224,15 +224,17 @@ export class Fetcher {
 
   #onRecords(partition: AssignedPartition, target: FetchTarget, row: Row): void {
     const { io, settings } = this.#context;
+    if (row.preferredReadReplica >= 0) {
+      // A follower that cannot serve the consumer names the leader.
+      const until = io.clock.mono() + settings.client.metadataMaxAgeMs;
+      partition.replica = row.preferredReadReplica === partition.route?.leader ? null : { node: row.preferredReadReplica, until };
+      if (!row.records?.length) return;
+    }
     partition.highWatermark = row.highWatermark;
     partition.lastStableOffset = row.lastStableOffset < 0 ? null : row.lastStableOffset;
     // A fetch is sent only for a position that is valid in the request's leader epoch.
     partition.checkedEpoch = Math.max(partition.checkedEpoch, target.leaderEpoch);
     const bytes = row.records;
-    if (row.preferredReadReplica >= 0 && row.preferredReadReplica !== partition.route?.leader) {
-      const until = io.clock.mono() + settings.client.metadataMaxAgeMs;
-      partition.replica = { node: row.preferredReadReplica, until };
-    }
     if (bytes === null || bytes.length === 0) return;
     const aborted = settings.isCommittedOnly ? new AbortedTransactions(row.abortedTransactions ?? []) : null;
     const batches = new FetchedBatches(partition, bytes, target.fetchOffset, aborted);

@@ -70,14 +70,18 @@ export class ReplicaReceiver implements PurposeHandler {
     if (apiKey !== Replicate.key) throw new DecodeError("request header", "apiKey", `${apiKey} is unknown`, 0);
     const { partitions } = decode(Replicate.request, apiVersion, body);
     const results: CopyResult[] = [];
+    const hasConsumers: boolean[] = [];
     let left = partitions.length + 1;
     const done = (): void => {
       if (--left > 0) return;
-      const rows = results.map(({ result, endOffset, epoch }) => ({ result: COPY_RESULTS.indexOf(result), endOffset, epoch }));
+      const rows = results.map(({ result, endOffset, epoch }, at) => (
+        { result: COPY_RESULTS.indexOf(result), endOffset, epoch, hasConsumers: hasConsumers[at]! }
+      ));
       connection.respond(Replicate, correlationId, { partitions: rows });
     };
     for (const [at, item] of partitions.entries()) {
       const partition = this.#replicas?.byId(item.topicId, item.partition) ?? null;
+      hasConsumers[at] = partition?.hasConsumers ?? false;
       // The registration removes an unverified log from the in-sync replicas. Only then may it be emptied, if that is necessary.
       const isBusy = partition === null || partition.isUnverified && !this.#replicas!.isRegistered;
       const copied = results[at] = isBusy ? BUSY : partition.copy(item.leaderEpoch, item.highWatermark, item, bufferRef);

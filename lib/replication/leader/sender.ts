@@ -72,6 +72,8 @@ interface Followed {
   isReading: boolean;
   /** Nothing is sent or read for the partition before this time, because the follower was busy or an error occurred. */
   retryAt: number;
+  /** Whether consumers read from the follower, according to its latest response. */
+  hasConsumers: boolean;
 }
 
 /** The part of an in-flight replication request that belongs to one partition. */
@@ -134,7 +136,7 @@ export class FollowerSender {
     this.forget(partition);
     const progress = new FollowerProgress(partition.logEndOffset);
     const { leaderEpoch } = partition;
-    const followed = { partition, leaderEpoch, progress, diskRead: null, isReading: false, retryAt: 0 };
+    const followed = { partition, leaderEpoch, progress, diskRead: null, isReading: false, retryAt: 0, hasConsumers: false };
     this.#followed.set(partition, followed);
     this.#slowCheck.watch(partition, progress);
     this.#add(followed);
@@ -174,8 +176,13 @@ export class FollowerSender {
     this.#add(followed);
   }
 
-  /** Sends the new high watermarks after a delay, unless a request with records has delivered them by then. */
-  committed(): void {
+  /**
+   * Sends the new high watermarks after a delay, unless a request with records has delivered them by then.
+   * @param partition its high watermark has advanced. It is sent at once if consumers wait for it on the follower.
+   */
+  committed(partition?: LocalPartition): void {
+    const followed = partition && this.#followed.get(partition);
+    if (followed?.hasConsumers) this.#add(followed);
     if (this.#isSharingHighWatermarks) return;
     this.#isSharingHighWatermarks = true;
     this.#io.timers.after(this.#settings.highWatermarkMs, () => {
@@ -245,7 +252,8 @@ export class FollowerSender {
             this.#diskReadsSent--;
             this.#allowRead();
           }
-          const { result = 4, endOffset = -1, epoch = -1 } = partitions[at] ?? {};
+          const { result = 4, endOffset = -1, epoch = -1, hasConsumers = false } = partitions[at] ?? {};
+          followed.hasConsumers = hasConsumers;
           this.#received(followed, rewinds, logStart, { result: COPY_RESULTS[result] ?? "failed", endOffset, epoch });
         }
         this.#schedule();

@@ -35,6 +35,9 @@ export interface ReplicationListener {
   foundLaterEpoch(partition: LocalPartition, leaderEpoch: number): void;
 }
 
+/** How long after a fetch a follower asks for prompt high watermarks. Longer than the usual `fetch.max.wait.ms`. */
+const CONSUMER_PRESENT_MS = 30_000;
+
 export class LocalPartition implements Partition {
   readonly topicId: Uuid;
   readonly topic: string;
@@ -64,6 +67,8 @@ export class LocalPartition implements Partition {
   readonly #readableBytes: ReadableBytes;
   #settings: TopicConfig;
   #isClosed = false;
+  /** Time until which this follower expects fetches of consumers. 0 if it does not. */
+  #consumersUntil = 0;
   /** Whether a callback for the next sync is registered with the log. */
   #awaitsSync = false;
   readonly #durable = (error: Error | null) => this.#synced(error);
@@ -113,6 +118,14 @@ export class LocalPartition implements Partition {
   }
   get isReadableFollower(): boolean {
     return this.#state.hasLeadersRecords && !this.#isClosed && this.#followerLog.isReadable(this.highWatermark);
+  }
+  get servesConsumers(): boolean {
+    return this.#state.isInSync && !this.isLeader && this.isReadableFollower;
+  }
+  /** Whether consumers read from this follower. */
+  get hasConsumers(): boolean {
+    if (this.#consumersUntil === 0) return false;
+    return this.#watchers.size > 0 || this.#io.clock.mono() < this.#consumersUntil;
   }
   get highWatermark(): number {
     return this.#state.highWatermark;
@@ -238,8 +251,18 @@ export class LocalPartition implements Partition {
     return this.#watchers.subscribe(changed);
   }
 
-  checkEpoch(currentLeaderEpoch: number): KafkaErrorName | null {
+  followersWith(offset: number): readonly NodeId[] {
+    if (!this.isLeader || this.#log.isCompacted) return [];
+    return this.#image.isr.filter((id) => (this.#state.followerEnd(id) ?? -1) >= offset);
+  }
+
+  consumerFetched(): void {
+    this.#consumersUntil = this.#io.clock.mono() + CONSUMER_PRESENT_MS;
+  }
+
+  checkEpoch(currentLeaderEpoch: number, allowsFollower = false): KafkaErrorName | null {
     const refused = this.#state.checkEpoch(currentLeaderEpoch);
+    if (allowsFollower && refused === "NOT_LEADER_OR_FOLLOWER" && this.servesConsumers) return null;
     if (refused !== null || !this.isDamaged) return refused;
     this.#listener?.updated(this);
     return "KAFKA_STORAGE_ERROR";

@@ -107,6 +107,9 @@ export class PartitionState {
   get isLeader(): boolean {
     return this.#isLeader;
   }
+  get isInSync(): boolean {
+    return this.#image?.isr.includes(this.#nodeId) ?? false;
+  }
   /** End of the committed records. Decreases only if this follower's log is truncated after an unclean election. */
   get highWatermark(): number {
     return this.#highWatermark;

@@ -122,6 +122,8 @@ export interface PartitionTransaction extends TopicPartition {
 
 export interface QuorumVoter {
   readonly id: number;
+  /** Id of the node's data directory. All zeros if it is unknown. */
+  readonly directoryId: string;
   readonly logEndOffset: number;
   readonly lastFetchTimestamp: number;
   readonly lastCaughtUpTimestamp: number;
@@ -217,6 +219,8 @@ export interface AdminApi extends AsyncDisposable {
   describeLogDirs(): Promise<readonly LogDir[]>;
   describeProducers(partitions: readonly TopicPartition[]): Promise<readonly PartitionOutcome<readonly ProducerState[]>[]>;
   describeQuorum(): Promise<QuorumDescription>;
+  /** Makes an observer of the metadata log a voter, or a voter an observer. Barnabas then stops choosing its voters by itself. */
+  changeVoter(id: number, isVoter: boolean): Promise<void>;
   /**
    * Lists the transactional ids of all brokers.
    * @param filter `olderThanMs` selects transactions that have been open for longer than this time.

@@ -54,6 +54,22 @@ const identity = [
     form: { accepted: "a list of ID@HOST:PORT, separated by commas" },
   }),
   text(
+    "controller.quorum.size",
+    "auto",
+    "Number of voters that the controller keeps, the same on all nodes. auto: 3, or 5 if five nodes may vote. manual: only a node that leaves changes the voters",
+    { ...live, ...own, oneOf: ["auto", "manual", "1", "3", "5", "7"] },
+  ),
+  int(
+    "controller.quorum.replace.after.ms",
+    300_000,
+    "Time after which a voter that is down loses its vote, if another node can replace it",
+    {
+      min: 1_000,
+      ...live,
+      ...own,
+    },
+  ),
+  text(
     "peer.listener",
     "",
     "Address on which this node listens for the other nodes. Default: its address in controller.quorum.voters",

@@ -17,6 +17,7 @@ import {
   type MetadataDelta,
   type MetadataImage,
   MetadataMachine,
+  type MetadataReplies,
   MetadataState,
   type NodeImage,
   type NodeListToCreate,
@@ -32,7 +33,8 @@ import type { RaftStore } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { CommandRouter } from "./commands/command_router.ts";
 import { NotController } from "./errors.ts";
-import { withJoiningVoter } from "./quorum/joining_voters.ts";
+import { quorumStatus } from "./quorum/quorum_status.ts";
+import { VoterChanges } from "./quorum/voter_changes.ts";
 import { LeaderTasks } from "./brokers/leader_tasks.ts";
 import { MetadataReads } from "./commands/metadata_reads.ts";
 import { type Peers, RaftDriver, type RaftHost } from "./quorum/raft_driver.ts";
@@ -73,11 +75,12 @@ export class NodeController implements Controller, RaftHost {
   readonly #driver: RaftDriver;
   readonly #proposals: Proposals;
   readonly #propagation: Propagation;
+  readonly #voterChanges: VoterChanges;
   readonly #commands: CommandRouter;
   /** Null if this node is the only voter. */
   readonly #remote: RemoteCommands | null;
   readonly #leaderTasks: LeaderTasks;
-  /** Null if this node is the only voter. */
+  /** Null if this node does not listen for other nodes. */
   readonly #stateCheck: StateCheck | null;
   readonly #producerIds: ProducerIds;
   readonly #reads: MetadataReads;
@@ -126,10 +129,11 @@ export class NodeController implements Controller, RaftHost {
       (index, deadline) => this.#propagation.applied(index, deadline),
     );
     this.#propagation = new Propagation(io, raft, (id) => this.#state.brokers.get(id)?.fenced === false);
+    this.#voterChanges = new VoterChanges({ io, settings, driver: this.#driver, proposals: this.#proposals, peers });
     this.#commands = new CommandRouter({
       io,
       raft,
-      proposals: this.#proposals,
+      proposals: { propose: (command, deadline, isDryRun) => this.#propose(command, deadline, isDryRun) },
       remote,
       appliedIndex: () => this.#state.index,
     });
@@ -158,21 +162,27 @@ export class NodeController implements Controller, RaftHost {
       this.#driver.submit({ kind: "peerDown", node, hasEnded: peers.hasEnded(node), now: io.clock.mono() });
       this.#leaderTasks.check();
     });
-    this.#stateCheck = settings.voters.length === 1 ? null : new StateCheck({
-      io,
-      checksum: () => stateChecksum(this.#state),
-      voterCount: () => settings.voters.length,
-      request: () => raft.role === "leader" && this.#inBackground({ kind: "checkState" }),
-      isStarted: () => this.#isStarted,
-      report: (index, checksum) => this.#inBackground({ kind: "reportState", id: settings.nodeId, index, checksum }),
-      differs: (node) => void handleDifference(io, store, this.#state, settings.nodeId, node),
-    });
+    this.#stateCheck = peers === null ? null : this.#newStateCheck(store);
     const reserve = (): Promise<ProducerId> =>
       this.#commands.run(
         { kind: "reserveProducerIds", count: settings.producerIdBlock },
         io.deadlines.in("reserve producer ids", settings.driver.persistMs),
       );
     this.#producerIds = new ProducerIds(reserve, settings.producerIdBlock);
+  }
+
+  #newStateCheck(store: RaftStore): StateCheck {
+    const { raft } = this.#driver;
+    return new StateCheck({
+      io: this.#io,
+      id: raft.id,
+      checksum: () => stateChecksum(this.#state),
+      votersAt: (index) => raft.snapshotMeta(index)!.voters,
+      request: () => raft.role === "leader" && raft.voters.length > 1 && this.#inBackground({ kind: "checkState" }),
+      isStarted: () => this.#isStarted,
+      report: (index, checksum) => this.#inBackground({ kind: "reportState", id: raft.id, index, checksum }),
+      differs: (node) => void handleDifference(this.#io, store, this.#state, raft.id, node),
+    });
   }
 
   /** Starts Raft and waits until the metadata is usable. @throws {Closed} after `close`. */
@@ -304,6 +314,9 @@ export class NodeController implements Controller, RaftHost {
     if (tooOld !== null) return reassignments.map(() => tooOld);
     return await this.#commands.run({ kind: "reassignPartitions", reassignments }, deadline);
   }
+  async changeVoter(id: NodeId, isVoter: boolean, deadline: Deadline): Promise<Row<null>> {
+    return (await this.#commands.run({ kind: "changeVoter", id, isVoter }, deadline))[0];
+  }
   async setFeature(feature: string, level: number, deadline: Deadline): Promise<void> {
     await this.#commands.run({ kind: "setFeature", feature, level }, deadline);
   }
@@ -334,6 +347,7 @@ export class NodeController implements Controller, RaftHost {
     this.#commands.close();
     await this.#driver.close();
     this.#proposals.follow(new NotController(null, true));
+    this.#voterChanges.stepped();
     this.#listeners = [];
     this.#changed();
   }
@@ -380,14 +394,7 @@ export class NodeController implements Controller, RaftHost {
   stepped(): void {
     this.#propagation.check();
     this.readLease.check();
-    this.#addJoiningVoter();
-  }
-
-  #addJoiningVoter(): void {
-    const { raft } = this.#driver;
-    if (raft.voters.length === this.#settings.voters.length || !raft.mayChangeVoters) return;
-    const voters = withJoiningVoter(raft.status, this.#settings.voters);
-    if (voters !== null) this.#driver.submit({ kind: "changeVoters", voters, now: this.#io.clock.mono() });
+    this.#voterChanges.stepped();
   }
 
   takeSnapshot(): Uint8Array {
@@ -397,6 +404,7 @@ export class NodeController implements Controller, RaftHost {
   failed(error: Error): void {
     this.#failure = error;
     this.#proposals.follow(error);
+    this.#voterChanges.stepped();
     this.#start?.fail(error);
     this.#commands.close();
   }
@@ -432,38 +440,24 @@ export class NodeController implements Controller, RaftHost {
     this.#commands.changed();
   }
 
+  /** Executes a command on the leader. A change of the voters needs a Raft entry of its own kind. */
+  #propose<Kind extends MetadataCommand["kind"]>(
+    command: Extract<MetadataCommand, { readonly kind: Kind }>,
+    deadline: Deadline,
+    isDryRun = false,
+  ): Promise<MetadataReplies[Kind]> {
+    const any: MetadataCommand = command;
+    if (any.kind !== "changeVoter" || isDryRun) return this.#proposals.propose<Kind>(command, deadline, isDryRun);
+    return this.#voterChanges.request(any, deadline) as Promise<MetadataReplies[Kind]>;
+  }
+
   /** Executes a command that another node has sent to this one. */
   async #execute(command: MetadataCommand, isDryRun: boolean, deadline: Deadline): Promise<Executed<MetadataCommand["kind"]>> {
     try {
-      const reply = await this.#proposals.propose(command, deadline, isDryRun);
+      const reply = await this.#propose(command, deadline, isDryRun);
       return { reply, index: this.#state.index };
     } catch (error) {
       throw this.#failure === null ? error : new NotController(null, true); // This node has stopped working, so another one will lead.
     }
   }
-}
-
-/** Describes the voters and their progress, for DescribeQuorum and for metrics. */
-function quorumStatus({ raft, snapshotFailure }: RaftDriver, { clock }: Io): QuorumStatus {
-  const { id, leader, term, commit, lastIndex, voters, followers } = raft.status;
-  const wall = clock.wall();
-  const mono = clock.mono();
-  const wallOf = (at: number): number => Number.isFinite(at) ? Math.round(wall - (mono - at)) : -1;
-  return {
-    leader,
-    term,
-    highWatermark: commit,
-    snapshotFailure,
-    voters: voters.map((voter) => {
-      if (voter === id) return { id: voter, logEndOffset: lastIndex, lastFetchMs: wall, lastCaughtUpMs: wall };
-      // A new leader knows nothing about a follower until its first successful reply.
-      const follower = followers.find((candidate) => candidate.id === voter && candidate.match > 0);
-      return {
-        id: voter,
-        logEndOffset: follower?.match ?? -1,
-        lastFetchMs: wallOf(follower?.answeredSentAt ?? -Infinity),
-        lastCaughtUpMs: wallOf(follower?.caughtUpAt ?? -Infinity),
-      };
-    }),
-  };
 }

@@ -9,6 +9,8 @@ export interface ControllerSettings {
   readonly nodeId: NodeId;
   /** Voters of a new cluster. An existing cluster has its voters in the Raft log. */
   readonly voters: readonly NodeId[];
+  /** `controller.quorum.size` without dynamic overrides, and the current `controller.quorum.replace.after.ms`. */
+  readonly quorum: { readonly size: string; readonly replaceAfterMs: number };
   /** Id of a new cluster. If null, a random id is generated. */
   readonly clusterId: Uuid | null;
   readonly rules: MetadataRules;
@@ -38,6 +40,7 @@ export function loneController(nodeId: NodeId, rules: MetadataRules, clusterId: 
   return {
     nodeId,
     voters: [nodeId],
+    quorum: { size: "auto", replaceAfterMs: 300_000 },
     clusterId,
     rules,
     raft: defaultRaftSettings,

@@ -41,12 +41,17 @@ export interface QuorumStatus {
   readonly highWatermark: number;
   /** Why this node could not store its last snapshot, or null. No data is lost, but the log keeps growing. */
   readonly snapshotFailure: string | null;
-  readonly voters: readonly {
-    readonly id: NodeId;
-    readonly logEndOffset: number;
-    readonly lastFetchMs: number;
-    readonly lastCaughtUpMs: number;
-  }[];
+  readonly voters: readonly QuorumReplica[];
+  /** The nodes that receive the log without voting. A node other than the leader lists at most itself. */
+  readonly observers: readonly QuorumReplica[];
+}
+
+/** The progress of one node in the metadata log. -1 means unknown. */
+export interface QuorumReplica {
+  readonly id: NodeId;
+  readonly logEndOffset: number;
+  readonly lastFetchMs: number;
+  readonly lastCaughtUpMs: number;
 }
 
 export interface ControllerStats {
@@ -116,6 +121,11 @@ export interface Controller {
   electLeaders(partitions: readonly PartitionKey[] | null, isUnclean: boolean, deadline: Deadline): Promise<readonly Election[]>;
   /** Starts, replaces or cancels moves of partitions, with one Raft entry. Does not wait for their end. Results have the same order. */
   reassignPartitions(reassignments: readonly Reassignment[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]>;
+  /**
+   * Adds or removes a voter by hand, and waits for the commit. Also sets `controller.quorum.size` to `manual`. A node that is leaving the
+   * cluster needs no call: the controller takes its vote by itself.
+   */
+  changeVoter(id: NodeId, isVoter: boolean, deadline: Deadline): Promise<Row<null>>;
   /** Changes the level of a feature (KIP-584). */
   setFeature(feature: string, level: number, deadline: Deadline): Promise<void>;
   /** Returns a producer id that was never used before. */

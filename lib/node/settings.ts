@@ -51,7 +51,13 @@ export function controllerSettings(
   const defaults = loneController(id, metadataRules(config), clusterId);
   // Raft writes to the WAL, so it must wait for the disk at least as long as the WAL does.
   const persistMs = Math.max(defaults.driver.persistMs, toNumberOrInfinity(config.values.walSyncExitMs));
-  const lone = { ...defaults, driver: { ...defaults.driver, persistMs, ...tuning } };
+  const quorum = {
+    size: config.startupValues.controllerQuorumSize,
+    get replaceAfterMs() {
+      return config.values.controllerQuorumReplaceAfterMs;
+    },
+  };
+  const lone = { ...defaults, quorum, driver: { ...defaults.driver, persistMs, ...tuning } };
   if (cluster === null || roundTrips === null) return lone;
   const voters = cluster.voters.map((voter) => nodeId(voter.id));
   // A single node has a time limit for its start. A node of a cluster waits for the other nodes as long as necessary.

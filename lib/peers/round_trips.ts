@@ -10,6 +10,8 @@ export const BASE_ROUND_TRIP_MAX_MS = 100;
 /** Number of samples of which the shortest counts. A single late response usually shows a busy process, not a slow network. */
 const SAMPLES = 3;
 
+const roundTripOf = (samples: readonly number[]): number => Math.floor(Math.min(...samples));
+
 export interface RoundTrip {
   readonly node: NodeId;
   readonly ms: number;
@@ -27,6 +29,8 @@ export class RoundTrips {
    */
   readonly #limits = new Map<number, number>();
   readonly #samples = new Map<NodeId, readonly number[]>();
+  /** The longest round trip in `all()`, or null if it must be computed again. Senders read it often, and there may be many nodes. */
+  #longestMs: number | null = 0;
   #lowestLimitMs: number;
   #highestLimitMs: number;
 
@@ -42,11 +46,17 @@ export class RoundTrips {
   }
 
   measured(node: NodeId, ms: number): void {
-    this.#samples.set(node, [...this.#samples.get(node) ?? [], ms].slice(-SAMPLES));
+    const before = this.#samples.get(node) ?? [];
+    const samples = [...before, ms].slice(-SAMPLES);
+    this.#samples.set(node, samples);
+    if (this.#longestMs === null) return;
+    if (roundTripOf(samples) >= this.#longestMs) this.#longestMs = roundTripOf(samples);
+    else if (roundTripOf(before) === this.#longestMs) this.#longestMs = null;
   }
 
   disconnected(node: NodeId): void {
     this.#samples.delete(node);
+    this.#longestMs = null;
   }
 
   /** The lowest limit of all nodes. Longer round trips may stop reads. */
@@ -59,12 +69,13 @@ export class RoundTrips {
 
   /** Returns the measured round trip to each connected node. */
   all(): readonly RoundTrip[] {
-    return Array.from(this.#samples, ([node, samples]) => ({ node, ms: Math.floor(Math.min(...samples)) }));
+    return Array.from(this.#samples, ([node, samples]) => ({ node, ms: roundTripOf(samples) }));
   }
 
   /** The longest measured round trip, for timeouts. At most the highest limit, so that one overloaded node cannot extend them without end. */
   get longestMs(): number {
-    return Math.min(this.#highestLimitMs, Math.max(0, ...this.all().map(({ ms }) => ms)));
+    this.#longestMs ??= Math.max(0, ...this.all().map(({ ms }) => ms));
+    return Math.min(this.#highestLimitMs, this.#longestMs);
   }
 
   /** Names the longest round trip and the setting to change, if that round trip exceeds the limit. Null otherwise. */

@@ -196,7 +196,8 @@ export class Raft {
     }
     if (now < this.#election.at) return;
     if (!this.#state.mayCampaign) this.#askForLeader(now);
-    else if (this.#state.isOnlyVoter && this.#state.learnerId === 0) this.#campaign(now);
+    // The only voter needs no other vote, but a leader that is removing itself may still hold a lease.
+    else if (this.#state.isOnlyVoter && this.#state.learnerId === 0 && !this.#hasLeaderContact(now)) this.#campaign(now);
     else this.#preCampaign(now);
   }
 

@@ -37,6 +37,8 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   listConnections: ["GET /v1/connections", [ofCluster("describe")]],
   getLogs: ["GET /v1/logs?node=2", [ofCluster("alter")]],
   verifyReplicas: ["GET /v1/verification?topic=tea", [ofCluster("alter")]],
+  removeVoter: ["DELETE /v1/quorum/voters/3", [ofCluster("alter")]],
+  addVoter: ["PUT /v1/quorum/voters/3", [ofCluster("alter")]],
   electLeaders: ["POST /v1/elections", [ofCluster("alter")], {}],
   createTopics: ["POST /v1/topics", [ofTopic("create", "a"), ofTopic("create", "b")], { topics: [{ name: "a" }, { name: "b" }] }],
   ensureTopic: ["PUT /v1/topics/c", [ofTopic("create", "c")], {}],

@@ -20,10 +20,10 @@ export function cluster(scrape: Scrape, context: AdminContext): void {
     scrape.set(M.replicationLagBytes, bytes, { node: String(node) });
   }
 
-  const { leader, voters } = controller.quorum();
+  const { leader, voters, observers } = controller.quorum();
   const end = voters.find(({ id }) => id === nodeId)?.logEndOffset;
   if (leader !== nodeId || end === undefined) return;
-  for (const { id, logEndOffset } of voters) {
+  for (const { id, logEndOffset } of [...voters, ...observers]) {
     if (id !== nodeId && logEndOffset >= 0) scrape.set(M.raftLag, Math.max(0, end - logEndOffset), { node: String(id) });
   }
 }

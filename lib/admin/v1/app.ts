@@ -29,6 +29,7 @@ import { logRoutes } from "./routes/logs.ts";
 import { nodeRoutes } from "./routes/node.ts";
 import { partitionRoutes } from "./routes/partitions.ts";
 import { quotaRoutes } from "./routes/quotas.ts";
+import { quorumRoutes } from "./routes/quorum.ts";
 import { recordRoutes } from "./routes/records.ts";
 import { scanRoute, searchRoutes } from "./routes/search.ts";
 import { topicRoutes } from "./routes/topics.ts";
@@ -74,6 +75,7 @@ const LOGINS = {
 export function v1App(context: AdminContext): App {
   const api = apiOf(context.services);
   clusterRoutes(api, context);
+  quorumRoutes(api, context.services);
   diagnosisRoutes(api, context);
   verificationRoutes(api, context);
   leaderRoutes(api, context);

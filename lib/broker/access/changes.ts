@@ -1,5 +1,6 @@
 /** Describes the changes of each administrative API for the audit log. Leaves out the values of settings and credentials. */
 import {
+  AddRaftVoter,
   AlterClientQuotas,
   AlterConfigs,
   AlterUserScramCredentials,
@@ -15,6 +16,7 @@ import {
   errorName,
   IncrementalAlterConfigs,
   OffsetDelete,
+  RemoveRaftVoter,
   UpdateFeatures,
   WriteTxnMarkers,
 } from "../../protocol/mod.ts";
@@ -90,6 +92,8 @@ const CHANGES: ReadonlyMap<number, Describe<unknown, unknown>> = new Map([
           partitionResult.map((row) => line(`topic:${topic}`, row, { partition: row.partitionId }))
         ),
   ),
+  entry(AddRaftVoter, ({ voterId }, response) => [line("cluster", response, { voter: voterId })]),
+  entry(RemoveRaftVoter, ({ voterId }, response) => [line("cluster", response, { voter: voterId })]),
   entry(
     WriteTxnMarkers,
     (_request, { markers }) =>

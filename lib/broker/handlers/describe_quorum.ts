@@ -3,19 +3,13 @@
  * - Every broker reports the Raft leader's view, because only the leader tracks the progress of the followers.
  * - Only partition 0 of `__cluster_metadata` exists. As in Kafka, naming any other partition fails every partition in the request.
  * - Offsets are Raft indexes. The log end offset is the index after the last entry.
- * - Directory ids (v2, KIP-853) are zero, because a node has only one directory.
+ * - The endpoint of a voter (v2, KIP-853) is its address for other nodes. Without a list of nodes, it has its listeners for clients instead.
  */
-import {
-  DescribeQuorum,
-  type DescribeQuorumRequest,
-  type DescribeQuorumResponse,
-  errorCode,
-  kafkaError,
-  ZERO_UUID,
-} from "../../protocol/mod.ts";
-import type { QuorumStatus } from "../../controller/types.ts";
+import { DescribeQuorum, type DescribeQuorumRequest, type DescribeQuorumResponse, errorCode, kafkaError } from "../../protocol/mod.ts";
+import type { QuorumReplica, QuorumStatus } from "../../controller/types.ts";
+import { directoryIdOf, type MetadataImage } from "../../state/mod.ts";
 import { onCluster } from "../access/rules.ts";
-import { handler, type RequestContext } from "../handler.ts";
+import { handler } from "../handler.ts";
 
 type PartitionRow = DescribeQuorumResponse["topics"][number]["partitions"][number];
 
@@ -30,11 +24,12 @@ export const describeQuorum = handler<DescribeQuorumRequest, DescribeQuorumRespo
   async handle(request, { services, deadline }) {
     const isValid = isForMetadata(request);
     const quorum = await services.controller.leaderQuorum(deadline);
+    const { image } = services.controller;
     const topics = request.topics.map(({ topicName, partitions }) => ({
       topicName,
-      partitions: partitions.map(({ partitionIndex }) => isValid ? quorumRow(quorum) : unknownRow(partitionIndex)),
+      partitions: partitions.map(({ partitionIndex }) => isValid ? quorumRow(quorum, image) : unknownRow(partitionIndex)),
     }));
-    return { errorCode: 0, errorMessage: "", topics, nodes: isValid ? voterNodes(services, quorum) : [] };
+    return { errorCode: 0, errorMessage: "", topics, nodes: isValid ? voterNodes(image, quorum) : [] };
   },
 
   refuse: (_request, error, errorMessage) => ({ errorCode: errorCode(error), errorMessage, topics: [], nodes: [] }),
@@ -46,15 +41,22 @@ function isForMetadata({ topics }: DescribeQuorumRequest): boolean {
     topic!.partitions[0]!.partitionIndex === 0;
 }
 
-function voterNodes({ controller }: RequestContext["services"], quorum: QuorumStatus): DescribeQuorumResponse["nodes"] {
-  const voters = new Set<number>(quorum.voters.map(({ id }) => id));
-  return [...controller.image.brokers.values()].filter(({ id }) => voters.has(id)).map(({ id, endpoints }) => ({
-    nodeId: id,
-    listeners: endpoints.map(({ listener, host, port }) => ({ name: listener, host, port })),
-  }));
+function voterNodes({ nodes, brokers }: MetadataImage, { voters }: QuorumStatus): DescribeQuorumResponse["nodes"] {
+  return voters.map(({ id }) => {
+    const address = nodes.get(id)?.address;
+    const endpoints = address === undefined ? brokers.get(id)?.endpoints ?? [] : [{ listener: "CONTROLLER", ...address }];
+    return { nodeId: id, listeners: endpoints.map(({ listener, host, port }) => ({ name: listener, host, port })) };
+  });
 }
 
-function quorumRow({ leader, term, highWatermark, voters }: QuorumStatus): PartitionRow {
+function quorumRow({ leader, term, highWatermark, voters, observers }: QuorumStatus, image: MetadataImage): PartitionRow {
+  const replicaRow = ({ id, logEndOffset, lastFetchMs, lastCaughtUpMs }: QuorumReplica) => ({
+    replicaId: id,
+    replicaDirectoryId: directoryIdOf(image, id),
+    logEndOffset: logEndOffset === UNKNOWN ? UNKNOWN : logEndOffset + 1,
+    lastFetchTimestamp: lastFetchMs,
+    lastCaughtUpTimestamp: lastCaughtUpMs,
+  });
   return {
     partitionIndex: 0,
     errorCode: 0,
@@ -62,14 +64,8 @@ function quorumRow({ leader, term, highWatermark, voters }: QuorumStatus): Parti
     leaderId: leader ?? -1,
     leaderEpoch: term,
     highWatermark: highWatermark + 1,
-    currentVoters: voters.map(({ id, logEndOffset, lastFetchMs, lastCaughtUpMs }) => ({
-      replicaId: id,
-      replicaDirectoryId: ZERO_UUID,
-      logEndOffset: logEndOffset === UNKNOWN ? UNKNOWN : logEndOffset + 1,
-      lastFetchTimestamp: lastFetchMs,
-      lastCaughtUpTimestamp: lastCaughtUpMs,
-    })),
-    observers: [],
+    currentVoters: voters.map(replicaRow),
+    observers: observers.map(replicaRow),
   };
 }
 

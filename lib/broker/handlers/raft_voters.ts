@@ -1,42 +1,64 @@
 /**
- * AddRaftVoter, versions 0-1, and RemoveRaftVoter, version 0 (KIP-853). The voters of the metadata log are fixed, as in Apache Kafka with
- * `controller.quorum.voters`. Valid requests are therefore refused with UNSUPPORTED_VERSION.
+ * AddRaftVoter, versions 0-1, and RemoveRaftVoter, version 0 (KIP-853).
+ * - A successful request sets `controller.quorum.size` to `manual`, so that the controller does not undo it (decision 56).
+ * - The new voter must have joined the cluster. Its address is known from that, so `listeners` is not used.
+ * - The response always waits for the commit, even without `ackWhenCommitted`.
+ * - Unlike Kafka, refuses a change after which most voters would be down.
  */
-import { AddRaftVoter, errorCode, RemoveRaftVoter, ZERO_UUID } from "../../protocol/mod.ts";
-import { refused } from "../../state/mod.ts";
+import {
+  AddRaftVoter,
+  type AddRaftVoterRequest,
+  type AddRaftVoterResponse,
+  errorCode,
+  type KafkaErrorName,
+  nodeId,
+  RemoveRaftVoter,
+  type RemoveRaftVoterRequest,
+  type RemoveRaftVoterResponse,
+  ZERO_UUID,
+} from "../../protocol/mod.ts";
+import { directoryIdOf, type MetadataImage, type Refusal, refused } from "../../state/mod.ts";
 import { onCluster } from "../access/rules.ts";
-import { type AnyHandler, refusingHandler, type RequestContext } from "../handler.ts";
+import { type AnyHandler, handler, type RequestContext } from "../handler.ts";
 
-interface VoterRequest {
-  readonly clusterId: string | null;
-  readonly voterId: number;
-  readonly voterDirectoryId: string;
-}
+const refuse = (_request: unknown, error: KafkaErrorName, errorMessage: string | null) => ({ errorCode: errorCode(error), errorMessage });
 
 export const raftVoters: readonly AnyHandler[] = [
-  refusingHandler(
-    AddRaftVoter,
-    onCluster("alter"),
-    (request, context) =>
-      whyInvalid("Add", request, context) ??
-        refused("UNSUPPORTED_VERSION", "Cluster doesn't support adding voter because the kraft.version feature is 0"),
-    (_request, error, errorMessage) => ({ errorCode: errorCode(error), errorMessage }),
-  ),
-  refusingHandler(
-    RemoveRaftVoter,
-    onCluster("alter"),
-    (request, context) =>
-      whyInvalid("Remove", request, context) ??
-        refused("UNSUPPORTED_VERSION", "Cluster doesn't support removing voter because the kraft.version feature is 0"),
-    (_request, error, errorMessage) => ({ errorCode: errorCode(error), errorMessage }),
-  ),
+  handler<AddRaftVoterRequest, AddRaftVoterResponse>({
+    api: AddRaftVoter,
+    access: onCluster("alter"),
+    budgetMs: ({ timeoutMs }) => timeoutMs,
+    handle: (request, context) => change(request, true, context),
+    refuse,
+  }),
+  handler<RemoveRaftVoterRequest, RemoveRaftVoterResponse>({
+    api: RemoveRaftVoter,
+    access: onCluster("alter"),
+    handle: (request, context) => change(request, false, context),
+    refuse,
+  }),
 ];
 
-function whyInvalid(action: string, { clusterId, voterId, voterDirectoryId }: VoterRequest, { services }: RequestContext) {
-  const own = services.controller.image.clusterId;
-  if (clusterId !== null && clusterId !== own) {
-    return refused("INCONSISTENT_CLUSTER_ID", `The given id "${clusterId}" doesn't match the cluster id "${own}"`);
+async function change(request: RemoveRaftVoterRequest, isVoter: boolean, { services: { controller }, deadline }: RequestContext) {
+  await controller.current(deadline);
+  const row = whyInvalid(request, isVoter, controller.image) ?? await controller.changeVoter(nodeId(request.voterId), isVoter, deadline);
+  return row.ok ? { errorCode: 0, errorMessage: null } : refuse(request, row.error, row.message);
+}
+
+function whyInvalid(
+  { clusterId, voterId, voterDirectoryId }: RemoveRaftVoterRequest,
+  isVoter: boolean,
+  image: MetadataImage,
+): Refusal | null {
+  if (clusterId !== null && clusterId !== image.clusterId) {
+    return refused("INCONSISTENT_CLUSTER_ID", `The given id "${clusterId}" doesn't match the cluster id "${image.clusterId}"`);
   }
-  if (voterId >= 0 && voterDirectoryId !== ZERO_UUID) return null;
-  return refused("INVALID_REQUEST", `${action} voter request didn't include a valid voter`);
+  const invalid = refused("INVALID_REQUEST", `${isVoter ? "Add" : "Remove"} voter request didn't include a valid voter`);
+  if (voterId < 0) return invalid;
+  const id = nodeId(voterId);
+  if (!image.nodes.has(id) && !image.brokers.has(id)) return voterDirectoryId === ZERO_UUID ? invalid : null;
+  const known = directoryIdOf(image, id);
+  if (voterDirectoryId === known) return null;
+  const message = `Cannot ${isVoter ? "add" : "remove"} voter ${id}: its directory id is "${known}", not "${voterDirectoryId}"`;
+  return refused(isVoter ? "INVALID_REQUEST" : "VOTER_NOT_FOUND", message);
 }

@@ -20,7 +20,7 @@ import { AdminContext } from "./context.ts";
 import { electLeaders } from "./elections.ts";
 import { alterGroupOffsets, deleteGroupOffsets, listGroupOffsets } from "./group_offsets.ts";
 import { deleteGroups, describeGroups, listGroups, removeGroupMembers } from "./groups.ts";
-import { describeCluster, describeLogDirs, describeQuorum } from "./nodes.ts";
+import { changeVoter, describeCluster, describeLogDirs, describeQuorum } from "./nodes.ts";
 import { alterQuotas, listQuotas } from "./quotas.ts";
 import { deleteRecords, describeProducers, listOffsets } from "./records.ts";
 import {
@@ -115,6 +115,9 @@ class Admin implements AdminApi {
   }
   describeProducers(partitions: readonly TopicPartition[]) {
     return describeProducers(this.#context, partitions);
+  }
+  changeVoter(id: number, isVoter: boolean) {
+    return changeVoter(this.#context, id, isVoter);
   }
   describeQuorum() {
     return describeQuorum(this.#context);

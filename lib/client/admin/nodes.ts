@@ -1,5 +1,5 @@
-/** Describes the cluster: its brokers, their log directories, and the Raft quorum of the metadata. */
-import { DescribeCluster, DescribeLogDirs, DescribeQuorum } from "../../protocol/mod.ts";
+/** Describes the cluster: its brokers, their log directories, and the Raft quorum of the metadata. Changes the voters. */
+import { AddRaftVoter, DescribeCluster, DescribeLogDirs, DescribeQuorum, RemoveRaftVoter, type Uuid } from "../../protocol/mod.ts";
 import { expectNoError, failureOf, KafkaError } from "../errors.ts";
 import type { AdminApi, LogDir, QuorumDescription } from "../admin_types.ts";
 import type { AdminContext } from "./context.ts";
@@ -62,9 +62,28 @@ async function logDirsOf({ cluster }: AdminContext, node: number, deadline: { re
   }));
 }
 
-export async function describeQuorum(admin: AdminContext): Promise<QuorumDescription> {
+/** Names the node by the directory id that DescribeQuorum reports (KIP-853). */
+export async function changeVoter(admin: AdminContext, id: number, isVoter: boolean): Promise<void> {
   const { cluster } = admin;
-  const deadline = admin.deadline("describe the quorum");
+  const action = `${isVoter ? "add" : "remove"} voter ${id}`;
+  const deadline = admin.deadline(action);
+  let isRetry = false;
+  await cluster.retry(deadline, async () => {
+    const { voters, observers } = await describeQuorum(admin, deadline);
+    const node = [...voters, ...observers].find((each) => each.id === id);
+    if (node === undefined) throw failureOf(isVoter ? "INVALID_REQUEST" : "VOTER_NOT_FOUND", action, "the cluster has no such node");
+    if (isRetry && voters.includes(node) === isVoter) return;
+    isRetry = true;
+    const voter = { clusterId: null, voterId: id, voterDirectoryId: node.directoryId as Uuid };
+    const added = { ...voter, timeoutMs: admin.brokerTimeoutMs(deadline), listeners: [], ackWhenCommitted: true };
+    const reply =
+      await (isVoter ? cluster.call("any", AddRaftVoter, added, { deadline }) : cluster.call("any", RemoveRaftVoter, voter, { deadline }));
+    expectNoError(reply.errorCode, action, reply.errorMessage);
+  });
+}
+
+export async function describeQuorum(admin: AdminContext, deadline = admin.deadline("describe the quorum")): Promise<QuorumDescription> {
+  const { cluster } = admin;
   return await cluster.retry(deadline, async () => {
     const reply = await cluster.call("any", DescribeQuorum, {
       topics: [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }],
@@ -82,11 +101,13 @@ export async function describeQuorum(admin: AdminContext): Promise<QuorumDescrip
 
 const voterOf = (row: {
   readonly replicaId: number;
+  readonly replicaDirectoryId: string;
   readonly logEndOffset: number;
   readonly lastFetchTimestamp: number;
   readonly lastCaughtUpTimestamp: number;
 }) => ({
   id: row.replicaId,
+  directoryId: row.replicaDirectoryId,
   logEndOffset: row.logEndOffset,
   lastFetchTimestamp: row.lastFetchTimestamp,
   lastCaughtUpTimestamp: row.lastCaughtUpTimestamp,

@@ -12,7 +12,8 @@ import type { RemoteCommands } from "./remote_commands.ts";
 export interface CommandRouterOptions {
   readonly io: Io;
   readonly raft: Raft;
-  readonly proposals: Proposals;
+  /** Executes a command if this node is the leader. */
+  readonly proposals: Pick<Proposals, "propose">;
   /** Null if this node is the only voter. */
   readonly remote: RemoteCommands | null;
   /** Returns the Raft index of the last applied entry. */

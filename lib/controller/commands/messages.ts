@@ -10,6 +10,7 @@ import {
   message,
   nullable,
   PEER_MESSAGE_VERSIONS as versions,
+  since,
   string,
 } from "../../protocol/mod.ts";
 
@@ -51,6 +52,8 @@ export const Command = api(
   }),
 );
 
+const quorumReplicas = array({ id: int32, logEndOffset: int64, lastFetchMs: int64, lastCaughtUpMs: int64 });
+
 /** Requests the state of the Raft group from its leader, because only the leader knows the progress of the followers. */
 export const DescribeQuorum = api(
   "PeerDescribeQuorum",
@@ -65,7 +68,8 @@ export const DescribeQuorum = api(
       leader: int32,
       term: int64,
       highWatermark: int64,
-      voters: array({ id: int32, logEndOffset: int64, lastFetchMs: int64, lastCaughtUpMs: int64 }),
+      voters: quorumReplicas,
+      observers: since(6, quorumReplicas, []),
     },
   }),
 );

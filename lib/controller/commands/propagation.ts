@@ -13,8 +13,8 @@ export class Propagation {
   readonly #io: Io;
   readonly #raft: Raft;
   readonly #isActive: (id: NodeId) => boolean;
-  /** Pending `applied()` calls. The key is the callback that resolves the call, and the value is the awaited Raft index. */
-  readonly #waiting = new Map<() => void, number>();
+  /** Pending `applied()` calls. The key is the callback that resolves the call, and the value tells whether the wait is over. */
+  readonly #waiting = new Map<() => void, () => boolean>();
 
   constructor(io: Io, raft: Raft, isActive: (id: NodeId) => boolean) {
     this.#io = io;
@@ -27,7 +27,8 @@ export class Propagation {
    * first.
    */
   applied(index: number, deadline: Deadline): Promise<void> {
-    if (this.#appliedByAll >= index) return Promise.resolve();
+    const isOver = this.#appliedByAll(index);
+    if (isOver()) return Promise.resolve();
     const { deadlines, clock } = this.#io;
     const now = clock.mono();
     const ends = narrow(deadline, "propagate metadata", now, Math.min(PROPAGATION_MS, (deadline.at - now) / 2));
@@ -38,19 +39,26 @@ export class Propagation {
         resolve();
       };
       const timer = deadlines.wake(ends, end);
-      this.#waiting.set(end, index);
+      this.#waiting.set(end, isOver);
     });
   }
 
   /** Resolves each pending `applied()` call whose index all active brokers have reached. Call this after Raft processes an input. */
   check(): void {
-    if (this.#waiting.size === 0) return;
-    const applied = this.#appliedByAll;
-    for (const [end, index] of this.#waiting) if (index <= applied) end();
+    for (const [end, isOver] of this.#waiting) if (isOver()) end();
   }
 
-  /** Highest Raft index that all active followers have applied. Infinity if no follower is active or this node is no longer the leader. */
-  get #appliedByAll(): number {
-    return Math.min(...this.#raft.status.followers.filter(({ id }) => this.#isActive(id)).map(({ applied }) => applied));
+  /**
+   * Returns a test of whether all active followers have applied the entry. The test also passes when this node is no longer the leader.
+   * It runs after each reply, so it continues with the follower at which it has last failed.
+   */
+  #appliedByAll(index: number): () => boolean {
+    const { followers } = this.#raft.status;
+    const isBehind = (id: NodeId): boolean => this.#isActive(id) && (this.#raft.follower(id)?.applied ?? Infinity) < index;
+    let at = 0;
+    return () => {
+      while (at < followers.length && !isBehind(followers[at]!.id)) at++;
+      return at === followers.length;
+    };
   }
 }

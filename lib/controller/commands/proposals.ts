@@ -9,6 +9,7 @@ import {
   decodeRecords,
   encodeRecords,
   type MetadataCommand,
+  type MetadataImage,
   MetadataMachine,
   type MetadataRecord,
   type MetadataReplies,
@@ -82,6 +83,11 @@ export class Proposals {
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const { reject } of waiting) reject(error);
+  }
+
+  /** The metadata with all pending changes. Null unless this node is the leader. */
+  get speculative(): MetadataImage | null {
+    return this.#speculative;
   }
 
   get leading(): boolean {

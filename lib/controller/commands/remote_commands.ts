@@ -109,6 +109,7 @@ export class RemoteCommands implements PurposeHandler {
           leader,
           snapshotFailure: null,
           voters: status.voters.map((voter) => ({ ...voter, id: nodeId(voter.id) })),
+          observers: status.observers.map((observer) => ({ ...observer, id: nodeId(observer.id) })),
         });
       }, () => resolver.reject(new NotController(null, false)));
     });
@@ -134,8 +135,8 @@ export class RemoteCommands implements PurposeHandler {
   }
 
   #describeQuorum(connection: IncomingConnection, correlationId: number): void {
-    const { leader, term, highWatermark, voters } = this.#executor?.quorum() ?? { leader: null, term: 0, highWatermark: 0, voters: [] };
-    connection.respond(DescribeQuorum, correlationId, { leader: leader ?? -1, term, highWatermark, voters });
+    const status = this.#executor?.quorum() ?? { leader: null, term: 0, highWatermark: 0, voters: [], observers: [] };
+    connection.respond(DescribeQuorum, correlationId, { ...status, leader: status.leader ?? -1 });
   }
 
   async #answer(bytes: Uint8Array, isDryRun: boolean, budgetMs: number) {

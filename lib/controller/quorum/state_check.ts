@@ -1,7 +1,7 @@
 /**
  * Detects nodes whose metadata has diverged. After changes, the leader commits a check request to the Raft log. Each node computes a
- * checksum of its state at that entry, and commits the checksum to the log. All nodes thus see the same checksums, and agree on which node
- * differs from the majority.
+ * checksum of its state at that entry, and each voter commits its checksum to the log. All nodes thus see the same checksums, and agree on
+ * which node differs from the majority of the voters. An observer commits its checksum only if it differs, because all nodes apply each report.
  */
 import { EXIT_SOFTWARE, type Io, type Timer } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/ids.ts";
@@ -17,7 +17,9 @@ export interface StateCheckOptions {
    */
   readonly isStarted: () => boolean;
   readonly checksum: () => number;
-  readonly voterCount: () => number;
+  readonly id: NodeId;
+  /** Returns the voters at an applied entry. */
+  readonly votersAt: (index: number) => readonly NodeId[];
   /** Commits a request to check the state, if this node is the Raft leader. */
   readonly request: () => void;
   readonly report: (index: number, checksum: number) => void;
@@ -36,6 +38,10 @@ export class StateCheck {
   #timer: Timer | null = null;
   /** Raft index of the latest checksum request. 0 if there was none since this node finished starting. */
   #index = 0;
+  /** The voters at that index. */
+  #voters: readonly NodeId[] = [];
+  /** This node's checksum at that index. Null once it is reported. */
+  #unreported: number | null = null;
   readonly #reports = new Map<NodeId, number>();
   readonly #different = new Set<NodeId>();
 
@@ -45,7 +51,7 @@ export class StateCheck {
 
   /**
    * Handles an applied metadata record:
-   * - A checksum request makes this node report its checksum.
+   * - A checksum request makes this node compute its checksum.
    * - A checksum report is compared with the reports of the other nodes.
    * - Any other record changes the metadata, so it schedules a new checksum request.
    * @param index Raft index of the record's entry.
@@ -71,17 +77,28 @@ export class StateCheck {
     this.#reports.clear();
     this.#different.clear();
     this.#index = this.#options.isStarted() ? index : 0;
-    if (this.#index > 0) this.#options.report(index, this.#options.checksum());
+    if (this.#index === 0) return;
+    this.#voters = this.#options.votersAt(index);
+    this.#unreported = this.#options.checksum();
+    if (this.#voters.includes(this.#options.id)) this.#report();
+  }
+
+  #report(): void {
+    if (this.#unreported !== null) this.#options.report(this.#index, this.#unreported);
+    this.#unreported = null;
   }
 
   #reported(node: NodeId, index: number, checksum: number): void {
     if (index !== this.#index) return;
     this.#reports.set(node, checksum);
-    const reports = [...this.#reports];
-    const majority = reports.find(([, one]) => 2 * reports.filter(([, other]) => other === one).length > this.#options.voterCount());
+    const votes = this.#voters.flatMap((id) => this.#reports.get(id) ?? []);
+    // A single voter is no authority: it may be the node that differs.
+    const needed = Math.max(2, Math.floor(this.#voters.length / 2) + 1);
+    const majority = votes.find((one) => votes.filter((other) => other === one).length >= needed);
     if (majority === undefined) return;
-    for (const [id, one] of reports) {
-      if (one === majority[1] || this.#different.has(id)) continue;
+    if (this.#unreported !== majority) this.#report();
+    for (const [id, one] of this.#reports) {
+      if (one === majority || this.#different.has(id)) continue;
       this.#different.add(id);
       this.#options.differs(id);
     }

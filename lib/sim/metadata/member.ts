@@ -123,6 +123,7 @@ class MetadataMember implements Member {
     const settings = {
       nodeId: this.id,
       voters,
+      quorum: { size: "auto", replaceAfterMs: 300_000 },
       clusterId: null,
       rules: RULES,
       raft: knobs.raft,

@@ -64,6 +64,12 @@ export interface NodeListToCreate {
 /** A new node. If `id` is null, the controller chooses one. */
 export type NodeToJoin = Omit<NodeImage, "id"> & { readonly id: NodeId | null };
 
+export interface VoterToChange {
+  readonly id: NodeId;
+  /** Whether the node should vote after the change. */
+  readonly isVoter: boolean;
+}
+
 export interface BrokerToRegister {
   readonly id: NodeId;
   /** Identifies the data directory. Absent if unknown. */
@@ -155,6 +161,8 @@ type Command =
   | { readonly kind: "setFeature"; readonly feature: string; readonly level: number }
   /** Does nothing if the cluster has this level or a higher one. The sender has checked that all nodes support the level. */
   | { readonly kind: "raiseVersionLevel"; readonly level: number }
+  /** Adds or removes a voter by hand. With `isRetry`, a change that was already made counts as a success. */
+  | ({ readonly kind: "changeVoter" } & VoterToChange)
   | { readonly kind: "checkState" }
   | { readonly kind: "reportState"; readonly id: NodeId; readonly index: number; readonly checksum: number };
 
@@ -185,6 +193,7 @@ export interface MetadataReplies {
   reserveProducerIds: ProducerId;
   setFeature: null;
   raiseVersionLevel: null;
+  changeVoter: readonly [Row<null>];
   checkState: null;
   reportState: null;
 }

@@ -4,6 +4,7 @@ import type { Decision } from "../machine.ts";
 import { withoutEligible } from "./decide_brokers.ts";
 import { type ConfigOperation, type ConfigsToChange, done, refused, type Row } from "./commands.ts";
 import { ConfigBudget, configBytesOf } from "./config_budget.ts";
+import { QUORUM_SIZE_CONFIG } from "./decide_voters.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataRules } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
@@ -124,6 +125,9 @@ function valueAfter(
   // The controller and the leader of each partition must use the same minimum. Kafka refuses this change too (KIP-966).
   if (name === MIN_IN_SYNC_CONFIG && request.type === "broker" && request.name !== "") {
     return refused("INVALID_CONFIG", `${cannot(request)}: "${name}" cannot differ between brokers. Set it for all brokers, or for a topic`);
+  }
+  if (name === QUORUM_SIZE_CONFIG && request.type === "broker" && request.name !== "") {
+    return refused("INVALID_CONFIG", `${cannot(request)}: "${name}" cannot differ between brokers. Set it for all brokers`);
   }
   const list = operation === "set" ? null : rules.listDefault(request.type, name);
   if (operation !== "set" && list === null) {

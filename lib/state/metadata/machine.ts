@@ -9,6 +9,7 @@ import { changeInSync, electLeaders } from "./decide_leaders.ts";
 import { createNodeList, joinNode, removeNode, updateNode } from "./decide_nodes.ts";
 import { reassignPartitions } from "./decide_moves.ts";
 import { createPartitions, createTopics, deleteTopics } from "./decide_topics.ts";
+import { changeVoter } from "./decide_voters.ts";
 import { checkDecision } from "./invariants.ts";
 import { handOverPartitions } from "./full_disk.ts";
 import type { MetadataRecord } from "./records.ts";
@@ -74,6 +75,8 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
         return { records: [{ type: "featureSet", feature: command.feature, level: command.level }], reply: null };
       case "raiseVersionLevel":
         return raiseVersionLevel(state, command.level);
+      case "changeVoter":
+        return changeVoter(state, this.voters(), command);
       case "checkState":
         return { records: [{ type: "stateCheckRequested" }], reply: null };
       case "reportState":

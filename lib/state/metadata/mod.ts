@@ -11,6 +11,7 @@ export { isMoving, isUnderReplicated, mayEndMove, newReplicas, originalReplicas,
 export { decodeRecords, encodeRecords, levelOfRecord, type MetadataRecord, UnreadableMetadata } from "./records.ts";
 export { type MetadataRules, PARTITIONS_PER_REQUEST_MAX } from "./rules.ts";
 export { rescueRecords } from "./rescue.ts";
+export { directoryIdOf, QUORUM_SIZE_CONFIG, refusalOfVoterChange } from "./decide_voters.ts";
 export { stateChecksum } from "./checksum.ts";
 export { decodeSnapshot, encodeSnapshot, snapshotHash, stateHash } from "./snapshot.ts";
 export { MetadataState } from "./state.ts";

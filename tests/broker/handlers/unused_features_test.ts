@@ -10,7 +10,6 @@ import { delegationTokens } from "../../../lib/broker/handlers/delegation_tokens
 import { newerGroups } from "../../../lib/broker/handlers/newer_groups.ts";
 import { offsetCommit } from "../../../lib/broker/handlers/offset_commit.ts";
 import { partitionReassignments } from "../../../lib/broker/handlers/partition_reassignments.ts";
-import { raftVoters } from "../../../lib/broker/handlers/raft_voters.ts";
 import { unregisterBroker } from "../../../lib/broker/handlers/unregister_broker.ts";
 import { updateFeatures } from "../../../lib/broker/handlers/update_features.ts";
 import { errorName } from "../../../lib/protocol/mod.ts";
@@ -73,11 +72,6 @@ test("UpdateFeatures refuses unknown features and levels, and a lower level with
 test("UnregisterBroker refuses to remove this broker, which Apache Kafka would do", async () => {
   expect(await errors(unregisterBroker, { brokerId: 1 })).toEqual(["INVALID_REQUEST"]);
   expect(await errors(unregisterBroker, { brokerId: 2 })).toEqual(["BROKER_ID_NOT_REGISTERED"]);
-});
-
-test("the voters of the metadata log are fixed", async () => {
-  const voter = { clusterId: null, voterId: 2, voterDirectoryId: "AAAAAAAAAAAAAAAAAAAABw" };
-  for (const handler of raftVoters) expect(await errors(handler, voter)).toEqual(["UNSUPPORTED_VERSION"]);
 });
 
 test("a classic group is no group of the unsupported protocols, and the message says so", async () => {

@@ -1,6 +1,5 @@
 /** Read-only operations about the cluster and its nodes. */
 import { z } from "@hono/zod-openapi";
-import { isUnexpected } from "../../../broker/mod.ts";
 import type { FollowerLag } from "../../../replication/mod.ts";
 import type { BrokerImage, MetadataImage } from "../../../state/mod.ts";
 import { VERSION } from "../../../version.ts";
@@ -8,7 +7,6 @@ import type { AdminContext } from "../../context.ts";
 import { onCluster } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { brokerParam, count, field, flag, text } from "../params.ts";
-import { shortWait } from "../short_wait.ts";
 import { brokerWithId } from "../topic_schemas.ts";
 
 const tag = "cluster";
@@ -53,22 +51,6 @@ const Cluster = z.object({
   }),
   brokers: field(z.array(Broker), "Nodes, ordered by id", []),
 }).openapi("Cluster");
-
-const Quorum = z.object({
-  leader: field(z.int().nullable(), "Node that leads the quorum; null if there is none", 1),
-  term: count("Raft term of the leader", 7),
-  highWatermark: field(z.int(), "Last committed entry", 42),
-  voters: field(
-    z.array(z.object({
-      id: field(z.int().min(0), "Id of the node", 1),
-      logEndOffset: field(z.int(), "Last entry in the node's log; -1 if unknown", 42),
-      lastFetchMs: field(z.int(), "Time of the last message from the node, in milliseconds since 1970; -1 if unknown", 1760000000000),
-      lastCaughtUpMs: field(z.int(), "Last time when the node had all entries, in milliseconds since 1970; -1 if unknown", 1760000000000),
-    })),
-    "Voters of the quorum",
-    [],
-  ),
-}).openapi("Quorum");
 
 export function clusterRoutes(api: Api, { services, followerLags }: AdminContext): void {
   const { controller } = services;
@@ -115,27 +97,6 @@ export function clusterRoutes(api: Api, { services, followerLags }: AdminContext
     answers: { 200: "The node" },
     problems: [404],
   }, ({ params }) => ({ status: 200, body: viewOf(brokerWithId(params.broker, services)) }));
-
-  api.add({
-    method: "get",
-    path: "/v1/quorum",
-    id: "getQuorum",
-    tag,
-    summary: "Show the metadata quorum",
-    description:
-      "The Raft group that stores the cluster's metadata, as its leader knows it. If the leader does not respond within one second, " +
-      "the node returns its own state, with -1 for the other voters.",
-    access: [onCluster("describe")],
-    answer: Quorum,
-    answers: { 200: "The quorum" },
-    skipsMetadataUpdate: true,
-  }, async ({ deadline }) => {
-    const { leader, term, highWatermark, voters } = await controller.leaderQuorum(shortWait(services.io, deadline)).catch((error) => {
-      if (isUnexpected(error)) throw error;
-      return controller.quorum();
-    });
-    return { status: 200, body: { leader, term, highWatermark, voters: voters.map((voter) => ({ ...voter })) } };
-  });
 }
 
 function brokerView(

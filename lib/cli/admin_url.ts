@@ -39,10 +39,18 @@ export function adminUrl({ clientOptions }: Context, { host, port }: { readonly 
   return `${clientOptions.ssl ? "https" : "http"}://${formatAddress(isWildcard(host) ? "127.0.0.1" : host, port)}`;
 }
 
-/** Sends a GET request with the certificates and the login of the client properties. @throws {Error} if there is no response. */
-export async function getAdmin({ host, io, clientOptions }: Context, url: string, timeoutMs: number) {
+/** The method and the JSON body of a request that changes something. */
+export interface AdminChange {
+  readonly method: string;
+  readonly body?: object | undefined;
+}
+
+/** Sends a request with the certificates and the login of the client properties. @throws {Error} if there is no response. */
+export async function getAdmin({ host, io, clientOptions }: Context, url: string, timeoutMs: number, change?: AdminChange) {
   const { ssl, sasl } = clientOptions;
-  if (!ssl && !sasl) return await host.getHttp(url, timeoutMs);
+  const headers = change?.body === undefined ? {} : { "content-type": "application/json" };
+  const sent = change && { method: change.method, ...change.body && { body: JSON.stringify(change.body) } };
+  if (!ssl && !sasl) return await host.getHttp(url, timeoutMs, headers, undefined, sent);
   const { protocol, hostname } = new URL(url);
   if (ssl && sasl && protocol !== "https:" && !isLoopback(hostname.replace(/^\[|\]$/g, ""))) {
     throw new Error("the client properties require TLS for the login, so the URL must start with https://");
@@ -51,7 +59,7 @@ export async function getAdmin({ host, io, clientOptions }: Context, url: string
   try {
     const deadline = io.deadlines.in("load credentials", timeoutMs);
     const [authorization, tls] = [await credentials.authorization(deadline), await credentials.tls(deadline)];
-    return await host.getHttp(url, timeoutMs, authorization === null ? {} : { authorization }, tls);
+    return await host.getHttp(url, timeoutMs, authorization === null ? headers : { ...headers, authorization }, tls, sent);
   } finally {
     credentials.close();
   }
@@ -60,15 +68,21 @@ export async function getAdmin({ host, io, clientOptions }: Context, url: string
 export const LOGIN_ADVICE = "set the login and the certificates with --command-config FILE or --profile NAME";
 
 /** Returns a response of the API. @param field a field that the expected response has. @throws {CommandFailed} */
-export async function getJson<T>(context: Context, url: string, timeoutMs: number, field: keyof T & string): Promise<T> {
+export async function getJson<T>(
+  context: Context,
+  url: string,
+  timeoutMs: number,
+  field: keyof T & string,
+  change?: AdminChange,
+): Promise<T> {
   const { origin } = new URL(url);
-  const { status, text } = await getAdmin(context, url, timeoutMs).catch((error: unknown) => {
+  const { status, text } = await getAdmin(context, url, timeoutMs, change).catch((error: unknown) => {
     const cause = causeOf(error);
     const advice = cause === "ECONNREFUSED" ? "start the broker, or" : `if the node uses TLS, ${LOGIN_ADVICE}. Otherwise`;
     const message = `Cannot reach "${origin}": ${cause}: ${advice} set the address of the admin listener with --url`;
     throw new CommandFailed(message, ExitCode.unreachable);
   });
-  if (status === 200 && text.startsWith("{") && text.includes(`"${field}":`)) return JSON.parse(text) as T;
+  if (status >= 200 && status < 300 && text.startsWith("{") && text.includes(`"${field}":`)) return JSON.parse(text) as T;
   throw new CommandFailed(problemIn(status, text) ?? `"${origin}" answers ${status}: is this the admin listener of a Barnabas node?`);
 }
 

@@ -3,7 +3,10 @@ import type { CommandTable } from "./framework/declare.ts";
 
 export const COMMANDS: CommandTable = {
   serve: { summary: "run a broker", load: async () => (await import("./serve/serve.ts")).serveCommand },
-  topic: { summary: "list, create, describe, change and delete topics", load: async () => (await import("./topic/mod.ts")).topicGroup },
+  topic: {
+    summary: "list, create, describe, change, move and delete topics",
+    load: async () => (await import("./topic/mod.ts")).topicGroup,
+  },
   produce: { summary: "send records to a topic", load: async () => (await import("./records/produce.ts")).produceCommand },
   consume: { summary: "print records of topics", load: async () => (await import("./records/consume.ts")).consumeCommand },
   search: {

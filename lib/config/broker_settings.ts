@@ -197,6 +197,24 @@ const topics = [
     "Longest time that a follower may be behind the leader before it leaves the in-sync replicas",
     { min: 1 },
   ),
+  long("move.bytes.per.second", 52_428_800, "Speed at which a node sends, and receives, the old records of partitions that move", {
+    ...own,
+    ...live,
+    min: 1,
+  }),
+  long("leader.replication.throttled.rate", INT64_MAX, "If set, replaces move.bytes.per.second for the records that a node sends", {
+    ...live,
+    min: 1,
+  }),
+  long("follower.replication.throttled.rate", INT64_MAX, "If set, replaces move.bytes.per.second for the records that a node receives", {
+    ...live,
+    min: 1,
+  }),
+  long("replica.alter.log.dirs.io.max.bytes.per.second", INT64_MAX, "Speed of moves between the directories of a broker", {
+    ...live,
+    min: 1,
+    noEffect: "a node has one data directory",
+  }),
   int("default.replication.factor", 1, "Default number of replicas of a new topic. The default is 3 in a cluster, and 5 with five nodes", {
     min: 1,
     max: 32_767,

@@ -9,7 +9,12 @@ export interface TopicConfig {
   readonly log: LogSettings;
   readonly batch: BatchRules;
   readonly minInsyncReplicas: ConfiguredMinInSync;
+  /** Replicas whose copies are throttled even without a move: `*`, or entries of the form `PARTITION:BROKER`. */
+  readonly throttledLeaders: ReadonlySet<string>;
+  readonly throttledFollowers: ReadonlySet<string>;
 }
+
+const NO_REPLICAS: ReadonlySet<string> = new Set();
 
 /** Returns the effective settings of a topic. @param overrides validated settings of the topic, from the metadata. */
 export function resolveTopicConfig(overrides: ReadonlyMap<string, string>, broker: BrokerSettings): TopicConfig {
@@ -19,6 +24,7 @@ export function resolveTopicConfig(overrides: ReadonlyMap<string, string>, broke
     return parsed?.ok ? parsed.value as T : fallback;
   };
   const ownNumber = (name: string, otherwise: Int64) => toNumberOrInfinity(own(name, otherwise));
+  const replicas = (name: string) => overrides.has(name) ? new Set(own<readonly string[]>(name, [])) : NO_REPLICAS;
   const cleanup = own("cleanup.policy", broker.logCleanupPolicy);
   return {
     log: {
@@ -43,6 +49,8 @@ export function resolveTopicConfig(overrides: ReadonlyMap<string, string>, broke
       compacted: cleanup.includes("compact"),
     },
     minInsyncReplicas: own("min.insync.replicas", broker.minInsyncReplicas),
+    throttledLeaders: replicas("leader.replication.throttled.replicas"),
+    throttledFollowers: replicas("follower.replication.throttled.replicas"),
   };
 }
 

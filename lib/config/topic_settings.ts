@@ -12,13 +12,17 @@ import {
   LZ4_LEVEL,
   NO_JITTER,
   NO_REMOTE_STORAGE,
-  NO_THROTTLE,
   SYNCED,
   ZSTD_LEVEL,
 } from "./no_effect.ts";
 import { type Synonym, unitMs } from "./setting.ts";
 
 const broker = (...names: readonly string[]): readonly Synonym[] => names.map((name) => ({ name, multiplier: unitMs(name) }));
+
+const THROTTLED = {
+  form: { accepted: '"*", or a list of PARTITION:BROKER separated by commas', matches: /^(?:\*|(?:\d+:\d+(?:,|$))*)$/ },
+  kafka: "throttles a move only if it is listed",
+};
 
 export const topicSettings = [
   list(
@@ -67,13 +71,18 @@ export const topicSettings = [
     ...SYNCED,
     synonyms: broker("log.flush.interval.ms", "log.flush.scheduler.interval.ms"),
   }),
-  list("follower.replication.throttled.replicas", [], "Replicas whose fetches are throttled when they are followers", NO_THROTTLE),
+  list("follower.replication.throttled.replicas", [], "Replicas that are throttled like moves while they are out of sync", THROTTLED),
   int("index.interval.bytes", 4096, "Number of bytes between two entries of the offset index", {
     min: 0,
     synonyms: broker("log.index.interval.bytes"),
   }),
   int("internal.segment.bytes", 1_073_741_824, "Replaces segment.bytes, without its lower bound. For tests only", { min: 1, hidden: true }),
-  list("leader.replication.throttled.replicas", [], "Replicas whose followers are throttled when they are leaders", NO_THROTTLE),
+  list(
+    "leader.replication.throttled.replicas",
+    [],
+    "Leaders whose followers are throttled like moves while they are out of sync",
+    THROTTLED,
+  ),
   long("local.retention.bytes", -2, "Size of a partition that stays on the local disk: -2 is retention.bytes", {
     ...NO_REMOTE_STORAGE,
     min: -2,

@@ -18,7 +18,7 @@ import type { Io } from "../io/mod.ts";
 import { OutdatedCheck, type OutdatedDirectory } from "./repair.ts";
 import { StartWait } from "./start_wait.ts";
 import { type NodeId, nodeId, toNumberOrInfinity, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
-import { type InSyncController, ReplicaReceiver, Replicator, type SenderSettings } from "../replication/mod.ts";
+import { copyRates, type InSyncController, ReplicaReceiver, Replicator, type SenderSettings } from "../replication/mod.ts";
 import { worksWithout } from "../state/mod.ts";
 import type { NodeStorage, Storage } from "../storage/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
@@ -104,7 +104,8 @@ export class ClusterLinks {
     this.wait = new StartWait(this.raft, controller);
     this.commands = new RemoteCommands(network);
     const lagMs = toNumberOrInfinity(settings.replicaLagTimeMaxMs);
-    this.replicator = new Replicator(network, inSyncController(io, () => this.#controller!), { lagMs, ...tuning });
+    const rates = copyRates(io.clock, local.nodeId, () => this.#controller!.image, { ...settings });
+    this.replicator = new Replicator(network, inSyncController(io, () => this.#controller!), { lagMs, ...tuning }, rates);
     this.receiver = new ReplicaReceiver(network);
     this.incoming = new IncomingRequests(network);
     this.outgoing = new OutgoingRequests(network);

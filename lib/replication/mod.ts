@@ -9,3 +9,4 @@ export { Replicator } from "./replicator.ts";
 export type { SenderSettings } from "./leader/sender.ts";
 export { ReplicaSet, type ReplicaSetDependencies, type SettingsOf } from "./replica_set.ts";
 export type { AppendOptions, AppendResult, Partition, PartitionRead, Partitions, Reader, ReadRequest, RecordError } from "./types.ts";
+export { copyRates } from "./leader/copy_throttle.ts";

@@ -112,8 +112,7 @@ export class ReplicaSet implements Partitions {
     }
     if (this.#unopened.size > 0) this.#openTimer = io.timers.after(OPEN_DELAY_MS, () => this.#openMore());
     for (const log of [...storage.logs()]) {
-      const hosted = this.#byId.get(log.topicId);
-      if (hosted !== undefined && image.topics.get(hosted.name)?.partitions[log.partition]?.replicas.includes(nodeId)) continue;
+      if (image.topicById(log.topicId)?.partitions[log.partition] !== undefined) continue;
       if (image.deletedTopics.has(log.topicId)) {
         this.#warn("Deleting the log of a deleted topic", describe(log));
         this.#delete(log);
@@ -130,10 +129,14 @@ export class ReplicaSet implements Partitions {
    * CreateTopics request.
    */
   apply(delta: MetadataDelta, image: MetadataImage): void {
+    const wasRegistered = this.isRegistered;
     if (delta.brokersChanged) this.#checkDirectories(image);
     for (const topic of delta.topicsDeleted) this.#close(topic);
     for (const topic of delta.topicsCreated) this.#sync(topic);
     for (const topic of delta.topicsChanged) this.#sync(topic);
+    if (this.isRegistered && !wasRegistered) {
+      for (const { topicId, partition } of [...this.#dependencies.storage.logs()]) this.#deleteIfMoved(image.topicById(topicId), partition);
+    }
     if (delta.brokersChanged) this.#dependencies.replicator?.brokersChanged(this.all());
     if (delta.configsChanged.some(({ type }) => type === "broker")) {
       for (const topic of image.topics.values()) this.#configure(topic);
@@ -219,6 +222,7 @@ export class ReplicaSet implements Partitions {
       const present = hosted?.partitions[state.partition];
       if (!state.replicas.includes(nodeId)) {
         if (present !== undefined) this.#remove(present, hosted!, "NOT_LEADER_OR_FOLLOWER");
+        this.#deleteIfMoved(topic, state.partition);
         continue;
       }
       if (present !== undefined) {
@@ -253,8 +257,13 @@ export class ReplicaSet implements Partitions {
 
   #close(topic: TopicImage): void {
     const hosted = this.#openNow(this.#byId.get(topic.topicId));
+    for (const { partition } of topic.partitions) {
+      const present = hosted?.partitions[partition];
+      if (present !== undefined) this.#remove(present, hosted!, "UNKNOWN_TOPIC_OR_PARTITION");
+      const log = this.#dependencies.storage.log(topic.topicId, partition);
+      if (log !== null) this.#delete(log);
+    }
     if (hosted === undefined) return;
-    for (const partition of hosted.partitions) if (partition !== undefined) this.#remove(partition, hosted, "UNKNOWN_TOPIC_OR_PARTITION");
     this.#byId.delete(topic.topicId);
     // A new topic may already have the same name.
     if (this.#byName.get(topic.name) === hosted) this.#byName.delete(topic.name);
@@ -265,8 +274,21 @@ export class ReplicaSet implements Partitions {
     this.#count--;
     partition.close(reason);
     this.#dependencies.replicator?.removed(partition);
-    const log = this.#dependencies.storage.log(partition.topicId, partition.partition);
-    if (log !== null) this.#delete(log);
+  }
+
+  /**
+   * Deletes the log of a partition that has moved away. Until this process has registered, its metadata may be older than that of the
+   * previous process, which may have got the partition back. A partition without in-sync replicas may have no other copy.
+   */
+  #deleteIfMoved(topic: TopicImage | null, partition: number): void {
+    const { nodeId, storage } = this.#dependencies;
+    const state = topic?.partitions[partition];
+    if (state === undefined || !this.isRegistered || state.replicas.includes(nodeId) || state.isr.length === 0) return;
+    const log = storage.log(topic!.topicId, partition);
+    // The removal of a replica begins a new leader epoch. A log with records of that epoch is newer than the metadata.
+    if (log === null || log.latestEpoch >= state.leaderEpoch) return;
+    logOf("replication")("info", "Deleting the log of a partition that has moved to other nodes", { topic: topic!.name, ...describe(log) });
+    this.#delete(log);
   }
 
   /** Deletes a log. If this fails, the log is deleted after the next start of the node. */

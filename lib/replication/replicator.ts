@@ -2,6 +2,7 @@
 import type { PeerNetwork } from "../peers/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
 import { isMoving, type ShorterLog } from "../state/mod.ts";
+import { ByteBucket, type CopyRates, UNLIMITED_RATES } from "./leader/copy_throttle.ts";
 import { type FollowerLag, FollowerLags } from "./leader/follower_lags.ts";
 import { defaultSenderSettings, FollowerSender, type SenderEvents, type SenderSettings } from "./leader/sender.ts";
 import { FollowerProgress } from "./leader/follower_progress.ts";
@@ -27,7 +28,7 @@ export class Replicator implements ReplicationListener {
   onOutdated: (isOutdated: boolean) => void = () => {};
 
   /** The replicator must be created before `network.start` is called. */
-  constructor(network: PeerNetwork, inSync: InSyncController, settings: Partial<SenderSettings> = {}) {
+  constructor(network: PeerNetwork, inSync: InSyncController, settings: Partial<SenderSettings> = {}, rates: CopyRates = UNLIMITED_RATES) {
     this.#network = network;
     const { io, roundTrips } = network.context;
     const fixed = { ...defaultSenderSettings, ...settings };
@@ -58,7 +59,10 @@ export class Replicator implements ReplicationListener {
     };
     this.#outdated = new OutdatedMetadata(io, roundTrips, (isOutdated) => this.onOutdated(isOutdated));
     this.#unlisted = new SlowFollowerCheck(io, all, { isOpen: false }, events);
-    this.#senders = network.perNode((node) => new FollowerSender(network, node, all, events), {
+    const total = new ByteBucket(io.clock, () => rates.total());
+    const senderTo = (node: NodeId) =>
+      new FollowerSender(network, node, all, events, [total, new ByteBucket(io.clock, () => rates.to(node))]);
+    this.#senders = network.perNode(senderTo, {
       added: ({ id }) => {
         for (const partition of this.#ledWith(id)) this.updated(partition);
       },

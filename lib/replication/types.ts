@@ -87,6 +87,8 @@ export interface Partition {
   readonly isLeader: boolean;
   /** Whether other nodes have replicas, so that one of them may take over. */
   readonly isReplicated: boolean;
+  /** Whether requests may still be on their way to another leader. Also true for a single replica that has moved here. */
+  readonly mayHaveFormerLeader: boolean;
   /**
    * Whether this node is a follower from which `read` returns the same records as from the leader of `leaderEpoch`. The follower's offsets
    * may lag behind, and it cannot tell whether that leader still leads.

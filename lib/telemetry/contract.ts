@@ -187,6 +187,11 @@ export const METRICS = {
     "`barnabas_partitions_leaderless > 0` for 1 minute",
   ),
   partitionsLed: gauge("partitions_led", "partitions", "Partitions that this broker leads. Kafka: LeaderCount"),
+  partitionsMoving: gauge(
+    "partitions_moving",
+    "partitions",
+    "Partitions that this broker leads and that move to other nodes. Kafka: ReassigningPartitions",
+  ),
   partitionsUnderReplicated: gauge(
     "partitions_under_replicated",
     "partitions",

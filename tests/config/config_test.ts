@@ -46,15 +46,17 @@ describe("broker settings beside those of Apache Kafka 4.3.1", () => {
   const file = join(import.meta.dir, "../golden/config/kafka-4.3.1-broker-configs.tsv");
   const golden = readFileSync(file, "utf8").trimEnd().split("\n").slice(1).map((line) => line.split("\t") as [string, string, string]);
   const kafka = new Map(golden.map(([name, value, type]) => [name, { value, type }]));
-  /** Settings without a default in Kafka, where the setting with a larger unit applies. Barnabas shows the effective value as their default. */
   /** Kafka's authorizer reads these settings itself, so DescribeConfigs does not list them. */
   const OF_AUTHORIZER = new Set(["super.users", "allow.everyone.if.no.acl.found"]);
+  /** Kafka accepts these only as dynamic settings, and does not list them until they are set. */
+  const ONLY_DYNAMIC = /^((leader|follower)\.replication\.throttled\.rate|replica\.alter\.log\.dirs\.io\.max\.bytes\.per\.second)$/;
+  /** Settings without a default in Kafka, where the setting with a larger unit applies. Barnabas shows the effective value as their default. */
   const FINER = new Set(["log.retention.ms", "log.retention.minutes", "log.roll.ms", "log.roll.jitter.ms", "log.flush.interval.ms"]);
 
   for (const setting of brokerSettings as readonly Setting[]) {
     test(`"${setting.name}" exists in Kafka or is marked as own, and a different default is documented`, () => {
       const theirs = kafka.get(setting.name);
-      expect(theirs === undefined && !OF_AUTHORIZER.has(setting.name)).toBe(setting.own === true);
+      expect(theirs === undefined && !OF_AUTHORIZER.has(setting.name) && !ONLY_DYNAMIC.test(setting.name)).toBe(setting.own === true);
       if (theirs === undefined || setting.kafka !== undefined || FINER.has(setting.name)) return;
       expect(formatValue(setting.default)).toBe(theirs.value);
     });

@@ -36,7 +36,13 @@ export const BATCH_RULES: BatchRules = {
   compacted: false,
 };
 
-export const SETTINGS: TopicConfig = { log: LOG_SETTINGS, minInsyncReplicas: 1, batch: BATCH_RULES };
+export const SETTINGS: TopicConfig = {
+  log: LOG_SETTINGS,
+  minInsyncReplicas: 1,
+  batch: BATCH_RULES,
+  throttledLeaders: new Set(),
+  throttledFollowers: new Set(),
+};
 
 export function partitionState(more: Partial<PartitionImage> = {}): PartitionImage {
   return {

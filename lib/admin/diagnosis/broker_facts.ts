@@ -2,7 +2,7 @@
 import type { KafkaServer, Readiness, Services } from "../../broker/mod.ts";
 import { formatAddress, isLoopback, type Listener, resolveTopicConfig } from "../../config/mod.ts";
 import { effectiveMinInSync, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
-import type { PartitionImage, TopicImage } from "../../state/mod.ts";
+import { isUnderReplicated, originalReplicas, type PartitionImage, type TopicImage } from "../../state/mod.ts";
 import { DiskSpace } from "../metrics/disk_space.ts";
 import {
   type BrokerFacts,
@@ -149,12 +149,12 @@ function metadataFacts({ controller, settings }: Services): MetadataFacts {
   // The topics of users come first, because they are the better examples.
   const topics = [...image.topics.values()].sort((a, b) => Number(a.internal) - Number(b.internal));
   for (const topic of topics) {
-    const impaired = topic.partitions.filter(({ leader, isr, replicas }) => leader === -1 || isr.length < replicas.length);
+    const impaired = topic.partitions.filter((partition) => partition.leader === -1 || isUnderReplicated(partition));
     if (impaired.length === 0) continue;
     const minInSync = resolveTopicConfig(topic.configs, settings).minInsyncReplicas;
     for (const partition of impaired) {
       const { leader, replicas, isr, elr } = partition;
-      const missing = replicas.filter((id) => !isr.includes(id));
+      const missing = originalReplicas(partition).filter((id) => !isr.includes(id));
       const isElectable = replicas.some((id) => image.brokers.get(id)?.fenced === false);
       if (leader !== -1) {
         (isr.length < effectiveMinInSync(minInSync, partition) ? underMinInSync : underReplicated).add(topic, partition, missing);

@@ -1,6 +1,7 @@
 /** Metrics about the nodes of a cluster and the replicas of its partitions. */
 import { resolveTopicConfig } from "../../config/mod.ts";
 import { effectiveMinInSync } from "../../protocol/mod.ts";
+import { isMoving, isUnderReplicated } from "../../state/mod.ts";
 import { METRICS as M } from "../../telemetry/contract.ts";
 import type { Scrape } from "../../telemetry/metrics.ts";
 import type { AdminContext } from "../context.ts";
@@ -30,19 +31,22 @@ export function cluster(scrape: Scrape, context: AdminContext): void {
 
 function partitions(scrape: Scrape, { services: { controller, nodeId, settings } }: AdminContext): void {
   let led = 0;
+  let moving = 0;
   let underReplicated = 0;
   let underMinInSync = 0;
   for (const { configs, partitions } of controller.image.topics.values()) {
     const minInSync = resolveTopicConfig(configs, settings).minInsyncReplicas;
     for (const partition of partitions) {
-      const { leader, isr, replicas } = partition;
+      const { leader, isr } = partition;
       if (leader !== nodeId) continue;
       led++;
-      if (isr.length < replicas.length) underReplicated++;
+      if (isUnderReplicated(partition)) underReplicated++;
+      if (isMoving(partition)) moving++;
       if (isr.length < effectiveMinInSync(minInSync, partition)) underMinInSync++;
     }
   }
   scrape.set(M.partitionsLed, led, {});
+  scrape.set(M.partitionsMoving, moving, {});
   scrape.set(M.partitionsUnderReplicated, underReplicated, {});
   scrape.set(M.partitionsUnderMinInSync, underMinInSync, {});
 }

@@ -26,6 +26,7 @@ import { hangingTransactionRoutes, openTransactions } from "./routes/hanging_tra
 import { historyRoutes, nodeReports } from "./routes/history.ts";
 import { leaderRoutes } from "./routes/leaders.ts";
 import { logRoutes } from "./routes/logs.ts";
+import { moveRoutes } from "./routes/moves.ts";
 import { nodeRoutes } from "./routes/node.ts";
 import { partitionRoutes } from "./routes/partitions.ts";
 import { quotaRoutes } from "./routes/quotas.ts";
@@ -81,6 +82,7 @@ export function v1App(context: AdminContext): App {
   leaderRoutes(api, context);
   logRoutes(api, context);
   topicRoutes(api, context.services);
+  moveRoutes(api, context.services);
   partitionRoutes(api, context.services);
   recordRoutes(api, context.services);
   searchRoutes(api, context.services);

@@ -3,7 +3,15 @@ import { z } from "@hono/zod-openapi";
 import { offlineReplica, type Services } from "../../broker/mod.ts";
 import { suggestion } from "../../config/mod.ts";
 import type { NewTopic as TopicToMake } from "../../controller/types.ts";
-import type { BrokerImage, PartitionImage, TopicImage } from "../../state/mod.ts";
+import {
+  type BrokerImage,
+  isMoving,
+  isUnderReplicated,
+  newReplicas,
+  type PartitionImage,
+  targetReplicas,
+  type TopicImage,
+} from "../../state/mod.ts";
 import type { LogStates } from "./log_states.ts";
 import { count, field, flag, partitionIndex, text, topicName } from "./params.ts";
 import { Refused } from "./status.ts";
@@ -64,6 +72,7 @@ export const TopicSummary = z.object({
   sizeBytes: ofLeader("Size of one copy of all partitions, in bytes", 1048576),
   recordCount: ofLeader("Number of readable offsets. Transaction markers and records removed by compaction also count", 3126),
   underReplicatedCount: count("Number of partitions with a replica that is not in sync", 0),
+  movingCount: count("Number of partitions that move to other nodes", 0),
   leaderlessCount: count("Number of partitions without a leader", 0),
 }).openapi("TopicSummary");
 
@@ -74,6 +83,8 @@ export const PartitionView = z.object({
   replicas: field(z.array(nodeId), "Nodes with a replica, preferred leader first", [1]),
   inSyncReplicas: field(z.array(nodeId), "Replicas that are in sync with the leader", [1]),
   eligibleReplicas: field(z.array(nodeId), "Replicas that are not in sync, but have all committed records and can become the leader", []),
+  addingReplicas: field(z.array(nodeId), "Replicas that a move adds", []),
+  removingReplicas: field(z.array(nodeId), "Replicas that a move removes at its end", []),
   offlineReplicas: field(z.array(nodeId), "Replicas on failed nodes, and the replica of this node if its log is offline", []),
   sizeBytes: ofLeader("Size of the leader's log, in bytes", 524288),
   startOffset: ofLeader("First readable offset", 0),
@@ -98,10 +109,11 @@ export function topicSummary(topic: TopicImage, logs: LogStates): z.output<typeo
     topicId,
     internal: topic.internal,
     partitionCount: partitions.length,
-    replicationFactor: partitions[0]?.replicas.length ?? 0,
+    replicationFactor: targetReplicas(partitions[0]!).length,
     sizeBytes: total(leaders.map((log) => log?.sizeBytes ?? null)),
     recordCount: total(leaders.map((log) => log === null || log.highWatermark === null ? null : log.highWatermark - log.startOffset)),
-    underReplicatedCount: partitions.filter(({ isr, replicas }) => isr.length < replicas.length).length,
+    underReplicatedCount: partitions.filter(isUnderReplicated).length,
+    movingCount: partitions.filter(isMoving).length,
     leaderlessCount: partitions.filter(({ leader }) => leader === -1).length,
   };
 }
@@ -125,6 +137,8 @@ export function partitionView(
     replicas: [...image.replicas],
     inSyncReplicas: [...image.isr],
     eligibleReplicas: [...image.elr],
+    addingReplicas: [...newReplicas(image)],
+    removingReplicas: [...image.removing ?? []],
     offlineReplicas: image.replicas.filter((id) => id === offline || (services.controller.image.brokers.get(id)?.fenced ?? true)),
     sizeBytes: log?.sizeBytes ?? null,
     startOffset: log?.startOffset ?? null,

@@ -3,6 +3,7 @@ import {
   AddRaftVoter,
   AlterClientQuotas,
   AlterConfigs,
+  AlterPartitionReassignments,
   AlterUserScramCredentials,
   type Api,
   CreateAcls,
@@ -94,6 +95,15 @@ const CHANGES: ReadonlyMap<number, Describe<unknown, unknown>> = new Map([
   ),
   entry(AddRaftVoter, ({ voterId }, response) => [line("cluster", response, { voter: voterId })]),
   entry(RemoveRaftVoter, ({ voterId }, response) => [line("cluster", response, { voter: voterId })]),
+  entry(
+    AlterPartitionReassignments,
+    ({ topics }, { responses }) =>
+      responses.flatMap(({ name, partitions }, at) =>
+        partitions.map((row, place) =>
+          line(`topic:${name}`, row, { partition: row.partitionIndex, replicas: topics[at]!.partitions[place]!.replicas })
+        )
+      ),
+  ),
   entry(
     WriteTxnMarkers,
     (_request, { markers }) =>

@@ -1,39 +1,34 @@
 /**
- * AlterPartitionReassignments, versions 0-1, and ListPartitionReassignments, version 0 (KIP-455). Replicas cannot move yet. Assigning a
- * partition to its current replicas succeeds without a change. Any other assignment gets INVALID_REPLICA_ASSIGNMENT. The list of
- * reassignments is always empty.
+ * AlterPartitionReassignments, versions 0-1, and ListPartitionReassignments, version 0 (KIP-455).
+ * - A new target replaces a running move. A null target cancels it, and returns to the replicas before the first of these moves.
+ * - Unlike in Kafka, a cancellation is never refused. It stays in the list until the original replicas can continue alone.
  */
-import {
-  AlterPartitionReassignments,
-  type AlterPartitionReassignmentsRequest,
-  errorCode,
-  ListPartitionReassignments,
-} from "../../protocol/mod.ts";
-import { type MetadataImage, refused, type Row } from "../../state/mod.ts";
+import { AlterPartitionReassignments, errorCode, ListPartitionReassignments } from "../../protocol/mod.ts";
+import { isMoving, newReplicas } from "../../state/mod.ts";
 import { onCluster } from "../access/rules.ts";
 import { type AnyHandler, handler } from "../handler.ts";
-
-type PartitionRequest = AlterPartitionReassignmentsRequest["topics"][number]["partitions"][number];
 
 export const partitionReassignments: readonly AnyHandler[] = [
   handler({
     api: AlterPartitionReassignments,
     access: onCluster("alter"),
     budgetMs: ({ timeoutMs }) => timeoutMs,
-    handle: ({ topics, allowReplicationFactorChange }, { services }) => ({
-      allowReplicationFactorChange,
-      errorCode: 0,
-      errorMessage: null,
-      responses: topics.map(({ name, partitions }) => ({
+    async handle({ topics, allowReplicationFactorChange }, { services: { controller }, deadline }) {
+      const keepsReplicationFactor = !allowReplicationFactorChange;
+      const changes = topics.flatMap(({ name, partitions }) =>
+        partitions.map(({ partitionIndex, replicas }) => ({ topic: name, partition: partitionIndex, replicas, keepsReplicationFactor }))
+      );
+      const rows = changes.length === 0 ? [] : await controller.reassignPartitions(changes, deadline);
+      let next = 0;
+      const responses = topics.map(({ name, partitions }) => ({
         name,
-        partitions: partitions.map((partition) => {
-          const checked = check(name, partition, services.controller.image);
-          const { partitionIndex } = partition;
-          if (checked.ok) return { partitionIndex, errorCode: 0, errorMessage: null };
-          return { partitionIndex, errorCode: errorCode(checked.error), errorMessage: checked.message || null };
+        partitions: partitions.map(({ partitionIndex }) => {
+          const row = rows[next++]!;
+          return { partitionIndex, errorCode: row.ok ? 0 : errorCode(row.error), errorMessage: row.ok ? null : row.message || null };
         }),
-      })),
-    }),
+      }));
+      return { allowReplicationFactorChange, errorCode: 0, errorMessage: null, responses };
+    },
     refuse: ({ topics }, error, errorMessage) => ({
       errorCode: errorCode(error),
       errorMessage,
@@ -48,31 +43,24 @@ export const partitionReassignments: readonly AnyHandler[] = [
     api: ListPartitionReassignments,
     access: onCluster("describe"),
     budgetMs: ({ timeoutMs }) => timeoutMs,
-    handle: () => ({ errorCode: 0, errorMessage: null, topics: [] }),
+    async handle(request, { services: { controller }, deadline }) {
+      // With outdated metadata, a tool could conclude that a move has ended.
+      if (!await controller.current(deadline)) {
+        return { errorCode: errorCode("NOT_CONTROLLER"), errorMessage: "This broker cannot reach the controller", topics: [] };
+      }
+      const wanted = request.topics === null ? null : Map.groupBy(request.topics, ({ name }) => name);
+      const topics = [...controller.image.topics.values()].flatMap(({ name, partitions }) => {
+        const indexes = wanted === null ? null : new Set(wanted.get(name)?.flatMap(({ partitionIndexes }) => partitionIndexes));
+        const moves = partitions.filter((image) => isMoving(image) && indexes?.has(image.partition) !== false).map((image) => ({
+          partitionIndex: image.partition,
+          replicas: image.replicas,
+          addingReplicas: newReplicas(image),
+          removingReplicas: image.removing ?? [],
+        }));
+        return moves.length === 0 ? [] : [{ name, partitions: moves }];
+      });
+      return { errorCode: 0, errorMessage: null, topics };
+    },
     refuse: (_request, error, errorMessage) => ({ errorCode: errorCode(error), errorMessage, topics: [] }),
   }),
 ];
-
-function check(topic: string, { partitionIndex, replicas }: PartitionRequest, { topics, brokers }: MetadataImage): Row<null> {
-  const partitions = topics.get(topic)?.partitions;
-  if (partitions === undefined) return refused("UNKNOWN_TOPIC_OR_PARTITION", `Unable to find a topic named ${topic}.`);
-  const current = partitions[partitionIndex]?.replicas;
-  if (current === undefined) {
-    return refused("UNKNOWN_TOPIC_OR_PARTITION", `Unable to find partition ${topic}:${partitionIndex}.`);
-  }
-  if (replicas === null) return refused("NO_REASSIGNMENT_IN_PROGRESS", "");
-  const invalid = (why: string) => refused("INVALID_REPLICA_ASSIGNMENT", `The manual partition assignment includes ${why}`);
-  if (replicas.length === 0) return invalid("an empty replica list.");
-  const known = new Set<number>(brokers.keys());
-  const unknown = replicas.find((id) => !known.has(id));
-  if (unknown !== undefined) return invalid(`broker ${unknown}, but no such broker is registered.`);
-  const twice = replicas.find((id, at) => replicas.indexOf(id) !== at);
-  if (twice !== undefined) return invalid(`the broker ${twice} more than once.`);
-  if (replicas.length === current.length && replicas.every((id, at) => id === current[at])) return { ok: true, value: null };
-  return refused(
-    "INVALID_REPLICA_ASSIGNMENT",
-    `Cannot move partition ${topic}:${partitionIndex} from brokers ${current.join(", ")} to ${
-      replicas.join(", ")
-    }: moving replicas is not supported`,
-  );
-}

@@ -5,10 +5,11 @@ import { create } from "./create.ts";
 import { deleteRecords, deleteTopics } from "./delete.ts";
 import { describe } from "./describe.ts";
 import { list } from "./list.ts";
+import { cancelMove, listMoves, move, setReplicas } from "./moves.ts";
 import { offsets } from "./offsets.ts";
 
 export const topicGroup: CommandGroup = {
   name: "topic",
-  summary: "list, create, describe, change and delete topics",
-  commands: [list, create, describe, offsets, alter, addPartitions, deleteTopics, deleteRecords],
+  summary: "list, create, describe, change, move and delete topics",
+  commands: [list, create, describe, offsets, alter, addPartitions, setReplicas, move, listMoves, cancelMove, deleteTopics, deleteRecords],
 };

@@ -10,6 +10,7 @@ export function getHttps(
   headers: Readonly<Record<string, string>>,
   tls: TlsClient,
   signal: AbortSignal,
+  { method, body }: { readonly method: string; readonly body?: string } = { method: "GET" },
 ): Promise<{ readonly status: number; readonly text: string }> {
   const host = url.hostname.replace(/^\[|\]$/g, "");
   const tcp = connect({ host, port: Number(url.port || 443) });
@@ -17,12 +18,17 @@ export function getHttps(
     signal.addEventListener("abort", () => reject(signal.reason));
     tcp.on("error", reject).once("connect", () =>
       connectTls(tcp, host, tls).then(({ stream, reasonOf }) => {
-        const options = { path: url.pathname + url.search, headers: { ...headers, host: url.host }, createConnection: () => stream };
+        const options = {
+          method,
+          path: url.pathname + url.search,
+          headers: { ...headers, host: url.host },
+          createConnection: () => stream,
+        };
         request(options, (response) => {
           let text = "";
           response.setEncoding("utf8").on("data", (chunk: string) => text += chunk).on("error", reject);
           response.on("end", () => resolve({ status: response.statusCode!, text }));
-        }).on("error", (error) => reject(new Error(reasonOf(error)))).end();
+        }).on("error", (error) => reject(new Error(reasonOf(error)))).end(body);
       }).catch(reject));
   }).finally(() => tcp.destroy());
 }

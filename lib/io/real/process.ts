@@ -10,6 +10,12 @@ import type { StallWatch } from "./stall_watch.ts";
 
 export type { ChildProgram };
 
+/** The method and the body of a request other than GET. */
+export interface HttpChange {
+  readonly method: string;
+  readonly body?: string;
+}
+
 export interface HostProcess {
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -48,12 +54,13 @@ export interface HostProcess {
   startAgain(args: readonly string[], logFile: string): Promise<ChildProgram>;
   /** Asks a question on the terminal. Returns null if the input ends. @param isSecret hides the answer. */
   ask(question: string, isSecret?: boolean): Promise<string | null>;
-  /** Sends an HTTP GET request. @throws {Error} with the reason if there is no response within `timeoutMs`. */
+  /** Sends an HTTP request, by default GET. @throws {Error} with the reason if there is no response within `timeoutMs`. */
   getHttp(
     url: string,
     timeoutMs: number,
     headers?: Readonly<Record<string, string>>,
     tls?: TlsClient,
+    change?: HttpChange,
   ): Promise<{ readonly status: number; readonly text: string }>;
   /** Calls `stop` for each SIGINT and SIGTERM. */
   onStopSignal(stop: (signal: string) => void): void;
@@ -119,10 +126,10 @@ export const hostProcess: HostProcess = {
       });
     });
   },
-  getHttp: async (url, timeoutMs, headers = {}, tls) => {
+  getHttp: async (url, timeoutMs, headers = {}, tls, change) => {
     const signal = AbortSignal.timeout(timeoutMs);
-    if (tls && url.startsWith("https:")) return await (await import("./https_get.ts")).getHttps(new URL(url), headers, tls, signal);
-    const reply = await fetch(url, { signal, headers, redirect: "manual" });
+    if (tls && url.startsWith("https:")) return await (await import("./https_get.ts")).getHttps(new URL(url), headers, tls, signal, change);
+    const reply = await fetch(url, { ...change, signal, headers, redirect: "manual" });
     return { status: reply.status, text: await reply.text() };
   },
   onStopSignal: (stop) => {

@@ -3,11 +3,12 @@
  * requests: it falls behind, and later receives the missing records from the segment files if they are no longer in memory.
  */
 import type { OutgoingConnection, PeerNetwork } from "../../peers/mod.ts";
-import type { BufferRef, Io } from "../../io/mod.ts";
+import type { BufferRef, Io, Timer } from "../../io/mod.ts";
 import { type Draft, lastOffsetOf, type NodeId, wholeBatchAt } from "../../protocol/mod.ts";
 import { CorruptLog, OffsetOutOfRange, RecordsUnavailable } from "../../storage/mod.ts";
 import type { LogRead } from "../../storage/types.ts";
 import { logOf } from "../../telemetry/mod.ts";
+import { type ByteBucket, CopyThrottle } from "./copy_throttle.ts";
 import { FollowerProgress } from "./follower_progress.ts";
 import { COPY_RESULTS, type CopyResult, Replicate } from "../messages.ts";
 import type { LocalPartition } from "../partition/partition.ts";
@@ -67,6 +68,7 @@ interface Followed {
   readonly partition: LocalPartition;
   readonly leaderEpoch: number;
   readonly progress: FollowerProgress;
+  readonly throttle: CopyThrottle;
   /** Records that were read from the segments, but are not sent yet. Null if there are none. */
   diskRead: LogRead | null;
   isReading: boolean;
@@ -85,6 +87,8 @@ interface Sent {
 }
 
 const READ_MS = 30_000;
+/** Minimum pause of throttled partitions. Each pause ends with a check of all of them. */
+const THROTTLE_MS_MIN = 50;
 const log = logOf("replication");
 
 export class FollowerSender {
@@ -97,6 +101,10 @@ export class FollowerSender {
   readonly #ready = new Set<Followed>();
   /** Partitions that are queued to read from their segment files, because the limit `settings.olderReads` was reached. */
   readonly #waitingToRead = new Set<Followed>();
+  /** Partitions that wait for the buckets. A timer runs while there are any. */
+  readonly #throttled = new Set<Followed>();
+  readonly #buckets: readonly ByteBucket[];
+  #throttleTimer: Timer | null = null;
   readonly #events: SenderEvents;
   readonly #slowCheck: SlowFollowerCheck;
   #onConnected: (() => void) | null = null;
@@ -109,13 +117,16 @@ export class FollowerSender {
   #isScheduled = false;
   #isSharingHighWatermarks = false;
 
-  constructor(network: PeerNetwork, id: NodeId, settings: SenderSettings, events: SenderEvents) {
+  /** @param buckets the limits for throttled copies to this follower. */
+  constructor(network: PeerNetwork, id: NodeId, settings: SenderSettings, events: SenderEvents, buckets: readonly ByteBucket[] = []) {
+    this.#buckets = buckets;
     this.id = id;
     this.#io = network.context.io;
     this.#settings = settings;
     this.#events = events;
     this.#connection = network.connectTo(id, PURPOSE, {
       onOpen: () => {
+        for (const { throttle } of this.#followed.values()) throttle.restart();
         this.#slowCheck.connected();
         this.#onConnected?.();
         this.#schedule();
@@ -136,7 +147,8 @@ export class FollowerSender {
     this.forget(partition);
     const progress = new FollowerProgress(partition.logEndOffset);
     const { leaderEpoch } = partition;
-    const followed = { partition, leaderEpoch, progress, diskRead: null, isReading: false, retryAt: 0, hasConsumers: false };
+    const throttle = new CopyThrottle(partition, this.id, this.#buckets);
+    const followed = { partition, leaderEpoch, progress, throttle, diskRead: null, isReading: false, retryAt: 0, hasConsumers: false };
     this.#followed.set(partition, followed);
     this.#slowCheck.watch(partition, progress);
     this.#add(followed);
@@ -165,6 +177,7 @@ export class FollowerSender {
     this.#followed.delete(partition);
     this.#ready.delete(followed);
     this.#waitingToRead.delete(followed);
+    this.#throttled.delete(followed);
     this.#dropDiskRead(followed);
     this.#slowCheck.forget(partition);
   }
@@ -268,23 +281,40 @@ export class FollowerSender {
     const { partition, leaderEpoch, progress } = followed;
     if (partition.leaderEpoch !== leaderEpoch || !partition.isLeader || !progress.maySend) return null;
     if (followed.retryAt > this.#io.clock.mono()) return null;
-    const read = followed.diskRead ?? partition.readRecent(progress.next, maxBytes);
-    if (read === null) {
-      this.#readFromDisk(followed, maxBytes);
-      return null;
-    }
+    const read = followed.diskRead ?? this.#read(followed, maxBytes);
+    if (read === null) return null;
     if (followed.diskRead !== null) {
       followed.diskRead = null;
       this.#diskReads--;
     }
+    followed.throttle.sent(read.byteLength);
     if (read.byteLength === 0 && !hasNews(partition, progress, this.id)) return null;
     const item = itemOf(partition, progress, read);
     progress.sent(endOf(read, progress.next), partition.highWatermark, partition.logStartOffset);
     return { item, read };
   }
 
+  /** Returns the next records if they are in memory. Otherwise the partition becomes ready again after a disk read or a pause. */
+  #read(followed: Followed, maxBytes: number): LogRead | null {
+    if (followed.isReading) return null;
+    const { partition, progress, throttle } = followed;
+    const allowed = progress.next < partition.logEndOffset ? throttle.allowance(maxBytes) : maxBytes;
+    const read = allowed === 0 ? null : partition.readRecent(progress.next, allowed);
+    if (allowed === 0) this.#pause(followed);
+    else if (read === null) this.#readFromDisk(followed, allowed);
+    return read;
+  }
+
+  #pause(followed: Followed): void {
+    this.#throttled.add(followed);
+    this.#throttleTimer ??= this.#io.timers.after(Math.max(THROTTLE_MS_MIN, ...this.#buckets.map((bucket) => bucket.waitMs())), () => {
+      this.#throttleTimer = null;
+      for (const paused of this.#throttled) this.#add(paused);
+      this.#throttled.clear();
+    });
+  }
+
   #readFromDisk(followed: Followed, maxBytes: number): void {
-    if (followed.isReading) return;
     if (this.#diskReads + this.#diskReadsSent >= this.#settings.olderReads) return void this.#waitingToRead.add(followed);
     followed.isReading = true;
     this.#diskReads++;

@@ -66,6 +66,8 @@ export class LocalPartition implements Partition {
   #aloneUntil = 0;
   readonly #readableBytes: ReadableBytes;
   #settings: TopicConfig;
+  #appendedBytes = 0;
+  #wasReplicated = false;
   #isClosed = false;
   /** Time until which this follower expects fetches of consumers. 0 if it does not. */
   #consumersUntil = 0;
@@ -115,6 +117,9 @@ export class LocalPartition implements Partition {
   }
   get isReplicated(): boolean {
     return this.#image.replicas.length > 1;
+  }
+  get mayHaveFormerLeader(): boolean {
+    return this.#wasReplicated;
   }
   get isReadableFollower(): boolean {
     return this.#state.hasLeadersRecords && !this.#isClosed && this.#followerLog.isReadable(this.highWatermark);
@@ -169,6 +174,10 @@ export class LocalPartition implements Partition {
   get sizeBytes(): number {
     return this.#log.sizeBytes;
   }
+  /** Size of the records that this node has appended as the leader since its start. */
+  get appendedBytes(): number {
+    return this.#appendedBytes;
+  }
   get settings(): TopicConfig {
     return this.#settings;
   }
@@ -219,6 +228,7 @@ export class LocalPartition implements Partition {
       if (this.isDamaged) this.#listener?.updated(this);
       return refused(this, refusal.error, refusal.message);
     }
+    this.#appendedBytes += batch.byteLength;
     this.#readableBytes.appended(lastOffset + 1, batch.byteLength);
     this.#awaitSync();
     this.#listener?.appended(this);
@@ -359,6 +369,11 @@ export class LocalPartition implements Partition {
     this.#step({ kind: "followerLost", follower });
   }
 
+  /** Returns whether the high watermark waits for a follower. */
+  awaits(follower: NodeId): boolean {
+    return this.#state.awaitedFollowers.includes(follower);
+  }
+
   /** Returns the end of the records on a follower's disk, or null if the follower has not reported it in this leader epoch. */
   followerEnd(follower: NodeId): number | null {
     return this.#state.followerEnd(follower);
@@ -403,6 +418,7 @@ export class LocalPartition implements Partition {
     }
     if (!this.isReplicated && state.replicas.length > 1) this.#aloneUntil = this.#log.logEndOffset;
     if (state.leaderEpoch >= this.leaderEpoch) this.#image = state;
+    this.#wasReplicated ||= this.isReplicated;
     this.#tombstones.update(this.#image);
     this.#step({ kind: "metadata", state });
     if (this.isLeader) this.#log.uncleanEpoch = this.#image.uncleanEpoch;

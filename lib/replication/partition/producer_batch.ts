@@ -32,7 +32,7 @@ export function checkProducerBatch(
     return refused(partition, "INVALID_TXN_STATE", `producer ${producerId} has no open transaction in this partition`);
   }
   if (sequence.lacksEarlierBatches === true) {
-    const refusal = partition.firstBatches.refusalOf(header, partition.isReplicated && options.acks === -1);
+    const refusal = partition.firstBatches.refusalOf(header, partition.mayHaveFormerLeader && options.acks === -1);
     if (refusal !== null) return refused(partition, refusal.error, refusal.why);
   }
   partition.firstBatches.forget(producerId);

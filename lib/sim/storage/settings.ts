@@ -26,6 +26,8 @@ export function topicConfig(knobs: Knobs): TopicConfig {
   return {
     log,
     minInsyncReplicas: 1,
+    throttledLeaders: new Set(),
+    throttledFollowers: new Set(),
     batch: {
       maxMessageBytes: 1 << 20,
       timestampType: "CreateTime",

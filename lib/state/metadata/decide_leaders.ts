@@ -53,9 +53,11 @@ export function changeInSync(
       : withInSync(partition, partition.replicas.filter((id) => change.isr.includes(id)), minInSync);
     // Elect a new leader if the current one has removed itself from the ISR, because its log is damaged.
     let next = electLeader(withIsr, (id) => isActive(state, id), minInSync);
-    if (change.endsMove === true) {
+    const isSameIsr = isSame(partition.isr, change.isr);
+    // A replica is elected only if it was in sync before. So a leader that moves away must ask a second time.
+    if (change.endsMove === true && (isSameIsr || !partition.removing?.includes(leader))) {
       if (mayEndMove(next, minInSync)) next = endMove(next);
-      else if (isSame(partition.isr, change.isr)) return refused("INVALID_REQUEST", "Too few replicas are in sync to end the move");
+      else if (isSameIsr) return refused("INVALID_REQUEST", "Too few replicas are in sync to end the move");
     }
     changed.add(topic, next);
     return done(next);

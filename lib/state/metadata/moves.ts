@@ -3,7 +3,7 @@
  * has the target replicas first, and then those that will be removed.
  */
 import { type ConfiguredMinInSync, effectiveMinInSync, type NodeId } from "../../protocol/mod.ts";
-import type { PartitionImage } from "./image.ts";
+import type { MetadataImage, PartitionImage } from "./image.ts";
 import { withLeader } from "./leadership.ts";
 
 const NONE: readonly NodeId[] = [];
@@ -24,6 +24,15 @@ export const newReplicas = ({ adding = NONE, removing }: PartitionImage): readon
 
 /** Returns whether fewer replicas are in sync than the partition should have. Replicas that a move still copies are not missed. */
 export const isUnderReplicated = (partition: PartitionImage): boolean => partition.isr.length < originalReplicas(partition).length;
+
+/** Returns why a move may not end before a node returns, or null. */
+export function moveObstacle({ brokers }: Pick<MetadataImage, "brokers">, partition: PartitionImage): string | null {
+  if (partition.leader === -1) return "the partition has no leader";
+  const isDown = (id: NodeId) => brokers.get(id)?.fenced !== false;
+  const missing = newReplicas(partition).filter((id) => !partition.isr.includes(id));
+  const down = (missing.length > 0 ? missing : targetReplicas(partition)).find(isDown);
+  return down === undefined ? null : `node ${down} is down`;
+}
 
 /**
  * Starts a move to `target`, or replaces the running one. The original replicas as `target` cancel a move. New replicas that are no longer

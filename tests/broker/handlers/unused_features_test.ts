@@ -9,7 +9,6 @@ import { alterReplicaLogDirs } from "../../../lib/broker/handlers/alter_replica_
 import { delegationTokens } from "../../../lib/broker/handlers/delegation_tokens.ts";
 import { newerGroups } from "../../../lib/broker/handlers/newer_groups.ts";
 import { offsetCommit } from "../../../lib/broker/handlers/offset_commit.ts";
-import { partitionReassignments } from "../../../lib/broker/handlers/partition_reassignments.ts";
 import { unregisterBroker } from "../../../lib/broker/handlers/unregister_broker.ts";
 import { updateFeatures } from "../../../lib/broker/handlers/update_features.ts";
 import { errorName } from "../../../lib/protocol/mod.ts";
@@ -44,12 +43,6 @@ test("ACL requests get SECURITY_DISABLED, one error for each row", async () => {
 
 test("delegation tokens need an authenticated connection", async () => {
   for (const handler of delegationTokens) expect(await errors(handler, {})).toEqual(["DELEGATION_TOKEN_REQUEST_NOT_ALLOWED"]);
-});
-
-test("AlterPartitionReassignments accepts only the broker that has the partition", async () => {
-  const partitions = [[1], [2], null].map((replicas) => ({ partitionIndex: 0, replicas }));
-  const found = await errors(named(partitionReassignments, "AlterPartitionReassignments"), { topics: [{ name: "orders", partitions }] });
-  expect(found).toEqual(["NONE", "NONE", "INVALID_REPLICA_ASSIGNMENT", "NO_REASSIGNMENT_IN_PROGRESS"]);
 });
 
 test("AlterReplicaLogDirs accepts only the data directory, and only for partitions of this broker", async () => {

@@ -166,7 +166,7 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a new leader accepts a producer's second batch before its first",
     tier,
     file: "lib/replication/partition/producer_batch.ts",
-    line: "partition.isReplicated && options.acks === -1",
+    line: "partition.mayHaveFormerLeader && options.acks === -1",
     wrong: "false",
     seedsMax: 500,
   },

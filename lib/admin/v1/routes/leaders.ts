@@ -1,5 +1,6 @@
 /** Operations on the leaders and in-sync replicas of all partitions: find partitions with missing replicas, and hold elections. */
 import { z } from "@hono/zod-openapi";
+import { isUnderReplicated } from "../../../state/mod.ts";
 import type { AdminContext } from "../../context.ts";
 import { onCluster, visibleTopic } from "../access.ts";
 import { logStates } from "../log_states.ts";
@@ -58,7 +59,7 @@ export function leaderRoutes(api: Api, { services }: AdminContext): void {
     answers: { 200: "A page of partitions" },
   }, async ({ query, caller, deadline }) => {
     const found = [...controller.image.topics.values()].flatMap((image) =>
-      image.partitions.filter(({ isr, replicas }) => isr.length < replicas.length).map((partition) => ({
+      image.partitions.filter(isUnderReplicated).map((partition) => ({
         topic: image.name,
         image,
         partition,

@@ -1,7 +1,7 @@
 /** Operations on topics: list, create, show, delete, and add partitions. */
 import { z } from "@hono/zod-openapi";
 import { invariant } from "../../../io/mod.ts";
-import type { TopicImage } from "../../../state/mod.ts";
+import { targetReplicas, type TopicImage } from "../../../state/mod.ts";
 import { type Call, type Services, topicChanges } from "../../../broker/mod.ts";
 import { checkPermission } from "../../denial.ts";
 import { onTopic } from "../access.ts";
@@ -285,9 +285,11 @@ function differing(topic: TopicImage, wanted: ReturnType<typeof toNewTopic>): st
   if (partitions !== -1 && partitions !== topic.partitions.length) {
     differences.push(`partition count ${topic.partitions.length}, not ${partitions} (raise them at /v1/topics/${topic.name}/partitions)`);
   }
-  const factor = topic.partitions[0]?.replicas.length ?? 0;
+  const factor = targetReplicas(topic.partitions[0]!).length;
   if (wanted.replicationFactor !== -1 && wanted.replicationFactor !== factor) {
-    differences.push(`replication factor ${factor}, not ${wanted.replicationFactor}`);
+    differences.push(
+      `replication factor ${factor}, not ${wanted.replicationFactor} (change it at /v1/topics/${topic.name}/replication-factor)`,
+    );
   }
   for (const { partition, replicas } of wanted.assignments) {
     const has = topic.partitions[partition]?.replicas.join(", ");

@@ -1,0 +1,204 @@
+/** `barnabas topic move`, `set-replicas`, `moves` and `cancel-move`: move partitions to other nodes through the HTTP admin API. */
+import { ADMIN_URL_FLAG, chosenAdminUrl, getJson } from "../admin_url.ts";
+import type { Context } from "../framework/context.ts";
+import { command } from "../framework/declare.ts";
+import { CommandFailed, UsageError } from "../framework/exit.ts";
+import { counted, parseTopicPartitions, sizeText } from "../framework/values.ts";
+
+interface Move {
+  readonly topic: string;
+  readonly partition: number;
+  readonly from: readonly number[];
+  readonly to: readonly number[];
+  readonly totalBytes: number;
+  readonly copiedBytes: number;
+  readonly obstacle: string | null;
+}
+
+interface Page {
+  readonly moves: readonly Move[];
+  readonly nextCursor: string | null;
+}
+
+interface Result {
+  readonly topic: string;
+  readonly partition: number;
+  readonly replicas: readonly number[] | null;
+  readonly problem: { readonly detail: string } | null;
+}
+
+const POLL_MS = 250;
+/** Time between two lines of progress. */
+const REPORT_MS = 5_000;
+const ROWS_MAX = 20;
+
+const API_FLAGS = { "url": ADMIN_URL_FLAG, "timeout": { type: "duration", default: "30s", help: "timeout of each request" } } as const;
+const WAIT = { type: "boolean", help: "show the progress until the moves have ended. Ctrl-C does not cancel them" } as const;
+const RESULTS = "an array of topic, partition, replicas, and problem (null if the change was accepted)";
+
+/** The operations on moves, at the node that the flags name. */
+class Moves {
+  readonly #context: Context;
+  readonly #url: string;
+  readonly #timeoutMs: number;
+
+  constructor(context: Context, flags: { readonly url: string | null; readonly timeout: number }) {
+    this.#context = context;
+    this.#url = `${chosenAdminUrl(flags.url, context, "restart the node with --admin HOST:PORT")}/v1`;
+    this.#timeoutMs = flags.timeout;
+  }
+
+  async change(method: string, path: string, body?: object): Promise<readonly Result[]> {
+    return (await getJson<{ results: Result[] }>(this.#context, this.#url + path, this.#timeoutMs, "results", { method, body })).results;
+  }
+
+  async list(topic: string | null): Promise<readonly Move[]> {
+    const query = new URLSearchParams({ limit: "1000", ...topic !== null && { topic } });
+    const moves: Move[] = [];
+    for (let page: Page | null = null; page?.nextCursor !== null;) {
+      if (page !== null) query.set("cursor", page.nextCursor);
+      page = await getJson<Page>(this.#context, `${this.#url}/moves?${query}`, this.#timeoutMs, "moves");
+      moves.push(...page.moves);
+    }
+    return moves;
+  }
+
+  /** Waits until none of the chosen moves is left. */
+  async wait(isChosen: (move: Move) => boolean): Promise<void> {
+    const { io, out } = this.#context;
+    for (let reportAt = io.clock.mono() + POLL_MS;;) {
+      const left = (await this.list(null)).filter(isChosen);
+      if (left.length === 0) return out.note("The moves have ended");
+      if (io.clock.mono() >= reportAt) {
+        out.note(progressOf(left));
+        reportAt = io.clock.mono() + REPORT_MS;
+      }
+      await new Promise<void>((resolve) => io.timers.after(POLL_MS, resolve, true));
+    }
+  }
+
+  /** Prints the results of a change, and waits for the accepted ones if asked to. @param verb what happens to each partition. */
+  async report(results: readonly Result[], verb: string, waits: boolean): Promise<void> {
+    const { out } = this.#context;
+    const accepted = results.filter(({ problem }) => problem === null);
+    const lines = accepted.slice(0, ROWS_MAX).map((row) => `${nameOf(row)} ${verb} ${row.replicas!.join(",")}\n`);
+    const more = accepted.length > ROWS_MAX ? `… and ${accepted.length - ROWS_MAX} more: see --json\n` : "";
+    await out.result(results, () => results.length === 0 ? "Nothing to change\n" : lines.join("") + more);
+    for (const row of results) if (row.problem !== null) out.error(`${nameOf(row)}: ${row.problem.detail}`);
+    const names = new Set(accepted.map(nameOf));
+    if (waits) await this.wait((move) => names.has(nameOf(move)));
+    if (accepted.length < results.length) throw new CommandFailed("");
+  }
+}
+
+const nameOf = ({ topic, partition }: Pick<Move, "topic" | "partition">): string => `${topic}-${partition}`;
+
+function progressOf(moves: readonly Move[]): string {
+  const sum = (name: "totalBytes" | "copiedBytes") => sizeText(moves.reduce((total, move) => total + move[name], 0));
+  const stuck = moves.find(({ obstacle }) => obstacle !== null);
+  const why = stuck === undefined ? "" : `. ${nameOf(stuck)} waits: ${stuck.obstacle}`;
+  return `${counted(moves.length, "partition")} moving, ${sum("copiedBytes")} of ${sum("totalBytes")} copied${why}`;
+}
+
+export const move = command({
+  name: "move",
+  summary: "move partitions to other nodes",
+  details: `The new replicas copy the partition at the speed of the setting move.bytes.per.second, while clients continue. The
+other replicas are then deleted. Replaces a running move of the same partition. Uses the HTTP admin API of one node.`,
+  authenticates: true,
+  json: RESULTS,
+  flags: { "to": { type: "string", value: "NODE,…", help: "the target replicas, preferred leader first" }, "wait": WAIT, ...API_FLAGS },
+  arguments: { partitions: { label: "TOPIC:PARTITION,…", help: "the partitions", many: true, completes: "topic" } },
+  examples: [{ command: "barnabas topic move orders:0,3-5 --to 4,2,3 --wait", does: "node 4 becomes the preferred leader" }],
+  async run(context, { flags, args }) {
+    if (!/^\d{1,9}(,\d{1,9})*$/.test(flags.to ?? "")) throw new UsageError('Flag "--to" needs the ids of nodes, such as --to 4,2,3');
+    const replicas = flags.to!.split(",").map(Number);
+    const wanted = args.partitions.flatMap((text) => {
+      const { topic, partitions } = parseTopicPartitions("PARTITION", text);
+      if (partitions === null) throw new UsageError(`Name the partitions of "${topic}", such as ${topic}:0,3-5`);
+      return partitions.map((partition) => ({ topic, partition, replicas }));
+    });
+    const moves = new Moves(context, flags);
+    await moves.report(await moves.change("POST", "/moves", { moves: wanted }), "moves to", flags.wait);
+  },
+});
+
+export const setReplicas = command({
+  name: "set-replicas",
+  summary: "change the replication factor of topics",
+  details: `Adds or removes replicas while clients continue, and spreads them over the racks and the nodes. Uses the HTTP admin
+API of one node.`,
+  authenticates: true,
+  json: RESULTS,
+  flags: {
+    "to": { type: "integer", value: "N", min: 1, help: "new number of replicas of each partition" },
+    "validate-only": { type: "boolean", help: "show the new replicas without changing anything" },
+    "wait": WAIT,
+    ...API_FLAGS,
+  },
+  arguments: { names: { label: "TOPIC", help: "its name", many: true, completes: "topic" } },
+  examples: [{ command: "barnabas topic set-replicas orders payments --to 3 --wait", does: "after one node has grown into three" }],
+  async run(context, { flags, args }) {
+    if (flags.to === null) throw new UsageError('Flag "--to" is missing: give the new number of replicas');
+    const moves = new Moves(context, flags);
+    const changeAll = async (validateOnly: boolean) => {
+      const results: (readonly Result[])[] = [];
+      for (const name of args.names) {
+        const path = `/topics/${encodeURIComponent(name)}/replication-factor`;
+        results.push(await moves.change("PUT", path, { replicationFactor: flags.to, validateOnly }));
+      }
+      return results.flat();
+    };
+    // The check comes first, so that a wrong name changes no topic.
+    const planned = await changeAll(true);
+    if (flags["validate-only"]) await moves.report(planned, "would move to", false);
+    else await moves.report(await changeAll(false), "moves to", flags.wait);
+  },
+});
+
+export const listMoves = command({
+  name: "moves",
+  summary: "show the progress of moving partitions",
+  authenticates: true,
+  json: "an array of topic, partition, from, to, totalBytes, copiedBytes, and obstacle (why the move waits, or null)",
+  flags: { "wait": WAIT, ...API_FLAGS },
+  arguments: { topic: { label: "TOPIC", help: "default all topics", optional: true, completes: "topic" } },
+  examples: [{ command: "barnabas topic moves", does: "all moves, including those that the cluster has started itself" }],
+  async run(context, { flags, args }) {
+    const { out } = context;
+    const moves = new Moves(context, flags);
+    const found = await moves.list(args.topic);
+    const table = () =>
+      out.table(
+        [{ title: "PARTITION" }, { title: "FROM" }, { title: "TO" }, { title: "COPIED", align: "right" }, { title: "OF", align: "right" }, {
+          title: "WAITS",
+        }],
+        found.map((
+          one,
+        ) => [nameOf(one), one.from.join(","), one.to.join(","), sizeText(one.copiedBytes), sizeText(one.totalBytes), one.obstacle ?? ""]),
+      );
+    await out.result(found, () => found.length === 0 ? "No partition is moving\n" : `${table()}\n${progressOf(found)}\n`);
+    if (flags.wait && found.length > 0) await moves.wait(({ topic }) => topic === (args.topic ?? topic));
+  },
+});
+
+export const cancelMove = command({
+  name: "cancel-move",
+  summary: "return moving partitions to their former replicas",
+  authenticates: true,
+  json: RESULTS,
+  flags: { "all": { type: "boolean", help: "cancel the moves of all topics" }, ...API_FLAGS },
+  arguments: { partitions: { label: "TOPIC[:PARTITION,…]", help: "the partitions", many: true, optional: true, completes: "topic" } },
+  examples: [{ command: "barnabas topic cancel-move orders", does: "all moving partitions of the topic" }],
+  async run(context, { flags, args }) {
+    if (flags.all === args.partitions.length > 0) throw new UsageError("Name the partitions, or use --all");
+    const queries = flags.all ? [{}] : args.partitions.flatMap((text) => {
+      const { topic, partitions } = parseTopicPartitions("PARTITION", text);
+      return partitions?.map((partition) => ({ topic, partition: String(partition) })) ?? [{ topic }];
+    });
+    const moves = new Moves(context, flags);
+    const results: (readonly Result[])[] = [];
+    for (const query of queries) results.push(await moves.change("DELETE", `/moves?${new URLSearchParams(query)}`));
+    await moves.report(results.flat(), "returns to", false);
+  },
+});

@@ -6,6 +6,7 @@ import { type NodeId, nodeId } from "../../lib/protocol/mod.ts";
 import type { Raft as RaftClass, RaftOptions } from "../../lib/raft/mod.ts";
 import { defaultRaftSettings, Raft, type RaftSettings } from "../../lib/raft/mod.ts";
 import type { Entry, HardState, Input, Message, Ready, SnapshotMeta } from "../../lib/raft/types.ts";
+import { decodeVoters } from "../../lib/raft/voters.ts";
 
 /** The times in the scenarios depend on these settings. The first election after a start does not begin earlier than the others. */
 const SCENARIO_SETTINGS: Partial<RaftSettings> = { leaseMs: 700, voteRefusalMs: 800, firstElectionMs: 1_000_000 };
@@ -32,6 +33,8 @@ export interface Node {
 
 export interface ClusterOptions {
   readonly size: number;
+  /** Number of nodes that found the cluster. The others join it as observers with an empty disk. Default: all. */
+  readonly founders?: number;
   readonly settings?: Partial<RaftSettings>;
   /** Returns a number in [0, 1) for the elections of a node. */
   readonly random: (id: NodeId) => number;
@@ -57,9 +60,10 @@ export class Cluster {
     const ids = Array.from({ length: options.size }, (_, at) => nodeId(at + 1));
     this.nodes = ids.map((id) => {
       const disk: Disk = { hardState: null, entries: [], snapshot: null };
-      return { id, disk, raft: this.#build(id, disk), writes: [], applied: [], wakeAt: 0, up: true };
+      const joins = id > (options.founders ?? options.size) ? { learnerId: 10 * id } : {};
+      return { id, disk, raft: this.#build(id, disk, joins.learnerId), writes: [], applied: [], wakeAt: 0, up: true, ...joins };
     });
-    for (const node of this.nodes) this.step(node, { kind: "tick", now: this.now });
+    for (const node of this.nodes) this.#start(node);
   }
 
   node(id: number): Node {
@@ -127,6 +131,10 @@ export class Cluster {
     this.step(node, { kind: "propose", data: [new TextEncoder().encode(text)], now: this.now });
   }
 
+  changeVoters(node: Node, voters: readonly number[]): void {
+    this.step(node, { kind: "changeVoters", voters: voters.map(nodeId), now: this.now });
+  }
+
   compact(node: Node): void {
     const last = node.applied.at(-1);
     const meta = last === undefined ? null : node.raft.snapshotMeta(last.index);
@@ -158,13 +166,19 @@ export class Cluster {
     node.applied = node.disk.snapshot === null ? [] : JSON.parse(new TextDecoder().decode(node.disk.snapshot.data)) as Node["applied"];
     node.raft = this.#build(node.id, node.disk, node.learnerId);
     this.#trace(`${node.id} starts`);
+    this.#start(node);
+  }
+
+  #start(node: Node): void {
     this.step(node, { kind: "tick", now: this.now });
+    this.step(node, { kind: "setNodes", nodes: this.nodes.map(({ id }) => id), now: this.now });
   }
 
   #build(id: NodeId, disk: Disk, learnerId = 0): RaftClass {
+    const { size, founders = size } = this.#options;
     const options: RaftOptions = {
       id,
-      voters: Array.from({ length: this.#options.size }, (_, at) => nodeId(at + 1)),
+      voters: Array.from({ length: id > founders ? 0 : founders }, (_, at) => nodeId(at + 1)),
       recovered: { hardState: disk.hardState, entries: [...disk.entries], snapshot: disk.snapshot },
       settings: { ...defaultRaftSettings, ...SCENARIO_SETTINGS, ...this.#options.settings },
       learnerId,
@@ -197,7 +211,8 @@ function saveSnapshot(disk: Disk, meta: SnapshotMeta, data: Uint8Array, replaces
   disk.entries = replaces && !agrees ? [] : disk.entries.filter((entry) => entry.index > meta.index);
 }
 
-const textOf = (entry: Entry): string => entry.kind === "command" ? new TextDecoder().decode(entry.data) : entry.kind;
+const textOf = ({ kind, data }: Entry): string =>
+  kind === "command" ? new TextDecoder().decode(data) : kind === "membership" ? `voters ${decodeVoters(data)}` : kind;
 const show = (entry: Entry): string => `${entry.index}@${entry.term} ${textOf(entry)}`;
 
 function showWrite({ persist: { hardState, entries }, snapshot }: Ready): string {

@@ -7,6 +7,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Raft, RaftOptions } from "../../lib/raft/mod.ts";
+import { runSchedule } from "./random_schedule.ts";
 import { play } from "./scenario.ts";
 
 const source = new URL("../../lib/raft/", import.meta.url).pathname;
@@ -50,6 +51,36 @@ const planted: readonly Planted[] = [
     wrong: "of(follower);",
     script: "new_disk.txt",
   },
+  {
+    bug: "a change of the voters before the leader has committed an entry of its term",
+    line: "this.#log.termAt(commit) === term && ",
+    wrong: "",
+    script: "voters_new_leader.txt",
+  },
+  {
+    bug: "voters that stay when their entry is truncated",
+    line: "this.voters.truncateFrom(index);",
+    wrong: "",
+    script: "voters_new_leader.txt",
+  },
+  {
+    bug: "a voter that stops campaigning before its removal is committed",
+    line: " || this.voters.at(this.commit).includes(this.id)",
+    wrong: "",
+    script: "voters_removed.txt",
+  },
+  {
+    bug: "a single voter that sends entries before its term is on disk",
+    line: 'state.sendOnceTermDurable({\n        kind: "append"',
+    wrong: 'state.ready.send({\n        kind: "append"',
+    script: "voters_single.txt",
+  },
+  {
+    bug: "a single voter that ignores the lease of the leader that has left",
+    line: "this.#state.learnerId === 0 && !this.#hasLeaderContact(now)) this.#campaign",
+    wrong: "this.#state.learnerId === 0) this.#campaign",
+    script: "voters_single.txt",
+  },
 ];
 
 let folder = "";
@@ -63,6 +94,21 @@ for (const { bug, line, wrong, script } of planted) {
     const expected = readFileSync(new URL(`../scenarios/raft/${script}`, import.meta.url), "utf8");
     expect(play(expected)).toBe(expected);
     expect(playWrong(expected, build)).not.toBe(expected);
+  }, 60_000);
+}
+
+const plantedForSchedules: readonly Omit<Planted, "script">[] = [
+  { bug: "observers that count for a majority", line: "this.#followers.filter(({ id }) => voters.includes(id))", wrong: "this.#followers" },
+  { bug: "voters that a snapshot does not replace", line: "this.voters.reset(meta);", wrong: "" },
+  { bug: "two changes of the voters at once", line: " && this.#voters.changedAt <= commit;", wrong: ";" },
+];
+
+for (const { bug, line, wrong } of plantedForSchedules) {
+  test(`random schedules detect ${bug}`, async () => {
+    const { Raft: Wrong } = await import(plant(line, wrong)) as { readonly Raft: typeof Raft };
+    expect(() => {
+      for (let seed = 1; seed <= 300; seed++) runSchedule(seed, (options) => new Wrong(options));
+    }).toThrow(/^Seed \d+/);
   }, 60_000);
 }
 

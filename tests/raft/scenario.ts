@@ -1,6 +1,6 @@
 /**
  * Runs a script against Raft cores. A script contains commands, a line of dashes, and the expected transcript. Commands:
- * - `nodes N [SETTING=VALUE]`
+ * - `nodes N [founders=M] [SETTING=VALUE]` (the nodes after the first M join as observers), `voters ID IDS` (ID proposes these voters)
  * - `elapse MS`, `quiet MS` (delivers and writes everything, without a transcript)
  * - `tick ID MS` (only this node notices that time has passed)
  * - `deliver [A>B] [COUNT]`, `drop [A>B]`
@@ -44,10 +44,13 @@ class Session {
     switch (command) {
       case "nodes": {
         const size = Number(rest[0]);
-        const settings = Object.fromEntries(rest.slice(1).map((word) => word.split("=")).map(([key, value]) => [key, Number(value)]));
+        const { founders = size, ...settings } = Object.fromEntries(
+          rest.slice(1).map((word) => word.split("=")).map(([key, value]) => [key, Number(value)]),
+        );
         // Node 1 has the shortest election timeout, node 2 the next one, and so on.
         this.#cluster = new Cluster({
           size,
+          founders,
           settings,
           random: (id) => (id - 1) / size,
           trace: (line) => this.#print(line),
@@ -68,6 +71,8 @@ class Session {
         return cluster.persist(node());
       case "propose":
         return cluster.propose(node(), rest[1]!);
+      case "voters":
+        return cluster.changeVoters(node(), rest[1]!.split(",").map(Number));
       case "crash":
         return cluster.crash(node(), Number(rest[1] ?? 0));
       case "restart":
@@ -122,7 +127,8 @@ class Session {
 
   #status(): void {
     for (const { id, up, raft, disk } of this.#cluster.nodes) {
-      const { role, term, leader, commit, lastIndex, durableIndex, isLearner } = raft.status;
+      const { role, term, leader, commit, lastIndex, durableIndex, isLearner, voters } = raft.status;
+      const quorum = voters.length === this.#cluster.nodes.length ? "" : ` voters ${voters}`;
       const log = [
         ...disk.snapshot === null ? [] : [`…${disk.snapshot.meta.index}`],
         ...disk.entries.map((entry) => `${entry.index}@${entry.term}`),
@@ -131,7 +137,7 @@ class Session {
       this.#print(
         `${id} ${up ? isLearner ? "learner" : role : "down"} term ${term} leader ${
           leader ?? "none"
-        } commit ${commit} durable ${durableIndex} of ${lastIndex} disk [${log.join(" ")}]${lease}`,
+        } commit ${commit} durable ${durableIndex} of ${lastIndex} disk [${log.join(" ")}]${lease}${quorum}`,
       );
     }
   }

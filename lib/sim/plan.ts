@@ -3,7 +3,7 @@
  * script and run again. The seed also determines all random decisions during the run, such as delays and packet sizes.
  */
 
-export type TierName = "raft" | "peers" | "metadata" | "storage" | "broker" | "cluster" | "failover" | "unclean" | "access";
+export type TierName = "raft" | "peers" | "metadata" | "storage" | "broker" | "cluster" | "failover" | "unclean" | "access" | "upgrade";
 
 export interface Plan {
   readonly tier: TierName;

@@ -75,7 +75,18 @@ export function parseScript(text: string): Script {
   };
 }
 
-const TIER_NAMES: readonly TierName[] = ["raft", "peers", "metadata", "storage", "broker", "cluster", "failover", "unclean", "access"];
+const TIER_NAMES: readonly TierName[] = [
+  "raft",
+  "peers",
+  "metadata",
+  "storage",
+  "broker",
+  "cluster",
+  "failover",
+  "unclean",
+  "access",
+  "upgrade",
+];
 
 /** The field names of the fault type with the given `Kind`, except `at` and `kind`. Used to type-check the `FAULTS` table. */
 type FieldsOf<F, Kind> = F extends { readonly kind: infer Own } ? Kind extends Own ? Exclude<keyof F, "at" | "kind"> : never : never;

@@ -66,7 +66,7 @@ Seeds are only valid for the same version; scripts also work with later versions
     flags: {
       "tier": {
         type: "choice",
-        choices: ["raft", "peers", "metadata", "storage", "broker", "cluster", "failover", "unclean", "access", "all"],
+        choices: ["raft", "peers", "metadata", "storage", "broker", "cluster", "failover", "unclean", "access", "upgrade", "all"],
         default: "broker",
         help: "part of the broker to simulate",
       },

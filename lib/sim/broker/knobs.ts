@@ -18,6 +18,9 @@ type Knobs = Plan["knobs"];
 /** The knob that turns on the cluster secret, ACLs and a listener with logins, with the value 1. */
 export const SECURED = "clients.secured";
 
+/** The knob that puts each node into a rack of its own, with the value 1. */
+export const RACKS = "clients.racks";
+
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
@@ -147,6 +150,7 @@ export function settingsOf(knobs: Knobs, id: number, nodes: number, hasAdminApi:
     flags.set("node.id", String(id)).set("controller.quorum.voters", voters.join(","));
   }
   if (isBalanced(knobs)) flags.set("advertised.listeners", `PLAINTEXT://${BALANCER}:${PORT}`).set("forwarding.listeners", "PLAINTEXT");
+  if (knobs[RACKS] === 1) flags.set("broker.rack", `rack${id}`);
   if (knobs[SECURED] === 1) addSecurity(flags, id);
   for (const [name, value] of Object.entries(knobs)) if (groupOf(name) === null) flags.set(name, String(value));
   const { given, errors } = loadSettings({ flags });

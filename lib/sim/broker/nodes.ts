@@ -2,6 +2,7 @@
 import type { RunningNode } from "../../node/mod.ts";
 import type { MetadataDelta } from "../../state/mod.ts";
 import { damageLeft, FileDamage, type NodeWithDisk } from "../cluster/file_damage.ts";
+import { nextLevelMax, watchVersionLevel } from "../cluster/upgrades.ts";
 import { PageCacheDisk } from "../disk/disk.ts";
 import type { HistoryEvent } from "../history.ts";
 import { Machine } from "../machine.ts";
@@ -54,7 +55,9 @@ export class Nodes {
       const disk = new PageCacheDisk(world, name, { ...diskOptionsOf(knobs), canRot });
       const targetedFaults = new TargetedFaults(world, disk, targetedShareOf(knobs), nodes > 1);
       const settings = settingsOf(knobs, at + 1, nodes, hasAdminApi);
-      const supervised = new SupervisedNode(world, new Machine(world, name, disk, network), settings, tuningOf(knobs), (node) => {
+      const tuning = () => ({ ...tuningOf(knobs), levelMax: nextLevelMax(world, knobs, at + 1) });
+      const supervised = new SupervisedNode(world, new Machine(world, name, disk, network), settings, tuning, (node) => {
+        watchVersionLevel(world, node);
         if (nodes > 1) node.controller.onApplied((delta) => this.#changed(delta));
         const noteVoter = () => void (node.controller.core.status.isLearner || this.#voters.add(at + 1));
         node.controller.onApplied(noteVoter);

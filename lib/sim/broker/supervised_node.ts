@@ -28,7 +28,7 @@ export class SupervisedNode {
   readonly machine: Machine;
   readonly #world: World;
   readonly #settings: ReadonlyMap<string, string>;
-  readonly #tuning: NodeTuning;
+  readonly #tuning: () => NodeTuning;
   readonly #leakCheck: ResourceLeakCheck;
   #running: RunningNode | null = null;
   #stopping: Incarnation | null = null;
@@ -46,13 +46,14 @@ export class SupervisedNode {
 
   /**
    * @param settings validated by `loadSettings`.
+   * @param tuning called at each start.
    * @param onStarted called when the node is ready for clients.
    */
   constructor(
     world: World,
     machine: Machine,
     settings: ReadonlyMap<string, string>,
-    tuning: NodeTuning,
+    tuning: () => NodeTuning,
     onStarted: (node: RunningNode) => void,
   ) {
     this.#onStarted = onStarted;
@@ -60,7 +61,7 @@ export class SupervisedNode {
     this.machine = machine;
     this.#settings = settings;
     this.#tuning = tuning;
-    this.#leakCheck = new ResourceLeakCheck(new NodeSettings(settings), tuning);
+    this.#leakCheck = new ResourceLeakCheck(new NodeSettings(settings), tuning());
     machine.onExit = (exit) => this.#onExit(exit);
     this.#checkResources();
   }
@@ -99,7 +100,7 @@ export class SupervisedNode {
       directory: DIRECTORY,
       inMemory: false,
       meter: NO_METER,
-      tuning: this.#tuning,
+      tuning: this.#tuning(),
       // No workload reads the history, and its timer would change the course of every recorded seed.
       keepsHistory: false,
     }).then(

@@ -24,6 +24,7 @@ export const readerKnobs = (draws: Draws): Knobs => ({
 
 export const readerOptions = (context: WorkloadContext): ConsumerOptions => ({
   ...clientOptions(context),
+  ..."rack" in context.plan.knobs && { rackId: `rack${knob(context, "rack")}` },
   autoOffsetReset: "earliest",
   fetchMinBytes: knob(context, "fetchMinBytes"),
   fetchMaxWaitMs: knob(context, "fetchMaxWaitMs"),

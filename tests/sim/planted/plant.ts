@@ -12,7 +12,7 @@ const root = resolve(import.meta.dir, "../../..");
 /** Files and folders that are copied. */
 const COPIED = ["lib", "main.ts", "package.json", "tsconfig.json", "deno.json"];
 export const SEEDS_MAX = 1000;
-const LISTS = ["raft", "peers", "metadata", "storage", "broker", "cluster", "failover", "unclean", "access", "transactions"];
+const LISTS = ["raft", "peers", "metadata", "storage", "broker", "cluster", "failover", "unclean", "access", "upgrade", "transactions"];
 
 /** Returns the planted bugs of all tiers. */
 export async function plantedBugs(): Promise<readonly PlantedBug[]> {

@@ -39,8 +39,8 @@ spec:
   replicas: 3
   # The brokers wait for each other.
   podManagementPolicy: Parallel
-  # During an update, gives a restarted broker time to copy the records that it has missed.
-  minReadySeconds: 30
+  # During an update, gives a restarted broker time to take its partitions back.
+  minReadySeconds: 10
   selector:
     matchLabels: { app.kubernetes.io/name: barnabas }
   template:
@@ -55,7 +55,8 @@ spec:
       # Otherwise Kubernetes sets variables such as BARNABAS_PORT, which look like settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 40
+      # The wait of preStop, and 40 seconds for the stop itself.
+      terminationGracePeriodSeconds: 160
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -116,11 +117,16 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3
+          # Ready only with all replicas in sync. Updates and evictions wait for this; clients do not.
           readinessProbe:
-            httpGet: { path: /readyz, port: admin, scheme: HTTPS }
+            httpGet: { path: "/readyz?in-sync", port: admin, scheme: HTTPS }
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
+          # Delays the stop while the other brokers cannot take over.
+          lifecycle:
+            preStop:
+              exec: { command: [barnabas, cluster, may-stop, --wait, 2m, --allow-downtime] }
           resources:
             requests: { cpu: 250m, memory: 256Mi }
             limits: { memory: 512Mi }

@@ -15,6 +15,7 @@ import { identify, withoutLoginDialog } from "./identity.ts";
 import { collect } from "./metrics/collect.ts";
 import { problem } from "./problem.ts";
 import type { RequestEnv } from "./requests_in_progress.ts";
+import { behindCount } from "./stop_check.ts";
 
 const DOCS = "/v1/docs";
 
@@ -27,6 +28,8 @@ export function adminApp(needs: AdminContext): Hono {
   app.get("/livez", (context) => context.json({ status: "ok" }));
   app.get("/readyz", (context) => {
     const reasons = needs.readiness.reasons().map(({ message }) => message);
+    const behind = context.req.query("in-sync") === undefined ? 0 : behindCount(controller.image, needs.services.nodeId);
+    if (behind > 0) reasons.push(`The node has not caught up: ${behind} of its replicas are not in sync`);
     return reasons.length === 0 ? context.json({ status: "ok" }) : context.json({ status: "unavailable", reasons }, 503);
   });
   const serveConsole = consoleHandler();

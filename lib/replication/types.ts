@@ -150,6 +150,7 @@ export interface Partition {
   /**
    * Returns an error if the request's leader epoch is not the current one (KIP-320), this broker is not the leader, or the log is offline.
    * Pass -1 to skip the epoch check.
+   * @param allowsFollower also accepts a follower that `servesConsumers`.
    */
   checkEpoch(currentLeaderEpoch: number, allowsFollower?: boolean): KafkaErrorName | null;
   epochEnd(leaderEpoch: number): EpochEnd;

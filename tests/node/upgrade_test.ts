@@ -2,17 +2,27 @@
 import { expect, test } from "bun:test";
 import { ApiVersions, UpdateFeatures } from "../../lib/protocol/mod.ts";
 import { VERSION_FEATURE, versionLevel } from "../../lib/state/mod.ts";
+import { runWith } from "../cli/fake.ts";
 import { TestCluster } from "../support/cluster.ts";
+import { useSteadyClock } from "../support/steady_clock.ts";
 import { TestClient } from "./client.ts";
-import { useLog } from "./orders.ts";
+import { createTopic, startWithOrders, useLog } from "./orders.ts";
 
 const collectLog = useLog();
 const DELAY = "version.level.delay.ms";
+const WITH_ADMIN = { "admin.listener": "127.0.0.1:0" };
+
+const urlOf = (cluster: TestCluster, id = 1) => `http://127.0.0.1:${cluster.node(id).adminAddress!.port}`;
+const run = (cluster: TestCluster, ...args: string[]) =>
+  runWith({ isReal: true, env: { BARNABAS_ADMIN_URL: urlOf(cluster) } }, "cluster", ...args);
 
 /** Starts a cluster in which node 3 supports only level 1. */
 async function startMixed(delayMs: string) {
   const levels = new Map([[3, 1]]);
-  const cluster = await TestCluster.start({ settings: { [DELAY]: delayMs }, tuningOf: (id) => ({ levelMax: levels.get(id) ?? 2 }) });
+  const cluster = await TestCluster.start({
+    settings: { ...WITH_ADMIN, [DELAY]: delayMs },
+    tuningOf: (id) => ({ levelMax: levels.get(id) ?? 2 }),
+  });
   return { cluster, levels, [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose]() };
 }
 
@@ -42,8 +52,10 @@ test("the version level rises by itself when the last node is upgraded, and an o
 });
 
 test("one node can hold the version level back, until an administrator raises it while all nodes run", async () => {
+  using _clock = useSteadyClock();
   await using setup = await startMixed("3600000");
   const { cluster, levels } = setup;
+  expect(await run(cluster, "upgrade", "--yes")).toMatchObject({ code: 1, error: expect.stringContaining("node 3 supports only level 1") });
   await cluster.stop(3);
   expect(await setLevel(cluster, 1, 2)).toEndWith("node 3 is not reachable, so start it");
   levels.clear();
@@ -51,9 +63,41 @@ test("one node can hold the version level back, until an administrator raises it
   expect(await setLevel(cluster, 1, 2, true)).toBeNull();
   expect(cluster.node(1).controller.versions.status()).toMatchObject({ level: 1, possibleLevel: 2, risesInMs: null });
   expect(await setLevel(cluster, 1, 3)).toContain("node 1 supports only level 2");
+  expect((await run(cluster, "upgrade", "--dry-run")).out).toContain("has version level 1. It can rise to 2");
+  expect(await run(cluster, "upgrade", "--yes")).toMatchObject({ code: 0, out: expect.stringMatching(/has version level 2\n$/) });
   expect(await setLevel(cluster, 1, 2)).toBeNull();
 
   using client = await TestClient.connect({ address: cluster.address(1) });
   const { finalizedFeatures } = await client.call(ApiVersions, { clientSoftwareName: "test", clientSoftwareVersion: "1" });
   expect(finalizedFeatures).toContainEqual({ name: VERSION_FEATURE, minVersionLevel: 2, maxVersionLevel: 2 });
+});
+
+test("cluster may-stop waits until the other nodes are back and in sync, and /readyz?in-sync reports a replica that is behind", async () => {
+  using _clock = useSteadyClock();
+  await using cluster = await startWithOrders({ settings: WITH_ADMIN });
+  const readiness = async (id: number, query: string) => (await fetch(`${urlOf(cluster, id)}/readyz${query}`)).status;
+  expect(await run(cluster, "may-stop")).toMatchObject({ code: 0, out: "Node 1 may stop\n" });
+  expect(await run(cluster, "may-stop", "7")).toMatchObject({ code: 1, error: expect.stringContaining("There is no node 7") });
+  await cluster.stop(3);
+  expect(await run(cluster, "may-stop", "3", "--wait", "30s")).toMatchObject({ code: 0 });
+  expect(await run(cluster, "may-stop", "2", "--allow-downtime")).toMatchObject({
+    code: 1,
+    out: "Node 2 must not stop now\n  The metadata would lose its majority. Voters that are down or behind: 3\n" +
+      "  Other replicas are not in sync: orders-0, orders-1, orders-2\n",
+  });
+  const waiting = run(cluster, "may-stop", "2", "--wait", "30s");
+  await cluster.start(3);
+  expect(await waiting).toMatchObject({ code: 0 });
+
+  await createTopic(cluster, "single", [[2]]);
+  expect(await run(cluster, "may-stop", "2", "--wait", "1h")).toMatchObject({
+    code: 1,
+    out: expect.stringContaining("replicas: single-0"),
+  });
+  expect(await run(cluster, "may-stop", "2", "--allow-downtime")).toMatchObject({ code: 0 });
+
+  expect(await readiness(1, "?in-sync")).toBe(200);
+  const orders = cluster.node(1).controller.image.topics.get("orders")!;
+  Object.assign(orders.partitions[1]!, { isr: [2, 3] });
+  expect([await readiness(1, ""), await readiness(1, "?in-sync")]).toEqual([200, 503]);
 });

@@ -42,6 +42,17 @@ test("the tier access allows and denies logins and records, violates no invarian
   expect(decisions.filter((name) => !(name in counts))).toEqual([]);
 }, 60_000);
 
+test("in runs of the tier upgrade, the version level rises and consumers read from followers", async () => {
+  const upgrade = await TIERS.upgrade!();
+  const missing = new Set(["sim.version_level_rose", "fetch.follower_read"]);
+  for (let seed = 1; seed <= 20 && missing.size > 0; seed++) {
+    const { violation, coverage } = upgrade.run(upgrade.plan(seed));
+    expect(violation).toBeNull();
+    for (const point of missing) if (coverage.has(point)) missing.delete(point);
+  }
+  expect([...missing]).toEqual([]);
+}, 120_000);
+
 test("the tier unclean has unclean elections and violates no invariant", async () => {
   const unclean = await TIERS.unclean!();
   const { violation, counts } = unclean.run(unclean.plan(4));

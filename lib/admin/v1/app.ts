@@ -35,6 +35,7 @@ import { recordRoutes } from "./routes/records.ts";
 import { scanRoute, searchRoutes } from "./routes/search.ts";
 import { topicRoutes } from "./routes/topics.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
+import { upgradeRoutes } from "./routes/upgrade.ts";
 import { userRoutes } from "./routes/users.ts";
 import { shortWait } from "./short_wait.ts";
 import { verificationRoutes } from "./routes/verification.ts";
@@ -77,6 +78,7 @@ export function v1App(context: AdminContext): App {
   const api = apiOf(context.services);
   clusterRoutes(api, context);
   quorumRoutes(api, context.services);
+  upgradeRoutes(api, context);
   diagnosisRoutes(api, context);
   verificationRoutes(api, context);
   leaderRoutes(api, context);

@@ -8,11 +8,27 @@ import { producers } from "./producers.ts";
 import { quorum } from "./quorum.ts";
 import { rescue } from "./rescue.ts";
 import { start } from "./start.ts";
+import { mayStop, upgrade } from "./upgrade.ts";
 import { verify } from "./verify.ts";
 import { addVoter, removeVoter } from "./voters.ts";
 
 export const clusterGroup: CommandGroup = {
   name: "cluster",
   summary: "try out a cluster; show its brokers, quorum, disks, producers and supported APIs",
-  commands: [start, info, brokers, quorum, addVoter, removeVoter, electLeaders, verify, rescue, logDirs, producers, features],
+  commands: [
+    start,
+    info,
+    brokers,
+    quorum,
+    addVoter,
+    removeVoter,
+    electLeaders,
+    mayStop,
+    upgrade,
+    verify,
+    rescue,
+    logDirs,
+    producers,
+    features,
+  ],
 };

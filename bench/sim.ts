@@ -20,6 +20,7 @@ const REQUIRED: Readonly<Record<TierName, number | null>> = {
   failover: null,
   unclean: null,
   access: null,
+  upgrade: null,
 };
 const WARM_UP_SEED = 1_000_001;
 const seconds = Number(process.argv[2] ?? 20);

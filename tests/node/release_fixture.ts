@@ -64,7 +64,7 @@ export async function serve(program: readonly string[], directory: string) {
     const headers = { "content-type": "application/json" };
     const response = await fetch(`http://${admin}/v1/${path}`, { method, ...body && { headers, body: JSON.stringify(body) } });
     if (!response.ok) throw new Error(`${method} ${path}: ${await response.text()}`);
-    return response.status === 204 ? null : await response.json();
+    return (response.status === 204 ? {} : await response.json()) as Readonly<Record<string, unknown>>;
   };
   return { bootstrapServers, loginServers, http, stop, [Symbol.asyncDispose]: () => stop("SIGKILL") };
 }

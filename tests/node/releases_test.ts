@@ -26,15 +26,15 @@ test.each(readdirSync(RELEASES))("a node has all data of %s, accepts more, and r
   await using node = await serve(PROGRAM, directory.path);
   const { bootstrapServers, loginServers, http } = node;
 
-  expect(await http("GET", "version-level")).toMatchObject({ level: Number(/level_(\d+)/.exec(file)![1]) });
-  expect((await http("GET", "topics")).topics).toMatchObject([{ name: "orders" }, { name: "prices" }]);
-  expect((await http("GET", "topics/prices/configs")).configs).toContainEqual(
+  expect(await http("GET", "version-level"))["toMatchObject"]({ level: Number(/level_(\d+)/.exec(file)![1]) });
+  expect((await http("GET", "topics"))["topics"]).toMatchObject([{ name: "orders" }, { name: "prices" }]);
+  expect((await http("GET", "topics/prices/configs"))["configs"]).toContainEqual(
     expect.objectContaining({ name: "cleanup.policy", value: "compact" }),
   );
   expect(await valuesOf({ bootstrapServers }, "prices", "4")).toEqual(["2", "3", "4"]);
-  expect((await http("GET", "acls")).acls).toMatchObject([ALICE_READS]);
-  expect((await http("GET", "quotas")).quotas).toMatchObject([{ user: "alice", producer_byte_rate: 1000 }]);
-  expect((await http("GET", "groups/billing/offsets")).offsets).toMatchObject([{ partition: 0, committedOffset: 5 }, {
+  expect((await http("GET", "acls"))["acls"]).toMatchObject([ALICE_READS]);
+  expect((await http("GET", "quotas"))["quotas"]).toMatchObject([{ user: "alice", producer_byte_rate: 1000 }]);
+  expect((await http("GET", "groups/billing/offsets"))["offsets"]).toMatchObject([{ partition: 0, committedOffset: 5 }, {
     partition: 1,
     committedOffset: 0,
   }]);

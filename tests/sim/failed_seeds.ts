@@ -12,6 +12,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   metadata: [122, 131, 317, 1795289553036],
   peers: [],
   access: [],
+  upgrade: [],
   failover: [1798274987121, 1798318801380, 5271],
   unclean: [53, 82, 1798352134290, 1161, 1857, 2612],
   cluster: [

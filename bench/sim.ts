@@ -21,6 +21,7 @@ const REQUIRED: Readonly<Record<TierName, number | null>> = {
   unclean: null,
   access: null,
   upgrade: null,
+  elastic: null,
 };
 const WARM_UP_SEED = 1_000_001;
 const seconds = Number(process.argv[2] ?? 20);

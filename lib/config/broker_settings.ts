@@ -30,7 +30,7 @@ const own = { own: true } as const;
 const bounded = { kafka: "has no limit by default (2147483647)" };
 
 const identity = [
-  int("node.id", 1, "Id of this broker in its cluster", {
+  int("node.id", 1, "Id of this node in its cluster. A node that joins without one gets the next free id", {
     min: 0,
     flag: "node-id",
     aliases: ["broker.id"],
@@ -49,10 +49,40 @@ const identity = [
       },
     },
   ),
-  list("controller.quorum.voters", [], "All nodes of the cluster, as ID@HOST:PORT. Each node has the same list. Empty for a single node", {
-    flag: "voters",
-    form: { accepted: "a list of ID@HOST:PORT, separated by commas" },
-  }),
+  list(
+    "controller.quorum.voters",
+    [],
+    "The nodes that start a new cluster together, as ID@HOST:PORT. Each has the same list. Empty for a single node",
+    {
+      flag: "voters",
+      form: { accepted: "a list of ID@HOST:PORT, separated by commas" },
+    },
+  ),
+  list(
+    "controller.quorum.bootstrap.servers",
+    [],
+    "Nodes of the cluster that this node joins: the addresses at which they listen for other nodes",
+    {
+      flag: "join",
+      form: { accepted: "a list of HOST:PORT, separated by commas" },
+      kafka: "needs the addresses of controllers. In Barnabas, any node accepts a new one",
+    },
+  ),
+  list(
+    "process.roles",
+    ["broker", "controller"],
+    "A broker has partitions and serves clients. A controller may vote and lead the metadata",
+    {
+      form: { accepted: "broker, controller, or both separated by a comma" },
+      kafka: "has no default and must be given",
+    },
+  ),
+  text(
+    "peer.advertised.listener",
+    "",
+    "Address at which the other nodes reach this node. Default: its address in controller.quorum.voters, or else peer.listener, with the host that clients use instead of a wildcard",
+    { ...own, flag: "peer-advertise", form: { accepted: "host:port, with IPv6 in brackets" } },
+  ),
   text(
     "controller.quorum.size",
     "auto",
@@ -72,8 +102,8 @@ const identity = [
   text(
     "peer.listener",
     "",
-    "Address on which this node listens for the other nodes. Default: its address in controller.quorum.voters",
-    { ...own, form: { accepted: "host:port, with IPv6 in brackets; no host means all interfaces" } },
+    "Address on which this node listens for the other nodes. A single node accepts new nodes only if this is set. Default: its address in controller.quorum.voters, or else the port after that for clients",
+    { ...own, flag: "peer-listen", form: { accepted: "host:port, with IPv6 in brackets; no host means all interfaces" } },
   ),
   int(
     "peer.round.trip.max.ms",
@@ -215,12 +245,17 @@ const topics = [
     min: 1,
     noEffect: "a node has one data directory",
   }),
-  int("default.replication.factor", 1, "Default number of replicas of a new topic. The default is 3 in a cluster, and 5 with five nodes", {
-    min: 1,
-    max: 32_767,
-    kafka: "uses 1 by default for all partitions",
-    ...live,
-  }),
+  int(
+    "default.replication.factor",
+    1,
+    "Default number of replicas of a new topic. The default is the number of brokers up to 3, and 5 if five nodes have started the cluster",
+    {
+      min: 1,
+      max: 32_767,
+      kafka: "uses 1 by default for all partitions",
+      ...live,
+    },
+  ),
   flag("auto.create.topics.enable", true, "Whether a topic is created when a client first uses it"),
   flag("delete.topic.enable", true, "Whether topics can be deleted"),
   positive(

@@ -29,6 +29,8 @@ export interface Listener extends ListenerAddress {
 
 /** The settings that define the listeners; part of `BrokerSettings`. */
 export interface ListenerSettings {
+  /** A node that is only a controller has no listeners for clients. */
+  readonly processRoles?: readonly string[];
   readonly listeners: readonly string[];
   readonly advertisedListeners: readonly string[];
   readonly forwardingListeners: readonly string[];
@@ -71,6 +73,7 @@ export function reachProblem({ name, host, port, advertised }: Listener): string
 
 /** Returns the listeners of the broker, or all problems of their settings. */
 export function parseListeners(settings: ListenerSettings): PlannedListeners {
+  if (settings.processRoles?.join() === "controller") return { ok: true, value: [] };
   const problems: string[] = [];
   const protocols = protocolsOf(settings.listenerSecurityProtocolMap, problems);
   const advertised = advertisedBy(settings.advertisedListeners, problems);

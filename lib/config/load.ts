@@ -11,7 +11,8 @@ import { peerSecurityProblems, peerSecurityWarnings } from "./security/peers.ts"
 import { loginProblems } from "./security/logins.ts";
 import { secureSettings } from "./security/secure.ts";
 import { parseValue } from "./setting.ts";
-import { clusterDefaults } from "./voters.ts";
+import { isLoopback, isWildcard, parseAddress } from "./listeners.ts";
+import { parseCluster } from "./voters.ts";
 import { type ConfiguredValue, readSources, type SettingTexts } from "./sources.ts";
 
 /** A configured setting that Barnabas supports. */
@@ -100,15 +101,16 @@ export function loadSettings(texts: SettingTexts): LoadedSettings {
   }
   if (given.get("secrets.dir") && texts.secure === undefined) errors.push('Cannot use "secrets.dir": only "barnabas serve" reads it');
   const controllerNames = (final("controller.listener.names") ?? "").split(",").map((word) => word.trim().toUpperCase());
-  const controllerAddress = removeControllerListeners(given, controllerNames);
-  const voters = (given.get("controller.quorum.voters") ?? "").split(",").length;
-  if (voters > 1 && controllerAddress !== null && !given.has("peer.listener")) given.set("peer.listener", controllerAddress);
-  for (const [name, value] of clusterDefaults(voters)) if (!given.has(name)) given.set(name, value);
+  useControllerListener(given, controllerNames);
   const config = new NodeSettings(given);
   const { values } = config;
   const problems = settingProblems(values);
-  if (voters > 1) errors.push(...peerSecurityProblems(config));
-  if (voters > 1 && !given.has("node.id") && problems.length === 0) {
+  const cluster = parseCluster(values);
+  const isInCluster = !cluster.ok || cluster.value !== null;
+  if (isInCluster) errors.push(...peerSecurityProblems(config));
+  if (
+    values.controllerQuorumVoters.length > 1 && cluster.ok && cluster.value?.isFounder && !given.has("node.id") && problems.length === 0
+  ) {
     errors.push('Cannot start a node of a cluster without its id: set "node.id" (--node-id) to its id in "controller.quorum.voters"');
   }
   return {
@@ -116,7 +118,7 @@ export function loadSettings(texts: SettingTexts): LoadedSettings {
     configured,
     understood,
     ignored,
-    warnings: [...sources.warnings, ...settingWarnings(values), ...voters > 1 ? peerSecurityWarnings(config) : []],
+    warnings: [...sources.warnings, ...settingWarnings(values), ...isInCluster ? peerSecurityWarnings(config) : []],
     errors: [...errors, ...problems, ...loginProblems(config)],
     paths: sources.paths,
   };
@@ -131,19 +133,37 @@ function hint(name: string): string {
   return suggestion(name, brokerSettingByName.keys());
 }
 
-/**
- * Removes the controller listeners (those in "controller.listener.names") from the settings, because they are not meant for clients.
- * Returns the address of the first removed listener, or null.
- */
-function removeControllerListeners(given: Map<string, string>, names: readonly string[]): string | null {
-  let removed: string | null = null;
-  for (const name of ["listeners", "advertised.listeners"]) {
-    const value = given.get(name);
-    if (value === undefined) continue;
-    const isController = (address: string) => names.includes(address.split("://")[0]!.trim().toUpperCase());
-    const addresses = value.split(",");
-    if (name === "listeners") removed = addresses.find(isController)?.split("://")[1]?.trim() ?? null;
-    given.set(name, addresses.filter((address) => !isController(address)).join(","));
-  }
-  return removed;
+/** Turns Kafka's controller listener (see "controller.listener.names") into the listener for other nodes. A single node opens none. */
+function useControllerListener(given: Map<string, string>, names: readonly string[]): void {
+  const listen = removeControllerListeners(given, "listeners", names);
+  const advertised = removeControllerListeners(given, "advertised.listeners", names);
+  const wordsOf = (name: string) => (given.get(name) ?? "").split(",").filter((word) => word.trim() !== "");
+  const voters = wordsOf("controller.quorum.voters");
+  const joined = wordsOf(BOOTSTRAP_SERVERS).map((text) => parseAddress(text));
+  const own = [listen, advertised, ...wordsOf("listeners"), ...wordsOf("advertised.listeners"), `${given.get("advertised.host.name")}:0`]
+    .map((text) => parseAddress(text ?? "")).map((parsed) => parsed.ok ? parsed.value : null);
+  // Kafka's settings for a single node name the node's own controller listener.
+  const namesItself = joined.length === 1 && joined.every((parsed) => {
+    if (!parsed.ok || parsed.value.port !== own[0]?.port) return false;
+    const host = parsed.value.host.toLowerCase();
+    return isLoopback(host) || isWildcard(host) || own.some((address) => address?.host.toLowerCase() === host);
+  });
+  if (namesItself) given.delete(BOOTSTRAP_SERVERS);
+  const isController = given.get("process.roles") === "controller";
+  const isAlone = voters.length === 1 || voters.length === 0 && (joined.length === 0 || namesItself);
+  if (isAlone && !isController && !given.has("peer.listener")) return;
+  if (listen !== null && !given.has("peer.listener")) given.set("peer.listener", listen);
+  const isVoter = voters.some((voter) => voter.trim().startsWith(`${given.get("node.id")}@`));
+  if (advertised !== null && !isVoter && !given.has("peer.advertised.listener")) given.set("peer.advertised.listener", advertised);
+}
+
+const BOOTSTRAP_SERVERS = "controller.quorum.bootstrap.servers";
+
+/** Removes the controller listeners from a setting, because they are not meant for clients. Returns the address of the first, or null. */
+function removeControllerListeners(given: Map<string, string>, setting: string, names: readonly string[]): string | null {
+  const addresses = given.get(setting)?.split(",");
+  if (addresses === undefined) return null;
+  const isController = (address: string) => names.includes(address.split("://")[0]!.trim().toUpperCase());
+  given.set(setting, addresses.filter((address) => !isController(address)).join(","));
+  return addresses.find(isController)?.split("://")[1]?.trim() ?? null;
 }

@@ -48,5 +48,6 @@ export {
 } from "./setting.ts";
 export { resolveTopicConfig, type TopicConfig } from "./topic_config.ts";
 export { topicSettings } from "./topic_settings.ts";
+export { clusterDefaults } from "./node_settings.ts";
 export { type ClusterAddresses, parseCluster } from "./voters.ts";
 export { httpNeedsLogin, isHttpRestricted } from "./security/http.ts";

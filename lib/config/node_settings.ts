@@ -36,6 +36,8 @@ export class NodeSettings {
   readonly #given: ReadonlyMap<string, string>;
   #dynamic: ReadonlyMap<string, string> = new Map();
   #dynamicDefault: ReadonlyMap<string, string> = new Map();
+  /** Defaults that depend on the cluster. They replace the declared ones. */
+  readonly #defaults = new Map<string, string>();
   readonly #listeners = new Set<() => void>();
 
   /**
@@ -45,8 +47,16 @@ export class NodeSettings {
   constructor(given: ReadonlyMap<string, string> = new Map()) {
     this.#given = given;
     this.values = {} as BrokerSettings;
-    this.#refresh();
+    const voters = (given.get("controller.quorum.voters") ?? "").split(",").length;
+    this.setDefaults(clusterDefaults(voters, voters));
     this.startupValues = { ...this.values };
+  }
+
+  /** Replaces the defaults of some settings. */
+  setDefaults(defaults: ReadonlyMap<string, string>): void {
+    if ([...defaults].every(([name, value]) => this.#defaults.get(name) === value)) return;
+    for (const [name, value] of defaults) this.#defaults.set(name, value);
+    this.#refresh();
   }
 
   /** Replaces all overrides. @param own overrides of this broker. @param ofAll overrides that apply to all brokers. */
@@ -61,6 +71,7 @@ export class NodeSettings {
   /** Returns a copy with other overrides. The parameters are those of `override`. */
   withOverrides(own: ReadonlyMap<string, string>, ofAll: ReadonlyMap<string, string>): NodeSettings {
     const copy = new NodeSettings(this.#given);
+    copy.setDefaults(this.#defaults);
     copy.override(own, ofAll);
     return copy;
   }
@@ -102,7 +113,7 @@ export class NodeSettings {
       found.push({ name, value: this.#given.get(name) ?? formatValue(setting!.default), source: "dynamic-default-broker" });
     }
     look(this.#given, "static-broker");
-    if (setting) found.push({ name, value: formatValue(setting.default), source: "default" });
+    if (setting) found.push({ name, value: this.#defaults.get(name) ?? formatValue(setting.default), source: "default" });
     return found;
   }
 
@@ -110,7 +121,7 @@ export class NodeSettings {
     const values = this.values as Record<string, SettingValue | null>;
     for (const setting of brokerSettings as readonly Setting[]) {
       const { name } = setting;
-      const text = this.#dynamic.get(name) ?? this.#dynamicDefault.get(name) ?? this.#given.get(name);
+      const text = this.#dynamic.get(name) ?? this.#dynamicDefault.get(name) ?? this.#given.get(name) ?? this.#defaults.get(name);
       // The default of `min.insync.replicas` depends on the partition: see `effectiveMinInSync`.
       const fallback = name === MIN_IN_SYNC_CONFIG ? null : setting.default;
       values[keyOf(name)] = text === undefined ? fallback : parsed(setting, text);
@@ -127,6 +138,20 @@ export class NodeSettings {
     // A bigint is already in milliseconds: settings in hours and minutes have only 32 bits.
     values[keyOf(fine)] = amount < 0 || typeof amount === "bigint" ? amount : amount * unitMs(coarse);
   }
+}
+
+/**
+ * Returns the default replication settings. With them, a cluster of three brokers survives one failure. A cluster that five nodes have
+ * started survives two, but one that only grows to this size keeps three replicas, so that it can shrink again.
+ */
+export function clusterDefaults(brokers: number, founders: number): ReadonlyMap<string, string> {
+  const replicas = String(Math.min(brokers, founders) >= 5 ? 5 : Math.max(1, Math.min(3, brokers)));
+  return new Map([
+    ["default.replication.factor", replicas],
+    ["offsets.topic.replication.factor", replicas],
+    ["transaction.state.log.replication.factor", replicas],
+    ["transaction.state.log.min.isr", brokers > 2 ? "2" : "1"],
+  ]);
 }
 
 /**

@@ -12,8 +12,8 @@ export function settingProblems(settings: BrokerSettings): readonly string[] {
   if (!planned.ok) problems.push(...planned.problems);
   problems.push(...adminProblems(settings), ...originProblems(settings));
   const cluster = parseCluster(settings);
-  if (!cluster.ok) problems.push(cluster.message);
-  else if (cluster.value !== null) problems.push(...peerProblems(settings, cluster.value));
+  if (!cluster.ok && !problems.includes(cluster.message)) problems.push(cluster.message);
+  if (cluster.ok && cluster.value !== null) problems.push(...peerProblems(settings, cluster.value));
   if (settings.logDirs === "") problems.push(`Invalid value "" for "log.dirs": accepted is the path of a directory`);
   if (settings.logDirs.includes(",")) {
     problems.push(
@@ -38,14 +38,17 @@ const hostsOverlap = (a: string, b: string): boolean => a === b || covers(a, b) 
 const covers = (host: string, other: string): boolean => isWildcard(host) && (host.includes(":") || !other.includes(":"));
 
 /** Returns an error for each client or admin listener that uses the port reserved for traffic between nodes. */
-function peerProblems({ listeners, adminListener }: BrokerSettings, { listen: { host, port } }: ClusterAddresses): readonly string[] {
-  return [...listeners, adminListener].flatMap((text) => {
+function peerProblems(
+  { listeners, adminListener }: BrokerSettings,
+  { listen: { host, port }, isBroker }: ClusterAddresses,
+): readonly string[] {
+  return [...isBroker ? listeners : [], adminListener].flatMap((text) => {
     const parsed = parseAddress(text);
     if (!parsed.ok || parsed.value.port !== port || !hostsOverlap(parsed.value.host, host)) return [];
     return [
       `Cannot listen for other nodes at "${
         formatAddress(host, port)
-      }": "${text}" has this port, too. In "controller.quorum.voters" (--voters), use a port that neither clients nor the HTTP admin API use, for example 9093`,
+      }": "${text}" has this port, too. In "controller.quorum.voters" (--voters) or "peer.listener" (--peer-listen), use a port that neither clients nor the HTTP admin API use, for example 9093`,
     ];
   });
 }
@@ -83,6 +86,8 @@ export function settingWarnings(settings: BrokerSettings): readonly string[] {
   if (nodes > 1) {
     return nodes % 2 === 1 ? [] : [`A cluster of ${nodes} nodes survives no more failures than one of ${nodes - 1}: use an odd number`];
   }
+  const cluster = parseCluster(settings);
+  if (!cluster.ok || cluster.value !== null) return []; // The cluster may have more brokers.
   const warnings: string[] = [];
   const one = (name: string, value: number, what: string) => {
     if (value > 1) warnings.push(`"${name}" is ${value} and there is one node: ${what}`);

@@ -2,8 +2,7 @@
  * Settings of Apache Kafka 4.3.1 that Barnabas does not support, with the reason. Most are ignored. If ignoring a value would be dangerous,
  * as with security settings, the broker refuses to start.
  */
-import { isLoopback, isWildcard, parseAddress } from "./listeners.ts";
-import { isMisspelled, suggestion } from "./names.ts";
+import { isMisspelled } from "./names.ts";
 import { isSecret } from "./security/secrets.ts";
 
 /** Function that returns the configured value of another setting. */
@@ -33,7 +32,6 @@ const refused = (name: string, value: string, why: string): SettingSupport => ({
   message: `Cannot start with "${name}=${isSecret(name) ? "…" : value}": ${why}`,
 });
 const always = (): SettingSupport => met;
-const words = (value: string): readonly string[] => value.split(",").map((word) => word.trim()).filter((word) => word !== "");
 const off = (value: string): boolean => /^\s*(?:false)?\s*$/i.test(value);
 
 /** Refuses any value except an empty one. */
@@ -45,13 +43,12 @@ const POLICY =
   "Barnabas cannot load Java classes, so it would accept requests that this policy forbids. Remove the setting if that is acceptable";
 
 export const unsupportedSettings: readonly UnsupportedSetting[] = [
-  // ── nodes that are broker and controller ──
-  { names: /^process\.roles$/, group: "nodes", why: "a node is always broker and controller", judge: roles },
+  // ── nodes ──
   {
-    names: /^controller\.quorum\.bootstrap\.servers$/,
+    names: /^controller\.quorum\.auto\.join\.enable$/,
     group: "nodes",
-    why: "every node is a controller, and controller.quorum.voters lists them",
-    judge: controllers,
+    why: "the cluster chooses its voters among the controllers by itself",
+    judge: (value) => off(value) ? ignored : met,
   },
   {
     names: /^early\.start\.listeners$/,
@@ -211,46 +208,4 @@ export function unsupportedRule(name: string): UnsupportedSetting | null {
   // Many rules match a prefix that supported settings have too.
   if (isMisspelled(name)) return null;
   return unsupportedSettings.find((rule) => rule.names.test(name)) ?? null;
-}
-
-/**
- * Validates "controller.quorum.bootstrap.servers". If "controller.quorum.voters" is set, any value is accepted. Otherwise the value must be
- * empty or a single address of this node.
- */
-function controllers(value: string, name: string, given: Given): SettingSupport {
-  const addresses = words(value);
-  if (words(given("controller.quorum.voters") ?? "").length > 0 || addresses.length === 0) return met;
-  if (addresses.length > 1) {
-    return refused(name, value, "it names several nodes without their ids. Name them in controller.quorum.voters, as ID@HOST:PORT");
-  }
-  const own = [
-    ...["listeners", "advertised.listeners"].flatMap((setting) => words(given(setting) ?? "")),
-    `${given("advertised.host.name")}:0`,
-  ]
-    .map(hostOf);
-  const host = hostOf(addresses[0]!);
-  if (isLoopback(host) || isWildcard(host) || own.includes(host)) return met;
-  return refused(
-    name,
-    value,
-    "this node would not join that cluster, but start a new one. For a single node, remove the setting. For a cluster, name all nodes in controller.quorum.voters, as ID@HOST:PORT",
-  );
-}
-
-const hostOf = (address: string): string => {
-  const parsed = parseAddress(address);
-  return parsed.ok ? parsed.value.host.toLowerCase() : address;
-};
-
-function roles(value: string, name: string): SettingSupport {
-  const given = new Set(words(value));
-  if (given.has("broker") && given.has("controller") && given.size === 2) return met;
-  const unknown = [...given].find((word) => word !== "broker" && word !== "controller");
-  if (unknown !== undefined) {
-    return refused(name, value, `accepted are broker and controller${suggestion(unknown, ["broker", "controller"])}`);
-  }
-  const advice = given.has("controller")
-    ? "Remove the nodes that are only controllers, and name the others in controller.quorum.voters"
-    : "Write broker,controller, and name all brokers in controller.quorum.voters instead of separate controllers";
-  return refused(name, value, `a node is always broker and controller. ${advice}`);
 }

@@ -2,7 +2,7 @@
  * Connects node settings and cluster metadata: builds the rules that validate metadata changes, and applies dynamic broker configs from the
  * metadata to this node.
  */
-import { checkConfig, checkConfigs, checkGroupConfigs, listDefault, type NodeSettings } from "../config/mod.ts";
+import { checkConfig, checkConfigs, checkGroupConfigs, clusterDefaults, listDefault, type NodeSettings } from "../config/mod.ts";
 import { MIN_IN_SYNC_CONFIG, type NodeId, TRANSACTIONS_TOPIC } from "../protocol/mod.ts";
 import type { MetadataRules } from "../state/mod.ts";
 import type { Controller } from "./types.ts";
@@ -50,4 +50,17 @@ export function followBrokerConfigs(controller: Controller, id: NodeId, settings
   return controller.onApplied((delta) => {
     if (delta.configsChanged.some(({ type, name }) => type === "broker" && (name === "" || name === String(id)))) follow();
   });
+}
+
+/** Keeps the default replication settings in step with the number of brokers. A new node counts once it can take replicas. */
+export function followClusterSize(controller: Controller, founders: readonly NodeId[], settings: NodeSettings): void {
+  const follow = (): void => {
+    const { nodes, brokers, leaving } = controller.image;
+    const counted = [...nodes.values()].filter(({ id, isBroker }) =>
+      isBroker && !leaving.has(id) && (brokers.has(id) || founders.includes(id))
+    );
+    settings.setDefaults(clusterDefaults(nodes.size === 0 ? founders.length : counted.length, founders.length));
+  };
+  follow();
+  controller.onApplied(({ brokersChanged }) => brokersChanged && follow());
 }

@@ -17,7 +17,7 @@ export { DiskStalls, type StallState } from "./quorum/disk_stalls.ts";
 export { RaftPeers, sameVoters } from "./quorum/raft_peers.ts";
 export { RemoteCommands } from "./commands/remote_commands.ts";
 export { hasLostData, logCopying } from "./brokers/replacement.ts";
-export { followBrokerConfigs, metadataRules } from "./configs.ts";
+export { followBrokerConfigs, followClusterSize, metadataRules } from "./configs.ts";
 export { type ControllerSettings, loneController, raftSettingsFor } from "./settings.ts";
 export { type LevelSettings, releaseOf, type VersionStatus } from "./version_levels.ts";
 export { randomUuid } from "./uuid.ts";

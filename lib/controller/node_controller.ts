@@ -115,6 +115,7 @@ export class NodeController implements Controller, RaftHost {
     const raft = new Raft({
       id: settings.nodeId,
       voters: settings.voters,
+      ...settings.mayFound && { mayFound: settings.mayFound },
       recovered: store.recovered,
       settings: settings.raft,
       learnerId: 1 + Math.floor(io.random("learner").float() * 2 ** 52),
@@ -190,6 +191,7 @@ export class NodeController implements Controller, RaftHost {
     const { startMs, clusterId } = this.#settings;
     const created = { kind: "createCluster" as const, clusterId: clusterId ?? randomUuid(this.#io) };
     this.#driver.start();
+    this.#followNodes();
     const start = this.#start = new StartPhases({
       io: this.#io,
       raft: this.#driver.raft,
@@ -409,7 +411,13 @@ export class NodeController implements Controller, RaftHost {
     this.#commands.close();
   }
 
+  /** Makes Raft send its log to all nodes in the metadata. Without a list, these are the founders. */
+  #followNodes(): void {
+    if (this.#state.nodes.size > 0) this.#driver.setNodes([...this.#state.nodes.keys()].sort((a, b) => a - b));
+  }
+
   #notify(delta: MetadataDelta): void {
+    if (delta.brokersChanged) this.#followNodes();
     for (const listener of this.#listeners) listener(delta, this.#state);
     this.#leaderTasks.applied(delta);
   }

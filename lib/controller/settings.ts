@@ -11,6 +11,8 @@ export interface ControllerSettings {
   readonly voters: readonly NodeId[];
   /** `controller.quorum.size` without dynamic overrides, and the current `controller.quorum.replace.after.ms`. */
   readonly quorum: { readonly size: string; readonly replaceAfterMs: number };
+  /** See `RaftOptions.mayFound`. */
+  readonly mayFound?: () => boolean;
   /** Id of a new cluster. If null, a random id is generated. */
   readonly clusterId: Uuid | null;
   readonly rules: MetadataRules;

@@ -1,6 +1,6 @@
 /** Connects the modules of a node to the other nodes of its cluster. Not used in single-node mode. */
 import { IncomingRequests, type KafkaServer, OutgoingRequests } from "../broker/mod.ts";
-import type { BrokerSettings, ClusterAddresses } from "../config/mod.ts";
+import type { BrokerSettings } from "../config/mod.ts";
 import {
   DiskStalls,
   Isolation,
@@ -13,11 +13,12 @@ import {
   RemoteCommands,
   sameVoters,
 } from "../controller/mod.ts";
-import { type LocalNode, PeerNetwork, type PeerSecurity, peerSettingsFor, type RoundTrips } from "../peers/mod.ts";
+import { type LocalCluster, type LocalNode, PeerNetwork, type PeerSecurity, peerSettingsFor, type RoundTrips } from "../peers/mod.ts";
 import type { Io } from "../io/mod.ts";
-import { OutdatedCheck, type OutdatedDirectory } from "./repair.ts";
+import { OutdatedCheck } from "./repair.ts";
+import { Roster, type Seat } from "./roster.ts";
 import { StartWait } from "./start_wait.ts";
-import { type NodeId, nodeId, toNumberOrInfinity, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
+import { type NodeId, toNumberOrInfinity, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
 import { copyRates, type InSyncController, ReplicaReceiver, Replicator, type SenderSettings } from "../replication/mod.ts";
 import { worksWithout } from "../state/mod.ts";
 import type { NodeStorage, Storage } from "../storage/mod.ts";
@@ -34,34 +35,35 @@ const log = logOf("controller");
 /** Compares each stall of this node's disk with the disks of the other nodes. Storage waits for its disk while they cannot take over. */
 function watchStalls(storage: Storage, raft: RaftPeers, graceMs: number): DiskStalls {
   const { io } = raft.network.context;
-  const stalls = new DiskStalls({ io, voterCount: raft.voters.length, probeDisks: (done) => raft.probeDisks(done), graceMs });
+  const countVoters = () => ({ all: raft.voters.length, others: raft.voters.filter((id) => id !== raft.network.nodeId).length });
+  const stalls = new DiskStalls({ io, countVoters, probeDisks: (done) => raft.probeDisks(done), graceMs });
   stalls.follow(() => storage.setPatient(stalls.state === "waiting"));
   storage.onHealth(({ state }) => stalls.setStalled(state === "stalled" || state === "failed"));
   return stalls;
 }
 
-/** Creates the connections of a new process to the other nodes, without connecting yet. The list of nodes begins with the voters. */
+/** Creates the connections of a new process to the other nodes, without connecting yet. */
 export function peerNetwork(
   io: Io,
-  local: Omit<LocalNode, "incarnationId" | "voters">,
-  { voters }: ClusterAddresses,
+  local: Omit<LocalNode, "nodeId" | "incarnationId" | "voters"> & { readonly cluster: LocalCluster },
+  { nodeId, founders }: Seat,
   settings: BrokerSettings,
 ): PeerNetwork {
-  const nodes = voters.map(({ id, host, port }) => ({ id: nodeId(id), address: { host, port } }));
-  const own = { ...local, incarnationId: randomUuid(io), voters: sameVoters(nodes.map(({ id }) => id)) };
-  return new PeerNetwork(io, own, nodes, peerSettingsFor(settings.peerRoundTripMaxMs));
+  const own = { ...local, nodeId, incarnationId: randomUuid(io), voters: sameVoters(founders) };
+  return new PeerNetwork(io, own, local.cluster.nodes.nodes, peerSettingsFor(settings.peerRoundTripMaxMs));
 }
 
 export interface ClusterLinksOptions {
   readonly io: Io;
   readonly settings: BrokerSettings;
   readonly storage: NodeStorage;
-  readonly cluster: ClusterAddresses;
+  readonly seat: Seat;
+  readonly directory: string;
   readonly security: PeerSecurity;
   /** Null if this node does not know the cluster id yet. */
   readonly clusterId: Uuid | null;
-  /** Called if another node shows during the start that the data directory is an old copy. */
-  readonly onOutdated: (error: OutdatedDirectory) => void;
+  /** Called during the start if the data directory is an old copy, or if the cluster refuses this node. */
+  readonly interrupt: (error: Error) => void;
   readonly tuning: Partial<SenderSettings>;
   readonly levels: LevelSettings;
 }
@@ -69,6 +71,7 @@ export interface ClusterLinksOptions {
 /** The modules that communicate with other nodes. They connect when `network` starts. */
 export class ClusterLinks {
   readonly network: PeerNetwork;
+  readonly roster: Roster;
   readonly disk: OutdatedCheck;
   readonly raft: RaftPeers;
   readonly roundTrips: RoundTrips;
@@ -83,11 +86,10 @@ export class ClusterLinks {
   readonly outgoing: OutgoingRequests;
   #controller: NodeController | null = null;
 
-  constructor({ io, settings, storage, cluster, security, clusterId, onOutdated, tuning, levels }: ClusterLinksOptions) {
+  constructor({ io, settings, storage, seat, directory, security, clusterId, interrupt, tuning, levels }: ClusterLinksOptions) {
     const controller = () => this.#controller;
-    this.disk = new OutdatedCheck(io, storage, controller, onOutdated);
+    this.disk = new OutdatedCheck(io, storage, controller, interrupt);
     const local = {
-      nodeId: nodeId(settings.nodeId),
       disk: this.disk,
       security,
       clusterId: () => {
@@ -97,14 +99,16 @@ export class ClusterLinks {
       release: () => releaseOf(levels, this.#controller?.image ?? null),
       probeDisk: (done: () => void) => storage.probe(done),
     };
-    const network = this.network = peerNetwork(io, local, cluster, settings);
+    const { directoryId } = storage.identity;
+    this.roster = new Roster({ io, seat, directory, directoryId, security, clusterId: local.clusterId, onRefused: interrupt });
+    const network = this.network = peerNetwork(io, { ...local, cluster: this.roster }, seat, settings);
     this.roundTrips = network.context.roundTrips;
     this.raft = new RaftPeers(network);
     this.stalls = watchStalls(storage, this.raft, toNumberOrInfinity(settings.walSyncStallMs));
     this.wait = new StartWait(this.raft, controller);
     this.commands = new RemoteCommands(network);
     const lagMs = toNumberOrInfinity(settings.replicaLagTimeMaxMs);
-    const rates = copyRates(io.clock, local.nodeId, () => this.#controller!.image, { ...settings });
+    const rates = copyRates(io.clock, seat.nodeId, () => this.#controller!.image, { ...settings });
     this.replicator = new Replicator(network, inSyncController(io, () => this.#controller!), { lagMs, ...tuning }, rates);
     this.receiver = new ReplicaReceiver(network);
     this.incoming = new IncomingRequests(network);
@@ -117,6 +121,8 @@ export class ClusterLinks {
    */
   setController(controller: NodeController): void {
     this.#controller = controller;
+    this.raft.core = controller.core;
+    this.roster.follow(controller);
     this.stalls.follow(() => controller.setMayLead(this.stalls.state !== "yielding"));
   }
 
@@ -136,6 +142,7 @@ export class ClusterLinks {
     this.stalls.close();
     await this.#controller?.close();
     this.network.close();
+    await this.roster.close();
   }
 }
 

@@ -1,7 +1,7 @@
 /** Translates the broker's settings into the settings of each module. Contains no logic beyond that. */
-import { type NodeId, nodeId, toNumberOrInfinity, type Uuid } from "../protocol/mod.ts";
+import { type NodeId, toNumberOrInfinity, type Uuid } from "../protocol/mod.ts";
 import type { BrokerLimits } from "../broker/mod.ts";
-import type { BrokerSettings, ClusterAddresses, NodeSettings } from "../config/mod.ts";
+import type { BrokerSettings, NodeSettings } from "../config/mod.ts";
 import { type ControllerSettings, loneController, metadataRules, type RaftDriverSettings, raftSettingsFor } from "../controller/mod.ts";
 import type { RoundTrips } from "../peers/mod.ts";
 import { VERSION_LEVEL_MAX } from "../state/mod.ts";
@@ -39,13 +39,12 @@ export const levelSettings = ({ versionLevelDelayMs }: BrokerSettings, levelMax 
   { release: VERSION, levelMax, levelDelayMs: Math.min(toNumberOrInfinity(versionLevelDelayMs), Number.MAX_SAFE_INTEGER) }
 );
 
-/** Builds the controller's settings from the broker's settings. `cluster` and `roundTrips` are null for a single node. */
+/** Builds the controller's settings from the broker's settings. `cluster` is null for a single node. */
 export function controllerSettings(
   id: NodeId,
   config: NodeSettings,
   clusterId: Uuid | null,
-  cluster: ClusterAddresses | null,
-  roundTrips: RoundTrips | null,
+  cluster: Required<Pick<ControllerSettings, "voters" | "mayFound">> & { readonly roundTrips: RoundTrips } | null,
   tuning: RaftTuning = {},
 ): ControllerSettings {
   const defaults = loneController(id, metadataRules(config), clusterId);
@@ -58,10 +57,9 @@ export function controllerSettings(
     },
   };
   const lone = { ...defaults, quorum, driver: { ...defaults.driver, persistMs, ...tuning } };
-  if (cluster === null || roundTrips === null) return lone;
-  const voters = cluster.voters.map((voter) => nodeId(voter.id));
+  if (cluster === null) return lone;
   // A single node has a time limit for its start. A node of a cluster waits for the other nodes as long as necessary.
-  return { ...lone, voters, startMs: Infinity, roundTrips, raft: raftSettingsFor(roundTrips) };
+  return { ...lone, ...cluster, startMs: Infinity, raft: raftSettingsFor(cluster.roundTrips) };
 }
 
 /** Memory limit for requests that applies if `queued.max.request.bytes` is -1. In Kafka, -1 means unlimited. */

@@ -47,29 +47,44 @@ import {
   resolveTopicConfig,
   saslListenersOf,
 } from "../config/mod.ts";
-import { followBrokerConfigs, hasLostData, logCopying, Membership, type NodeController, openController } from "../controller/mod.ts";
+import {
+  followBrokerConfigs,
+  followClusterSize,
+  hasLostData,
+  logCopying,
+  Membership,
+  type NodeController,
+  openController,
+} from "../controller/mod.ts";
 import { coordinatorSettings, Groups, MarkerWriter, Transactions, transactionSettings } from "../coordinator/mod.ts";
 import { type Address, type Deadline, InvalidCredentials, type Io } from "../io/mod.ts";
+import type { ClusterList } from "../peers/mod.ts";
 import { type NodeId, nodeId as toNodeId, type Uuid } from "../protocol/mod.ts";
 import { ReplicaSet, type SenderSettings, verifyPart } from "../replication/mod.ts";
 import { ClusterLinks, DISK_STALLED, followHealth, peerNetwork } from "./cluster.ts";
 import { openOrRepair, OutdatedDirectory } from "./repair.ts";
-import { START_MS, StartAttempt } from "./start_attempt.ts";
+import { findPlace } from "./join.ts";
+import { nodeListOf, type Seat } from "./roster.ts";
+import { SettingsRefused, START_MS, StartAttempt } from "./start_attempt.ts";
 import { type BoundListener, type NodeParts, stopNode } from "./stop.ts";
 import { NodeTls } from "./tls.ts";
 import { CLUSTER_LIMITS, controllerSettings, kafkaLimits, levelSettings, type RaftTuning, storageSettings } from "./settings.ts";
 import { type MetadataRules, topicNameProblem } from "../state/mod.ts";
 import {
+  DataDirectoryRefused,
   type DirectoryRepair,
   type LogSettings,
   type NodeStorage,
   openStorage,
   readIdentity,
+  readNodeListFile,
   startupRollback,
   type StorageSettings,
   TopicNameLog,
 } from "../storage/mod.ts";
 import { logOf, type LogRing } from "../telemetry/mod.ts";
+
+const log = logOf("node");
 
 export interface NodeOptions {
   readonly io: Io;
@@ -107,13 +122,6 @@ export interface BootTopic {
   /** Number of partitions. -1 means the default, `num.partitions`. */
   readonly partitions: number;
   readonly configs: ReadonlyMap<string, string>;
-}
-
-/** A setting or flag is invalid. The message says what to do. */
-export class SettingsRefused extends Error {
-  /** Class name that Node.js prints for this error. Set explicitly, because the bundler may rename the class. */
-  static override readonly name = "SettingsRefused";
-  override readonly name = "SettingsRefused";
 }
 
 /** A node that is ready for clients. */
@@ -178,9 +186,8 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     await startupRollback(options.io, options.directory, deadline),
     options.interrupted,
   );
-  const context: StartContext = { ...options, ...plan, attempt, tls: new NodeTls(options.io, options.config) };
   try {
-    await loadCertificates(context);
+    const context = await prepare({ ...options, ...plan, attempt, tls: new NodeTls(options.io, options.config) });
     const facts = new FactCollector(context.io, context.nodeId);
     const admin = await openAdminListener(context, facts);
     const { storage, topicNames } = await openDataDirectory(context, repair);
@@ -223,17 +230,21 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
 /** The settings of a node, parsed and checked. */
 interface Plan {
   readonly settings: BrokerSettings;
-  readonly nodeId: NodeId;
   readonly listeners: readonly Listener[];
   /** Null for a single node. */
   readonly cluster: ClusterAddresses | null;
   /** Null if the setting is empty. */
   readonly clusterId: Uuid | null;
-  readonly voters: readonly number[];
 }
 
 /** The first argument of each step of the start. */
-type StartContext = NodeOptions & Plan & { readonly attempt: StartAttempt; readonly tls: NodeTls };
+type StartContext = NodeOptions & Plan & {
+  readonly attempt: StartAttempt;
+  readonly tls: NodeTls;
+  readonly nodeId: NodeId;
+  /** Null for a single node. */
+  readonly seat: Seat | null;
+};
 
 /** The modules that hold the data of a node. All later steps build on them. */
 interface Core extends Pick<NodeParts, "links" | "controller" | "replicas"> {
@@ -245,22 +256,30 @@ type Coordinators = Pick<Services, "markers" | "nodeRequests"> & Pick<NodeParts,
 /** @throws {SettingsRefused} */
 function planOf({ config, topics = [] }: NodeOptions): Plan {
   const settings = config.values;
-  const nodeId = toNodeId(settings.nodeId);
   const listeners = parseListeners(settings);
   if (!listeners.ok) throw new SettingsRefused(listeners.problems.join("; "));
   const cluster = parseCluster(settings);
   if (!cluster.ok) throw new SettingsRefused(cluster.message);
   const refused = [...loginProblems(config), ...bootTopicProblems(topics, settings)];
   if (refused.length > 0) throw new SettingsRefused(refused.join("; "));
-  const voters = cluster.value?.voters.map(({ id }) => id) ?? [settings.nodeId];
-  return { settings, nodeId, listeners: listeners.value, cluster: cluster.value, clusterId: clusterIdOf(settings.clusterId), voters };
+  return { settings, listeners: listeners.value, cluster: cluster.value, clusterId: clusterIdOf(settings.clusterId) };
 }
 
-async function loadCertificates({ tls, listeners, attempt }: StartContext): Promise<void> {
+/** Loads the certificates, and finds out which node this is. A new node joins its cluster here. */
+async function prepare(context: Omit<StartContext, "nodeId" | "seat">): Promise<StartContext> {
+  const { config, settings, cluster, tls, listeners, attempt } = context;
   attempt.onFailure(() => tls.close());
   await tls.load(listeners, attempt.deadline).catch((error) => {
     throw error instanceof InvalidCredentials ? new SettingsRefused(error.message) : error;
   });
+  const configured = toNodeId(settings.nodeId);
+  if (cluster === null) return { ...context, nodeId: configured, seat: null };
+  const isGiven = config.sourced("node.id").some(({ source }) => source !== "default");
+  const { levelMax } = levelSettings(settings, context.tuning?.levelMax);
+  const place = await findPlace({ ...context, cluster, levelMax, security: tls.ofPeers(), nodeId: isGiven ? configured : null });
+  const nodeId = place.nodeId ?? configured;
+  config.setDefaults(new Map([["node.id", String(nodeId)]]));
+  return { ...context, nodeId, seat: { nodeId, cluster, founders: place.founders ?? [nodeId], list: place.list } };
 }
 
 async function openAdminListener(
@@ -279,47 +298,68 @@ async function openAdminListener(
 
 /** Recovers the data. A node of a cluster sets damaged files aside if the other nodes have copies. */
 async function openDataDirectory(context: StartContext, repair: DirectoryRepair | null) {
-  const { io, settings, nodeId, cluster, voters, directory, inMemory, tuning, interrupted, attempt } = context;
-  const options = { ...storageSettings(settings, inMemory), voters, isInCluster: cluster !== null, ...tuning?.storage };
+  const { io, settings, nodeId, seat, directory, inMemory, tuning, interrupted, attempt } = context;
+  const options = {
+    ...storageSettings(settings, inMemory),
+    voters: seat?.founders ?? [nodeId],
+    isInCluster: seat !== null,
+    ...tuning?.storage,
+  };
   const topicNames = new TopicNameLog(options.log);
   attempt.onFailure(() => topicNames.release());
   const open = (repair: DirectoryRepair | null) => openStorage(io, { ...options, log: topicNames.log, repair }, directory, false);
   const network = async () => {
     const identity = await readIdentity(io, directory, io.deadlines.in("start", START_MS));
-    return peerNetwork(io, { nodeId, security: context.tls.ofPeers(), clusterId: () => identity?.clusterId ?? null }, cluster!, settings);
+    const cluster = { nodes: nodeListOf(seat!), removed: () => log("warn", "This node was removed from the cluster") };
+    return peerNetwork(io, { security: context.tls.ofPeers(), clusterId: () => identity?.clusterId ?? null, cluster }, seat!, settings);
   };
-  const storage = await (cluster === null ? open(null) : openOrRepair({ directory, open, network, interrupted }, repair));
+  const hasOthers = seat !== null && nodeListOf(seat).nodes.some(({ id }) => id !== nodeId);
+  const storage = await (!hasOthers ? open(repair) : openOrRepair({ directory, open, network, interrupted }, repair));
   attempt.onFailure(() => storage.close(attempt.deadline));
+  if (seat === null && storage.identity.voters !== undefined) {
+    const list = await readNodeListFile(io, directory, io.deadlines.in("start", START_MS)) as ClusterList | null;
+    refuseWithoutPeers(directory, list?.nodes.length ?? 0);
+  }
   return { storage, topicNames };
+}
+
+/** Refuses to run as a single node after other nodes have joined. */
+function refuseWithoutPeers(directory: string, nodeCount: number): void {
+  if (nodeCount <= 1) return;
+  throw new DataDirectoryRefused(
+    `Cannot use data directory "${directory}" for a single node: it belongs to a cluster of ${nodeCount} nodes. Start with "--peer-listen" as before`,
+  );
 }
 
 /** Listens for the other nodes and connects to them. Returns null for a single node. */
 async function connectToCluster(context: StartContext, storage: NodeStorage, facts: FactCollector): Promise<ClusterLinks | null> {
-  const { io, settings, cluster, clusterId, tuning, attempt } = context;
-  if (cluster === null) return null;
+  const { io, settings, seat, directory, clusterId, tuning, attempt } = context;
+  if (seat === null) return null;
   const links = new ClusterLinks({
     io,
     settings,
     storage,
-    cluster,
+    seat,
+    directory,
     security: context.tls.ofPeers(),
     clusterId: clusterId ?? storage.identity.clusterId,
-    onOutdated: (error) => attempt.interrupt(error),
+    interrupt: (error) => attempt.interrupt(error),
     tuning: tuning?.replication ?? {},
     levels: levelSettings(settings, tuning?.levelMax),
   });
   attempt.onFailure(() => links.close());
   facts.connect(links);
-  await links.network.start(cluster.listen);
+  await links.network.start(seat.cluster.listen);
   // Keep the files after a failed start if the node has voted or stored Raft entries. Raft requires that it remembers them.
-  attempt.isUnused = () => links.term === 0;
+  attempt.isUnused = () => links.term === 0 && seat.list === null;
   return links;
 }
 
 /** Starts Raft and waits until the metadata is usable. */
 async function startController(context: StartContext, storage: NodeStorage, links: ClusterLinks | null, topicNames: TopicNameLog) {
-  const { io, config, nodeId, cluster, clusterId, directory, tuning, attempt } = context;
-  const settings = controllerSettings(nodeId, config, clusterId, cluster, links?.roundTrips ?? null, tuning?.raft);
+  const { io, config, nodeId, seat, clusterId, directory, tuning, attempt } = context;
+  const cluster = links && { voters: seat!.founders, roundTrips: links.roundTrips, mayFound: () => links.roster.mayFound };
+  const settings = controllerSettings(nodeId, config, clusterId, cluster, tuning?.raft);
   const levels = levelSettings(config.values, tuning?.levelMax);
   const controller = await attempt.unlessInterrupted(openController(io, { ...settings, ...levels }, storage.raft, links));
   links?.wait.end();
@@ -329,6 +369,8 @@ async function startController(context: StartContext, storage: NodeStorage, link
   if (links === null) attempt.isUnused = () => controller.image.topics.size === 0;
   refuseOtherCluster(controller, clusterId, directory);
   followBrokerConfigs(controller, nodeId, config);
+  if (links === null) refuseWithoutPeers(directory, controller.image.nodes.size);
+  else followClusterSize(controller, seat!.founders, config);
   return { controller, rules: settings.rules };
 }
 
@@ -442,9 +484,9 @@ async function listen({ listeners, attempt, tls }: StartContext, server: KafkaSe
   return all;
 }
 
-/** Registers this node as a broker. It can lead partitions from then on. */
+/** Registers this node, and its broker if it has one. The broker can lead partitions from then on. */
 async function register(
-  { io, nodeId, settings, attempt }: StartContext,
+  { io, nodeId, seat, settings, attempt }: StartContext,
   { storage, links, controller, replicas }: Core,
   { server, listeners, rules }: Pick<NodeParts, "server" | "listeners"> & { readonly rules: MetadataRules },
 ): Promise<Membership> {
@@ -456,16 +498,17 @@ async function register(
   const registration = { id: nodeId, rack: settings.brokerRack || null, endpoints: listeners.map(endpointOf), directoryId, shorterLogs };
   // Watch the disk before registering: from then on, producers may have to wait for this node.
   if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId });
-  await attempt.unlessInterrupted(membership.register(registration, attempt.deadline));
+  if (links !== null) await attempt.unlessInterrupted(links.roster.register(attempt.deadline));
+  if (seat?.cluster.isBroker !== false) await attempt.unlessInterrupted(membership.register(registration, attempt.deadline));
   storage.beginBackgroundWork(); // Clients can write from now on, and the wait for other brokers in the next step may be long.
   if (isReplacement) logCopying(io.clock, controller, nodeId);
   return membership;
 }
 
-async function createBootTopics({ settings, voters, topics = [], attempt }: StartContext, { links, controller }: Core): Promise<void> {
+async function createBootTopics({ settings, seat, topics = [], attempt }: StartContext, { links, controller }: Core): Promise<void> {
   // In a new cluster, the brokers for the other replicas of the topics may not have registered yet.
   const hasAllTopics = topics.every(({ name }) => controller.image.topics.has(name));
-  const brokersNeeded = hasAllTopics ? 0 : Math.min(settings.defaultReplicationFactor, voters.length);
+  const brokersNeeded = hasAllTopics ? 0 : Math.min(settings.defaultReplicationFactor, seat?.founders.length ?? 1);
   if (links !== null && controller.image.brokers.size < brokersNeeded) {
     await attempt.unlessInterrupted(links.wait.forBrokers(brokersNeeded));
   }
@@ -493,6 +536,7 @@ function beginServing({ nodeId, logs = null, keepsHistory = true }: StartContext
   });
   readiness.phase = "serving";
   links?.disk.started();
+  links?.roster.started();
 }
 
 /** Returns the advertised endpoint of a listener, to which clients connect. */

@@ -14,6 +14,13 @@ export class StartInterrupted extends Error {
   override readonly name = "StartInterrupted";
 }
 
+/** A setting or flag is invalid. The message says what to do. */
+export class SettingsRefused extends Error {
+  /** Class name that Node.js prints for this error. Set explicitly, because the bundler may rename the class. */
+  static override readonly name = "SettingsRefused";
+  override readonly name = "SettingsRefused";
+}
+
 /** Removes the files that were created in the data directory since the start. */
 interface Rollback {
   takeBack(): Promise<void>;

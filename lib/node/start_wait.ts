@@ -72,11 +72,14 @@ export class StartWait {
     const controller = this.#controller();
     const count = this.#raft.voters.length;
     if (this.#brokersNeeded > 0) {
-      const missing = this.#raft.voters.filter((id) => !controller!.image.brokers.has(id));
-      return `Waiting for brokers: the topics to create at startup need ${this.#brokersNeeded} brokers (missing: ${missing.join(", ")})`;
+      const { nodes, brokers } = controller!.image;
+      const expected = nodes.size === 0 ? this.#raft.voters : [...nodes.values()].filter(({ isBroker }) => isBroker).map(({ id }) => id);
+      const missing = expected.filter((id) => !brokers.has(id)).join(", ") || "brokers that have not joined yet";
+      return `Waiting for brokers: the topics to create at startup need ${this.#brokersNeeded} brokers (missing: ${missing})`;
     }
     if (!this.#context.log.isStarting) return "This node is registering with the cluster";
-    if (controller?.core.status.isLearner !== false && this.#raft.problems().length > 0) {
+    const isVoter = this.#raft.voters.includes(this.#raft.network.nodeId);
+    if (isVoter && controller?.core.status.isLearner !== false && this.#raft.problems().length > 0) {
       return `Waiting for other nodes: all ${count} nodes must run when a cluster starts for the first time, or when a node has lost its data`;
     }
     const empty = this.#emptyNodesThatBlock().join(", ");
@@ -96,7 +99,7 @@ export class StartWait {
     const raft = this.#raft;
     const copying = raft.nodesWithLog("copying");
     if (status.lastIndex === 0 && copying.length + raft.nodesWithLog("voting").length === 0) return []; // The cluster may be new.
-    const own = status.lastIndex === 0 || status.isLearner ? [raft.network.nodeId] : [];
+    const own = status.lastIndex === 0 || status.isLearner ? raft.voters.filter((id) => id === raft.network.nodeId) : [];
     const empty = [...raft.nodesWithLog("empty"), ...copying, ...own].sort((a, b) => a - b);
     return 2 * (empty.length + raft.problems().length) < this.#raft.voters.length ? [] : empty;
   }

@@ -76,6 +76,7 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
     () => membership.close(),
     () => controller.close(),
     () => links?.network.close(),
+    () => links?.roster.close(),
     () => storage.close(deadline),
   ];
   // Every step runs even if an earlier one fails. Otherwise the data directory would stay locked.

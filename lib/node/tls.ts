@@ -69,7 +69,8 @@ export class NodeTls {
     const provesSecret = secrets.length > 0 && peerSecretStage !== "accept";
     const plain = { secrets, provesSecret, requiresSecret: provesSecret && peerSecretStage === "require", checksCertificates };
     if (tls === null) return plain;
-    const { server } = this.#listeners.get(tls.name)!;
+    const { server, principalOf } = this.#listeners.get(tls.name)!;
+    const superUsers = this.#config.values.superUsers.split(";").map((name) => name.trim()).filter((name) => name !== ANONYMOUS);
     const verify = this.#config.ofListener(tls.name).sslEndpointIdentificationAlgorithm === "" ? "chain" : "host";
     const options = {
       ...server,
@@ -79,7 +80,8 @@ export class NodeTls {
         return server.credentials;
       },
     } as const;
-    return { ...plain, listen: options, ...peerTlsStage !== "accept" && { dial: options } };
+    const isSuperUser: PeerSecurity["isSuperUser"] = (session) => superUsers.some((name) => name === principalOf(session));
+    return { ...plain, isSuperUser, listen: options, ...peerTlsStage !== "accept" && { dial: options } };
   }
 
   /** Loads credentials and reloads them until `close`. They appear in the metrics and in the diagnosis. @throws {InvalidCredentials} */

@@ -16,6 +16,8 @@ export interface PeerSecurity {
   readonly dial?: TlsClient;
   /** Whether a node's certificate must name the node's host. Clients often have certificates of the same authority. */
   readonly checksCertificates: boolean;
+  /** Returns whether a certificate is that of a super user. Absent if there is none. */
+  readonly isSuperUser?: (tls: TlsSession) => boolean;
 }
 
 export const NO_SECURITY: PeerSecurity = { secrets: [], provesSecret: false, requiresSecret: false, checksCertificates: false };
@@ -92,12 +94,27 @@ export class DialerCheck {
   /**
    * Returns why the dialer may not act as the node, or null.
    * @param host the node's host in the list of nodes, if it is there.
+   * @param newHost the host that the dialer claims to have, or an empty text.
+   * @param hosts returns the hosts of all nodes.
    */
-  problemAs(nodeId: number, host: string | undefined, tls: TlsSession | undefined): string | null {
+  problemAs(
+    nodeId: number,
+    host: string | undefined,
+    tls: TlsSession | undefined,
+    newHost = "",
+    hosts = (): readonly string[] => [],
+  ): string | null {
+    const node = nodeId < 0 ? "the new node" : `node ${nodeId}`;
     const state = this.#state;
     const isAccepted = state.kind === "proven" ? state.nodeId === nodeId : state.kind === "new" && !this.#security.requiresSecret;
-    if (!isAccepted) return `node ${nodeId} has not proved that it knows the cluster's secret. ${SAME_SECRET}`;
-    return certificateProblem(this.#security, nodeId, host, tls);
+    if (!isAccepted) return `${node} has not proved that it knows the cluster's secret. ${SAME_SECRET}`;
+    const problem = certificateProblem(this.#security, node, host, tls);
+    if (problem === null || newHost === "" || newHost === host) return problem;
+    // Any client could claim the host in its own certificate. So the certificate must also show that it is meant for nodes.
+    const isForNodes = this.#security.isSuperUser?.(tls!) || hosts().some((known) => namesHost(tls!, known));
+    if (isForNodes) return certificateProblem(this.#security, node, newHost, tls);
+    return `the certificate of ${node} names no host of the cluster, and its subject is not in "super.users". Add it there, or give all ` +
+      'nodes the same "cluster.secret"';
   }
 }
 
@@ -109,15 +126,17 @@ export const WRONG_SECRET = `the two nodes have no secret in common, or a proxy 
 /** Returns why the certificate of the other end is not that of the node, or null. Only the listener decides whether TLS is required. */
 export function certificateProblem(
   { checksCertificates }: PeerSecurity,
-  nodeId: number,
+  node: string,
   host: string | undefined,
   tls: TlsSession | undefined,
 ): string | null {
   if (!checksCertificates || tls === undefined) return null;
-  if (host !== undefined && tls.peer?.altNames.some((name) => isNameOf(host, name))) return null;
-  return `the certificate of node ${nodeId} does not have the node's host from the list of voters as a subject alternative name. ` +
+  if (host !== undefined && namesHost(tls, host)) return null;
+  return `the certificate of ${node} does not have the node's host from the list of nodes as a subject alternative name. ` +
     `Issue one that has, or give all nodes the same "cluster.secret"`;
 }
+
+const namesHost = ({ peer }: TlsSession, host: string): boolean => peer?.altNames.some((name) => isNameOf(host, name)) === true;
 
 /** Compares as RFC 9525 does: a wildcard stands for the first label of a host name, and never for a part of an IP address. */
 function isNameOf(host: string, altName: string): boolean {

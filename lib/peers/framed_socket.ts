@@ -80,6 +80,9 @@ export class FramedSocket implements SocketHandler {
     const { host, port } = this.#socket.remote;
     return `${host}:${port}`;
   }
+  get remoteHost(): string {
+    return this.#socket.remote.host;
+  }
   get tls(): TlsSession | undefined {
     return this.#socket.tls;
   }

@@ -1,6 +1,8 @@
 /** Decides whether two nodes may connect to each other. Both sides check the same rules. The message is `Hello` in `messages.ts`. */
-import { type NodeId, PEER_VERSIONS, type Uuid } from "../protocol/mod.ts";
+import { type NodeId, PEER_VERSIONS, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
 import type { PeerSecurity } from "./authentication.ts";
+import type { JoinProblem, JoinRequest, JoinResponse } from "./join.ts";
+import { type Announcement, NO_ANNOUNCEMENT, type NodeList } from "./node_list.ts";
 import type { RoundTrips } from "./round_trips.ts";
 
 /** Name that identifies Raft connections in the handshake between nodes. */
@@ -18,13 +20,13 @@ export interface Release {
 }
 
 /** Data with which a node introduces itself in the handshake. */
-export interface Introduction extends Partial<Release> {
+export interface Introduction extends Announcement, Partial<Release> {
   /** Null if the node does not belong to a cluster yet. */
   readonly clusterId: string | null;
   readonly nodeId: number;
   /** Identifies the process. A restarted node has a new one. */
   readonly incarnationId: Uuid;
-  /** Ids in the node's list of voters. See `VoterRule`. */
+  /** Ids of the nodes that have founded the cluster. See `VoterRule`. */
   readonly voters: readonly number[];
   readonly minVersion: number;
   readonly maxVersion: number;
@@ -53,6 +55,17 @@ export interface LocalNode {
   readonly disk?: LocalDisk;
   /** Default: no encryption and no authentication. */
   readonly security?: PeerSecurity;
+  /** Absent if only `PeerNetwork.setNodes` changes the list of nodes. */
+  readonly cluster?: LocalCluster;
+}
+
+/** The means with which nodes join, move and leave (decision 55). */
+export interface LocalCluster {
+  readonly nodes: NodeList;
+  /** Called when another node reports that the cluster has removed this one. */
+  removed(): void;
+  /** Answers a node that has authenticated. Absent if this node does not listen. */
+  answer?(request: JoinRequest, remoteHost: string): Promise<JoinResponse | JoinProblem>;
 }
 
 /** One process of a node, with its data directory. */
@@ -89,6 +102,7 @@ export class Identity {
   readonly nodeId: NodeId;
   readonly disk: LocalDisk | null;
   readonly voters: VoterRule;
+  readonly cluster: LocalCluster | null;
   readonly #local: LocalNode;
   readonly #nodes: () => readonly NodeId[];
   readonly #roundTrips: RoundTrips;
@@ -105,6 +119,7 @@ export class Identity {
     this.nodeId = local.nodeId;
     this.disk = local.disk ?? null;
     this.voters = local.voters;
+    this.cluster = local.cluster ?? null;
     this.#local = local;
     this.#nodes = nodes;
     this.#roundTrips = roundTrips;
@@ -114,6 +129,7 @@ export class Identity {
     const { nodeId, incarnationId } = this.#local;
     const clusterId = this.#local.clusterId() ?? this.#firstClusterId;
     return {
+      ...this.cluster?.nodes.announcement ?? NO_ANNOUNCEMENT,
       nodeId,
       incarnationId,
       clusterId,
@@ -132,6 +148,7 @@ export class Identity {
   /** Remembers the cluster, the version and the round-trip limit of the other node. Call this after each successful handshake. */
   accepted(other: Introduction): void {
     const { nodeId, clusterId, roundTripMaxMs } = other;
+    this.cluster?.nodes.adoptOrigin(other);
     this.#introductions.set(nodeId, other);
     this.#firstClusterId ??= clusterId;
     this.#roundTrips.announced(nodeId, roundTripMaxMs);
@@ -159,7 +176,11 @@ export function problemBetween(own: Introduction, other: Introduction, voters: V
   }
   const voterProblem = voters.problemBetween(own, other);
   if (voterProblem !== null) return voterProblem;
-  if (!nodes.includes(other.nodeId)) {
+  const originProblem = problemOfOrigins(own, other);
+  if (originProblem !== null) return originProblem;
+  // A node with a newer list may have joined while this one was down.
+  if (!nodes.includes(other.nodeId) && other.listIndex <= own.listIndex) {
+    if (own.listIndex > 0) return removed(other.nodeId);
     return `node ${other.nodeId} is not one of the nodes ${nodes.toSorted((a, b) => a - b).join(", ")}. Correct its id`;
   }
   if (own.maxVersion < other.minVersion || other.maxVersion < own.minVersion) {
@@ -169,6 +190,18 @@ export function problemBetween(own: Introduction, other: Introduction, voters: V
   }
   return null;
 }
+
+/** Tells clusters apart that have the same cluster id and the same founders, for example because a founder has lost its data. */
+function problemOfOrigins(own: Introduction, other: Introduction): string | null {
+  if (own.originId === other.originId) return null;
+  const without = [own, other].find(({ originId }) => originId === ZERO_UUID);
+  // Several founders start a cluster only together, and not after they have seen an origin. A single one has started it already.
+  if (without !== undefined && without.voters.length > 1) return null;
+  return `node ${own.nodeId} and node ${other.nodeId} belong to two clusters that were started separately. ` +
+    'If one of them has lost its data, start it with an empty directory, "--join" and its "--node-id"';
+}
+
+export const removed = (id: number): string => `node ${id} was removed from the cluster`;
 
 /** Returns the error message for an address that leads to another node than expected. */
 export const wrongNode = (expected: number, found: number): string =>

@@ -2,7 +2,7 @@
  * An incoming connection from another node. Handles the authentication, the handshake and pings, and passes all other requests to
  * the handler for the connection's purpose (such as `raft`).
  */
-import { type BufferPool, type BufferRef, invariant, type Socket } from "../io/mod.ts";
+import { type BufferPool, type BufferRef, invariant, type Socket, stopIfBroken } from "../io/mod.ts";
 import {
   decode,
   DecodeError,
@@ -22,8 +22,10 @@ import {
 } from "../protocol/mod.ts";
 import { DialerCheck, newNonce, WRONG_SECRET } from "./authentication.ts";
 import { FramedSocket, type FrameHandler } from "./framed_socket.ts";
-import { commonVersion, type Introduction } from "./handshake.ts";
-import { Challenge, Hello, Ping, Proof } from "./messages.ts";
+import { commonVersion, type Introduction, removed } from "./handshake.ts";
+import type { JoinProblem, JoinRequest, JoinResponse } from "./join.ts";
+import { Challenge, Hello, Join, Ping, Proof } from "./messages.ts";
+import { NO_ANNOUNCEMENT } from "./node_list.ts";
 import type { PeerContext } from "./outgoing.ts";
 import { longestPingInterval } from "./pings.ts";
 
@@ -72,6 +74,7 @@ interface IncomingOwner {
 
 /** The introduction for an end that has not authenticated. It reveals nothing about this node. */
 const NO_INTRODUCTION: Introduction = {
+  ...NO_ANNOUNCEMENT,
   clusterId: null,
   nodeId: -1,
   incarnationId: ZERO_UUID,
@@ -81,6 +84,10 @@ const NO_INTRODUCTION: Introduction = {
   roundTripMaxMs: 0,
 };
 
+/** The fields of a refused `Join`. */
+const NO_CLUSTER = { ...NO_ANNOUNCEMENT, nodeId: -1, responderId: -1, clusterId: null, founders: [], nodes: [] };
+const JOIN_MS_MAX = 15_000;
+
 export class IncomingConnection implements FrameHandler {
   readonly socket: FramedSocket;
   readonly #context: PeerContext;
@@ -88,6 +95,7 @@ export class IncomingConnection implements FrameHandler {
   readonly #writer = new Writer(1024);
   readonly #check: DialerCheck;
   #greetingId: number | null = null;
+  #greeterId = -1;
   #opened: Opened | null = null;
 
   constructor(context: PeerContext, socket: Socket, owner: IncomingOwner) {
@@ -132,7 +140,8 @@ export class IncomingConnection implements FrameHandler {
    * now could discard the response.
    */
   reject(own: Introduction, problem: string, reportedSequence = 0): void {
-    this.socket.write(this.#encode(Hello, 0, this.#greetingId!, { ...own, problem, reportedSequence }));
+    const isRemoved = problem === removed(this.#greeterId);
+    this.socket.write(this.#encode(Hello, 0, this.#greetingId!, { ...own, problem, reportedSequence, isRemoved }));
   }
 
   respond<Response>(api: PeerApi<Response>, correlationId: number, response: Response): void {
@@ -160,18 +169,41 @@ export class IncomingConnection implements FrameHandler {
 
   #greet({ apiKey, apiVersion, correlationId }: RequestPrefix, reader: Reader): void {
     if (this.#greetingId !== null) throw new DecodeError("request", "apiKey", "follows before the handshake is complete", 0);
-    if (![Challenge.key, Proof.key, Hello.key].includes(apiKey) || apiVersion !== 0) {
+    if (![Challenge.key, Proof.key, Hello.key, Join.key].includes(apiKey) || apiVersion !== 0) {
       return this.socket.close("it looks like a Kafka client. Clients must connect to another listener of this broker");
     }
     readClientId(reader, true);
     if (apiKey === Challenge.key) return this.#challenge(correlationId, reader);
     if (apiKey === Proof.key) return this.#verify(correlationId, reader);
     this.#greetingId = correlationId;
+    if (apiKey === Join.key) return this.#join(correlationId, decode(Join.request, 0, reader));
     const hello = decode(Hello.request, 0, reader);
-    const problem = this.#check.problemAs(hello.nodeId, this.#context.hostOf(hello.nodeId), this.socket.tls);
+    this.#greeterId = hello.nodeId;
+    const problem = this.#problemAs(hello);
     if (problem === null) return this.#owner.greeted(hello);
     this.reject(NO_INTRODUCTION, problem);
     this.#owner.refused(problem);
+  }
+
+  #problemAs({ nodeId, host }: { readonly nodeId: number; readonly host: string }): string | null {
+    return this.#check.problemAs(nodeId, this.#context.hostOf(nodeId), this.socket.tls, host, this.#context.hosts);
+  }
+
+  #join(correlationId: number, request: JoinRequest): void {
+    const respond = (response: JoinResponse | JoinProblem) =>
+      this.socket.write(this.#encode(Join, 0, correlationId, { ...NO_CLUSTER, ...response }));
+    const problem = this.#problemAs(request);
+    if (problem !== null) {
+      respond({ problem, isFinal: true });
+      return this.#owner.refused(problem);
+    }
+    const { io, identity: { cluster } } = this.#context;
+    if (cluster?.answer === undefined) return this.socket.close("this node does not accept new nodes");
+    this.socket.closeAfter(JOIN_MS_MAX, "a node that wants to join has not closed its connection");
+    cluster.answer(request, this.socket.remoteHost).then(respond, (error: unknown) => {
+      stopIfBroken(io, error);
+      respond({ problem: String(error), isFinal: false });
+    });
   }
 
   #challenge(correlationId: number, reader: Reader): void {

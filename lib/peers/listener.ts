@@ -107,6 +107,7 @@ export class PeerListener {
     const key = keyOf(hello);
     const handler = this.#handlers.get(hello.purpose)!;
     this.#context.identity.accepted(hello);
+    this.#context.identity.cluster?.nodes.heard(hello.nodeId as NodeId, hello);
     const known = this.#identified.get(key);
     // The old connection may still contain messages. They must not arrive after those of the new connection.
     known?.socket.close("replaced by a newer connection");

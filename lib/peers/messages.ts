@@ -8,8 +8,10 @@ import {
   bool,
   bytes,
   explanation,
+  type HeaderOf,
   int32,
   int64,
+  type Message,
   message,
   nullable,
   PEER_MESSAGE_VERSIONS as versions,
@@ -25,6 +27,13 @@ const HELLO_KEY = 10_000;
 const PING_KEY = 10_001;
 const CHALLENGE_KEY = 10_050;
 const PROOF_KEY = 10_051;
+const JOIN_KEY = 10_052;
+
+/** The header and the request and response schemas of an API between nodes. */
+export type PeerApi<Draft, Response> = HeaderOf & {
+  readonly request: Message<unknown, Draft>;
+  readonly response: Message<Response, never>;
+};
 
 const party = { nodeId: int32, nonce: uuid };
 
@@ -53,6 +62,12 @@ const introduction = {
   voters: array(int32),
   minVersion: uint16,
   maxVersion: uint16,
+  // See `Announcement` in `node_list.ts`.
+  originId: tagged(10, 0, uuid, ZERO_UUID),
+  listIndex: tagged(11, 0, int64, 0),
+  host: tagged(12, 0, string, ""),
+  port: tagged(13, 0, int32, 0),
+  hasMoved: tagged(14, 0, bool, false),
 };
 
 const release = { release: tagged(20, 0, string, ""), levelDelayMs: tagged(21, 0, int64, 0) };
@@ -96,8 +111,58 @@ export const Hello = api(
       problem: nullable(explanation),
       /** WAL sequence number that earlier processes have reported for the data directory in the request. 0 if there is none. */
       reportedSequence: tagged(0, 0, int64, 0),
+      /** Whether the problem is that the cluster has removed the sender of the request. */
+      isRemoved: tagged(15, 0, bool, false),
       roundTripMaxMs,
       ...release,
+    },
+  }),
+);
+
+/** Replaces `Hello` on the connection of a node that wants to join, or to find its cluster again. Always has version 0. */
+export const Join = api(
+  "PeerJoin",
+  message({
+    name: "PeerJoinRequest",
+    apiKey: JOIN_KEY,
+    versions: [0, 0],
+    flexible: 0,
+    fields: {
+      /** Whether the sender has joined earlier, and only asks for the list of nodes. */
+      isLookup: bool,
+      /** -1 lets the cluster choose. */
+      nodeId: int32,
+      clusterId: nullable(string),
+      originId: uuid,
+      directoryId: uuid,
+      host: string,
+      port: uint16,
+      isBroker: bool,
+      mayVote: bool,
+      versionLevelMax: uint16,
+    },
+  }),
+  message({
+    name: "PeerJoinResponse",
+    apiKey: JOIN_KEY,
+    versions: [0, 0],
+    flexible: 0,
+    fields: {
+      problem: nullable(explanation),
+      /** Whether another attempt would have the same problem. */
+      isFinal: bool,
+      /** Id of the node that has sent the request. */
+      nodeId: int32,
+      clusterId: nullable(string),
+      founders: array(int32),
+      nodes: array({ id: int32, host: string, port: uint16, hasMoved: bool, hasReported: bool }),
+      /** Id of the responding node. The remaining fields are its announcement. */
+      responderId: int32,
+      originId: uuid,
+      listIndex: int64,
+      host: string,
+      port: uint16,
+      hasMoved: bool,
     },
   }),
 );

@@ -7,8 +7,6 @@ import {
   DecodeError,
   decodeResponse,
   encodeRequest,
-  type HeaderOf,
-  type Message,
   type NodeId,
   readInt32,
   RESPONSE_BYTES_MIN,
@@ -20,7 +18,7 @@ import type { RoundTrips } from "./round_trips.ts";
 import type { ConnectionLog } from "./connection_log.ts";
 import { FramedSocket, type FrameHandler } from "./framed_socket.ts";
 import { commonVersion, type Identity, wrongNode } from "./handshake.ts";
-import { Challenge, Hello, Ping, Proof } from "./messages.ts";
+import { Challenge, Hello, type PeerApi, Ping, Proof } from "./messages.ts";
 import { PingSchedule } from "./pings.ts";
 import { handshakeMs, type PeerSettings } from "./settings.ts";
 import { isRefused, saysNotRunning, whyUnreachable } from "./unreachable.ts";
@@ -33,6 +31,8 @@ export interface PeerContext {
   readonly security: PeerSecurity;
   /** Returns the host of another node in the list of nodes. */
   readonly hostOf: (node: number) => string | undefined;
+  /** Returns the hosts of all nodes. */
+  readonly hosts: () => readonly string[];
   readonly log: ConnectionLog;
   readonly roundTrips: RoundTrips;
   readonly probeDisk: (done: () => void) => void;
@@ -55,9 +55,6 @@ export interface OutgoingOwner {
   /** Called with the time that the response to a ping has taken. */
   onRoundTrip?(ms: number): void;
 }
-
-/** The header and the request and response schemas of an API between nodes. */
-type PeerApi<Draft, Response> = HeaderOf & { readonly request: Message<unknown, Draft>; readonly response: Message<Response, never> };
 
 /** Maximum size of the response to the handshake. */
 const HELLO_BYTES_MAX = 16 * 1024;
@@ -231,7 +228,7 @@ export class OutgoingConnection implements FrameHandler {
     this.isPeerRunning = true;
     const limitMs = handshakeMs(settings, security);
     framed.closeAfter(limitMs, `no response to the handshake within ${limitMs} ms`);
-    const problem = certificateProblem(security, this.peerId, address.host, framed.tls);
+    const problem = certificateProblem(security, `node ${this.peerId}`, address.host, framed.tls);
     if (problem !== null) this.#refuse(framed, problem);
     else if (security.provesSecret) this.#proveSecret(framed);
     else this.#introduce(framed);
@@ -260,6 +257,7 @@ export class OutgoingConnection implements FrameHandler {
       const isOther = other.nodeId !== this.peerId && other.nodeId !== own.nodeId;
       const problem = other.problem ??
         (isOther ? wrongNode(this.peerId, other.nodeId) : identity.problemWith(other));
+      if (other.isRemoved) identity.cluster?.removed();
       const forgotten = identity.disk?.check(this.peerId, other.reportedSequence) ?? null;
       if (forgotten !== null) return framed.close(forgotten);
       if (problem === null) {

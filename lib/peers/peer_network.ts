@@ -12,14 +12,9 @@ import { ConnectionLog } from "./connection_log.ts";
 import { Identity, type LocalNode } from "./handshake.ts";
 import type { PurposeHandler } from "./incoming.ts";
 import { PeerListener } from "./listener.ts";
+import type { PeerNode } from "./node_list.ts";
 import { OutgoingConnection, type OutgoingOwner, type PeerContext } from "./outgoing.ts";
 import { defaultPeerSettings, type PeerSettings } from "./settings.ts";
-
-export interface PeerNode {
-  readonly id: NodeId;
-  /** Address of the node's listener for other nodes. */
-  readonly address: Address;
-}
 
 /** Callbacks for changes of the list of nodes. The map that `perNode` returns already shows the change. */
 export interface NodeChanges<Value> {
@@ -52,6 +47,7 @@ export class PeerNetwork {
       settings: all,
       security: local.security ?? NO_SECURITY,
       hostOf: (node) => this.#addresses.get(node as NodeId)?.host,
+      hosts: () => [...this.#addresses.values(), this.context.identity.introduce()].map(({ host }) => host),
       roundTrips,
       probeDisk: local.probeDisk ?? ((done) => done()),
       log: new ConnectionLog(io.clock),
@@ -62,6 +58,8 @@ export class PeerNetwork {
       this.checkConnectionsTo(node);
     });
     this.setNodes(nodes);
+    const list = local.cluster?.nodes;
+    if (list !== undefined) list.onChange = () => this.#phase === "closed" || this.setNodes(list.nodes);
   }
 
   get nodeId(): NodeId {

@@ -2,9 +2,9 @@
 import { DeadlineExceeded, IoFailed } from "../io/mod.ts";
 
 const CAUSES: Readonly<Record<string, string>> = {
-  ECONNREFUSED: "no program listens there. Start that node, or correct its address in the list of voters",
-  ENOTFOUND: "the host name does not resolve. Correct it in the list of voters, or check DNS",
-  EAI_AGAIN: "DNS does not answer. Check the name server of this machine, or use IP addresses in the list of voters",
+  ECONNREFUSED: "no program listens there. Start that node, or correct its address",
+  ENOTFOUND: "the host name does not resolve. Correct it, or check DNS",
+  EAI_AGAIN: "DNS does not answer. Check the name server of this machine, or use IP addresses",
   EHOSTUNREACH: "there is no route to this address. Check the address and the network",
   ENETUNREACH: "there is no route to this address. Check the address and the network",
 };

@@ -29,7 +29,7 @@ export class Founding {
     if (state.learnerId === 0 || !state.voters.includes(state.id) || !state.voters.includes(from)) return false;
     if (isEmpty) this.#empty.add(from);
     else this.#empty.delete(from);
-    if (!state.voters.except(state.id).every((id) => this.#empty.has(id))) return false;
+    if (!state.voters.except(state.id).every((id) => this.#empty.has(id)) || !state.mayFound()) return false;
     state.learnerId = 0;
     state.votedFor = state.id; // Do not vote for another node in the current term.
     return true;

@@ -18,6 +18,8 @@ export interface RaftOptions {
    * `setNodes`. Empty on a node that joins a running cluster: it learns the voters from the log.
    */
   readonly voters: readonly NodeId[];
+  /** Returns false if the cluster is known to exist. The founders may all be empty although later voters have the log. Default: true. */
+  readonly mayFound?: () => boolean;
   /**
    * State that the node read from disk at startup. The caller must restore its state machine from the snapshot, because `Ready.apply`
    * returns only the entries after the snapshot.
@@ -49,6 +51,7 @@ export class RaftState {
   readonly voters: Voters;
   /** All nodes of the cluster, including those that are not voters. */
   nodes: readonly NodeId[];
+  readonly mayFound: () => boolean;
   readonly ready = new ReadyBuilder();
   readonly lease: FollowerLease;
 
@@ -73,9 +76,10 @@ export class RaftState {
   #submittedCommit: number;
   #submittedLearnerId: number;
 
-  constructor({ id, voters, recovered, settings, learnerId = 0 }: RaftOptions) {
+  constructor({ id, voters, recovered, settings, learnerId = 0, mayFound = () => true }: RaftOptions) {
     const { hardState, entries, snapshot } = recovered;
     this.id = id;
+    this.mayFound = mayFound;
     this.settings = settings;
     this.lease = new FollowerLease(learnerId);
     this.log = new RaftLog(snapshot, entries);
@@ -84,7 +88,7 @@ export class RaftState {
     this.term = Math.max(hardState?.term ?? 0, this.log.lastTerm);
     this.votedFor = this.term === hardState?.term ? hardState.votedFor : null;
     // Do not test whether the log is empty: it may contain a snapshot from the leader, which is stored before the first hard state.
-    const isNew = hardState === null && !this.isOnlyVoter;
+    const isNew = hardState === null && !(this.isOnlyVoter && mayFound());
     // A learner gets a new id at each start, so that the leader does not rely on entries that an old copy of its disk may lack.
     this.learnerId = this.#submittedLearnerId = isNew ? learnerId : hardState?.learnerId ? learnerId || hardState.learnerId : 0;
     this.commit = Math.max(this.log.snapshotIndex, Math.min(hardState?.commit ?? 0, this.log.lastIndex));

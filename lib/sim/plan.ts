@@ -3,7 +3,18 @@
  * script and run again. The seed also determines all random decisions during the run, such as delays and packet sizes.
  */
 
-export type TierName = "raft" | "peers" | "metadata" | "storage" | "broker" | "cluster" | "failover" | "unclean" | "access" | "upgrade";
+export type TierName =
+  | "raft"
+  | "peers"
+  | "metadata"
+  | "storage"
+  | "broker"
+  | "cluster"
+  | "failover"
+  | "unclean"
+  | "access"
+  | "upgrade"
+  | "elastic";
 
 export interface Plan {
   readonly tier: TierName;
@@ -90,6 +101,9 @@ export type ReplacementFault =
 /** A segment or index of a running node of a cluster gets a changed byte, becomes shorter or disappears (`cluster/file_damage.ts`). */
 export type DamageFault = NodeFault & { readonly kind: "damage" };
 
+/** A machine starts for the first time, and its node joins the cluster. Earlier faults of this node have no effect. */
+export type JoinFault = NodeFault & { readonly kind: "join" };
+
 /** Network faults. `from` and `to` are machine names rather than node ids, so that they can also refer to clients. */
 export type NetFault =
   /** All connections of the node are reset. */
@@ -108,7 +122,7 @@ export type NetFault =
  */
 export type LeaderFault = Timed & Lasting & { readonly kind: "leaderCut"; readonly messages: number };
 
-export type Fault = ProcessFault | ClientFault | DiskFault | ReplacementFault | DamageFault | NetFault | LeaderFault;
+export type Fault = ProcessFault | ClientFault | DiskFault | ReplacementFault | DamageFault | JoinFault | NetFault | LeaderFault;
 
 export interface RunResult {
   /** The first broken invariant, or null. */

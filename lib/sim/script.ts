@@ -86,6 +86,7 @@ const TIER_NAMES: readonly TierName[] = [
   "unclean",
   "access",
   "upgrade",
+  "elastic",
 ];
 
 /** The field names of the fault type with the given `Kind`, except `at` and `kind`. Used to type-check the `FAULTS` table. */
@@ -108,6 +109,7 @@ const FAULTS: { readonly [Kind in Fault["kind"]]: readonly FieldsOf<Fault, Kind>
   readFails: ["node"],
   bitRot: ["node"],
   damage: ["node"],
+  join: ["node"],
   newDisk: ["node", "forMs"],
   oldCopy: ["node", "forMs", "ageMs", "othersDownMs"],
   startFileRot: ["node", "forMs"],

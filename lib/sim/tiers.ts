@@ -32,6 +32,11 @@ export const TIERS: Readonly<Partial<Record<TierName, () => Promise<Tier>>>> = {
     await loadBroker();
     return (await import("./cluster/upgrade_tier.ts")).upgradeTier;
   },
+  elastic: async () => {
+    const { loadBroker } = await import("./broker/tier.ts");
+    await loadBroker();
+    return (await import("./cluster/elastic_tier.ts")).elasticTier;
+  },
   metadata: async () => (await import("./metadata/tier.ts")).metadataTier,
   peers: async () => (await import("./peers/tier.ts")).peersTier,
   raft: async () => (await import("./raft/tier.ts")).raftTier,

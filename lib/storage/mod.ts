@@ -5,7 +5,8 @@ import { MANIFEST_FILE, readManifest } from "./checkpoint/manifest.ts";
 import { NodeStorage } from "./node_storage.ts";
 import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "./settings.ts";
 
-export { DAMAGED_FOLDER, readIdentity } from "./directory/data_directory.ts";
+export { claimForJoin, DAMAGED_FOLDER, readIdentity } from "./directory/data_directory.ts";
+export { readNodeListFile, writeNodeListFile } from "./directory/node_list_file.ts";
 export * from "./errors.ts";
 export type * from "./types.ts";
 export { type StartupRollback, startupRollback } from "./directory/startup_rollback.ts";

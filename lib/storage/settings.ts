@@ -116,7 +116,8 @@ export interface StorageSettings {
   readonly log: StorageLog;
 }
 
-export const isInCluster = ({ voters }: Pick<StorageSettings, "voters">): boolean => (voters?.length ?? 1) > 1;
+export const isInCluster = (settings: Pick<StorageSettings, "voters" | "isInCluster">): boolean =>
+  settings.isInCluster || (settings.voters?.length ?? 1) > 1;
 
 const MIB = 1024 * 1024;
 

@@ -177,8 +177,8 @@ describe("what Apache Kafka is started with", () => {
 
   const WITH_CONTROLLER = "node.id=1\nlisteners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER";
   const refused: readonly (readonly [what: string, line: string, message: string])[] = [
-    ["a controller", "process.roles=controller", "Remove the nodes that are only controllers"],
-    ["a broker of other controllers", "process.roles=broker", "name all brokers in controller.quorum.voters"],
+    ["a broker without controllers", "process.roles=broker", "such a node needs controllers"],
+    ["a broker that is a voter", "process.roles=broker\nnode.id=1\ncontroller.quorum.voters=1@a:9093", "an id that no voter has"],
     ["a port for both clients and nodes", "controller.quorum.voters=1@127.0.0.1:9092,2@b:9092", "Cannot listen for other nodes"],
     ["a port for both HTTP and nodes", "controller.quorum.voters=1@127.0.0.1:9644,2@b:9093", "Cannot listen for other nodes"],
     ["an unknown role", "process.roles=broker,contoller", 'did you mean "controller"?'],
@@ -187,8 +187,8 @@ describe("what Apache Kafka is started with", () => {
     ["two voters with one address", "controller.quorum.voters=1@a:9093,2@a:9093", "the address of another voter"],
     ["an invalid voter", "controller.quorum.voters=a:9093", "write ID@HOST:PORT"],
     ["a voter with too large an id", "node.id=1\ncontroller.quorum.voters=1@a:9093,2147483648@b:9093", "from 0 to 2147483647"],
-    ["several controllers", "controller.quorum.bootstrap.servers=a:9093,b:9093", "it names several nodes"],
-    ["the controller of another cluster", "controller.quorum.bootstrap.servers=a:9093", "would not join that cluster"],
+    ["a node to join without a port", "controller.quorum.bootstrap.servers=a", "write HOST:PORT"],
+    ["a free port for other nodes", "peer.listener=127.0.0.1:0", "Cannot listen for other nodes at port 0"],
     ["an authorizer", "authorizer.class.name=org.example.Acl", 'accepted is "org.apache.kafka.metadata.authorizer.StandardAuthorizer"'],
     ["an unknown protocol between nodes", "security.inter.broker.protocol=TLS", "PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL or nothing"],
     ["a class for principals", "principal.builder.class=org.example.Builder", "Barnabas cannot load Java classes"],

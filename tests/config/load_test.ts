@@ -91,7 +91,7 @@ describe("loadSettings()", () => {
   test("also validates overridden values, and reports all problems at once", () => {
     const found = errors({
       properties: "num.partitions=0\nx=\\u12\nlog.retention.hours=soon",
-      env: { KAFKA_NUM_PARTITIONS: "many", KAFKA_PROCESS_ROLES: "controller" },
+      env: { KAFKA_NUM_PARTITIONS: "many", KAFKA_PROCESS_ROLES: "broker" },
       flags: new Map([["num.partitions", "3"], ["listeners", "here"]]),
     });
     expect(found.map((problem) => /(?:for|with) "([a-z.]+)[="]/.exec(problem)?.[1])).toEqual([
@@ -99,10 +99,10 @@ describe("loadSettings()", () => {
       "num.partitions",
       "num.partitions",
       "log.retention.hours",
-      "process.roles",
       undefined,
+      "process.roles",
     ]);
-    expect(found.at(-1)).toStartWith('Invalid address "here"');
+    expect(found.at(-2)).toStartWith('Invalid address "here"');
     expect(errors({ flags: new Map([["listeners", "here"], ["log.dirs", "a,b"], ["admin.listener", "A://x:1"]]) })).toHaveLength(3);
   });
 

@@ -180,7 +180,7 @@ describe("The handshake", () => {
     cluster.start(1);
     cluster.start(4, { voters: { 1: 1, 4: 4 } });
     cluster.run(1_000);
-    expect(cluster.causes).toContain("node 1 has the voters 1, 2, 3, and node 4 has 1, 4. Start all nodes with the same list");
+    expect(cluster.causes.join()).toContain("node 1 has the voters 1, 2, 3, and node 4 has 1, 4. Start all nodes with the same list");
   });
 });
 

@@ -1,9 +1,11 @@
 import { expect, test } from "bun:test";
 import { sameVoters } from "../../lib/controller/mod.ts";
+import { NO_ANNOUNCEMENT } from "../../lib/peers/node_list.ts";
 import { commonVersion, type Introduction, problemBetween } from "../../lib/peers/handshake.ts";
 import { uuidOf } from "./cluster.ts";
 
 const node = (id: number, minVersion: number, maxVersion: number, voters = [1, 2]): Introduction => ({
+  ...NO_ANNOUNCEMENT,
   clusterId: null,
   roundTripMaxMs: 500,
   nodeId: id,
@@ -28,7 +30,7 @@ test("commonVersion() returns the highest version of the older node", () => {
 
 test("problemBetween() rejects nodes with different lists of voters", () => {
   expect(problemOf(node(1, 0, 0, [1, 2, 3]), node(2, 0, 0, [3, 2, 1]))).toBeNull();
-  expect(problemOf(node(1, 0, 0, [1, 2, 3]), node(2, 0, 0, [1, 2]))).toBe(
+  expect(problemOf(node(1, 0, 0, [1, 2, 3]), node(2, 0, 0, [1, 2]))).toStartWith(
     "node 1 has the voters 1, 2, 3, and node 2 has 1, 2. Start all nodes with the same list",
   );
 });

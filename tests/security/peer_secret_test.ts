@@ -137,7 +137,7 @@ test("CVE-2021-38153: both ends compare proofs with timingSafeEqual", () => {
 test("certificateProblem() accepts only a subject alternative name that matches the host", () => {
   const matches = (host: string | undefined, ...altNames: string[]) => {
     const tls = { peer: { subject: `CN=${host}`, altNames }, binding: () => new Uint8Array(0) };
-    return certificateProblem({ ...NO_SECURITY, checksCertificates: true }, 2, host, tls) === null;
+    return certificateProblem({ ...NO_SECURITY, checksCertificates: true }, "node 2", host, tls) === null;
   };
   const accepted = [["Node.Example.", "node.example"], ["a.b.example", "*.b.example"], ["10.0.0.1", "10.0.0.1"], ["fd00:0::01", "fd00::1"]];
   const refused = [["a.example", "b.example"], ["a.b.example", "*.example"], ["node", "*"], ["10.0.0.1", "*.0.0.1"], ["::1", "::2"]];

@@ -57,7 +57,7 @@ async function outcomeOf(dialer: Settings, listener: Settings, through = (addres
 }
 
 const stage = (name: string): Settings => ({ ...MUTUAL, "peer.tls.stage": name });
-const NOT_OF_NODE = "does not have the node's host from the list of voters";
+const NOT_OF_NODE = "does not have the node's host from the list of nodes";
 const CLIENT = ca.issue("127.0.0.1", { altNames: ["client.example"] });
 const NO_HOSTS = { ...SECRET, ...tlsWith(CLIENT), "ssl.endpoint.identification.algorithm": "" };
 const BETWEEN_BROKERS = { ...TLS, "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,IN:SSL", "inter.broker.listener.name": "IN" };

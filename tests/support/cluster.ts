@@ -21,8 +21,17 @@ const DISK_BYTES = 1 << 30;
 const PEER_PORT = 9093;
 const hostOf = (id: number): string => `node-${id}`;
 
+export const peerAddressOf = (id: number): string => `${hostOf(id)}:${PEER_PORT}`;
+
+/** Returns the settings with which a node joins the cluster of the other nodes. */
+export const joining = (id: number, others: readonly number[]): Readonly<Record<string, string>> => ({
+  "controller.quorum.voters": "",
+  "controller.quorum.bootstrap.servers": others.filter((other) => other !== id).map(peerAddressOf).join(","),
+  "peer.listener": peerAddressOf(id),
+});
+
 export interface ClusterOptions {
-  /** Number of nodes. Their ids start at 1. Default: 3. */
+  /** Number of nodes. Their ids start at 1. Default: 3. A single one needs `peer.listener` before others can join. */
   readonly nodes?: number;
   /** Broker settings of all nodes, under their Kafka names. */
   readonly settings?: Readonly<Record<string, string>>;
@@ -50,6 +59,7 @@ interface Member {
 export class TestCluster implements AsyncDisposable {
   readonly #clock = new SteadyClock();
   readonly #members = new Map<number, Member>();
+  readonly #founders: readonly number[];
   readonly #settings: Readonly<Record<string, string>>;
   readonly #topics: readonly BootTopic[];
   readonly #settingsOf: NonNullable<ClusterOptions["settingsOf"]>;
@@ -69,17 +79,20 @@ export class TestCluster implements AsyncDisposable {
     this.#tuningOf = tuningOf;
     this.#topics = topics;
     this.#settings = settings;
-    for (let id = 1; id <= nodes; id++) {
-      this.#members.set(id, {
-        disk: createMemoryDisk(DISK_BYTES),
-        isDiskFull: false,
-        clockAheadMs: 0,
-        // `freePort` needs Bun. In other runtimes, the system chooses the port at the first start.
-        address: { host: "127.0.0.1", port: typeof Bun === "undefined" ? 0 : freePort() },
-        process: null,
-        running: null,
-      });
-    }
+    this.#founders = Array.from({ length: nodes }, (_, at) => at + 1);
+    for (const id of this.#founders) this.#add(id);
+  }
+
+  #add(id: number): void {
+    this.#members.set(id, {
+      disk: createMemoryDisk(DISK_BYTES),
+      isDiskFull: false,
+      clockAheadMs: 0,
+      // `freePort` needs Bun. In other runtimes, the system chooses the port at the first start.
+      address: { host: "127.0.0.1", port: typeof Bun === "undefined" ? 0 : freePort() },
+      process: null,
+      running: null,
+    });
   }
 
   /** Starts all nodes. Resolves when clients can connect to each of them. */
@@ -123,11 +136,14 @@ export class TestCluster implements AsyncDisposable {
     const { host, port } = member.address;
     const flags = new Map([
       ["node.id", String(id)],
-      ["controller.quorum.voters", this.ids.map((voter) => `${voter}@${hostOf(voter)}:${PEER_PORT}`).join(",")],
+      ...this.#founders.includes(id)
+        ? [["controller.quorum.voters", this.#founders.map((voter) => `${voter}@${peerAddressOf(voter)}`).join(",")] as const]
+        : Object.entries(joining(id, this.ids)),
       ["listeners", `${host}:${port}`],
       ["admin.listener", "none"],
       ...Object.entries({ ...this.#settings, ...this.#settingsOf(id), ...settings }),
     ]);
+    if (flags.get("node.id") === "") flags.delete("node.id");
     const { given, errors } = loadSettings({ flags });
     if (errors.length > 0) throw new Error(errors.join("; "));
     const process = member.process = new Process(member, this.#clock, this.#peerPorts, (why) => this.#failed(`Node ${id}: ${why}`));
@@ -141,8 +157,15 @@ export class TestCluster implements AsyncDisposable {
       logs: this.#logsOf(id),
       tuning: this.#tuningOf(id),
     });
-    member.address = running.listeners[0]!.bound;
+    member.address = running.listeners[0]?.bound ?? member.address;
     return member.running = running;
+  }
+
+  /** Adds a machine with the next number, and lets its node join. @param settings an empty `node.id` lets the cluster choose one. */
+  join(settings: Readonly<Record<string, string>> = {}): Promise<RunningNode> {
+    const id = this.#members.size + 1;
+    this.#add(id);
+    return this.start(id, settings);
   }
 
   /** Stops a node as SIGTERM does. */

@@ -42,6 +42,8 @@ export const serveCommand = command({
   examples: [
     { command: "barnabas serve", does: "on 127.0.0.1:9092, for this machine only, with data in ./data" },
     { command: "barnabas serve --topic orders:6:retention.ms=3600000 --topic clicks", does: "creates topics at the start" },
+    { command: "barnabas serve --peer-listen 127.0.0.1:9093", does: "lets other nodes join" },
+    { command: "barnabas serve --join 127.0.0.1:9093 --listen 127.0.0.1:9192 --admin 127.0.0.1:9744 --data data2", does: "adds a node" },
     { command: "barnabas serve --secure --listen :9092 --advertise kafka.example:9092", does: "for other machines, with TLS and logins" },
     {
       command: "barnabas serve --listen IN://127.0.0.1:9092 --listen OUT://0.0.0.0:19092 --advertise OUT://kafka.example:19092 --insecure",
@@ -178,7 +180,8 @@ export function refuse(host: Pick<HostProcess, "writeError" | "exit">, error: un
     host.exit(error.cause instanceof IoFailed && DISK_ERRORS.has(error.cause.code) ? ExitCode.internal : ExitCode.config);
   }
   if (error instanceof DeadlineExceeded) {
-    const isLocal = config.values.controllerQuorumVoters.length <= 1 || error.isOnDisk;
+    const cluster = parseCluster(config.values);
+    const isLocal = cluster.ok && cluster.value === null || error.isOnDisk;
     const advice = isLocal
       ? "The disk does not respond: check the system log"
       : "Check that the other nodes run, that they can reach this node, and that all disks respond";
@@ -205,18 +208,20 @@ export function refuse(host: Pick<HostProcess, "writeError" | "exit">, error: un
 function adviceFor({ op, code, target }: IoFailed, { values }: NodeSettings): string {
   const cluster = parseCluster(values);
   const listen = cluster.ok && cluster.value !== null ? cluster.value.listen : null;
+  const isVoter = cluster.ok && cluster.value?.voters.some(({ id }) => id === values.nodeId) === true;
   const isForPeers = listen !== null && target === formatAddress(listen.host, listen.port);
   const admin = parseAddress(values.adminListener);
   const isForAdmin = admin.ok && target.endsWith(`:${admin.value.port}`);
   switch (code) {
     case "EADDRINUSE":
+      if (isForPeers && !isVoter) return ": another program listens there, choose another address for other nodes with --peer-listen";
       return isForPeers
         ? `: another program listens there. Check whether node ${values.nodeId} is already running. Otherwise choose another port in the list of voters of all nodes`
         : `: another program listens there, choose another address ${isForAdmin ? "for the HTTP API with --admin" : "with --listen"}` +
           ". If that program is Barnabas, this node may already be running";
     case "EADDRNOTAVAIL":
     case "ENOTFOUND":
-      return isForPeers
+      return isForPeers && isVoter
         ? `: this machine does not have the address that node ${values.nodeId} has in the list of voters. If it is correct for the other nodes, set "peer.listener" to an address of this machine`
         : ": this machine does not have this address";
     case "EACCES":
@@ -263,6 +268,11 @@ function announce(
       address ? `, advertised as ${address}` : ""
     }`;
   });
+  const cluster = parseCluster(settings);
+  if (cluster.ok && cluster.value !== null) {
+    const { host, port } = cluster.value.advertised;
+    lines.push(`This is node ${nodeId}. More nodes can join with --join ${formatAddress(host, port)}`);
+  }
   if (adminAddress) {
     lines.push(`Console and HTTP admin on ${adminScheme(settings)}://${formatAddress(adminAddress.host, adminAddress.port)}`);
   }

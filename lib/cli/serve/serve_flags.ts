@@ -17,8 +17,23 @@ export const SERVE_FLAGS = {
   "advertise-host": { type: "string", value: "HOST", help: "host name that clients connect to, for all wildcard listeners" },
   "data": { type: "string", value: "DIRECTORY", help: "data directory; default ./data", completes: "directory" },
   "admin": { type: "string", value: "ADDRESS", help: 'address of the HTTP admin API, or "none"; default 127.0.0.1:9644' },
-  "node-id": { type: "string", value: "N", help: "id of this broker; default 1" },
-  "voters": { type: "list", value: "ID@HOST:PORT", help: "all nodes of the cluster; the same list on each node; default a single node" },
+  "node-id": { type: "string", value: "N", help: "id of this node; default 1, or the next free id with --join" },
+  "voters": {
+    type: "list",
+    value: "ID@HOST:PORT",
+    help: "the nodes that start a new cluster; the same list on each; default a single node",
+  },
+  "join": { type: "list", value: "HOST:PORT", help: "join the cluster of this node, at the address where it listens for other nodes" },
+  "peer-listen": {
+    type: "string",
+    value: "HOST:PORT",
+    help: "address for other nodes; lets nodes join a single node; default with --join: the port after --listen",
+  },
+  "peer-advertise": {
+    type: "string",
+    value: "HOST:PORT",
+    help: "address at which other nodes reach this one, if it differs from --peer-listen",
+  },
   "cluster-id": { type: "string", value: "ID", help: "cluster id of a new data directory; default random" },
   "topic": { type: "list", value: "SPEC", help: "create this topic if it does not exist: NAME[:PARTITIONS[:SETTING=VALUE,…]]" },
   "config": {

@@ -1,5 +1,13 @@
 /** Loads and checks the settings of `serve` from flags, environment and properties file. */
-import { type LoadedSettings, loadWithFiles, NodeSettings, openAddresses, parseListeners, reachProblem } from "../../config/mod.ts";
+import {
+  type LoadedSettings,
+  loadWithFiles,
+  NodeSettings,
+  openAddresses,
+  parseCluster,
+  parseListeners,
+  reachProblem,
+} from "../../config/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
 import { bootTopicProblems } from "../../node/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
@@ -40,14 +48,21 @@ export async function serveSettings(host: HostProcess, flags: ServeFlags): Promi
 async function loadSecured(host: HostProcess, flags: ServeFlags): Promise<Pick<ServeSettings, "loaded" | "problems" | "secrets">> {
   const plain = await loadFor(host, flags);
   if (!flags.secure || plain.loaded.given.get("secrets.dir")) return { ...plain, secrets: null };
-  const { logDirs, controllerQuorumVoters } = new NodeSettings(plain.loaded.given).values;
-  const directory = `${host.absolutePath(logDirs)}-secrets`;
+  const { values } = new NodeSettings(plain.loaded.given);
+  const cluster = parseCluster(values);
+  const directory = `${host.absolutePath(values.logDirs)}-secrets`;
   const isMissing = !await hasSecrets(host, directory);
   const readText = (path: string) => isMissing && path.startsWith(`${directory}/`) ? Promise.resolve(PLACEHOLDER) : host.readText(path);
   const settings = new Map([...flags.settings, ["secrets.dir", directory]]);
-  const problems = controllerQuorumVoters.length > 1 ? [...flags.problems, NO_SHARED_SECRETS] : flags.problems;
+  const joins = cluster.ok && cluster.value?.isFounder === false;
+  const shared = joins ? isMissing ? [copySecrets(directory)] : [] : values.controllerQuorumVoters.length > 1 ? [NO_SHARED_SECRETS] : [];
+  const problems = [...flags.problems, ...shared];
   return { ...await loadFor({ ...host, readText }, { ...flags, settings, problems }), secrets: { directory, isMissing } };
 }
+
+const copySecrets = (directory: string): string =>
+  "Cannot create secrets for a node that joins a cluster: all nodes need the same. Copy the secrets directory of a running node (the one " +
+  `in its --secrets, or the one beside its data directory that ends in "-secrets") to "${directory}", or name the copy with --secrets`;
 
 const PLACEHOLDER = "a secret that does not exist yet";
 const NO_SHARED_SECRETS =

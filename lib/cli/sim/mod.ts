@@ -66,7 +66,20 @@ Seeds are only valid for the same version; scripts also work with later versions
     flags: {
       "tier": {
         type: "choice",
-        choices: ["raft", "peers", "metadata", "storage", "broker", "cluster", "failover", "unclean", "access", "upgrade", "all"],
+        choices: [
+          "raft",
+          "peers",
+          "metadata",
+          "storage",
+          "broker",
+          "cluster",
+          "failover",
+          "unclean",
+          "access",
+          "upgrade",
+          "elastic",
+          "all",
+        ],
         default: "broker",
         help: "part of the broker to simulate",
       },

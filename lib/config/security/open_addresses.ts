@@ -12,7 +12,7 @@ export function openAddresses(config: NodeSettings): readonly string[] {
     const protocol = listenerProtocolOf(name, values);
     return usesSasl(protocol) || (protocol === "SSL" && config.ofListener(name).sslClientAuth.toLowerCase() === "required");
   };
-  const kafka = values.listeners.filter((text) => {
+  const kafka = (values.processRoles.includes("broker") ? values.listeners : []).filter((text) => {
     const parsed = parseAddress(text);
     return parsed.ok && !authenticates(parsed.value.name);
   });

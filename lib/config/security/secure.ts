@@ -50,7 +50,14 @@ export function secureSettings(values: BrokerSettings, given: ReadonlyMap<string
 /** Returns the hosts under which clients and other nodes reach this node. */
 function hostsOf(values: BrokerSettings): readonly string[] {
   const voter = values.controllerQuorumVoters.filter((text) => text.startsWith(`${values.nodeId}@`)).map((text) => text.split("@")[1]!);
-  const addresses = addressesIn([...values.advertisedListeners, ...values.listeners, values.adminListener, ...voter]);
+  const addresses = addressesIn([
+    ...values.advertisedListeners,
+    ...values.listeners,
+    values.adminListener,
+    ...voter,
+    values.peerListener,
+    values.peerAdvertisedListener,
+  ]);
   const hosts = [
     ...addresses.map(({ host }) => host),
     values.advertisedHostName,

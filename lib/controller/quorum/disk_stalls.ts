@@ -9,8 +9,8 @@ export type StallState = "none" | "waiting" | "yielding";
 
 export interface DiskStallsOptions {
   readonly io: Pick<Io, "clock" | "timers">;
-  /** Number of voters, including this node. */
-  readonly voterCount: number;
+  /** Returns the number of voters, and how many of them are other nodes. */
+  readonly countVoters: () => { readonly all: number; readonly others: number };
   /**
    * Calls `done` once for each other voter, unless its disk is stalled. Unreachable voters count, because they may be able to take over:
    * a stalled controller must not block the others just because it cannot reach one of them.
@@ -62,9 +62,10 @@ export class DiskStalls {
   }
 
   #probe(stall: number): void {
-    const { io: { clock, timers }, voterCount, probeDisks, graceMs } = this.#options;
+    const { io: { clock, timers }, countVoters, probeDisks, graceMs } = this.#options;
     const startedAt = clock.mono();
-    let missing = Math.min(voterCount - 1, Math.floor(voterCount / 2) + 1);
+    const voters = countVoters();
+    let missing = Math.min(voters.others, Math.floor(voters.all / 2) + 1);
     probeDisks(() => {
       if (stall !== this.#stall || --missing !== 0) return;
       // Late responses show that the other disks were stalled as well. This node's disk is then likely to return in a moment.

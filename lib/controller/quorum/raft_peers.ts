@@ -10,7 +10,7 @@ import { decodeRaft } from "./raft_codec.ts";
 /** State of another node's Raft log. `copying` means that the node has entries, but is still a learner. */
 type ReportedLog = "empty" | "copying" | "voting";
 
-/** Returns the handshake's rule for voters: all nodes must have the same list. Otherwise they could elect two leaders. */
+/** Returns the handshake's rule for the first voters: all nodes must have the same founders. Otherwise they could elect two leaders. */
 export function sameVoters(ids: readonly NodeId[]): VoterRule {
   const listOf = (voters: readonly number[]): string => voters.toSorted((a, b) => a - b).join(", ");
   return {
@@ -18,7 +18,8 @@ export function sameVoters(ids: readonly NodeId[]): VoterRule {
     problemBetween(own, other) {
       const [ours, theirs] = [listOf(own.voters), listOf(other.voters)];
       if (ours === theirs) return null;
-      return `node ${own.nodeId} has the voters ${ours}, and node ${other.nodeId} has ${theirs}. Start all nodes with the same list`;
+      return `node ${own.nodeId} has the voters ${ours}, and node ${other.nodeId} has ${theirs}. Start all nodes with the same list. ` +
+        'A node that replaces or adds to those of a running cluster needs "--join" instead';
     },
   };
 }
@@ -34,6 +35,8 @@ export class RaftPeers implements Peers, PurposeHandler {
   readonly #withLeader = new Set<NodeId>();
   /** Called after each reply to a pre-vote. */
   onPreVoteReply: () => void = () => {};
+  /** Set when the Raft core exists. */
+  core: { readonly voters: readonly NodeId[] } | null = null;
   #receive: ((message: Message) => void) | null = null;
 
   /** Sets up the Raft connections to and from the other nodes. Call this before `network.start`. */
@@ -48,9 +51,9 @@ export class RaftPeers implements Peers, PurposeHandler {
     });
   }
 
-  /** The voters that this node names in the handshake, including itself if it is one. */
+  /** The voters according to the Raft log, including this node if it is one. The founders until the log is open. */
   get voters(): readonly NodeId[] {
-    return this.network.context.identity.voters.ids;
+    return this.core?.voters ?? this.network.context.identity.voters.ids;
   }
   get #otherVoters(): readonly NodeId[] {
     return this.voters.filter((id) => id !== this.network.nodeId);

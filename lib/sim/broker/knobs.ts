@@ -3,6 +3,7 @@
  * - `storage.`, `log.`, `limits.`, `replication.`, `raft.`: internal limits of the broker.
  * - `net.`, `disk.`: normal behavior of the simulated network and disk.
  * - `clients.`: clock errors of the clients, whether they connect through a load balancer, and whether ACLs apply.
+ * - `nodes.`: which nodes start the cluster, and how the others join.
  * - `faults.`: timing of crashes.
  */
 import { loadSettings, STANDARD_AUTHORIZER } from "../../config/mod.ts";
@@ -20,6 +21,16 @@ export const SECURED = "clients.secured";
 
 /** The knob that puts each node into a rack of its own, with the value 1. */
 export const RACKS = "clients.racks";
+
+/** The knob for the number of nodes that start the cluster. Default: all. The others wait for their fault `join`. */
+export const FOUNDERS = "nodes.founders";
+/** The knob that makes nodes join without an id, with the value 1. Their ids then differ from their numbers. */
+export const AUTOMATIC_IDS = "nodes.automaticIds";
+/** The knob that gives the last node another address for other nodes at each start, with the value 1. */
+export const LAST_NODE_MOVES = "nodes.lastMoves";
+/** The knobs for the number of last nodes that have only one role. */
+export const NON_VOTERS = "nodes.nonVoters";
+export const CONTROLLERS_ONLY = "nodes.controllersOnly";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -136,19 +147,17 @@ function withConsistentValues(knobs: Record<string, number>): Knobs {
  * Returns the settings of one broker, for `new NodeSettings()`.
  * @param id number of the broker, starting with 1.
  * @param nodes number of brokers in the cluster.
+ * @param start number of earlier starts of this broker.
  * @throws {RangeError} if the settings are invalid.
  */
-export function settingsOf(knobs: Knobs, id: number, nodes: number, hasAdminApi: boolean): ReadonlyMap<string, string> {
+export function settingsOf(knobs: Knobs, id: number, nodes: number, hasAdminApi: boolean, start = 0): ReadonlyMap<string, string> {
   const flags = new Map([
     ["listeners", `PLAINTEXT://${nodeName(id)}:${PORT}`],
     ["admin.listener", hasAdminApi ? `${nodeName(id)}:${ADMIN_PORT}` : "none"],
     ["log.dirs", "data"],
     ["memory.soft.limit.bytes", "0"],
   ]);
-  if (nodes > 1) {
-    const voters = Array.from({ length: nodes }, (_, at) => `${at + 1}@${nodeName(at + 1)}:${PEER_PORT}`);
-    flags.set("node.id", String(id)).set("controller.quorum.voters", voters.join(","));
-  }
+  if (nodes > 1) addCluster(flags, knobs, id, nodes, start);
   if (isBalanced(knobs)) flags.set("advertised.listeners", `PLAINTEXT://${BALANCER}:${PORT}`).set("forwarding.listeners", "PLAINTEXT");
   if (knobs[RACKS] === 1) flags.set("broker.rack", `rack${id}`);
   if (knobs[SECURED] === 1) addSecurity(flags, id);
@@ -156,6 +165,22 @@ export function settingsOf(knobs: Knobs, id: number, nodes: number, hasAdminApi:
   const { given, errors } = loadSettings({ flags });
   if (errors.length > 0) throw new RangeError(errors.join("; "));
   return given;
+}
+
+function addCluster(flags: Map<string, string>, knobs: Knobs, id: number, nodes: number, start: number): void {
+  const founders = knobs[FOUNDERS] ?? nodes;
+  const addresses = Array.from({ length: nodes }, (_, at) => `${nodeName(at + 1)}:${PEER_PORT}`);
+  if (id <= founders || knobs[AUTOMATIC_IDS] !== 1) flags.set("node.id", String(id));
+  if (id <= founders) {
+    if (founders === 1) flags.set("peer.listener", addresses[0]!);
+    else flags.set("controller.quorum.voters", addresses.slice(0, founders).map((address, at) => `${at + 1}@${address}`).join(","));
+    return;
+  }
+  // Begins with the previous node, so that nodes which have joined accept further ones.
+  flags.set("controller.quorum.bootstrap.servers", [...addresses.slice(0, id - 1).reverse(), ...addresses.slice(id)].join(","));
+  if (id === nodes && knobs[LAST_NODE_MOVES] === 1) flags.set("peer.listener", `${nodeName(id)}:${PEER_PORT + 1_000 + start}`);
+  if (id > nodes - (knobs[NON_VOTERS] ?? 0)) flags.set("process.roles", "broker");
+  if (id > nodes - (knobs[CONTROLLERS_ONLY] ?? 0)) flags.set("process.roles", "controller");
 }
 
 /** The other listeners stay open to all workloads. */
@@ -192,7 +217,7 @@ export const targetedShareOf = (knobs: Knobs): number => knobs["faults.aimed"] ?
  * `log.retention.check.interval.ms`.
  */
 function groupOf(name: string): string | null {
-  return /^(storage|log|limits|replication|raft|net|disk|clients|faults)\.[a-zA-Z]+$/.exec(name)?.[1] ?? null;
+  return /^(storage|log|limits|replication|raft|net|disk|clients|nodes|faults)\.[a-zA-Z]+$/.exec(name)?.[1] ?? null;
 }
 
 function group(knobs: Knobs, wanted: string): Record<string, number> {

@@ -7,11 +7,11 @@ import { PageCacheDisk } from "../disk/disk.ts";
 import type { HistoryEvent } from "../history.ts";
 import { Machine } from "../machine.ts";
 import type { Network } from "../net/network.ts";
-import type { DamageFault, DiskFault, Plan, ProcessFault, ReplacementFault } from "../plan.ts";
+import type { DamageFault, DiskFault, JoinFault, Plan, ProcessFault, ReplacementFault } from "../plan.ts";
 import { allowsSingleCopy } from "../workloads/min_in_sync.ts";
 import { steadyThroughStalls } from "../workloads/steady.ts";
 import type { World } from "../world.ts";
-import { diskOptionsOf, settingsOf, targetedShareOf, tuningOf } from "./knobs.ts";
+import { diskOptionsOf, FOUNDERS, settingsOf, targetedShareOf, tuningOf } from "./knobs.ts";
 import { nodeName } from "./names.ts";
 import { heldAfterStop } from "./resource_leak_check.ts";
 import { SupervisedNode } from "./supervised_node.ts";
@@ -48,13 +48,14 @@ export class Nodes {
   constructor(world: World, network: Network, { nodes, knobs, workloads }: Plan, { hasAdminApi, onStarted }: NodesOptions) {
     this.#world = world;
     this.#damage = new FileDamage(world);
-    this.#copiesMin = nodes === 1 || allowsSingleCopy(workloads) ? 1 : COPIES_MIN;
+    const founders = knobs[FOUNDERS] ?? nodes;
+    this.#copiesMin = founders === 1 || allowsSingleCopy(workloads) ? 1 : COPIES_MIN;
     this.#mayExit = !workloads.some(({ kind }) => kind === steadyThroughStalls.kind);
     this.#nodes = Array.from({ length: nodes }, (_, at) => {
       const name = nodeName(at + 1);
       const disk = new PageCacheDisk(world, name, { ...diskOptionsOf(knobs), canRot });
       const targetedFaults = new TargetedFaults(world, disk, targetedShareOf(knobs), nodes > 1);
-      const settings = settingsOf(knobs, at + 1, nodes, hasAdminApi);
+      const settings = (start: number) => settingsOf(knobs, at + 1, nodes, hasAdminApi, start);
       const tuning = () => ({ ...tuningOf(knobs), levelMax: nextLevelMax(world, knobs, at + 1) });
       const supervised = new SupervisedNode(world, new Machine(world, name, disk, network), settings, tuning, (node) => {
         watchVersionLevel(world, node);
@@ -64,10 +65,15 @@ export class Nodes {
         noteVoter();
         onStarted(node);
       });
+      if (at >= founders) supervised.membership = "not yet";
       return { supervised, disk, targetedFaults };
     });
   }
 
+  /** The nodes that belong to the cluster, or are trying to join it. */
+  get #members(): readonly SimulatedNode[] {
+    return this.#nodes.filter(({ supervised }) => supervised.membership === "member");
+  }
   /** Number of successful starts of all nodes. */
   get starts(): number {
     return this.#nodes.reduce((sum, { supervised }) => sum + supervised.starts, 0);
@@ -77,7 +83,7 @@ export class Nodes {
     return this.#nodes.reduce((sum, { supervised }) => sum + supervised.exits, 0);
   }
   get areServing(): boolean {
-    return this.#nodes.every(({ supervised }) => supervised.isServing);
+    return this.#members.every(({ supervised }) => supervised.isServing);
   }
   /** True if a node refuses to start because of damaged data. */
   get isGivenUp(): boolean {
@@ -90,12 +96,21 @@ export class Nodes {
 
   /** Chooses a node for a new connection, like a load balancer that checks `/readyz`. Chooses any node if none is ready. */
   chooseHost(client: string): string {
-    const healthy = this.#nodes.filter(({ supervised }) => supervised.running?.isReady === true && !supervised.machine.process!.paused);
+    const healthy = this.#nodes.filter(({ supervised: { running, machine } }) =>
+      running?.isReady === true && running.listeners.length > 0 && !machine.process!.paused
+    );
     return this.#world.draws(`load balancer/${client}`).pick(healthy.length > 0 ? healthy : this.#nodes).supervised.machine.name;
   }
 
   start(): void {
     for (const { supervised } of this.#nodes) supervised.start();
+  }
+
+  join({ node }: JoinFault): void {
+    const { supervised } = this.#nodes[node - 1]!;
+    if (supervised.membership !== "not yet") return;
+    supervised.membership = "member";
+    supervised.start();
   }
 
   /**
@@ -104,6 +119,7 @@ export class Nodes {
    */
   apply(fault: ProcessFault | DiskFault, isOver: () => boolean): void {
     const { supervised, targetedFaults } = this.#nodes[fault.node - 1]!;
+    if (supervised.membership !== "member") return;
     if (fault.kind === "kill" || fault.kind === "powerLoss") {
       targetedFaults.schedule(() => {
         if (!isOver()) supervised.apply(fault);
@@ -125,7 +141,8 @@ export class Nodes {
   replaceDisk(fault: ReplacementFault, recordIds: readonly string[], whenWhole: (afterMs: number, inject: () => void) => void): void {
     const { supervised, disk } = this.#nodes[fault.node - 1]!;
     const fail = (): boolean => {
-      if (this.#lost !== null || this.#voters.size < this.#nodes.length) return false;
+      const hasLearners = this.#nodes.some((node, at) => node.supervised.membership === "member" && !this.#voters.has(at + 1));
+      if (this.#lost !== null || hasLearners || supervised.membership !== "member") return false;
       this.#lost = { disk, recordIds: new Set(recordIds.filter((recordId) => disk.isDurable(recordId))) };
       supervised.apply({ ...fault, kind: "powerLoss" });
       return true;
@@ -189,7 +206,10 @@ export class Nodes {
     for (const [at, { supervised }] of this.#nodes.entries()) {
       supervised.apply({ kind: how, at: this.#world.now, node: at + 1, forMs: 10 });
     }
-    return () => this.#nodes.every(({ supervised }, at) => supervised.starts > before[at]! && supervised.isSettled);
+    return () =>
+      this.#nodes.every(({ supervised }, at) =>
+        supervised.membership !== "member" || supervised.starts > before[at]! && supervised.isSettled
+      );
   }
 
   /**
@@ -209,7 +229,7 @@ export class Nodes {
    * @returns for each node: a promise that resolves when it has stopped, and a function that lists the resources that it has not released.
    */
   close(): readonly { readonly stopped: Promise<void>; readonly held: () => readonly string[] }[] {
-    return this.#nodes.map(({ supervised, disk }) => {
+    return this.#members.map(({ supervised, disk }) => {
       const node = supervised.running!;
       const process = supervised.machine.process!;
       const held = () => [

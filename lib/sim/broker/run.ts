@@ -159,6 +159,7 @@ export class BrokerRun {
     if (this.#world.now > this.#plan.horizonMs) return;
     if (isOfClient(fault)) this.#applyToClient(fault);
     else if (isOfNetwork(fault)) this.#network.apply(fault);
+    else if (fault.kind === "join") this.#nodes.join(fault);
     else if (fault.kind === "damage") this.#nodes.damage(fault);
     else if (isReplacement(fault) && this.#plan.nodes > 1) {
       this.#nodes.replaceDisk(fault, this.#recordIds, (afterMs, inject) => this.#whenWhole(afterMs, inject));

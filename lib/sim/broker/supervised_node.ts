@@ -13,6 +13,7 @@ import { ExpectedExits, PATIENCE_MS } from "./expected_exits.ts";
 import type { World } from "../world.ts";
 import { ResourceLeakCheck } from "./resource_leak_check.ts";
 
+const REMOVED = /^(?:Cannot start: )?node \d+ was removed from the cluster/;
 const DIRECTORY = "data";
 /** Shortest and longest pause before the broker is restarted. */
 const RESTART_MS_MIN = 20;
@@ -27,7 +28,7 @@ const CHECK_INTERVAL_MS = 200;
 export class SupervisedNode {
   readonly machine: Machine;
   readonly #world: World;
-  readonly #settings: ReadonlyMap<string, string>;
+  readonly #settings: (start: number) => ReadonlyMap<string, string>;
   readonly #tuning: () => NodeTuning;
   readonly #leakCheck: ResourceLeakCheck;
   #running: RunningNode | null = null;
@@ -40,19 +41,21 @@ export class SupervisedNode {
   #isDamaged = false;
   /** True if a file that the node needs for its start is damaged. The start then fails while the other nodes do not answer. */
   needsOthersToStart = false;
+  /** Only a member is started. A node stops being one when it learns that the cluster has removed it. */
+  membership: "not yet" | "member" | "removed" = "member";
   #isGivenUp = false;
   #starts = 0;
   #exits = 0;
 
   /**
-   * @param settings validated by `loadSettings`.
+   * @param settings returns the settings after a number of successful starts, validated by `loadSettings`.
    * @param tuning called at each start.
    * @param onStarted called when the node is ready for clients.
    */
   constructor(
     world: World,
     machine: Machine,
-    settings: ReadonlyMap<string, string>,
+    settings: (start: number) => ReadonlyMap<string, string>,
     tuning: () => NodeTuning,
     onStarted: (node: RunningNode) => void,
   ) {
@@ -61,7 +64,7 @@ export class SupervisedNode {
     this.machine = machine;
     this.#settings = settings;
     this.#tuning = tuning;
-    this.#leakCheck = new ResourceLeakCheck(new NodeSettings(settings), tuning());
+    this.#leakCheck = new ResourceLeakCheck(new NodeSettings(settings(0)), tuning());
     machine.onExit = (exit) => this.#onExit(exit);
     this.#checkResources();
   }
@@ -90,13 +93,13 @@ export class SupervisedNode {
   }
 
   start(): void {
-    if (this.machine.process !== null) return;
+    if (this.machine.process !== null || this.membership !== "member") return;
     if (this.#world.now < this.#downUntil) return this.#startAfter(this.#downUntil - this.#world.now);
     const io = this.machine.start();
     const process = this.machine.process;
     startNode({
       io,
-      config: new NodeSettings(this.#settings),
+      config: new NodeSettings(this.#settings(this.#starts)),
       directory: DIRECTORY,
       inMemory: false,
       meter: NO_METER,
@@ -202,12 +205,22 @@ export class SupervisedNode {
   }
 
   #onExit({ code, reason }: Exit): void {
+    if (REMOVED.test(reason)) return this.#retire();
     this.#exits++;
     if (!this.#expectedExits.explainExit(code, reason, this.#world.now)) this.#world.fail(`The node exited with ${code}: ${reason}`);
     this.#backOff();
   }
 
+  #retire(): void {
+    this.#world.coveragePoint("sim.node_removed");
+    this.membership = "removed";
+    this.#running = null;
+    this.#stopping = null;
+    this.machine.end("process");
+  }
+
   #onStartFailed(error: unknown): void {
+    if (REMOVED.test(messageOf(error))) return this.#retire();
     if (this.#isDamaged && (error instanceof DataDirectoryRefused || error instanceof CorruptLog)) {
       // The damage is never repaired, so the node does not start again.
       this.#world.coveragePoint("sim.damage_refused");

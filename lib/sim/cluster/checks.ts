@@ -125,6 +125,8 @@ export class ClusterChecks {
     const { image, stateHash } = first!.controller;
     const different = others.find(({ controller }) => controller.stateHash !== stateHash);
     if (different !== undefined) return `node ${different.services.nodeId} has other metadata than node ${first!.services.nodeId}`;
+    const [listed, running] = [[...image.nodes.keys()], nodes.map(({ services }) => services.nodeId)].map((ids) => ids.sort().join());
+    if (image.nodes.size > 0 && listed !== running) return `the cluster lists the nodes ${listed}, and the nodes ${running} run`;
     const fenced = [...image.brokers.values()].find((broker) => broker.fenced);
     if (fenced !== undefined) return `node ${fenced.id} is fenced`;
     for (const topic of image.topics.values()) {

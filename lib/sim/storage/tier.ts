@@ -155,6 +155,7 @@ function happen(run: StorageRun, fault: Fault): void {
     case "leaderCut":
     case "newDisk":
     case "damage":
+    case "join":
     case "oldCopy":
     case "startFileRot":
     case "clientPause":

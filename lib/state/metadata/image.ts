@@ -30,6 +30,8 @@ export interface NodeImage {
   readonly id: NodeId;
   /** Address at which the other nodes reach this one. */
   readonly address: { readonly host: string; readonly port: number };
+  /** False for a founder that still has its first address. Other nodes then prefer the address in their `controller.quorum.voters`. */
+  readonly hasMoved: boolean;
   /** Whether `process.roles` contains `broker`. */
   readonly isBroker: boolean;
   /** Whether `process.roles` contains `controller`. */

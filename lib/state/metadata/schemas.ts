@@ -64,7 +64,7 @@ export const nodeLeaving = message({ name: "NodeLeaving", ...stored, fields: { i
 export const nodeRegistered = message({
   name: "NodeRegistered",
   ...stored,
-  fields: { id: int32, host: string, port: int32, isBroker: bool, mayVote: bool, directoryId: uuid },
+  fields: { id: int32, host: string, port: int32, hasMoved: bool, isBroker: bool, mayVote: bool, directoryId: uuid },
 });
 
 export const nodeRemoved = message({ name: "NodeRemoved", ...stored, fields: { id: int32, brokerEpoch: int64 } });

@@ -4,10 +4,12 @@ import { type Uuid, uuidFromBytes, uuidToBytes } from "../../protocol/mod.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
 import { DataDirectoryRefused, RESTORE_ADVICE } from "../errors.ts";
 import { MANIFEST_FILE } from "../checkpoint/manifest.ts";
-import type { DirectoryRepair, StorageSettings } from "../settings.ts";
+import { type DirectoryRepair, isInCluster, type StorageSettings } from "../settings.ts";
 
 /** Version of the directory's format. Increased with each change that older versions of Barnabas would misread. */
 export const FORMAT_VERSION = 2;
+/** Node id of a directory that has asked to join a cluster, and has no answer yet. */
+const JOINING = -1;
 const META_FILE = "meta.json";
 export const LOCK_FILE = "lock";
 /** Folder for the files that the latest repair has set aside. The node never reads them. */
@@ -19,12 +21,14 @@ export interface DirectoryMeta {
   readonly formatVersion: number;
   readonly nodeId: number;
   readonly clusterId: Uuid | null;
-  /** Ids of all nodes of the cluster. Absent in the directory of a single node. */
+  /** Ids of the nodes that have founded the cluster. Absent if the node has never listened for other nodes. */
   readonly voters?: readonly number[];
   /** Random id of this directory. If a node returns with another id, it has lost its data. */
   readonly directoryId: Uuid;
   /** The repair in progress. After a crash, the next start repeats it. */
   readonly repair?: DirectoryRepair;
+  /** True from a join until the storage is first opened. */
+  readonly isNew?: boolean;
 }
 
 export interface DataDirectory {
@@ -50,9 +54,10 @@ export interface DataDirectory {
 export async function claimDataDirectory(
   io: Io,
   directory: string,
-  { nodeId, clusterId, voters, repair: newRepair }: Pick<StorageSettings, "nodeId" | "clusterId" | "voters" | "repair">,
+  settings: Pick<StorageSettings, "nodeId" | "clusterId" | "voters" | "repair" | "isInCluster">,
   deadline: Deadline,
 ): Promise<DataDirectory> {
+  const { nodeId, clusterId, voters, repair: newRepair } = settings;
   const lock = await lockDirectory(io, directory, deadline);
   try {
     const found = await readMeta(io, directory, deadline);
@@ -70,21 +75,22 @@ export async function claimDataDirectory(
       directoryId,
       ...(repair === undefined ? {} : { repair }),
     };
-    const save = (deadline: Deadline) => replaceFile(io, directory, META_FILE, [new TextEncoder().encode(JSON.stringify(meta))], deadline);
+    const save = (deadline: Deadline) => writeMeta(io, directory, meta, deadline);
     // Sync the parent directory before `meta.json` is created. Later starts find `meta.json` and skip this sync.
     if (found === null) await syncParent(io, directory, deadline);
     const isCurrent = found?.formatVersion === FORMAT_VERSION && found.clusterId === meta.clusterId && found.directoryId === directoryId;
-    if (!isCurrent || newRepair !== null) await save(deadline);
+    if (!isCurrent || found.isNew || newRepair !== null) await save(deadline);
     if (repair !== undefined) await setAside(io, directory, SET_ASIDE[repair], deadline);
     return {
       get meta() {
         return meta;
       },
-      isNew: found === null,
+      isNew: found === null || found.isNew === true,
       async setClusterId(id, deadline) {
-        if (meta.clusterId === id) return;
+        const hasNewVoters = meta.voters === undefined && isInCluster(settings);
+        if (meta.clusterId === id && !hasNewVoters) return;
         check(meta, directory, { nodeId, clusterId: id, voters });
-        meta = { ...meta, clusterId: id, ...((voters?.length ?? 0) > 1 ? { voters: voters! } : {}) };
+        meta = { ...meta, clusterId: id, ...(hasNewVoters ? { voters: voters ?? [nodeId] } : {}) };
         await save(deadline);
       },
       async endRepair(deadline) {
@@ -107,6 +113,30 @@ export async function claimDataDirectory(
     throw error;
   }
 }
+
+/** An empty data directory that is locked while its node joins a cluster. */
+export interface JoinClaim {
+  /** Is durable, so that the cluster recognises a request that the node repeats after a crash. */
+  readonly directoryId: Uuid;
+  joined(identity: Required<Pick<DirectoryMeta, "nodeId" | "clusterId" | "voters">>, deadline: Deadline): Promise<void>;
+  release(): void;
+}
+
+/** @throws {DataDirectoryRefused} if the directory is in use, or a node has used it without joining. */
+export async function claimForJoin(io: Io, directory: string, deadline: Deadline): Promise<JoinClaim> {
+  const settings = { nodeId: JOINING, clusterId: null, voters: null, repair: null, isInCluster: true };
+  const { meta, release } = await claimDataDirectory(io, directory, settings, deadline).catch((error: unknown) => {
+    throw error instanceof IoFailed ? refusedBySystem(directory, error) : error;
+  });
+  return {
+    directoryId: meta.directoryId,
+    joined: (identity, deadline) => writeMeta(io, directory, { ...meta, ...identity, isNew: true }, deadline),
+    release,
+  };
+}
+
+const writeMeta = (io: Io, directory: string, meta: DirectoryMeta, deadline: Deadline): Promise<void> =>
+  replaceFile(io, directory, META_FILE, [new TextEncoder().encode(JSON.stringify(meta))], deadline);
 
 /** Moves files and folders of the data directory into `DAMAGED_FOLDER`. */
 async function setAside(io: Io, directory: string, names: readonly string[], deadline: Deadline): Promise<void> {
@@ -191,6 +221,12 @@ function check(
       "Use the version that wrote it, or a newer one",
     );
   }
+  if (found.nodeId !== nodeId && found.nodeId === JOINING) {
+    throw refused(directory, "its node has begun to join a cluster", 'Start with "--join" again, or with an empty directory');
+  }
+  if (found.nodeId !== nodeId && nodeId === JOINING) {
+    throw refused(directory, `node ${found.nodeId} has begun to start a new cluster with it`, "Join with an empty directory");
+  }
   if (found.nodeId !== nodeId) {
     throw refused(
       directory,
@@ -205,23 +241,24 @@ function check(
       `Start with the directory of this cluster, or with an empty one. Its folder "raft" may also have been lost. ${RESTORE_ADVICE}`,
     );
   }
-  if (found.clusterId !== null && voters !== null) checkVoters(found.voters ?? [found.nodeId], directory, voters);
+  if (found.clusterId !== null && voters !== null) checkVoters(found.voters ?? [found.nodeId], nodeId, directory, voters);
 }
 
 /**
- * Throws if the configured voters differ from those stored in the data directory. With changed voters, the cluster could elect two leaders,
+ * Throws if the founders differ from those stored in the data directory. With other founders, the cluster could elect two leaders,
  * or an empty node could overwrite this node's data.
  */
-function checkVoters(found: readonly number[], directory: string, voters: readonly number[]): void {
+function checkVoters(found: readonly number[], nodeId: number, directory: string, voters: readonly number[]): void {
   if (found.length === voters.length && found.every((id) => voters.includes(id))) return;
-  const before = found.length === 1 ? "a single node" : `a cluster of the nodes ${found.join(", ")}`;
+  const wasAlone = found.length === 1 && found[0] === nodeId;
+  const before = wasAlone ? "a single node" : `a cluster of the nodes ${found.join(", ")}`;
   const now = voters.length === 1 ? "a single node" : `part of a cluster of the nodes ${voters.join(", ")}`;
   throw refused(
     directory,
     `it has the data of ${before}, and this node is ${now}`,
-    found.length === 1
-      ? "Use an empty directory for the cluster, and copy the topics to it, for example with MirrorMaker"
-      : `Set "controller.quorum.voters" (--voters) to the same nodes as before, or use another directory`,
+    wasAlone
+      ? 'To grow this node into a cluster, start it with "--peer-listen" instead, and the other nodes with "--join"'
+      : `Set "controller.quorum.voters" (--voters) or "--join" as before, or use another directory`,
   );
 }
 

@@ -1,0 +1,61 @@
+/** The runs of the cluster tier in a cluster that changes. It starts with one or three nodes, and the others join while faults happen. */
+import { AUTOMATIC_IDS, CONTROLLERS_ONLY, FOUNDERS, LAST_NODE_MOVES, NON_VOTERS, SECURED } from "../broker/knobs.ts";
+import { clientName } from "../broker/names.ts";
+import { BrokerRun } from "../broker/run.ts";
+import type { Fault, Plan, Tier } from "../plan.ts";
+import { Draws } from "../random.ts";
+import { httpCluster } from "../workloads/http_cluster.ts";
+import { drawClusterFaults } from "./draw_faults.ts";
+import { clusterTier } from "./tier.ts";
+
+const NODES_MAX = 9;
+const LARGE_NODES = 25;
+/** Every seed that is a multiple of this has `LARGE_NODES` nodes. Such a run takes much longer. */
+const LARGE_EVERY = 50;
+const ONE_FOUNDER_CHANCE = 0.25;
+/** Faults of the cluster tier that take data from a node. They need three copies of each record. */
+const LOSSES: ReadonlySet<Fault["kind"]> = new Set(["newDisk", "oldCopy", "startFileRot", "damage"]);
+
+export const elasticTier: Tier = {
+  name: "elastic",
+
+  plan(seed: number): Plan {
+    const base = clusterTier.plan(seed);
+    const { horizonMs } = base;
+    const draws = (stream: string) => new Draws(seed, `plan/elastic/${stream}`);
+    const founders = draws("founders").chance(ONE_FOUNDER_CHANCE) ? 1 : 3;
+    const nodes = seed % LARGE_EVERY === 0 ? LARGE_NODES : Math.floor(draws("nodes").skewed(founders + 1, NODES_MAX + 0.9));
+    const workloads = base.workloads.filter(({ kind }) => kind !== httpCluster.kind);
+    const clients = Array.from({ length: workloads[0]!.clients }, (_, at) => clientName(at + 1));
+    const knobs = drawNodeKnobs(draws("knobs"), founders, nodes);
+    // A node that has lost its disk needs its id to return.
+    const losers = founders === 1 ? 0 : AUTOMATIC_IDS in knobs ? founders : nodes;
+    const losses = draws("losses");
+    const faults = [
+      ...drawJoins(draws("joins"), founders, nodes, horizonMs),
+      ...drawClusterFaults(draws("faults"), { horizonMs, nodes, clients }),
+      ...base.faults.filter(({ kind }) => losers > 0 && LOSSES.has(kind)).map((fault) => ({ ...fault, node: 1 + losses.below(losers) })),
+    ];
+    const { "default.replication.factor": _, ...inherited } = base.knobs;
+    return { ...base, tier: "elastic", nodes, knobs: { ...inherited, ...knobs }, workloads, faults: faults.sort((a, b) => a.at - b.at) };
+  },
+
+  run: (plan, trace = false) => new BrokerRun(plan, trace).run(),
+};
+
+function drawNodeKnobs(draws: Draws, founders: number, nodes: number): Plan["knobs"] {
+  return {
+    [FOUNDERS]: founders,
+    ...draws.chance(0.5) && { [AUTOMATIC_IDS]: 1 },
+    ...draws.chance(0.3) && { [LAST_NODE_MOVES]: 1 },
+    ...draws.chance(0.2) && { [SECURED]: 1 },
+    ...draws.chance(0.2) && { [draws.pick([NON_VOTERS, CONTROLLERS_ONLY])]: 1 + draws.below(nodes - founders) },
+  };
+}
+
+/** In half of the runs, all nodes join at the same moment. */
+function drawJoins(draws: Draws, founders: number, nodes: number, horizonMs: number): readonly Fault[] {
+  const drawTime = () => Math.round(draws.between(0, 0.7 * horizonMs));
+  const together = draws.chance(0.5) ? drawTime() : null;
+  return Array.from({ length: nodes - founders }, (_, at) => ({ kind: "join", at: together ?? drawTime(), node: founders + at + 1 }));
+}

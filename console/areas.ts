@@ -2,6 +2,7 @@
 import type { ComponentType } from "preact";
 import { Groups } from "./groups/mod.tsx";
 import { Overview } from "./overview/mod.tsx";
+import { Nodes } from "./cluster/nodes.tsx";
 import { Log } from "./log/log.tsx";
 import { isSecurityOffered, Security } from "./security/security.tsx";
 import { Settings } from "./settings/settings.tsx";
@@ -24,6 +25,7 @@ export const AREAS: readonly Area[] = [
   { segment: "topics", label: "Topics", View: Topics },
   { segment: "groups", label: "Groups", View: Groups },
   { segment: "transactions", label: "Transactions", View: Transactions },
+  { segment: "nodes", label: "Nodes", View: Nodes, isOffered: () => isGranted("describe", "cluster") },
   { segment: "security", label: "Security", View: Security, isOffered: isSecurityOffered },
   { segment: "settings", label: "Settings", View: Settings, isOffered: () => may("describe-configs", "cluster") },
   { segment: "log", label: "Log", View: Log, isOffered: () => isGranted("alter", "cluster") },

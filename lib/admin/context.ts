@@ -1,5 +1,6 @@
 /** The dependencies of the HTTP routes. */
 import type { KafkaServer, Readiness, Services } from "../broker/mod.ts";
+import type { Balancer } from "../controller/mod.ts";
 import type { ProcessMeter } from "../io/real/process.ts";
 import type { FollowerLag, VerifyPart } from "../replication/mod.ts";
 import type { LogRing } from "../telemetry/mod.ts";
@@ -14,6 +15,7 @@ export interface AdminDependencies {
   readonly services: Services;
   readonly server: KafkaServer;
   readonly history: History;
+  readonly balancer: Balancer;
   readonly readiness: Readiness;
   /** Buffer with the latest log lines, or null if log lines are not kept. */
   readonly logs: LogRing | null;

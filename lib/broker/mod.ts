@@ -8,6 +8,7 @@ export { ANONYMOUS, type Call, type Caller, EMBEDDING_CALLER, NO_ADDRESS, NODE_C
 export { isUnexpected, kafkaErrorOf } from "./error_mapping.ts";
 export type { ConnectionState } from "./connections/connection.ts";
 export { deleteRecordsBefore } from "./operations/delete_records.ts";
+export { describeDisk } from "./operations/describe_disk.ts";
 export { FetchBudget } from "./fetch/fetch_budget.ts";
 export { DelayedFetches } from "./fetch/delayed_fetches.ts";
 export { FETCH_SESSION_LIMITS, FetchSessions } from "./fetch/fetch_session.ts";

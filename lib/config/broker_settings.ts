@@ -3,6 +3,7 @@
  * property `kafka` describes how a setting differs from Kafka's.
  */
 import { INT64_MAX } from "../protocol/mod.ts";
+import { balanceSettings } from "./balance_settings.ts";
 import { double, durationMs, flag, int, limit, list, long, positive, short, text, type Values } from "./declare.ts";
 import {
   CLEAN_ELECTION,
@@ -491,6 +492,7 @@ const transactions = [
 
 export const brokerSettings = [
   ...identity,
+  ...balanceSettings,
   ...metrics,
   ...topics,
   ...logs,
@@ -511,6 +513,7 @@ export const brokerSettings = [
 /** All broker settings, grouped by chapter of the reference page. */
 export const brokerChapters: readonly { readonly title: string; readonly settings: readonly Setting[] }[] = [
   { title: "Identity and addresses", settings: identity },
+  { title: "Balancing", settings: balanceSettings },
   { title: "Metrics", settings: metrics },
   { title: "Topics", settings: topics },
   { title: "Logs: defaults of the topic settings", settings: logs },

@@ -11,6 +11,7 @@ export { CommandTooLarge, NotController } from "./errors.ts";
 export { NodeController } from "./node_controller.ts";
 export { defaultRaftDriverSettings, type Peers, RaftDriver, type RaftDriverSettings, type RaftHost } from "./quorum/raft_driver.ts";
 export type { FactExchange } from "./commands/fact_exchange.ts";
+export { Balancer, type Planned } from "./balance/balancer.ts";
 export { Isolation } from "./brokers/isolation.ts";
 export { Membership, untilRegistered } from "./brokers/membership.ts";
 export { DiskStalls, type StallState } from "./quorum/disk_stalls.ts";

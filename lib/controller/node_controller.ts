@@ -289,8 +289,8 @@ export class NodeController implements Controller, RaftHost {
   async updateNode(node: NodeImage, deadline: Deadline): Promise<Row<null>> {
     return (await this.#commands.run({ kind: "updateNode", node }, deadline))[0];
   }
-  async removeNode(id: NodeId, deadline: Deadline): Promise<Row<null>> {
-    return (await this.#commands.run({ kind: "removeNode", id }, deadline))[0];
+  async removeNode(id: NodeId, deadline: Deadline, onlyIfLeaving = false): Promise<Row<null>> {
+    return (await this.#commands.run({ kind: "removeNode", id, onlyIfLeaving }, deadline))[0];
   }
   async registerBroker(broker: BrokerRegistration, deadline: Deadline, onCommitted?: (brokerEpoch: number) => void): Promise<number> {
     return await this.#commands.run({ kind: "registerBroker", broker }, deadline, false, true, onCommitted);
@@ -318,6 +318,12 @@ export class NodeController implements Controller, RaftHost {
   }
   async changeVoter(id: NodeId, isVoter: boolean, deadline: Deadline): Promise<Row<null>> {
     return (await this.#commands.run({ kind: "changeVoter", id, isVoter }, deadline))[0];
+  }
+  async setLeaving(ids: readonly NodeId[], isLeaving: boolean, deadline: Deadline): Promise<Row<null>> {
+    return (await this.#commands.run({ kind: "setLeaving", ids, isLeaving }, deadline))[0];
+  }
+  async pinTopic(topic: string, isPinned: boolean, deadline: Deadline): Promise<Row<null>> {
+    return (await this.#commands.run({ kind: "pinTopic", topic, isPinned }, deadline))[0];
   }
   async setFeature(feature: string, level: number, deadline: Deadline): Promise<void> {
     await this.#commands.run({ kind: "setFeature", feature, level }, deadline);

@@ -98,7 +98,7 @@ export interface Controller {
   /** Changes users, ACLs and quotas with one Raft entry: all changes or none. The caller validates them. */
   changeAccess(changes: readonly AccessRecord[], deadline: Deadline): Promise<Row<null>>;
   /** Removes a node and its broker. Refuses while the node votes or has replicas. The removed process exits. */
-  removeNode(id: NodeId, deadline: Deadline): Promise<Row<null>>;
+  removeNode(id: NodeId, deadline: Deadline, onlyIfLeaving?: boolean): Promise<Row<null>>;
   /**
    * Registers this node with its endpoints and returns its broker epoch. Called once per start, before clients can connect.
    * @param onCommitted called if another node has committed the registration, even if this node cannot apply it yet.
@@ -126,6 +126,10 @@ export interface Controller {
    * cluster needs no call: the controller takes its vote by itself.
    */
   changeVoter(id: NodeId, isVoter: boolean, deadline: Deadline): Promise<Row<null>>;
+  /** Starts or cancels the removal of nodes: of all or of none. Does not wait for its end. */
+  setLeaving(ids: readonly NodeId[], isLeaving: boolean, deadline: Deadline): Promise<Row<null>>;
+  /** Excludes a topic from automatic balancing, or includes it again. */
+  pinTopic(topic: string, isPinned: boolean, deadline: Deadline): Promise<Row<null>>;
   /** Changes the level of a feature (KIP-584). */
   setFeature(feature: string, level: number, deadline: Deadline): Promise<void>;
   /** Returns a producer id that was never used before. */

@@ -9,6 +9,7 @@ import {
   type BrokerLimits,
   createFirstUser,
   DelayedFetches,
+  describeDisk,
   FETCH_SESSION_LIMITS,
   FetchBudget,
   FetchSessions,
@@ -48,6 +49,7 @@ import {
   saslListenersOf,
 } from "../config/mod.ts";
 import {
+  Balancer,
   followBrokerConfigs,
   followClusterSize,
   hasLostData,
@@ -216,6 +218,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
       listeners,
       admin,
       history,
+      balancer: startBalancer(services),
       readiness,
       tls: context.tls,
     };
@@ -516,6 +519,10 @@ async function createBootTopics({ settings, seat, topics = [], attempt }: StartC
   await attempt.unlessInterrupted(createMissing(controller, topics, attempt.deadline));
 }
 
+function startBalancer(services: Services): Balancer {
+  return new Balancer({ ...services, describeDisk: (id, deadline) => describeDisk(services, id, deadline) });
+}
+
 /** Opens the whole HTTP API, and reports the node as ready. */
 function beginServing({ nodeId, logs = null, keepsHistory = true }: StartContext, parts: NodeParts & Core, facts: FactCollector): void {
   const { services, storage, links, server, listeners, admin, history, readiness } = parts;
@@ -526,6 +533,7 @@ function beginServing({ nodeId, logs = null, keepsHistory = true }: StartContext
   admin?.serve({
     services,
     history,
+    balancer: parts.balancer,
     server,
     readiness,
     logs,

@@ -2,7 +2,7 @@
 import type { AdminNode, History } from "../admin/mod.ts";
 import type { Forwarding, KafkaServer, Readiness, Services } from "../broker/mod.ts";
 import type { Listener } from "../config/mod.ts";
-import type { Membership, NodeController } from "../controller/mod.ts";
+import type { Balancer, Membership, NodeController } from "../controller/mod.ts";
 import type { Groups, Transactions } from "../coordinator/mod.ts";
 import { type Address, type Deadline, narrow } from "../io/mod.ts";
 import type { ClusterLinks } from "./cluster.ts";
@@ -33,6 +33,7 @@ export interface NodeParts {
   readonly listeners: readonly BoundListener[];
   readonly admin: AdminNode | null;
   readonly history: History;
+  readonly balancer: Balancer;
   readonly readiness: Readiness;
   readonly tls: NodeTls;
 }
@@ -63,6 +64,7 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
   const { deadlines, timers } = services.io;
   readiness.phase = "draining";
   parts.history.stop();
+  parts.balancer.close();
   const shutdownDelayMs = toNumberOrInfinity(services.settings.shutdownDelayMs);
   // Waits until load balancers have detected at `/readyz` that this node is stopping, before it refuses connections.
   if (shutdownDelayMs > 0) await new Promise<void>((resolve) => timers.after(shutdownDelayMs, resolve));

@@ -28,6 +28,7 @@ export function metadataImage(
     topicById: (id) => topics.find((topic) => topic.topicId === id) ?? null,
     deletedTopics: new Set(deletedTopics),
     leaving: new Set(),
+    pinned: new Set(),
     configs: () => new Map(),
     configured: () => [],
     features: new Map(),

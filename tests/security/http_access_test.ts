@@ -24,7 +24,7 @@ const HANGING = { topic: "tea", partition: 0, producerId: 7, startOffset: 0 };
 const BOB_READS = { principal: "User:bob", operation: "read", resourceType: "topic", resourceName: "tea" };
 
 /** Each operation with a request that succeeds in this order, and the permissions of its Kafka equivalent. */
-const RULES: Readonly<Record<string, readonly [request: string, needs: readonly Need[], body?: unknown]>> = {
+const RULES: Readonly<Record<string, readonly [request: string, needs: readonly Need[], body?: unknown, status?: number]>> = {
   metrics: ["GET /metrics", [ofCluster("describe")]],
   getCluster: ["GET /v1/cluster", [ofCluster("describe")]],
   getBroker: ["GET /v1/brokers/2", [ofCluster("describe")]],
@@ -37,6 +37,13 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   listConnections: ["GET /v1/connections", [ofCluster("describe")]],
   getLogs: ["GET /v1/logs?node=2", [ofCluster("alter")]],
   verifyReplicas: ["GET /v1/verification?topic=tea", [ofCluster("alter")]],
+  getBalance: ["GET /v1/balance", [ofCluster("describe")]],
+  balance: ["POST /v1/balance", [ofCluster("alter")]],
+  unpinTopic: ["DELETE /v1/balance/pinned/secret", [ofCluster("alter")]],
+  pinTopic: ["PUT /v1/balance/pinned/secret", [ofCluster("alter")]],
+  // The later requests need all nodes.
+  removeNodes: ["POST /v1/removals", [ofCluster("alter")], { nodes: [9] }, 404],
+  cancelRemoval: ["POST /v1/removals/cancel", [ofCluster("alter")], { nodes: [9] }, 404],
   removeVoter: ["DELETE /v1/quorum/voters/3", [ofCluster("alter")]],
   addVoter: ["PUT /v1/quorum/voters/3", [ofCluster("alter")]],
   electLeaders: ["POST /v1/elections", [ofCluster("alter")], {}],
@@ -155,7 +162,7 @@ describe("NATS CVE-2025-30215", () => {
     expect([...Object.keys(RULES), ...WITHOUT_RULE].sort()).toEqual([...ids, "metrics"].sort());
   });
 
-  for (const [id, [request, needs, body]] of Object.entries(RULES)) {
+  for (const [id, [request, needs, body, status]] of Object.entries(RULES)) {
     test(`${id} needs a login and exactly its permissions, directly and forwarded`, async () => {
       expect((await send(portOf(1), {}, request, body)).status).toBe(401);
       await grant([]);
@@ -179,7 +186,7 @@ describe("NATS CVE-2025-30215", () => {
       }
       await grant(needs);
       const allowed = await as("alice", request, body);
-      expect(allowed.status, allowed.text).toBeOneOf([200, 201]);
+      expect(allowed.status, allowed.text).toBeOneOf(status === undefined ? [200, 201] : [status]);
     });
   }
 });

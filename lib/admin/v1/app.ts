@@ -17,6 +17,7 @@ import { Missing } from "./missing.ts";
 import { Api } from "./operation.ts";
 import { aclRoutes } from "./routes/acls.ts";
 import { callerRoutes, peerSessionRoutes } from "./routes/caller.ts";
+import { balanceRoutes, removalRoutes } from "./routes/balance.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
 import { configRoutes } from "./routes/configs.ts";
 import { diagnosisRoutes } from "./routes/diagnosis.ts";
@@ -79,6 +80,8 @@ export function v1App(context: AdminContext): App {
   clusterRoutes(api, context);
   quorumRoutes(api, context.services);
   upgradeRoutes(api, context);
+  balanceRoutes(api, context);
+  removalRoutes(api, context.services);
   diagnosisRoutes(api, context);
   verificationRoutes(api, context);
   leaderRoutes(api, context);

@@ -18,6 +18,7 @@ import {
   IncrementalAlterConfigs,
   OffsetDelete,
   RemoveRaftVoter,
+  UnregisterBroker,
   UpdateFeatures,
   WriteTxnMarkers,
 } from "../../protocol/mod.ts";
@@ -72,6 +73,7 @@ const CHANGES: ReadonlyMap<number, Describe<unknown, unknown>> = new Map([
         partitions.map((row) => line(`topic:${name}`, row, { partition: row.partitionIndex, logStartOffset: Number(row.lowWatermark) }))
       ),
   ),
+  entry(UnregisterBroker, ({ brokerId }, response) => [line(`broker:${brokerId}`, response)]),
   entry(AlterConfigs, configChanges),
   entry(IncrementalAlterConfigs, configChanges),
   entry(DeleteGroups, (_request, { results }) => results.map((row) => line(`group:${row.groupId}`, row))),

@@ -1,5 +1,6 @@
 /** The commands of `barnabas cluster`, in the order of the help. */
 import type { CommandGroup } from "../framework/declare.ts";
+import { balance, remove } from "./balance.ts";
 import { brokers, info } from "./brokers.ts";
 import { electLeaders } from "./elect_leaders.ts";
 import { features } from "./features.ts";
@@ -19,6 +20,8 @@ export const clusterGroup: CommandGroup = {
     start,
     info,
     brokers,
+    balance,
+    remove,
     quorum,
     addVoter,
     removeVoter,

@@ -88,6 +88,7 @@ export class Topics {
       topicById: (id) => images.find((topic) => topic.topicId === id) ?? null,
       deletedTopics: this.#deleted,
       leaving: new Set(),
+      pinned: new Set(),
       configs: () => new Map(),
       configured: () => [],
       features: new Map(),

@@ -115,6 +115,8 @@ export interface Reassignment extends PartitionKey {
   readonly replicas: readonly number[] | null;
   /** Whether to refuse a target with another number of replicas. */
   readonly keepsReplicationFactor?: boolean;
+  /** Set by the planner: the state on which the move is based. The move is refused if the partition has changed since. */
+  readonly plannedFor?: { readonly topicId: Uuid; readonly partitionEpoch: number };
 }
 
 export interface Election extends PartitionKey {
@@ -132,7 +134,7 @@ type Command =
   | { readonly kind: "joinNode"; readonly node: NodeToJoin }
   | { readonly kind: "updateNode"; readonly node: NodeImage }
   /** Removes a node that has no replicas and no vote. With `isRetry`, a missing node counts as a success. */
-  | { readonly kind: "removeNode"; readonly id: NodeId }
+  | { readonly kind: "removeNode"; readonly id: NodeId; readonly onlyIfLeaving?: boolean }
   | { readonly kind: "registerBroker"; readonly broker: BrokerToRegister }
   /** Fences brokers that do not respond, have a stalled disk, or are stopping: removes them from all ISRs and elects other leaders. */
   | { readonly kind: "fenceBrokers"; readonly brokers: readonly BrokerInstance[] }
@@ -150,6 +152,9 @@ type Command =
   | { readonly kind: "electLeaders"; readonly partitions: readonly PartitionKey[] | null; readonly isUnclean: boolean }
   /** Starts, replaces or cancels moves of partitions. */
   | { readonly kind: "reassignPartitions"; readonly reassignments: readonly Reassignment[] }
+  /** Starts or cancels the removal of nodes. */
+  | { readonly kind: "setLeaving"; readonly ids: readonly NodeId[]; readonly isLeaving: boolean }
+  | { readonly kind: "pinTopic"; readonly topic: string; readonly isPinned: boolean }
   | { readonly kind: "createTopics"; readonly topics: readonly TopicToCreate[] }
   /** Deletes topics. With `isRetry`, a missing topic counts as a success. */
   | { readonly kind: "deleteTopics"; readonly topics: readonly TopicKey[] }
@@ -184,6 +189,8 @@ export interface MetadataReplies {
   changeInSync: readonly Row<PartitionImage>[];
   electLeaders: readonly Election[];
   reassignPartitions: readonly Row<PartitionImage>[];
+  setLeaving: readonly [Row<null>];
+  pinTopic: readonly [Row<null>];
   createTopics: readonly Row<TopicImage>[];
   deleteTopics: readonly Row<TopicImage>[];
   createPartitions: readonly Row<TopicImage>[];

@@ -38,7 +38,8 @@ export function registerBroker(
     next = electLeader(next, (id) => id === broker.id || isOther(id), minInSync);
     // The nodes may have restarted with a lower `min.insync.replicas`. The leader commits nothing while there are eligible leader replicas.
     if (next.elr.length > 0 && eligibleReplicas(next, next.isr, minInSync).length === 0) next = withInSync(next, next.isr, minInSync);
-    return topic.internal ? withReplica(next, broker.id, rules.internalReplicationFactor(topic.name)) : next;
+    const mayGrow = topic.internal && !state.leaving.has(broker.id);
+    return mayGrow ? withReplica(next, broker.id, rules.internalReplicationFactor(topic.name)) : next;
   });
   return {
     records: [{ type: "brokerRegistered", broker: { ...broker, directoryId, brokerEpoch, fenced: false } }, ...changed],
@@ -128,7 +129,7 @@ export function withoutEligible(state: MetadataState, minInSync: (topic: TopicIm
 }
 
 /** Adds a replica on this broker to a partition of an internal topic, if the partition has too few replicas. Writes do not wait for it. */
-function withReplica(partition: PartitionImage, id: NodeId, replicationFactor: number): PartitionImage {
+export function withReplica(partition: PartitionImage, id: NodeId, replicationFactor: number): PartitionImage {
   const { replicas, removing = [], neverInSync = [], partitionEpoch } = partition;
   const target = targetReplicas(partition);
   if (target.length >= replicationFactor || replicas.includes(id)) return partition;

@@ -3,8 +3,9 @@ import type { NodeId } from "../../protocol/mod.ts";
 import type { Decision } from "../machine.ts";
 import { done, type Reassignment, type Refusal, refused, type Row } from "./commands.ts";
 import { ChangedPartitions } from "./decide_leaders.ts";
-import type { PartitionImage } from "./image.ts";
+import type { PartitionImage, TopicImage } from "./image.ts";
 import { isMoving, originalReplicas, withTarget } from "./moves.ts";
+import { pinRecords } from "./pins.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataState } from "./state.ts";
 
@@ -14,6 +15,7 @@ export function reassignPartitions(
 ): Decision<MetadataRecord, readonly Row<PartitionImage>[]> {
   const changed = new ChangedPartitions();
   const seen = new Set<PartitionImage>();
+  const placedByHand = new Set<TopicImage>();
   const reply = reassignments.map((reassignment): Row<PartitionImage> => {
     const topic = state.topics.get(reassignment.topic);
     if (topic === undefined) return refused("UNKNOWN_TOPIC_OR_PARTITION", `Unable to find a topic named ${reassignment.topic}.`);
@@ -21,14 +23,19 @@ export function reassignPartitions(
     const partition = topic.partitions[reassignment.partition];
     if (partition === undefined) return refused("UNKNOWN_TOPIC_OR_PARTITION", `Unable to find partition ${name}.`);
     if (seen.has(partition)) return refused("INVALID_REQUEST", `Cannot move partition ${name}: the request names it more than once`);
+    const { replicas, plannedFor } = reassignment;
+    if (plannedFor && (plannedFor.topicId !== topic.topicId || plannedFor.partitionEpoch !== partition.partitionEpoch)) {
+      return refused("INVALID_UPDATE_VERSION", `Cannot move partition ${name}: it has changed since the move was planned`);
+    }
     const refusal = refusalOf(state, partition, reassignment);
     if (refusal !== null) return refusal;
     seen.add(partition);
-    const next = withTarget(partition, reassignment.replicas as readonly NodeId[] | null ?? originalReplicas(partition));
+    const next = withTarget(partition, replicas as readonly NodeId[] | null ?? originalReplicas(partition));
     if (next !== partition) changed.add(topic, next);
+    if (next !== partition && !plannedFor && replicas?.length === originalReplicas(partition).length) placedByHand.add(topic);
     return done(next);
   });
-  return { records: changed.records(), reply };
+  return { records: [...changed.records(), ...pinRecords(state, placedByHand)], reply };
 }
 
 function refusalOf(state: MetadataState, partition: PartitionImage, { replicas, keepsReplicationFactor }: Reassignment): Refusal | null {

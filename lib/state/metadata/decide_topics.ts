@@ -4,8 +4,9 @@ import type { Decision } from "../machine.ts";
 import { isActive } from "./decide_brokers.ts";
 import { done, type PartitionsToAdd, refused, type Row, type TopicKey, type TopicToCreate } from "./commands.ts";
 import { ConfigBudget, configBytesOf } from "./config_budget.ts";
-import type { BrokerImage, PartitionImage, TopicImage } from "./image.ts";
-import { newPartition, place, withEligibleReplicas } from "./placement.ts";
+import type { PartitionImage, TopicImage } from "./image.ts";
+import { pinRecords } from "./pins.ts";
+import { newPartition, Placement, withEligibleReplicas } from "./placement.ts";
 import { targetReplicas } from "./moves.ts";
 import type { MetadataRecord } from "./records.ts";
 import { type MetadataRules, minInSyncOf, PARTITIONS_PER_REQUEST_MAX } from "./rules.ts";
@@ -42,7 +43,9 @@ export function createTopics(state: MetadataState, topics: readonly TopicToCreat
     return done({ name, topicId, internal: isInternalTopic(name), partitions: placed, configs: configs.value });
   });
   const created = rows.flatMap((row) => row.ok && state.topicById(row.value.topicId) === null && !wasDeleted(row.value) ? [row.value] : []);
-  return { records: created.map((topic): MetadataRecord => ({ type: "topicCreated", topic })), reply: rows };
+  const byHand = new Set(topics.filter(({ assignments }) => assignments.length > 0).map(({ topicId }) => topicId));
+  const records = created.map((topic): MetadataRecord => ({ type: "topicCreated", topic }));
+  return { records: [...records, ...pinRecords(state, created.filter(({ topicId }) => byHand.has(topicId)))], reply: rows };
 }
 
 export function deleteTopics(state: MetadataState, topics: readonly TopicKey[], isRetry = false): Rows {
@@ -90,6 +93,7 @@ export function createPartitions(
     planned.add(topic.name, added.value.length);
     const partitions = withEligibleReplicas(added.value, minInSyncOf(state, topic.configs, rules));
     records.push({ type: "partitionsAdded", topicId: topic.topicId, partitions });
+    if (request.assignments !== null) records.push(...pinRecords(state, [topic]));
     return done({ ...topic, partitions: [...topic.partitions, ...partitions] });
   });
   return { records, reply: rows };
@@ -111,9 +115,9 @@ function partitionsToAdd(state: MetadataState, request: PartitionsToAdd, rules: 
   if (limit !== null) return limit;
   const replicationFactor = targetReplicas(topic.partitions[0]!).length;
   if (assignments === null) {
-    const brokers = brokersFor(state, replicationFactor, cannot);
-    if (!brokers.ok) return brokers;
-    const placed = place(brokers.value, count, replicationFactor, planned.partitions);
+    const tooFew = factorRefusal(planned.placement, replicationFactor, cannot);
+    if (tooFew !== null) return tooFew;
+    const placed = planned.placement.place(topic.partitions, count, replicationFactor);
     return done(placed.map((replicas, at) => newPartition(current + at, replicas, state.brokers)));
   }
   if (assignments.length !== count) {
@@ -128,8 +132,11 @@ class PlannedTopics {
   readonly #names = new Set<string>();
   readonly #folded = new Map<string, string>();
   #added = 0;
+  readonly placement: Placement;
 
-  constructor(readonly state: MetadataState, readonly rules: MetadataRules) {}
+  constructor(readonly state: MetadataState, readonly rules: MetadataRules) {
+    this.placement = new Placement(state);
+  }
 
   get partitions(): number {
     return this.state.partitionCount + this.#added;
@@ -194,13 +201,11 @@ function automatic(state: MetadataState, topic: TopicToCreate, rules: MetadataRu
   }
   const wanted = replicationFactor === -1 ? rules.defaultReplicationFactor : replicationFactor;
   // Internal topics are created with as many replicas as there are brokers. The missing ones are added when more brokers register.
-  const factor = isInternalTopic(topic.name) ? Math.min(wanted, Math.max(1, state.brokers.size)) : wanted;
+  const factor = isInternalTopic(topic.name) ? Math.min(wanted, Math.max(1, planned.placement.brokers.length)) : wanted;
   const count = partitions === -1 ? rules.defaultPartitions : partitions;
-  const brokers = brokersFor(state, factor, cannot);
-  if (!brokers.ok) return brokers;
-  const limit = limitRefusal(topic.name, count, count, planned, rules);
+  const limit = factorRefusal(planned.placement, factor, cannot) ?? limitRefusal(topic.name, count, count, planned, rules);
   if (limit !== null) return limit; // Check this first: the number of partitions may be in the billions.
-  const placed = place(brokers.value, count, factor, planned.partitions);
+  const placed = planned.placement.place([], count, factor);
   return done(placed.map((replicas, partition) => newPartition(partition, replicas, state.brokers)));
 }
 
@@ -264,14 +269,9 @@ function limitRefusal(topic: string, total: number, added: number, planned: Plan
   return null;
 }
 
-/**
- * Returns all brokers, including fenced ones, so that topics can be created while a broker is down. Returns INVALID_REPLICATION_FACTOR if
- * there are fewer than `factor` brokers, or if all are fenced.
- */
-function brokersFor(state: MetadataState, factor: number, cannot: string): Row<readonly BrokerImage[]> {
-  const brokers = [...state.brokers.values()];
+/** Refuses if there are fewer than `factor` brokers, or if all are fenced. Fenced ones count, so that topics can be created during an outage. */
+function factorRefusal({ brokers }: Placement, factor: number, cannot: string): Row<never> | null {
   const count = brokers.some(({ fenced }) => !fenced) ? brokers.length : 0;
-  return factor <= count
-    ? done(brokers)
-    : refused("INVALID_REPLICATION_FACTOR", `${cannot}: replication factor is ${factor}, the number of available brokers is ${count}`);
+  if (factor <= count) return null;
+  return refused("INVALID_REPLICATION_FACTOR", `${cannot}: replication factor is ${factor}, the number of available brokers is ${count}`);
 }

@@ -89,6 +89,8 @@ export interface MetadataImage {
   /** Nodes that are being removed. They get no new replicas and no vote, and give up those that they have. */
   readonly leaving: ReadonlySet<NodeId>;
   readonly topics: ReadonlyMap<string, TopicImage>;
+  /** Ids of the topics that automatic balancing does not move. */
+  readonly pinned: ReadonlySet<Uuid>;
   topicById(topicId: Uuid): TopicImage | null;
   /** Ids of deleted topics. A broker deletes a local log only if its topic is listed here, not merely because the topic is unknown. */
   readonly deletedTopics: ReadonlySet<Uuid>;

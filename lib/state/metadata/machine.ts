@@ -8,6 +8,8 @@ import { changeConfigs } from "./decide_configs.ts";
 import { changeInSync, electLeaders } from "./decide_leaders.ts";
 import { createNodeList, joinNode, removeNode, updateNode } from "./decide_nodes.ts";
 import { reassignPartitions } from "./decide_moves.ts";
+import { cancelRemoval, startRemoval } from "./decide_leaving.ts";
+import { pinTopic } from "./pins.ts";
 import { createPartitions, createTopics, deleteTopics } from "./decide_topics.ts";
 import { changeVoter } from "./decide_voters.ts";
 import { checkDecision } from "./invariants.ts";
@@ -42,6 +44,9 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
       case "updateNode":
         return updateNode(state, command.node, this.voters());
       case "removeNode":
+        if (command.onlyIfLeaving && state.nodes.has(command.id) && !state.leaving.has(command.id)) {
+          return { records: [], reply: [refused("INVALID_REQUEST", `Cannot remove node ${command.id}: its removal was cancelled`)] };
+        }
         return removeNode(state, command.id, this.voters(), command.isRetry);
       case "registerBroker":
         return registerBroker(state, command.broker, this.rules);
@@ -59,6 +64,12 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
         return electLeaders(state, command, this.rules);
       case "reassignPartitions":
         return reassignPartitions(state, command.reassignments);
+      case "setLeaving":
+        return command.isLeaving
+          ? startRemoval(state, command.ids, command.isRetry)
+          : cancelRemoval(state, command.ids, this.rules, command.isRetry);
+      case "pinTopic":
+        return pinTopic(state, command.topic, command.isPinned);
       case "createTopics":
         return createTopics(state, command.topics, this.rules);
       case "deleteTopics":

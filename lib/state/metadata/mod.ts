@@ -18,3 +18,5 @@ export { decodeSnapshot, encodeSnapshot, snapshotHash, stateHash } from "./snaps
 export { MetadataState } from "./state.ts";
 export * from "./version_level.ts";
 export { isInternalTopic, topicNameProblem } from "./topic_name.ts";
+export { Spread } from "./spread.ts";
+export { topicWithReplicaOn } from "./decide_nodes.ts";

@@ -40,6 +40,7 @@ export type MetadataRecord =
   /** Starts or cancels the removal of a node. */
   | { readonly type: "nodeLeaving"; readonly id: NodeId; readonly isLeaving: boolean }
   | { readonly type: "topicCreated"; readonly topic: TopicImage }
+  | { readonly type: "topicPinned"; readonly topicId: Uuid; readonly isPinned: boolean }
   | { readonly type: "topicDeleted"; readonly topicId: Uuid }
   | { readonly type: "partitionsAdded"; readonly topicId: Uuid; readonly partitions: readonly PartitionImage[] }
   /** The new state of existing partitions: their leaders, replicas and epochs. */
@@ -168,6 +169,12 @@ const codecs: Readonly<Record<MetadataRecord["type"], Codec>> = {
     schema.nodeLeaving,
     ({ id, isLeaving }) => ({ id, isLeaving }),
     ({ id, isLeaving }) => ({ type: "nodeLeaving", id: nodeId(id), isLeaving }),
+  ),
+  topicPinned: codec<"topicPinned", Infer<typeof schema.topicPinned>, Draft<typeof schema.topicPinned>>(
+    22,
+    schema.topicPinned,
+    ({ topicId, isPinned }) => ({ topicId, isPinned }),
+    ({ topicId, isPinned }) => ({ type: "topicPinned", topicId, isPinned }),
   ),
   configsChanged: codec<"configsChanged", Infer<typeof schema.configsChanged>, Draft<typeof schema.configsChanged>>(
     6,

@@ -59,6 +59,8 @@ export const brokerRegistered = message({
 
 export const brokerFenced = message({ name: "BrokerFenced", ...stored, fields: { id: int32, fenced: bool } });
 
+export const topicPinned = message({ name: "TopicPinned", ...stored, fields: { topicId: uuid, isPinned: bool } });
+
 export const nodeLeaving = message({ name: "NodeLeaving", ...stored, fields: { id: int32, isLeaving: bool } });
 
 export const nodeRegistered = message({

@@ -36,6 +36,7 @@ function* records(state: MetadataState): Iterable<MetadataRecord> {
   if (state.nextProducerId > 0) yield { type: "producerIdsReserved", next: producerId(state.nextProducerId) };
   for (const topicId of state.deletedTopics) yield { type: "topicDeleted", topicId };
   for (const [, topic] of [...state.topics].sort(byKey)) yield { type: "topicCreated", topic };
+  for (const topicId of [...state.pinned].sort()) yield { type: "topicPinned", topicId, isPinned: true };
   for (const resource of overridable) {
     for (const name of [...state.configured(resource)].sort()) {
       yield { type: "configsChanged", resource, name, changes: [...state.configs(resource, name)].sort(byKey) };

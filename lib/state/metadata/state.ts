@@ -24,6 +24,7 @@ export class MetadataState implements MetadataImage {
   #brokers = new Map<NodeId, BrokerImage>();
   #leaving = new Set<NodeId>();
   #topics = new Map<string, TopicImage>();
+  #pinned = new Set<Uuid>();
   #names = new Map<Uuid, string>();
   /** Ids of the most recently deleted topics, oldest first. */
   #deletedTopics = new Set<Uuid>();
@@ -60,6 +61,9 @@ export class MetadataState implements MetadataImage {
   }
   get topics(): ReadonlyMap<string, TopicImage> {
     return this.#topics;
+  }
+  get pinned(): ReadonlySet<Uuid> {
+    return this.#pinned;
   }
   get features(): ReadonlyMap<string, number> {
     return this.#features;
@@ -130,6 +134,10 @@ export class MetadataState implements MetadataImage {
         return this.#delta.brokers();
       case "topicCreated":
         return this.#create(record.topic);
+      case "topicPinned":
+        if (record.isPinned) this.#pinned.add(record.topicId);
+        else this.#pinned.delete(record.topicId);
+        return;
       case "topicDeleted":
         return this.#delete(record.topicId);
       case "partitionsAdded":
@@ -172,6 +180,7 @@ export class MetadataState implements MetadataImage {
     copy.#brokers = new Map(this.#brokers);
     copy.#leaving = new Set(this.#leaving);
     copy.#topics = new Map(this.#topics);
+    copy.#pinned = new Set(this.#pinned);
     copy.#names = new Map(this.#names);
     copy.#deletedTopics = new Set(this.#deletedTopics);
     copy.#folded = new Map(this.#folded);
@@ -204,6 +213,7 @@ export class MetadataState implements MetadataImage {
     if (topic === null) return;
     this.#topics.delete(topic.name);
     this.#names.delete(topicId);
+    this.#pinned.delete(topicId);
     this.#folded.delete(fold(topic.name));
     this.#partitionCount -= topic.partitions.length;
     this.#configBytes -= configBytesOf(topic.name, topic.configs);

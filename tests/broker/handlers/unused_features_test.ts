@@ -9,7 +9,6 @@ import { alterReplicaLogDirs } from "../../../lib/broker/handlers/alter_replica_
 import { delegationTokens } from "../../../lib/broker/handlers/delegation_tokens.ts";
 import { newerGroups } from "../../../lib/broker/handlers/newer_groups.ts";
 import { offsetCommit } from "../../../lib/broker/handlers/offset_commit.ts";
-import { unregisterBroker } from "../../../lib/broker/handlers/unregister_broker.ts";
 import { updateFeatures } from "../../../lib/broker/handlers/update_features.ts";
 import { errorName } from "../../../lib/protocol/mod.ts";
 import { topicImage } from "../../replication/metadata.ts";
@@ -60,11 +59,6 @@ test("UpdateFeatures refuses unknown features and levels, and a lower level with
   expect(await update(change("transaction.version", 1))).toEqual(["INVALID_UPDATE_VERSION"]);
   expect(await update(change("transaction.version", 1, 2), change("transaction.version", 2))).toEqual(["NONE"]);
   expect(await update({ ...change("transaction.version", 1), allowDowngrade: true })).toEqual(["NONE"]);
-});
-
-test("UnregisterBroker refuses to remove this broker, which Apache Kafka would do", async () => {
-  expect(await errors(unregisterBroker, { brokerId: 1 })).toEqual(["INVALID_REQUEST"]);
-  expect(await errors(unregisterBroker, { brokerId: 2 })).toEqual(["BROKER_ID_NOT_REGISTERED"]);
 });
 
 test("a classic group is no group of the unsupported protocols, and the message says so", async () => {

@@ -82,7 +82,7 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "committed offsets have a single copy",
     tier,
     file: "lib/state/metadata/decide_topics.ts",
-    line: "Math.min(wanted, Math.max(1, state.brokers.size))",
+    line: "Math.min(wanted, Math.max(1, planned.placement.brokers.length))",
     wrong: "1",
   },
   {

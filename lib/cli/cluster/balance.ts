@@ -1,0 +1,238 @@
+/** `barnabas cluster balance` evens out the brokers, and `barnabas cluster remove` takes nodes out of the cluster. Both use the HTTP API. */
+import { ADMIN_URL_FLAG, chosenAdminUrl, getJson } from "../admin_url.ts";
+import { confirm, listed } from "../framework/confirm.ts";
+import type { Context } from "../framework/context.ts";
+import { command } from "../framework/declare.ts";
+import { CommandFailed, ExitCode, UsageError } from "../framework/exit.ts";
+import { type Output, visible } from "../framework/output.ts";
+import { counted, sizeText } from "../framework/values.ts";
+
+interface NodeLoad {
+  readonly id: number;
+  readonly rack: string | null;
+  readonly isBroker: boolean;
+  readonly isVoter: boolean;
+  readonly isFenced: boolean;
+  readonly isLeaving: boolean;
+  readonly replicaCount: number;
+  readonly leaderCount: number;
+  readonly logBytes: number | null;
+  readonly freeBytes: number | null;
+}
+
+interface PlannedMove {
+  readonly topic: string;
+  readonly partition: number;
+  readonly from: readonly number[];
+  readonly to: readonly number[];
+  readonly bytes: number;
+  readonly reason: string;
+}
+
+/** A response of `GET /v1/balance`. */
+interface Balance {
+  readonly nodes: readonly NodeLoad[];
+  readonly runningCount: number;
+  readonly planned: readonly PlannedMove[];
+  readonly isComplete: boolean;
+  readonly isOutage: boolean;
+  readonly waitsFor: string | null;
+  readonly obstacles: readonly { readonly node: number; readonly message: string }[];
+  readonly pinned: readonly string[];
+}
+
+const POLL_MS = 500;
+/** Time for which a command waits for a failed request or an obstacle to go away, for example during an election. */
+const PATIENCE_MS = 10_000;
+
+const FLAGS = { "url": ADMIN_URL_FLAG, "timeout": { type: "duration", default: "30s", help: "timeout of each request" } } as const;
+
+/** The requests of one command. */
+class BalanceApi {
+  readonly #context: Context;
+  readonly #url: string;
+  readonly #timeoutMs: number;
+
+  constructor(context: Context, flags: { readonly url: string | null; readonly timeout: number }) {
+    this.#context = context;
+    this.#url = `${chosenAdminUrl(flags.url, context, "restart the node with --admin HOST:PORT")}/v1`;
+    this.#timeoutMs = flags.timeout;
+  }
+
+  balance(method: "GET" | "POST"): Promise<Balance> {
+    return getJson<Balance>(this.#context, `${this.#url}/balance`, this.#timeoutMs, "planned", { method });
+  }
+
+  async pin(topic: string, isPinned: boolean): Promise<void> {
+    const url = `${this.#url}/balance/pinned/${encodeURIComponent(topic)}`;
+    await getJson<{ isPinned: boolean }>(this.#context, url, this.#timeoutMs, "isPinned", { method: isPinned ? "PUT" : "DELETE" });
+  }
+
+  async setLeaving(nodes: readonly number[], isLeaving: boolean): Promise<void> {
+    const url = `${this.#url}/removals${isLeaving ? "" : "/cancel"}`;
+    await getJson<{ leaving: number[] }>(this.#context, url, this.#timeoutMs, "leaving", { method: "POST", body: { nodes } });
+  }
+
+  /**
+   * Prints the progress until `progressOf` returns null, and returns the last response.
+   * @param problemOf returns why there is no progress, or null.
+   * @param afterwards says what happens to the work if the command ends early.
+   */
+  async follow(
+    method: "GET" | "POST",
+    progressOf: (balance: Balance) => string | null,
+    problemOf: (balance: Balance) => string | null,
+    afterwards: string,
+  ): Promise<Balance> {
+    const { io, out, interrupted } = this.#context;
+    let printed = "";
+    for (let progressAt = io.clock.mono(); !interrupted.aborted;) {
+      const answer = await this.balance(method).catch((error: unknown) => {
+        if (error instanceof CommandFailed && printed !== "") return error;
+        throw error;
+      });
+      if (!(answer instanceof CommandFailed)) {
+        const progress = progressOf(answer);
+        if (progress === null) return answer;
+        if (progress !== printed) out.note(printed = progress);
+      }
+      const problem = answer instanceof CommandFailed ? answer.message : problemOf(answer);
+      if (problem === null) progressAt = io.clock.mono();
+      else if (io.clock.mono() - progressAt >= PATIENCE_MS) {
+        throw new CommandFailed(`${problem}. ${afterwards}`, answer instanceof CommandFailed ? answer.exitCode : ExitCode.failed);
+      }
+      await new Promise<void>((resolve) => io.timers.after(POLL_MS, resolve));
+    }
+    throw new CommandFailed(`Interrupted. ${afterwards}`, ExitCode.interrupted);
+  }
+}
+
+export const balance = command({
+  name: "balance",
+  summary: "even out replicas, bytes and leaders now, or show the plan",
+  details: `The cluster does this by itself, unless "balance.enable" is false. This command starts at once, and shows the
+progress. A topic whose replicas were placed by hand is pinned: it moves only if a node leaves or is gone.
+Uses the HTTP admin API of one node. See docs/scaling.md.`,
+  authenticates: true,
+  endsWhenInterrupted: true,
+  json: "nodes, runningCount, planned (topic, partition, from, to, bytes, reason), isComplete, waitsFor, obstacles, pinned",
+  flags: {
+    "dry-run": { type: "boolean", help: "only show the nodes and the planned moves" },
+    "pin": { type: "list", value: "TOPIC", help: "only exclude this topic from balancing" },
+    "unpin": { type: "list", value: "TOPIC", help: "only include this topic in balancing again" },
+    ...FLAGS,
+  },
+  arguments: {},
+  examples: [
+    { command: "barnabas cluster balance --dry-run", does: "what would move, and why" },
+    { command: "barnabas cluster balance", does: "after a node has joined, without waiting" },
+    { command: "barnabas cluster balance --unpin orders", does: "after partitions were moved by hand" },
+  ],
+  async run(context, { flags }) {
+    const api = new BalanceApi(context, flags);
+    const changesPins = flags.pin.length + flags.unpin.length > 0;
+    if (changesPins && flags["dry-run"]) throw new UsageError('Cannot combine "--dry-run" with "--pin" or "--unpin"');
+    for (const topic of flags.pin) await api.pin(topic, true);
+    for (const topic of flags.unpin) await api.pin(topic, false);
+    const isOnlyShown = flags["dry-run"] || changesPins;
+    const result = isOnlyShown ? await api.balance("GET") : await api.follow(
+      "POST",
+      (now) => now.runningCount + now.planned.length === 0 ? null : movesText(now),
+      ({ isOutage }) => isOutage ? "A broker is down or does not answer" : null,
+      "Moves that have started continue",
+    );
+    await context.out.result(result, () => report(context.out, result));
+    if (!isOnlyShown && (result.isOutage || result.obstacles.length > 0)) throw new CommandFailed("");
+  },
+});
+
+export const remove = command({
+  name: "remove",
+  summary: "move the replicas of nodes away, and remove the nodes",
+  details: `Shows the progress until the nodes are removed. Their processes then end by themselves. Also works for a node
+that is down, and for the controller. The removal continues after Ctrl-C: repeat the command to follow it.
+A removed node can only join again with an empty data directory. Uses the HTTP admin API of one node.`,
+  authenticates: true,
+  isDestructive: true,
+  endsWhenInterrupted: true,
+  json: "nodes, state (removed, leaving or cancelled)",
+  flags: {
+    "cancel": { type: "boolean", help: "keep the nodes, and stop moving their replicas" },
+    "no-wait": { type: "boolean", help: "only start the removal" },
+    ...FLAGS,
+  },
+  arguments: { nodes: { label: "NODE", help: "id of a node", many: true } },
+  examples: [
+    { command: "barnabas cluster remove 4 5", does: "shrink by two nodes, and move each replica only once" },
+    { command: "barnabas cluster remove 4 --cancel", does: "keep the node after all" },
+  ],
+  async run(context, { flags, args }) {
+    const invalid = args.nodes.find((text) => !/^\d{1,10}$/.test(text));
+    if (invalid !== undefined) throw new UsageError(`Invalid NODE "${invalid}": write its id, as "barnabas cluster brokers" shows it`);
+    const nodes = [...new Set(args.nodes.map(Number))];
+    const api = new BalanceApi(context, flags);
+    if (!flags.cancel) await confirm(context, `Remove ${listed("node", nodes.map(String))}`);
+    await api.setLeaving(nodes, !flags.cancel);
+    if (!flags.cancel && !flags["no-wait"]) {
+      await api.follow(
+        "GET",
+        (now) => removalText(now, nodes),
+        ({ obstacles, runningCount }) => runningCount > 0 ? null : obstacles.find(({ node }) => nodes.includes(node))?.message ?? null,
+        `The removal continues: repeat this command to follow it, or add --cancel`,
+      );
+    }
+    const [state, done] = flags.cancel
+      ? ["cancelled", "Cancelled the removal of"]
+      : flags["no-wait"]
+      ? ["leaving", "Started the removal of"]
+      : ["removed", "Removed"];
+    await context.out.result({ nodes, state }, () => `${done} node ${nodes.join(" and node ")}\n`);
+  },
+});
+
+/** Returns what the nodes still have, or null if they are removed. @throws {CommandFailed} */
+function removalText({ nodes, obstacles }: Balance, ids: readonly number[]): string | null {
+  const left = nodes.filter(({ id }) => ids.includes(id));
+  const kept = left.find(({ isLeaving }) => !isLeaving);
+  if (kept !== undefined) throw new CommandFailed(`The removal of node ${kept.id} was cancelled`);
+  if (left.length === 0) return null;
+  const states = left.map(({ id, replicaCount, logBytes, isVoter }) =>
+    `Node ${id}: ${counted(replicaCount, "replica")}${logBytes ? ` (${sizeText(logBytes)})` : ""}${isVoter ? " and its vote" : ""} left`
+  );
+  return [states.join(". "), ...obstacles.filter(({ node }) => ids.includes(node)).map(({ message }) => visible(message))].join("\n");
+}
+
+function movesText({ runningCount, planned, isComplete }: Balance): string {
+  const bytes = sizeText(planned.reduce((sum, move) => sum + move.bytes, 0));
+  return `${counted(runningCount, "move")} running, ${isComplete ? "" : "at least "}${planned.length} planned (${bytes})`;
+}
+
+function report(out: Output, balance: Balance): string {
+  const { nodes, planned, runningCount, isOutage, waitsFor, obstacles, pinned } = balance;
+  const right = (title: string) => ({ title, align: "right" as const });
+  const size = (bytes: number | null) => bytes === null ? null : sizeText(bytes);
+  const stateOf = ({ isLeaving, isFenced, isBroker }: NodeLoad) =>
+    isLeaving ? "leaving" : isFenced ? "fenced" : isBroker ? "active" : "no broker";
+  const isIdle = planned.length + runningCount === 0;
+  const notes = [
+    !isIdle ? movesText(balance) : isOutage || obstacles.length > 0 ? "No move is planned" : "The cluster is balanced",
+    ...isOutage ? [waitsFor ?? "Nothing is balanced while a broker does not answer"] : waitsFor === null || isIdle ? [] : [waitsFor],
+    ...obstacles.map(({ message }) => message),
+    ...pinned.length === 0 ? [] : [`Balancing leaves out ${listed("pinned topic", pinned)}`],
+  ];
+  return [
+    out.table(
+      [right("NODE"), { title: "RACK" }, { title: "STATE" }, right("REPLICAS"), right("LEADS"), right("STORED"), right("FREE")],
+      nodes.map((
+        node,
+      ) => [node.id, node.rack, stateOf(node), node.replicaCount, node.leaderCount, size(node.logBytes), size(node.freeBytes)]),
+    ),
+    out.table(
+      [{ title: "PARTITION" }, { title: "FROM" }, { title: "TO" }, right("COPY"), { title: "REASON" }],
+      planned.map((
+        { topic, partition, from, to, bytes, reason },
+      ) => [`${topic}-${partition}`, from.join(), to.join(), size(bytes), reason]),
+    ),
+    notes.map((note) => `${visible(note)}\n`).join(""),
+  ].filter((part) => part !== "").join("\n");
+}

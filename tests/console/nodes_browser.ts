@@ -1,0 +1,30 @@
+/** The view "Nodes": the plan, running moves, and the removal of a node. */
+import { expect, test } from "bun:test";
+import { Producer } from "../../lib/connect.ts";
+import { createTopic } from "../node/orders.ts";
+import { TestCluster } from "../support/cluster.ts";
+import { checkView, click, consoleUrl, openConsole, submit } from "./support.ts";
+
+test("an administrator sees the plan, removes a node with progress, and cancels that", async () => {
+  const settings = { "admin.listener": "127.0.0.1:0", "balance.enable": "false", "move.bytes.per.second": "1024" };
+  await using cluster = await TestCluster.start({ settings });
+  await createTopic(cluster, "orders", [[3], [3], [3]]);
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
+  for (let count = 0; count < 12; count++) await producer.send({ topic: "orders", partition: count % 3, value: "x".repeat(900_000) });
+  await using page = await openConsole(`${consoleUrl(cluster)}#/nodes`);
+  await page.getByText("The cluster is balanced").waitFor();
+  await click(page, "Unpin orders");
+  await submit(page, "Unpin");
+  await page.getByRole("cell", { name: "Even out replicas" }).first().waitFor();
+  await checkView(page, "nodes");
+
+  await click(page, "Remove node 3");
+  await submit(page, "Remove node");
+  await page.getByRole("table", { name: "Running moves" }).getByRole("progressbar").first().waitFor();
+  await checkView(page, "nodes-leaving");
+  await click(page, "Keep node 3");
+  await submit(page, "Keep node");
+  expect(cluster.node(1).controller.image.leaving.size).toBe(0);
+  await click(page, "Balance now");
+  await cluster.until(({ topics }) => topics.get("orders")!.partitions.filter(({ replicas }) => replicas[0] === 3).length === 1);
+});

@@ -46,7 +46,7 @@ export class Model {
   join(rack: string | null = null): void {
     const id = nodeId(this.state.brokers.size + 1);
     const node = { id, address: { host: `node-${id}`, port: 9093 }, isBroker: true, mayVote: true, directoryId: ZERO_UUID };
-    this.state.replay({ type: "nodeRegistered", node });
+    this.state.replay({ type: "nodeRegistered", node: { ...node, hasMoved: true } });
     this.run({ kind: "registerBroker", broker: { id, rack, endpoints: [] } });
   }
 

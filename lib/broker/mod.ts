@@ -18,6 +18,7 @@ export { NodeRequests } from "./forwarding/node_requests.ts";
 export { OutgoingRequests } from "./forwarding/outgoing.ts";
 export { remoteMarkers } from "./forwarding/remote_markers.ts";
 export { HANDLERS } from "./handlers/mod.ts";
+export { OWN_HANDLERS } from "./imports/mod.ts";
 export { confirmLeadership, leadershipOf } from "./operations/leadership.ts";
 export { leaderOf, ledPartition, type PartitionName } from "./operations/led_partition.ts";
 export { type BrokerLimits, DEFAULT_LIMITS } from "./connections/limits.ts";

@@ -35,6 +35,11 @@ export const COMMANDS: CommandTable = {
     summary: "try out a cluster; show its brokers, quorum, disks, producers and supported APIs",
     load: async () => (await import("./cluster/mod.ts")).clusterGroup,
   },
+  backup: {
+    summary: "copy a running cluster to a directory",
+    load: async () => (await import("./backup/mod.ts")).backupCommand,
+  },
+  restore: { summary: "restore a backup into a cluster", load: async () => (await import("./backup/mod.ts")).restoreCommand },
   secrets: { summary: "create the secrets of a secure cluster", load: async () => (await import("./secrets/mod.ts")).secretsGroup },
   doctor: {
     summary: "list what is wrong with a node or cluster, and how to fix it",

@@ -2,7 +2,7 @@
  * Negotiates API versions. Sends the newest version of the ApiVersions request first, and falls back to an older one if the broker rejects
  * it. Source: KIP-35, KIP-511.
  */
-import { type AnyApi, ApiVersions, decodeResponse, errorCode, Reader, readResponseHeader } from "../protocol/mod.ts";
+import { type AnyApi, ApiVersions, decodeResponse, errorCode, OWN_APIS, Reader, readResponseHeader } from "../protocol/mod.ts";
 import { failureOf } from "./errors.ts";
 
 export interface VersionRange {
@@ -48,6 +48,9 @@ export async function negotiate(
     const reply = decodeResponse(ApiVersions, refused ? 0 : version, correlationId, frame);
     const served = new Map(reply.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, { minVersion, maxVersion }]));
     if (reply.errorCode === 0) {
+      if (reply.supportedFeatures.some(({ name, maxVersion }) => name === OWN_APIS.feature && maxVersion >= OWN_APIS.level)) {
+        for (const { key, minVersion, maxVersion } of OWN_APIS.apis) served.set(key, { minVersion, maxVersion });
+      }
       return { apis: served, features: new Map(reply.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel])) };
     }
     const lower = Math.min(version - 1, commonVersion(ApiVersions, served) ?? 0);

@@ -185,6 +185,7 @@ const identity = [
     "Origins at which browsers reach the console through a reverse proxy, for example https://kafka.example.com",
     own,
   ),
+  text("backup.dir", "", "Directory for the backups that the HTTP API and the console create and restore. Empty turns this off", own),
   flag("admin.read.only", false, "Whether the HTTP API and the console refuse all changes. Kafka clients are not affected", own),
   durationMs(
     "shutdown.delay.ms",

@@ -21,6 +21,7 @@ import {
   type KafkaServerStats,
   Logins,
   NodeRequests,
+  OWN_HANDLERS,
   PendingFailovers,
   Quotas,
   Readiness,
@@ -452,8 +453,9 @@ function createBroker(context: StartContext, { storage, links, controller, repli
   };
   const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
   const history = new History(services);
+  const served = [...HANDLERS, ...OWN_HANDLERS];
   const handlers = guarded(
-    forwarding?.wrap([...HANDLERS, forwardedHttpHandler(history, context.logs ?? null)]) ?? HANDLERS,
+    forwarding?.wrap([...served, forwardedHttpHandler(history, context.logs ?? null)]) ?? served,
     services.authorizer,
   );
   const execute = inProcess(services, handlers);

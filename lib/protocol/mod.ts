@@ -9,6 +9,7 @@ export * from "./group_offsets.ts";
 export * from "./header.ts";
 export * from "./ids.ts";
 export * from "./member_data.ts";
+export * from "./own_apis.ts";
 export * from "./peer_versions.ts";
 export * from "./int64.ts";
 export * from "./messages/mod.ts";

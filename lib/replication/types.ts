@@ -117,6 +117,8 @@ export interface Partition {
    * @param bufferRef reference to the pooled buffer that holds `records`. The log retains it as long as it needs the bytes.
    */
   append(records: Uint8Array, bufferRef: BufferRef, options: AppendOptions): AppendResult;
+  /** Appends batches whose offsets continue the log. The caller must check them with `copyProblem`. */
+  appendImported(records: Uint8Array, bufferRef: BufferRef): AppendResult;
   /** Returns whether the producer has an open transaction with this epoch in this partition. */
   isInTransaction(producerId: number, producerEpoch: number): boolean;
   readonly joins: TransactionJoins;
@@ -162,6 +164,8 @@ export interface Partition {
    * @throws {OffsetOutOfRange} if `offset` is above the high watermark.
    */
   deleteRecords(offset: number, deadline: Deadline): Promise<number>;
+  /** Like `deleteRecords`, whatever the cleanup policy is. `offset` must be at most the high watermark. */
+  advanceLogStart(offset: number, deadline: Deadline): Promise<number>;
   producers(): readonly ActiveProducer[];
 }
 

@@ -133,7 +133,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   // ── entry points ──
   admin: {
     imports: {
-      client: "chooses the partition for a key, and probes advertised addresses",
+      client: "chooses the partition for a key, probes advertised addresses, and runs backups",
       broker: "the services that it shows and controls",
       config: "settings and addresses",
       io: "the HTTP listener",

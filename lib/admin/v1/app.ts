@@ -16,6 +16,7 @@ import { logStatesRoute } from "./log_states.ts";
 import { Missing } from "./missing.ts";
 import { Api } from "./operation.ts";
 import { aclRoutes } from "./routes/acls.ts";
+import { backupRoutes } from "./routes/backups.ts";
 import { callerRoutes, peerSessionRoutes } from "./routes/caller.ts";
 import { balanceRoutes, removalRoutes } from "./routes/balance.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
@@ -63,6 +64,7 @@ const ABOUT = {
     { name: "transactions", description: "Transactions of producers" },
     { name: "configs", description: "Settings of topics and brokers" },
     { name: "security", description: "Users, ACLs and quotas" },
+    { name: "backups", description: "Backups in a directory of the node" },
     { name: "node", description: "The node that receives the request" },
   ],
   // The empty entry stands for nodes that need no login, and for client certificates.
@@ -102,6 +104,7 @@ export function v1App(context: AdminContext): App {
   aclRoutes(api, context.services);
   quotaRoutes(api, context.services);
   nodeRoutes(api, context);
+  backupRoutes(api, context);
 
   const { app } = api;
   for (const [name, scheme] of Object.entries(LOGINS)) app.openAPIRegistry.registerComponent("securitySchemes", name, scheme);

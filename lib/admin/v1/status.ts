@@ -94,8 +94,8 @@ export class Refused extends Error {
   override readonly name = "Refused";
   readonly problem: Problem;
 
-  constructor(error: KafkaErrorName, detail?: string | null, errors?: readonly FieldError[]) {
-    const problem = kafkaProblem(error, detail, errors);
+  constructor(error: KafkaErrorName | Problem, detail?: string | null, errors?: readonly FieldError[]) {
+    const problem = typeof error === "string" ? kafkaProblem(error, detail, errors) : error;
     super(problem.detail);
     this.problem = problem;
   }

@@ -15,6 +15,9 @@ import {
   DeleteTopics,
   ElectLeaders,
   errorName,
+  ExportUsers,
+  ImportRecords,
+  ImportUsers,
   IncrementalAlterConfigs,
   OffsetDelete,
   RemoveRaftVoter,
@@ -134,6 +137,12 @@ const CHANGES: ReadonlyMap<number, Describe<unknown, unknown>> = new Map([
   entry(AlterUserScramCredentials, ({ upsertions }, { results }) => {
     const set = new Set(upsertions.map(({ name }) => name));
     return results.map((row) => line(`user:${row.user}`, row, { credentials: set.has(row.user) ? "set" : "deleted" }));
+  }),
+  entry(ExportUsers, (_request, response) => [line("cluster", response)]),
+  entry(ImportUsers, ({ credentials }, response) => credentials.map(({ user }) => line(`user:${user}`, response, { credentials: "set" }))),
+  // An import has many requests for each partition. The last one has no records.
+  entry(ImportRecords, ({ topic, partition, offset, records, logStartOffset }, response) => {
+    return records.length === 0 ? [line(`topic:${topic}`, response, { partition, logStartOffset, logEndOffset: offset })] : [];
   }),
   entry(AlterClientQuotas, (request, { entries }) => {
     const changes = new Map(request.entries.map(({ entity, ops }) => [JSON.stringify(entity), ops]));

@@ -16,6 +16,7 @@ import {
   EndTxn,
   Fetch,
   Heartbeat,
+  ImportRecords,
   InitProducerId,
   JoinGroup,
   LeaveGroup,
@@ -107,6 +108,10 @@ const SPLITS: readonly (readonly [AnyApi, Split])[] = [
   }],
   [ListTransactions, everywhere("transactionStates")],
   [WriteTxnMarkers, byMarker()],
+  [ImportRecords, {
+    split: (request, leaders) => new Map([[leaders.ofTopic(keyOf(request))(request.partition), request]]),
+    merge: (responses) => responses[0],
+  }],
 ];
 
 /** Returns the rules for routing an API's requests to other nodes, or null if the API never needs forwarding. */

@@ -36,13 +36,18 @@ export async function deleteRecords(
   });
 }
 
+type Isolation = "read_uncommitted" | "read_committed";
 type OffsetLookup = TopicPartition & { readonly position: Position };
 
 /**
  * Looks up the offset of each position, such as the log end or a timestamp. A ListOffsets request can name a partition only once, so
  * several lookups in the same partition go into separate requests.
  */
-export async function listOffsets(admin: AdminContext, at: readonly OffsetLookup[]): Promise<readonly PartitionOutcome<number | null>[]> {
+export async function listOffsets(
+  admin: AdminContext,
+  at: readonly OffsetLookup[],
+  isolation: Isolation = "read_uncommitted",
+): Promise<readonly PartitionOutcome<number | null>[]> {
   const seen = new Map<string, number>();
   const requests: OffsetLookup[][] = [];
   const indexes = at.map((item) => {
@@ -50,11 +55,15 @@ export async function listOffsets(admin: AdminContext, at: readonly OffsetLookup
     seen.set(partitionKey(item), request + 1);
     return { request, at: (requests[request] ??= []).push(item) - 1 };
   });
-  const outcomes = await Promise.all(requests.map((items) => listOnce(admin, items)));
+  const outcomes = await Promise.all(requests.map((items) => listOnce(admin, items, isolation)));
   return indexes.map(({ request, at }) => outcomes[request]![at]!);
 }
 
-async function listOnce(admin: AdminContext, at: readonly OffsetLookup[]): Promise<readonly PartitionOutcome<number | null>[]> {
+async function listOnce(
+  admin: AdminContext,
+  at: readonly OffsetLookup[],
+  isolation: Isolation,
+): Promise<readonly PartitionOutcome<number | null>[]> {
   const { cluster } = admin;
   const deadline = admin.deadline("list offsets");
   const action = "find an offset of";
@@ -67,6 +76,7 @@ async function listOnce(admin: AdminContext, at: readonly OffsetLookup[]): Promi
     if (lookups.length === 0) return outcomes;
     const { topics } = await cluster.call(node, ListOffsets, {
       replicaId: -1,
+      isolationLevel: isolation === "read_committed" ? 1 : 0,
       topics: byTopic(lookups).map(([name, rows]) => ({
         name,
         partitions: rows.map(({ partition, position }) => ({ partitionIndex: partition, timestamp: timestampOf(position) })),

@@ -3,6 +3,7 @@ export * from "./batch.ts";
 export * from "./build.ts";
 export { compress, decompress, decompressAsync, requireCompression } from "./compression/mod.ts";
 export * from "./control.ts";
+export * from "./copies.ts";
 export { AbortedTransactions } from "./aborted_transactions.ts";
 export { crc32c, slowChecksums } from "./crc32c.ts";
 export { CompressionUnavailable, CorruptRecords, DecompressionLimitExceeded } from "./errors.ts";

@@ -5,7 +5,7 @@
 import type { TopicConfig } from "../../config/mod.ts";
 import { type BufferRef, type Deadline, invariant, type Io, unpooled } from "../../io/mod.ts";
 import type { Int64, KafkaErrorName, NodeId, Uuid } from "../../protocol/mod.ts";
-import { BATCH_HEADER_BYTES, encodeEndTransactionMarker, validateProduceBatch } from "../../protocol/records/mod.ts";
+import { baseOffsetOf, BATCH_HEADER_BYTES, encodeEndTransactionMarker, validateProduceBatch } from "../../protocol/records/mod.ts";
 import { isMoving, type PartitionImage } from "../../state/mod.ts";
 import type { ActiveProducer, EpochEnd, LogRead, PartitionLog, TimestampOffset, TransactionMarker } from "../../storage/types.ts";
 import { Acknowledgements } from "./acknowledgements.ts";
@@ -202,6 +202,13 @@ export class LocalPartition implements Partition {
     return this.#write(batch, batch === records ? bufferRef : unpooled, nowMs, options.internal, checked.logAppendTimeMs);
   }
 
+  appendImported(records: Uint8Array, bufferRef: BufferRef): AppendResult {
+    const refusal = this.#state.refusalOf(-1);
+    if (refusal !== null) return refused(this, refusal.error, refusal.why);
+    invariant(baseOffsetOf(records) === this.logEndOffset, "imported records keep their offsets");
+    return this.#write(records, bufferRef, this.#io.clock.wall(), false, -1);
+  }
+
   isInTransaction(producerId: number, producerEpoch: number): boolean {
     return this.#log.isInTransaction(producerId, producerEpoch);
   }
@@ -299,7 +306,10 @@ export class LocalPartition implements Partition {
   }
 
   async deleteRecords(offset: number, deadline: Deadline): Promise<number> {
-    const target = deletionTarget(this, this.#settings.log, offset);
+    return await this.advanceLogStart(deletionTarget(this, this.#settings.log, offset), deadline);
+  }
+
+  async advanceLogStart(target: number, deadline: Deadline): Promise<number> {
     if (target > this.#log.logStartOffset) {
       await this.#log.advanceLogStart(target, deadline);
       this.#watchers.notify();

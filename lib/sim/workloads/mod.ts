@@ -5,6 +5,7 @@ import { elections } from "./elections.ts";
 import { firstBatches } from "./first_batches.ts";
 import { consumerGroups, groups } from "./groups.ts";
 import { httpCluster } from "./http_cluster.ts";
+import { imports } from "./imports.ts";
 import { log } from "./log.ts";
 import { minInSync } from "./min_in_sync.ts";
 import { pipeline } from "./pipeline.ts";
@@ -35,6 +36,7 @@ const OTHERS: readonly Workload[] = [
   replicaReads,
   httpCluster,
   access,
+  imports,
 ];
 
 /** Returns a workload by name. @throws {RangeError} if it does not exist. */

@@ -1,0 +1,188 @@
+/**
+ * The files of a backup directory. `backup-<number>.json` is the manifest of a backup, and `records/` has the batches. A manifest is written
+ * after all its files are durable, so a backup exists completely or not at all.
+ */
+import { type Deadline, type DiskFile, type Io, IoFailed } from "../../io/mod.ts";
+import { BATCH_HEADER_BYTES, batchSize, type ConvertedBatches, crc32c, forEachBatch } from "../../protocol/mod.ts";
+import { BackupFailed, filesOf, type Manifest, type RecordFile } from "./types.ts";
+
+const FORMAT = 1;
+const DISK_MS = 120_000;
+/** A file ends after this size. A later backup drops the files whose records the cluster has deleted. */
+const FILE_BYTES = 64 * 1024 * 1024;
+const READ_BYTES = 2 * 1024 * 1024;
+const MANIFEST = /^backup-([1-9]\d{0,8})\.json$/;
+const RECORD_FILE = /^\d+-\d+\.log$/;
+const TEMPORARY = "manifest.tmp";
+const OTHER_ENTRIES = ["lock", "records", TEMPORARY, "lost+found"];
+
+export class BackupDirectory {
+  readonly path: string;
+  readonly #io: Io;
+  #fileCount = 0;
+
+  constructor(io: Io, path: string) {
+    this.#io = io;
+    this.path = path;
+  }
+
+  get #deadline(): Deadline {
+    return this.#io.deadlines.in("backup", DISK_MS);
+  }
+
+  /** Creates the directory, and locks it against other backups. @throws {BackupFailed} if it has other content. */
+  async lock(): Promise<{ release(): void }> {
+    const { disk } = this.#io;
+    const foreign = (await this.#list("")).find((name) => !MANIFEST.test(name) && !OTHER_ENTRIES.includes(name));
+    if (foreign !== undefined) throw new BackupFailed(`Cannot back up to "${this.path}": it contains "${foreign}". Use a new directory`);
+    await disk.makeDirectory(`${this.path}/records`, this.#deadline);
+    return await disk.lock(`${this.path}/lock`, this.#deadline).catch((error: unknown) => {
+      if (!(error instanceof IoFailed) || error.code !== "EWOULDBLOCK") throw error;
+      throw new BackupFailed(`Cannot back up to "${this.path}": another backup is writing to it. Wait until it has ended`);
+    });
+  }
+
+  /** Returns the numbers of the complete backups, the latest first. */
+  async numbers(): Promise<readonly number[]> {
+    return (await this.#list("")).flatMap((name) => MANIFEST.exec(name)?.[1] ?? []).map(Number).sort((a, b) => b - a);
+  }
+
+  /** Reads a manifest. @param wanted null for the latest. @throws {BackupFailed} if it is missing or damaged. */
+  async manifest(wanted: number | null): Promise<Manifest> {
+    const numbers = await this.numbers();
+    const number = wanted ?? numbers[0];
+    if (number === undefined) throw new BackupFailed(`"${this.path}" has no complete backup: check the path, or run the backup again`);
+    if (!numbers.includes(number)) {
+      throw new BackupFailed(`"${this.path}" has no backup ${number}. It has: ${numbers.join(", ") || "none"}`);
+    }
+    const path = `${this.path}/backup-${number}.json`;
+    const text = await this.#withFile(path, "read", async (file) => {
+      return new TextDecoder().decode(await this.#read(file, 0, await file.size(this.#deadline)));
+    });
+    const { format, crc, backup } = parsed(text);
+    if (format !== undefined && format > FORMAT) throw new BackupFailed(`"${path}" has format ${format}: use a newer version of Barnabas`);
+    // The names become paths, so they must not come from the file unchecked.
+    if (backup?.number === number && crc === crcOf(backup) && filesOf(backup.topics).every(({ name }) => RECORD_FILE.test(name))) {
+      return backup;
+    }
+    throw new BackupFailed(`"${path}" is damaged. Remove this file to use the backup before it, or use another directory`);
+  }
+
+  /** Completes a backup. Its files must be synced. */
+  async commit(backup: Manifest): Promise<void> {
+    const { disk } = this.#io;
+    await disk.syncDirectory(`${this.path}/records`, this.#deadline);
+    await this.#withFile(`${this.path}/${TEMPORARY}`, "create", async (file) => {
+      await file.truncate(0, this.#deadline);
+      await file.write([new TextEncoder().encode(JSON.stringify({ format: FORMAT, crc: crcOf(backup), backup }))], 0, this.#deadline);
+      await file.sync(this.#deadline);
+    });
+    await disk.rename(`${this.path}/${TEMPORARY}`, `${this.path}/backup-${backup.number}.json`, this.#deadline);
+    await disk.syncDirectory(this.path, this.#deadline);
+  }
+
+  /** Removes all but the latest `keep` backups, and the files that none of these uses. */
+  async prune(keep: number): Promise<void> {
+    const { disk } = this.#io;
+    const numbers = await this.numbers();
+    const used = new Set<string>();
+    for (const number of numbers.slice(0, keep)) for (const { name } of filesOf((await this.manifest(number)).topics)) used.add(name);
+    for (const number of numbers.slice(keep)) await disk.removeFile(`${this.path}/backup-${number}.json`, this.#deadline);
+    await disk.syncDirectory(this.path, this.#deadline);
+    for (const name of await this.#list("/records")) {
+      if (RECORD_FILE.test(name) && !used.has(name)) await disk.removeFile(this.#pathOf(name), this.#deadline);
+    }
+  }
+
+  /** Returns whether the file exists with the right size. Does not read it. */
+  has({ name, bytes }: RecordFile): Promise<boolean> {
+    return orIfMissing(this.#withFile(this.#pathOf(name), "read", async (file) => await file.size(this.#deadline) === bytes), false);
+  }
+
+  /** Writes `first` and the following parts to a new file until it is full, and syncs it. @param next returns null at the end. */
+  write(number: number, baseOffset: number, first: ConvertedBatches, next: () => Promise<ConvertedBatches | null>): Promise<RecordFile> {
+    const name = `${number}-${++this.#fileCount}.log`;
+    return this.#withFile(this.#pathOf(name), "exclusive", async (file) => {
+      const written = { name, baseOffset, endOffset: baseOffset, recordCount: 0, bytes: 0, crc: 0 };
+      for (let part: ConvertedBatches | null = first; part !== null; part = written.bytes < FILE_BYTES ? await next() : null) {
+        await file.write(part.chunks, written.bytes, this.#deadline);
+        for (const chunk of part.chunks) {
+          written.crc = crc32c(chunk, 0, chunk.length, written.crc);
+          written.bytes += chunk.length;
+        }
+        written.endOffset = part.endOffset;
+        written.recordCount += part.recordCount;
+      }
+      await file.sync(this.#deadline);
+      return written;
+    });
+  }
+
+  /** Yields the content of a file in chunks of whole batches. @throws {BackupFailed} if it is damaged, possibly after the last chunk. */
+  async *read(stored: RecordFile): AsyncIterable<Uint8Array> {
+    const path = this.#pathOf(stored.name);
+    const damaged = (why: string) => new BackupFailed(`The backup is damaged: "${path}" ${why}. Take a full backup, or use another one`);
+    if (!await this.has(stored)) throw damaged(`is missing or does not have ${stored.bytes} bytes`);
+    const file = await this.#io.disk.open(path, { mode: "read" }, this.#deadline);
+    try {
+      let crc = 0;
+      for (let position = 0; position < stored.bytes;) {
+        const left = stored.bytes - position;
+        let bytes = await this.#read(file, position, Math.min(left, READ_BYTES));
+        const firstSize = bytes.length < BATCH_HEADER_BYTES ? 0 : batchSize(bytes);
+        if (firstSize > bytes.length && firstSize <= left) bytes = await this.#read(file, position, firstSize);
+        const size = forEachBatch(bytes, () => {});
+        if (size === 0) throw damaged(`has no batch at byte ${position}`);
+        crc = crc32c(bytes, 0, size, crc);
+        position += size;
+        yield bytes.subarray(0, size);
+      }
+      if (crc !== stored.crc) throw damaged("has a wrong checksum");
+    } finally {
+      await file.close(this.#deadline);
+    }
+  }
+
+  #pathOf(name: string): string {
+    return `${this.path}/records/${name}`;
+  }
+
+  async #list(folder: string): Promise<readonly string[]> {
+    return (await orIfMissing(this.#io.disk.list(this.path + folder, this.#deadline), [])).map(({ name }) => name);
+  }
+
+  /** Returns fewer bytes only at the end of the file. */
+  async #read(file: DiskFile, position: number, length: number): Promise<Uint8Array> {
+    const bytes = new Uint8Array(length);
+    let at = 0;
+    for (let count = 1; at < length && count > 0; at += count) count = await file.read(bytes.subarray(at), position + at, this.#deadline);
+    return bytes.subarray(0, at);
+  }
+
+  async #withFile<T>(path: string, mode: "read" | "create" | "exclusive", use: (file: DiskFile) => Promise<T>): Promise<T> {
+    const file = await this.#io.disk.open(path, { mode }, this.#deadline);
+    try {
+      return await use(file);
+    } finally {
+      await file.close(this.#deadline);
+    }
+  }
+}
+
+const crcOf = (backup: Manifest): number => crc32c(new TextEncoder().encode(JSON.stringify(backup)));
+
+function parsed(text: string): { readonly format?: number; readonly crc?: number; readonly backup?: Manifest } {
+  try {
+    return JSON.parse(text) ?? {};
+  } catch (error) {
+    if (error instanceof SyntaxError) return {};
+    throw error;
+  }
+}
+
+function orIfMissing<T>(work: Promise<T>, otherwise: T): Promise<T> {
+  return work.catch((error: unknown) => {
+    if (error instanceof IoFailed && error.code === "ENOENT") return otherwise;
+    throw error;
+  });
+}

@@ -1,0 +1,47 @@
+/**
+ * APIs for clients that Kafka does not have (decision 61). ApiVersions does not list them, because some tools fail on unknown keys. A broker
+ * serves them if it supports level 2 of the feature `barnabas.version`.
+ */
+import { api, array, int16, int32, int64, int8, message, nullable, optional, records, string } from "./schema/mod.ts";
+
+const version = { versions: [0, 0], flexible: 0 } as const;
+const outcome = { throttleTimeMs: optional(int32, 0), errorCode: int16, errorMessage: nullable(string) };
+const credentials = array({ user: string, mechanism: int8, salt: string, iterations: int32, storedKey: string, serverKey: string });
+
+/** Appends a part of a copy (`records/copies.ts`) to a partition, if its log ends at `offset`. */
+export const ImportRecords = api(
+  "ImportRecords",
+  message({
+    name: "ImportRecordsRequest",
+    apiKey: 2000,
+    ...version,
+    fields: {
+      topic: string,
+      partition: int32,
+      offset: int64,
+      /** May be empty. */
+      records,
+      /** Records below this offset are deleted after the append. */
+      logStartOffset: int64,
+      timeoutMs: int32,
+    },
+  }),
+  message({ name: "ImportRecordsResponse", apiKey: 2000, ...version, fields: outcome }),
+);
+
+/** Returns the stored SCRAM keys of all users. */
+export const ExportUsers = api(
+  "ExportUsers",
+  message({ name: "ExportUsersRequest", apiKey: 2001, ...version, fields: {} }),
+  message({ name: "ExportUsersResponse", apiKey: 2001, ...version, fields: { ...outcome, credentials } }),
+);
+
+/** Stores SCRAM keys that `ExportUsers` has returned. */
+export const ImportUsers = api(
+  "ImportUsers",
+  message({ name: "ImportUsersRequest", apiKey: 2002, ...version, fields: { credentials } }),
+  message({ name: "ImportUsersResponse", apiKey: 2002, ...version, fields: outcome }),
+);
+
+/** The own APIs, and the feature that announces them. */
+export const OWN_APIS = { feature: "barnabas.version", level: 2, apis: [ImportRecords, ExportUsers, ImportUsers] } as const;

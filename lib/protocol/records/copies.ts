@@ -1,0 +1,128 @@
+/**
+ * Copies of a partition that keep their offsets in another cluster (decision 61). A copy is a sequence of record batches without gaps
+ * between them. Its batches have no producer id and belong to no transaction. A control batch, which consumers skip, stands for each range
+ * of offsets without visible records.
+ */
+import type { AbortedTransactions } from "./aborted_transactions.ts";
+import {
+  attributesOf,
+  type BatchHeader,
+  batchSize,
+  compressionOf,
+  forEachBatch,
+  hasValidCrc,
+  isControl,
+  isTransactional,
+  patchCrc,
+  readBatchHeader,
+  wholeBatchAt,
+  writeInt16,
+} from "./batch.ts";
+import { decodeBatch, encodeBatch } from "./build.ts";
+import { CorruptRecords } from "./errors.ts";
+
+/** Maximum number of offsets in one append. A segment stores its offsets relative to the first one, in 31 bits. */
+export const COPY_OFFSETS_MAX = 2 ** 31 - 1;
+
+/** Key and value of a commit marker. Without a producer id, the marker ends no transaction. */
+const GAP_RECORD = { key: Uint8Array.of(0, 0, 0, 1), value: new Uint8Array(6), timestamp: -1 };
+const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024;
+
+/** Yields the batches that stand for the offsets from `from` to `end`. They are not empty, because some clients never pass an empty batch. */
+export function* gapBatches(from: number, end: number): Iterable<Uint8Array> {
+  for (let baseOffset = from; baseOffset < end; baseOffset += COPY_OFFSETS_MAX) {
+    const offsetDelta = Math.min(end - baseOffset, COPY_OFFSETS_MAX) - 1;
+    yield encodeBatch({ baseOffset, control: true, records: [{ ...GAP_RECORD, offsetDelta }] });
+  }
+}
+
+export interface ConvertedBatches {
+  readonly chunks: readonly Uint8Array[];
+  /** Offset after the last converted batch. */
+  readonly endOffset: number;
+  readonly recordCount: number;
+  /** Leader epoch of the last converted batch. -1 if there is none. */
+  readonly leaderEpoch: number;
+  /** Whether compaction has removed records among these offsets. */
+  readonly isCompacted: boolean;
+}
+
+/**
+ * Converts the batches of a `read_committed` fetch response to the next part of a copy. Changes `bytes`.
+ * @param from end of the copy so far. The first batch must not begin before it.
+ * @param end batches from this offset on are left out.
+ * @throws {CorruptRecords} if a checksum is wrong, or offsets overlap.
+ */
+export function convertToCopy(bytes: Uint8Array, from: number, end: number, aborted: AbortedTransactions): ConvertedBatches {
+  const chunks: Uint8Array[] = [];
+  let [copiedTo, endOffset, recordCount, leaderEpoch, isCompacted] = [from, from, 0, -1, false];
+  /** The adjacent batches that become the next chunk. */
+  let [runStart, runEnd] = [0, 0];
+  const endRun = (at: number, offset: number): void => {
+    if (runEnd > runStart) chunks.push(bytes.subarray(runStart, runEnd));
+    for (const gap of gapBatches(copiedTo, offset)) chunks.push(gap);
+    runStart = runEnd = at;
+  };
+  for (let at = 0, size; endOffset < end && (size = wholeBatchAt(bytes, at)) > 0; at += size) {
+    const header = readBatchHeader(bytes, at);
+    const { baseOffset, lastOffsetDelta } = header;
+    if (!hasValidCrc(bytes, at) || baseOffset < endOffset) throw new CorruptRecords(`the batch at offset ${baseOffset} is damaged`);
+    isCompacted ||= baseOffset > endOffset || !isControl(header) && header.recordCount <= lastOffsetDelta;
+    [endOffset, leaderEpoch] = [baseOffset + lastOffsetDelta + 1, header.partitionLeaderEpoch];
+    if (!aborted.isVisible(bytes, at) || header.recordCount === 0) continue;
+    if (at > runEnd || baseOffset > copiedTo) endRun(at, baseOffset);
+    if (header.producerId >= 0) removeProducer(bytes, at, header);
+    [runEnd, copiedTo] = [at + size, endOffset];
+    recordCount += header.recordCount;
+  }
+  endRun(0, endOffset);
+  return { chunks, endOffset, recordCount, leaderEpoch, isCompacted };
+}
+
+function removeProducer(bytes: Uint8Array, at: number, { attributes }: BatchHeader): void {
+  writeInt16(bytes, at + 21, attributes & ~attributesOf({ transactional: true }));
+  // The producer's id, epoch and sequence all become -1.
+  bytes.fill(0xff, at + 43, at + 57);
+  patchCrc(bytes, at);
+}
+
+/** Returns why `bytes` are not a part of a copy that begins at `offset` and fits one append. Returns null if they are. */
+export function copyProblem(bytes: Uint8Array, offset: number): string | null {
+  let problem: string | null = null;
+  let next = offset;
+  const read = forEachBatch(bytes, (at) => {
+    const header = readBatchHeader(bytes, at);
+    const why = header.baseOffset === next ? batchProblem(bytes, at, header) : `has offset ${header.baseOffset}`;
+    if (why !== null) problem ??= `the batch for offset ${next} ${why}`;
+    next += header.lastOffsetDelta + 1;
+  });
+  if (read < bytes.length) problem ??= `the bytes from position ${read} on are not a whole batch`;
+  return problem ?? (next - offset > COPY_OFFSETS_MAX ? `the batches have more than ${COPY_OFFSETS_MAX} offsets` : null);
+}
+
+function batchProblem(bytes: Uint8Array, at: number, header: BatchHeader): string | null {
+  const { recordCount, lastOffsetDelta, baseOffset } = header;
+  if (!hasValidCrc(bytes, at)) return "has a wrong checksum";
+  if (header.producerId !== -1 || isTransactional(header)) return "belongs to a producer";
+  if (compressionOf(header) === null) return "has an unknown compression type";
+  if (recordCount < 1 || recordCount > lastOffsetDelta + 1) return `has ${recordCount} records for ${lastOffsetDelta + 1} offsets`;
+  if (!isControl(header)) return null;
+  const [gap] = gapBatches(baseOffset, baseOffset + lastOffsetDelta + 1);
+  const isGap = header.crc === readBatchHeader(gap!).crc && batchSize(bytes, at) === gap!.length;
+  return isGap ? null : "is a control batch that does not stand for a gap";
+}
+
+/** Returns whether the batch `stored` is the batch `original`, or what compaction has left of it. */
+export function isRemainderOf(stored: Uint8Array, original: Uint8Array): boolean {
+  const [left, right] = [readBatchHeader(stored), readBatchHeader(original)];
+  if (left.baseOffset !== right.baseOffset || left.lastOffsetDelta !== right.lastOffsetDelta || left.producerId !== -1) return false;
+  if (left.crc === right.crc) return true;
+  const records = new Map(decodeBatch(original, 0, DECOMPRESSED_BYTES_MAX).map((record) => [record.offset, record]));
+  return decodeBatch(stored, 0, DECOMPRESSED_BYTES_MAX).every(({ offset, timestamp, key, value }) => {
+    const record = records.get(offset);
+    return record?.timestamp === timestamp && areEqual(record.key, key) && areEqual(record.value, value);
+  });
+}
+
+const areEqual = (left: Uint8Array | null, right: Uint8Array | null): boolean =>
+  left === null || right === null ? left === right : left.length === right.length && left.every((byte, at) => byte === right[at]);

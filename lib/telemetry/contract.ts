@@ -239,6 +239,7 @@ export const METRICS = {
     '`barnabas_brokers{state="fenced"} > 0` for 5 minutes',
   ),
   metadataIndex: gauge("metadata_index", "entries", "Raft index of the last applied entry"),
+  versionLevel: gauge("version_level", "levels", "Version level of the cluster. It rises at the end of an upgrade"),
   raftTerm: gauge("raft_term", "terms", "Raft term", [], "`changes(barnabas_raft_term[10m]) > 3`: repeated elections"),
   raftLeader: gauge("raft_leader", "0 or 1", "Whether this broker is the Raft leader"),
   raftLag: gauge(

@@ -112,8 +112,13 @@ function* missingNodes(cluster: Cluster): Iterable<Finding> {
       severity: "warning",
       nodes: [id],
       problem: `Node ${id} runs version ${version}, and node ${nodeId} version ${VERSION}`,
-      impact: `Different versions have not been tested together, and this diagnosis does not cover node ${id}`,
-      fixes: [fix("Restart all nodes with the newer version")],
+      impact: `The features of the newer version stay off, and this diagnosis does not cover node ${id}`,
+      fixes: [
+        fix(
+          "Upgrade the remaining nodes, one at a time. Before each restart, wait until the node may stop",
+          "barnabas cluster may-stop --wait 10m",
+        ),
+      ],
     };
   }
 }

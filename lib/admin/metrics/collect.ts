@@ -106,6 +106,7 @@ function metadata(scrape: Scrape, { services: { controller, nodeId } }: AdminCon
   scrape.set(M.partitions, image.partitionCount, {});
   scrape.set(M.partitionsLeaderless, leaderless, {});
   scrape.set(M.metadataIndex, image.index, {});
+  scrape.set(M.versionLevel, controller.versions.status().level, {});
   scrape.set(M.raftTerm, term, {});
   scrape.set(M.raftLeader, leader === nodeId ? 1 : 0, {});
   const { stats } = controller;

@@ -35,7 +35,7 @@ metadata:
   labels: { app.kubernetes.io/name: barnabas }
 spec:
   serviceName: barnabas
-  # The number of brokers in BARNABAS_CONTROLLER_QUORUM_VOTERS. It cannot be changed later.
+  # At least 3. Further pods join by themselves. Before you lower it, run "barnabas cluster remove" for the last pods.
   replicas: 3
   # The brokers wait for each other.
   podManagementPolicy: Parallel
@@ -80,8 +80,12 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             - name: BARNABAS_NODE_ID
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" } }
+            # The first three pods start the cluster. Never change this list.
             - name: BARNABAS_CONTROLLER_QUORUM_VOTERS
               value: 0@barnabas-0.barnabas.$(POD_NAMESPACE).svc:9192,1@barnabas-1.barnabas.$(POD_NAMESPACE).svc:9192,2@barnabas-2.barnabas.$(POD_NAMESPACE).svc:9192
+            # Further pods join through this pod, or through those above.
+            - name: BARNABAS_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS
+              value: barnabas-0.barnabas.$(POD_NAMESPACE).svc:9192
             # The name of the pod may not be known yet when it starts.
             - name: BARNABAS_PEER_LISTENER
               value: 0.0.0.0:9192

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { SECRET_FILES } from "../../lib/config/mod.ts";
 import { Broker } from "../../mod.ts";
+import { runWith } from "../cli/fake.ts";
 
 /** Each test starts processes, which can be slow on a busy machine. */
 setDefaultTimeout(60_000);
@@ -122,6 +123,7 @@ interface Container {
     readonly valueFrom?: { readonly fieldRef: { readonly fieldPath: string } };
   }[];
   readonly ports: readonly { readonly name: string; readonly containerPort: number }[];
+  readonly lifecycle: { readonly preStop: { readonly exec: { readonly command: readonly string[] } } };
   readonly livenessProbe: Probe;
   readonly readinessProbe: Probe;
   readonly securityContext: unknown;
@@ -175,6 +177,10 @@ describe.each(["deploy/kubernetes.yaml", "deploy/kubernetes.cluster.yaml"])("%s"
     expect(checked).toMatchObject({ error: "", code: 0 });
     expect(checked.out.includes("ADMIN:SASL_SSL")).toBe(isSecure);
     for (const word of ["Ignored", "Notes", "Warnings"]) expect(checked.out).not.toContain(word);
+    if (isSecure) {
+      const fourth = { ...env, BARNABAS_SECRETS_DIR: "secrets", BARNABAS_NODE_ID: "3" };
+      expect(await entry(["--check"], fourth)).toMatchObject({ error: "", code: 0 });
+    }
     const voters = env["BARNABAS_CONTROLLER_QUORUM_VOTERS"]?.split(",") ?? ["0"];
     expect(voters).toHaveLength(set.spec.replicas);
     const port = (name: string) => container.ports.find((one) => one.name === name)?.containerPort;
@@ -183,7 +189,7 @@ describe.each(["deploy/kubernetes.yaml", "deploy/kubernetes.cluster.yaml"])("%s"
     expect(service.spec.ports.map(({ targetPort }) => port(targetPort))).not.toContain(undefined);
   });
 
-  test("probes existing HTTP routes", async () => {
+  test("probes existing HTTP routes, and runs an existing command before a stop", async () => {
     const { container } = await parsed();
     await using broker = await Broker.start({ storage: "memory", admin: "127.0.0.1:0" });
     for (const { httpGet } of [container.livenessProbe, container.readinessProbe]) {
@@ -191,6 +197,9 @@ describe.each(["deploy/kubernetes.yaml", "deploy/kubernetes.cluster.yaml"])("%s"
       expect((await fetch(`http://${host}:${port}${httpGet.path}`, { headers: { "user-agent": "kube-probe/1.31" } })).status).toBe(200);
       expect([httpGet.port, httpGet.scheme]).toEqual(["admin", isSecure ? "HTTPS" : undefined]);
     }
+    if (!isSecure) return;
+    const env = { BARNABAS_ADMIN_URL: `127.0.0.1:${broker.adminAddress!.port}` };
+    expect(await runWith({ isReal: true, env }, ...container.lifecycle.preStop.exec.command.slice(1))).toMatchObject({ code: 0 });
   });
 
   test("restricts the container's permissions", async () => {

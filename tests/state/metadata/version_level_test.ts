@@ -1,10 +1,12 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { nodeId } from "../../../lib/protocol/mod.ts";
+import { nodeId, ZERO_UUID } from "../../../lib/protocol/mod.ts";
 import { checkDecision } from "../../../lib/state/metadata/invariants.ts";
 import {
   decodeRecords,
   encodeRecords,
+  encodeSnapshot,
+  levelOfRecord,
   type MetadataRecord,
   MetadataState,
   VERSION_FEATURE,
@@ -31,4 +33,11 @@ test('each tagged field of a record has a version level. See "Change a format" i
   const source = readFileSync(new URL("../../../lib/state/metadata/schemas.ts", import.meta.url), "utf8");
   const fieldsByLevel = [["elr", "uncleanEpoch", "neverInSync", "directoryId"], ["adding", "removing"]];
   expect(Array.from(source.matchAll(/(\w+): tagged\(/g), ([, name]) => name).sort()).toEqual(fieldsByLevel.flat().sort());
+});
+
+test("encodeSnapshot() adds no record above the version level", () => {
+  const state = new MetadataState();
+  const broker = { id: nodeId(1), rack: null, endpoints: [], brokerEpoch: 1, directoryId: ZERO_UUID, fenced: false };
+  state.replay({ type: "brokerRegistered", broker });
+  expect(decodeRecords(encodeSnapshot(state)).map(levelOfRecord)).toEqual([1]);
 });

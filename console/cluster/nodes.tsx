@@ -23,6 +23,7 @@ import {
 } from "../ui/mod.ts";
 import { Pinned, Plan, REFRESH_MS, RunningMoves } from "./plan.tsx";
 import type { Balance, NodeLoad } from "./types.ts";
+import { Versions } from "./versions.tsx";
 
 export function Nodes() {
   // Each request starts only the next moves, so they are repeated until the plan is done.
@@ -51,6 +52,7 @@ export function Nodes() {
           </>
         )}
       </Await>
+      <Versions />
     </Page>
   );
 }

@@ -15,8 +15,7 @@ import {
   Table,
   useData,
 } from "../ui/mod.ts";
-
-const REFRESH_MS = 5_000;
+import { REFRESH_MS } from "./plan.tsx";
 
 interface NodeVersion {
   readonly id: number;
@@ -41,8 +40,8 @@ const COLUMNS: readonly Column<NodeVersion>[] = [
     isNumeric: true,
     width: 150,
     cell: ({ id }) => (
-      <DialogButton kind="quiet" label={`May node ${id} stop?`} dialog={(close) => <StopCheck id={id} onClose={close} />}>
-        May it stop?
+      <DialogButton kind="quiet" label={`Stop check for node ${id}`} dialog={(close) => <StopCheck id={id} onClose={close} />}>
+        Stop check
       </DialogButton>
     ),
   },
@@ -87,7 +86,7 @@ function Raise({ level, onClose }: { readonly level: number; readonly onClose: (
 
 function StopCheck({ id, onClose }: { readonly id: number; readonly onClose: () => void }) {
   type Answer = { readonly obstacles: readonly { readonly message: string }[] };
-  const loaded = useData((signal) => api<Answer>("GET", ["stop-check"], { query: { node: id }, signal }), [id], 1_000);
+  const loaded = useData((signal) => api<Answer>("GET", ["stop-check"], { query: { node: id }, signal }), [id], REFRESH_MS);
   return (
     <Dialog title={`May node ${id} stop?`} onClose={onClose}>
       <div class="stack">

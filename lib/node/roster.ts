@@ -27,6 +27,8 @@ import { SettingsRefused } from "./start_attempt.ts";
 const LOOKUP_MS = 3_000;
 const STEP_MS = 10_000;
 const RETRY_MS = 1_000;
+/** Time for which a removed node keeps running, so that clients can learn of its removal from it. */
+const EXIT_MS = 2_000;
 
 const log = logOf("node");
 
@@ -67,6 +69,7 @@ export class Roster {
   #storing: Promise<void> | null = null;
   #isRegistering = false;
   #timer: Timer | null = null;
+  #exit: Timer | null = null;
 
   constructor(options: RosterOptions) {
     this.#options = options;
@@ -105,12 +108,13 @@ export class Roster {
     const { io, seat, onRefused } = this.#options;
     const why = `node ${seat.nodeId} was removed from the cluster. Its data directory is no longer needed. ` +
       'To add this machine again, start it with an empty directory and "--join"';
-    if (this.#phase === "running") io.fatal(0, why);
+    if (this.#phase === "running") this.#exit ??= io.timers.after(EXIT_MS, () => io.fatal(0, why));
     else if (this.#phase !== "closed") onRefused(new SettingsRefused(`Cannot start: ${why}`));
   }
 
   async close(): Promise<void> {
     this.#phase = "closed";
+    this.#exit?.cancel();
     this.#timer?.cancel();
     await this.#storing;
   }

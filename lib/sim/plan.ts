@@ -104,6 +104,9 @@ export type DamageFault = NodeFault & { readonly kind: "damage" };
 /** A machine starts for the first time, and its node joins the cluster. Earlier faults of this node have no effect. */
 export type JoinFault = NodeFault & { readonly kind: "join" };
 
+/** An administrator starts or cancels the removal of the node with this id. */
+export type RemovalFault = NodeFault & { readonly kind: "remove" | "keep" };
+
 /** Network faults. `from` and `to` are machine names rather than node ids, so that they can also refer to clients. */
 export type NetFault =
   /** All connections of the node are reset. */
@@ -122,7 +125,16 @@ export type NetFault =
  */
 export type LeaderFault = Timed & Lasting & { readonly kind: "leaderCut"; readonly messages: number };
 
-export type Fault = ProcessFault | ClientFault | DiskFault | ReplacementFault | DamageFault | JoinFault | NetFault | LeaderFault;
+export type Fault =
+  | ProcessFault
+  | ClientFault
+  | DiskFault
+  | ReplacementFault
+  | DamageFault
+  | JoinFault
+  | RemovalFault
+  | NetFault
+  | LeaderFault;
 
 export interface RunResult {
   /** The first broken invariant, or null. */

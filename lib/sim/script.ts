@@ -110,6 +110,8 @@ const FAULTS: { readonly [Kind in Fault["kind"]]: readonly FieldsOf<Fault, Kind>
   bitRot: ["node"],
   damage: ["node"],
   join: ["node"],
+  remove: ["node"],
+  keep: ["node"],
   newDisk: ["node", "forMs"],
   oldCopy: ["node", "forMs", "ageMs", "othersDownMs"],
   startFileRot: ["node", "forMs"],

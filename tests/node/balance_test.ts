@@ -1,10 +1,12 @@
 /** Automatic balancing, `barnabas cluster balance`, `barnabas cluster remove` and UnregisterBroker in a running cluster. */
 import { expect, test } from "bun:test";
 import { Admin } from "../../lib/connect.ts";
+import { errorName, nodeId, UnregisterBroker } from "../../lib/protocol/mod.ts";
 import type { MetadataImage } from "../../lib/state/mod.ts";
 import { runWith } from "../cli/fake.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { useSteadyClock } from "../support/steady_clock.ts";
+import { TestClient } from "./client.ts";
 import { createTopic, inEachPartition, readAll, write } from "./orders.ts";
 
 const settings = { "admin.listener": "127.0.0.1:0" };
@@ -37,5 +39,36 @@ test("the cluster rebuilds the replicas of a dead node, and gives it new ones wh
   await cluster.until((image) => countOn(image) === 0 && replicasOf(image).flat().length === 6);
   await cluster.start(dead);
   await cluster.until((image) => countOn(image) === 2 && replicasOf(image).flat().length === 6);
+  expect(await readAll(cluster)).toEqual(inEachPartition("before"));
+});
+
+test("cluster remove waits for the only copy on a dead node, can be cancelled, and removes the node it talks to", async () => {
+  using _clock = useSteadyClock();
+  await using cluster = await TestCluster.start({ nodes: 5, settings });
+  const controller = cluster.controllerId;
+  const [dead, other, third] = cluster.ids.filter((id) => id !== controller) as [number, number, number];
+  await createTopic(cluster, "orders", [[controller, dead, other], [dead, other, third], [other, controller, third]]);
+  await createTopic(cluster, "single", [[dead]]);
+  await write(cluster, "before");
+  cluster.kill(dead);
+  await cluster.until(({ brokers }) => brokers.get(nodeId(dead))!.fenced);
+  const remove = (...args: (string | number)[]) => run(cluster, controller, "remove", "--yes", ...args.map(String));
+  expect(await remove(controller, dead, other)).toMatchObject({ code: 1, error: expect.stringContaining('of "orders" is above 2') });
+
+  expect(await remove(dead, "--no-wait")).toMatchObject({ code: 0 });
+  expect((await run(cluster, other, "balance", "--dry-run")).out).toContain(`single-0 from node ${dead}: no running node has`);
+  expect(await remove(dead, "--cancel")).toMatchObject({ code: 0 });
+  expect(cluster.node(controller).controller.image.leaving.size).toBe(0);
+
+  await using admin = await Admin.connect({ bootstrapServers: cluster.bootstrapServers });
+  await admin.deleteTopics(["single"]);
+  using client = await TestClient.connect({ address: cluster.address(other) });
+  expect(errorName((await client.call(UnregisterBroker, { brokerId: dead })).errorCode)).toBe("NONE");
+  const exit = cluster.nextFailure();
+  expect(await remove(controller)).toMatchObject({ code: 0, out: `Removed node ${controller}\n` });
+  expect(await exit).toContain(`node ${controller} was removed from the cluster`);
+  cluster.failures.length = 0;
+  cluster.kill(controller);
+  expect(cluster.node(other).controller.image.nodes.size).toBe(3);
   expect(await readAll(cluster)).toEqual(inEachPartition("before"));
 });

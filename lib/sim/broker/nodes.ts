@@ -82,6 +82,10 @@ export class Nodes {
   get exits(): number {
     return this.#nodes.reduce((sum, { supervised }) => sum + supervised.exits, 0);
   }
+  /** Whether each node has run at least once. */
+  get haveJoined(): boolean {
+    return this.#nodes.every(({ supervised }) => supervised.starts > 0);
+  }
   get areServing(): boolean {
     return this.#members.every(({ supervised }) => supervised.isServing);
   }

@@ -11,12 +11,13 @@ import { PageCacheDisk } from "../disk/disk.ts";
 import { formatRecordId } from "../disk/types.ts";
 import { formatHistory, type HistoryEvent } from "../history.ts";
 import { Network } from "../net/network.ts";
-import type { ClientFault, Fault, NetFault, Plan, ReplacementFault, RunResult, WorkloadPlan } from "../plan.ts";
+import type { ClientFault, Fault, NetFault, Plan, RemovalFault, ReplacementFault, RunResult, WorkloadPlan } from "../plan.ts";
 import { configureLog } from "../../telemetry/mod.ts";
 import type { Draws } from "../random.ts";
 import { Violation, World } from "../world.ts";
 import { workloadOf } from "../workloads/mod.ts";
 import type { Workload, WorkloadContext } from "../workloads/types.ts";
+import { injectRemoval } from "../cluster/balancing.ts";
 import { ClusterChecks } from "../cluster/checks.ts";
 import { BALANCER, isBalanced } from "../cluster/load_balancer.ts";
 import { injectOneAtATime } from "../cluster/one_at_a_time.ts";
@@ -160,6 +161,7 @@ export class BrokerRun {
     if (isOfClient(fault)) this.#applyToClient(fault);
     else if (isOfNetwork(fault)) this.#network.apply(fault);
     else if (fault.kind === "join") this.#nodes.join(fault);
+    else if (isRemoval(fault)) injectRemoval(this.#world, this.#plan, this.#nodes, fault);
     else if (fault.kind === "damage") this.#nodes.damage(fault);
     else if (isReplacement(fault) && this.#plan.nodes > 1) {
       this.#nodes.replaceDisk(fault, this.#recordIds, (afterMs, inject) => this.#whenWhole(afterMs, inject));
@@ -357,6 +359,7 @@ const NET_FAULTS: ReadonlySet<string> = new Set<NetFault["kind"]>(["reset", "cut
 const isOfClient = (fault: Fault): fault is ClientFault => fault.kind === "clientPause" || fault.kind === "clientDrift";
 const REPLACEMENTS: ReadonlySet<string> = new Set<ReplacementFault["kind"]>(["newDisk", "oldCopy", "startFileRot"]);
 const isReplacement = (fault: Fault): fault is ReplacementFault => REPLACEMENTS.has(fault.kind);
+const isRemoval = (fault: Fault): fault is RemovalFault => fault.kind === "remove" || fault.kind === "keep";
 const isOfNetwork = (fault: Fault): fault is NetFault => NET_FAULTS.has(fault.kind);
 
 function sumOf(text: string): number {

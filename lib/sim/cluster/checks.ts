@@ -15,6 +15,7 @@ import type { History } from "../history.ts";
 import { byPartition, eventsOf } from "../oracles/facts.ts";
 import { UNCLEAN_TOPIC } from "../workloads/unclean.ts";
 import type { World } from "../world.ts";
+import { unfinishedBalancing } from "./balancing.ts";
 import { differenceInRecords, type Isolation, type Replica } from "./replica_records.ts";
 
 export class ClusterChecks {
@@ -133,7 +134,7 @@ export class ClusterChecks {
       const difference = differenceInTopic(topic, nodes);
       if (difference !== null) return difference;
     }
-    return null;
+    return unfinishedBalancing(first!);
   }
 
   /** Checks that all replicas of each partition have the same records. */

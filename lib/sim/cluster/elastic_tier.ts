@@ -5,6 +5,7 @@ import { BrokerRun } from "../broker/run.ts";
 import type { Fault, Plan, Tier } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { httpCluster } from "../workloads/http_cluster.ts";
+import { drawBalanceKnobs, drawRemovals } from "./balancing.ts";
 import { drawClusterFaults } from "./draw_faults.ts";
 import { clusterTier } from "./tier.ts";
 
@@ -27,12 +28,13 @@ export const elasticTier: Tier = {
     const nodes = seed % LARGE_EVERY === 0 ? LARGE_NODES : Math.floor(draws("nodes").skewed(founders + 1, NODES_MAX + 0.9));
     const workloads = base.workloads.filter(({ kind }) => kind !== httpCluster.kind);
     const clients = Array.from({ length: workloads[0]!.clients }, (_, at) => clientName(at + 1));
-    const knobs = drawNodeKnobs(draws("knobs"), founders, nodes);
+    const knobs = { ...drawNodeKnobs(draws("knobs"), founders, nodes), ...drawBalanceKnobs(draws("balance")) };
     // A node that has lost its disk needs its id to return.
     const losers = founders === 1 ? 0 : AUTOMATIC_IDS in knobs ? founders : nodes;
     const losses = draws("losses");
     const faults = [
       ...drawJoins(draws("joins"), founders, nodes, horizonMs),
+      ...drawRemovals(draws("removals"), nodes, nodes - (knobs[CONTROLLERS_ONLY] ?? 0), horizonMs),
       ...drawClusterFaults(draws("faults"), { horizonMs, nodes, clients }),
       ...base.faults.filter(({ kind }) => losers > 0 && LOSSES.has(kind)).map((fault) => ({ ...fault, node: 1 + losses.below(losers) })),
     ];

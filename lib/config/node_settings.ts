@@ -86,6 +86,11 @@ export class NodeSettings {
     return new NodeSettings(given).values;
   }
 
+  /** Returns whether the startup settings have a value for a setting. */
+  isGiven(name: string): boolean {
+    return this.#given.has(name);
+  }
+
   /** Returns whether a listener has its own value for a setting. */
   isSetForListener(listener: string, name: string): boolean {
     return [...this.#given.keys()].some((given) => folded(given) === folded(`listener.name.${listener}.${name}`));

@@ -14,8 +14,10 @@ const INTERNAL_REPLICATION_FACTOR = 3;
  * Returns the rules that validate metadata changes. The rules read the node's current settings, so a changed default applies to the next
  * request.
  */
-export function metadataRules({ values: settings, startupValues }: Pick<NodeSettings, "values" | "startupValues">): MetadataRules {
+export function metadataRules(config: NodeSettings): MetadataRules {
+  const { values: settings, startupValues } = config;
   return {
+    hasDefaultTransactionMinInSync: !config.isGiven("transaction.state.log.min.isr"),
     get defaultPartitions() {
       return settings.numPartitions;
     },

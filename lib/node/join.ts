@@ -23,6 +23,8 @@ export interface JoinOptions {
   readonly cluster: ClusterAddresses;
   readonly security: PeerSecurity;
   readonly attempt: StartAttempt;
+  /** Called after each failed attempt that is repeated. */
+  readonly onProblem: (problem: string) => void;
   /** The highest version level that this node supports. */
   readonly levelMax: number;
   /** Null if the settings have none. */
@@ -114,7 +116,10 @@ export const listIn = ({ originId, listIndex, nodes }: JoinResponse): ClusterLis
 });
 
 /** Asks each contact in turn. Has no time limit, because the other nodes may start at any time. */
-async function untilJoined({ io, cluster: { contacts }, security, attempt }: JoinOptions, request: JoinRequest): Promise<JoinResponse> {
+async function untilJoined(
+  { io, cluster: { contacts }, security, attempt, onProblem }: JoinOptions,
+  request: JoinRequest,
+): Promise<JoinResponse> {
   const problems = new Map<Address, string>();
   const wasUnused = attempt.isUnused;
   let reportAt = io.clock.mono() + FIRST_REPORT_MS;
@@ -128,6 +133,7 @@ async function untilJoined({ io, cluster: { contacts }, security, attempt }: Joi
       if (response.isFinal && problems.size === 0) attempt.isUnused = wasUnused;
       if (response.isFinal) throw new SettingsRefused(`Cannot join the cluster at ${problem}`);
       problems.set(contact, problem);
+      onProblem(`Waiting to join the cluster at ${[...problems.values()].join("; ")}`);
     }
     if (io.clock.mono() >= reportAt) {
       log("warn", "Waiting to join the cluster", { problems: [...problems.values()] });

@@ -15,7 +15,7 @@ export interface RescuedPartition {
   /**
    * - `in sync`: the node had all committed records when it last heard from the cluster.
    * - `behind`: the node was out of sync, so acknowledged records are probably lost.
-   * - `no replica`: all records are lost.
+   * - `no replica`: only another node can still have the records.
    */
   readonly state: "in sync" | "behind" | "no replica";
   /** Offset after the last record that the node has. Null if it has no replica. */
@@ -52,7 +52,9 @@ export function planRescue(io: Io, directory: string): Promise<RescuePlan> {
         return { topic, partition, state: isInSync ? "in sync" : "behind", endOffset: storage.log(topicId, partition)?.logEndOffset ?? 0 };
       })
     );
-    const lostNodes = storage.identity.voters!.filter((other) => other !== id);
+    const lostNodes = (state.nodes.size > 0 ? [...state.nodes.keys()].sort((a, b) => a - b) : storage.identity.voters!).filter((other) =>
+      other !== id
+    );
     const endpoints = lostNodes.flatMap((other) => state.brokers.get(nodeId(other))?.endpoints ?? []);
     const lostAddresses = [...new Set(endpoints.map(({ host, port }) => formatAddress(host, port)))];
     const secured = endpoints.filter(({ securityProtocol }) => securityProtocol !== "PLAINTEXT");
@@ -66,7 +68,9 @@ export function rescue(io: Io, directory: string): Promise<void> {
   // The repair gives the directory a new id, so that no old node takes it for an outdated copy. Until the last step, the node cannot vote.
   return withStorage(io, directory, "outdated", async (storage, id, state) => {
     const deadline = io.deadlines.in("rescue", STEP_MS);
-    const others = [...state.brokers.values()].filter((broker) => broker.id !== id);
+    const others = [...state.brokers.values(), ...state.nodes.values()].filter((other) =>
+      other.id !== id && other.directoryId !== ZERO_UUID
+    );
     await storage.witness.retireAll(others.map(({ id, directoryId }) => ({ nodeId: id, directoryId })));
     for (const record of rescueRecords(state, id, storage.identity.directoryId)) state.replay(record);
     const { hardState, entries, snapshot } = storage.raft.recovered;
@@ -91,7 +95,10 @@ async function withStorage<T>(
   const storage = await openStorage(io, { nodeId: id, repair }, directory, false);
   try {
     const state = latestState(storage.raft.recovered);
-    if (state.clusterId === ZERO_UUID || !state.brokers.has(id)) throw refused("it has no metadata. Use the directory of another node");
+    if (state.clusterId === ZERO_UUID || !state.brokers.has(id) && !state.nodes.has(id)) {
+      throw refused("it has no metadata. Use the directory of another node");
+    }
+    if (state.nodes.size === 1) throw refused("its cluster has no other nodes. A single node needs no rescue");
     return await use(storage, id, state);
   } finally {
     await storage.close(io.deadlines.in("rescue", STEP_MS));

@@ -240,6 +240,9 @@ export class Roster {
         : "it is starting";
       return { problem, isFinal: false };
     }
+    if (!request.isLookup && request.nodeId === seat.nodeId) {
+      return { problem: `it is node ${seat.nodeId} itself. Start this node with another id, or without one`, isFinal: true };
+    }
     const problem = this.#problemWith(request, remoteHost, controller.image);
     if (problem !== null) return { problem, isFinal: true };
     let id = request.nodeId;

@@ -190,9 +190,11 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     options.interrupted,
   );
   try {
-    const context = await prepare({ ...options, ...plan, attempt, tls: new NodeTls(options.io, options.config) });
-    const facts = new FactCollector(context.io, context.nodeId);
-    const admin = await openAdminListener(context, facts);
+    const early: EarlyContext = { ...options, ...plan, attempt, tls: new NodeTls(options.io, options.config) };
+    await loadCertificates(early);
+    const facts = new FactCollector(early.io, early.settings);
+    const admin = await openAdminListener(early, facts);
+    const context = await takeSeat(early, facts);
     const { storage, topicNames } = await openDataDirectory(context, repair);
     const links = await connectToCluster(context, storage, facts);
     const { controller, rules } = await startController(context, storage, links, topicNames);
@@ -241,14 +243,11 @@ interface Plan {
   readonly clusterId: Uuid | null;
 }
 
-/** The first argument of each step of the start. */
-type StartContext = NodeOptions & Plan & {
-  readonly attempt: StartAttempt;
-  readonly tls: NodeTls;
-  readonly nodeId: NodeId;
-  /** Null for a single node. */
-  readonly seat: Seat | null;
-};
+/** The argument of the steps before the node knows its id. */
+type EarlyContext = NodeOptions & Plan & { readonly attempt: StartAttempt; readonly tls: NodeTls };
+
+/** The first argument of each later step of the start. `seat` is null for a single node. */
+type StartContext = EarlyContext & { readonly nodeId: NodeId; readonly seat: Seat | null };
 
 /** The modules that hold the data of a node. All later steps build on them. */
 interface Core extends Pick<NodeParts, "links" | "controller" | "replicas"> {
@@ -269,25 +268,34 @@ function planOf({ config, topics = [] }: NodeOptions): Plan {
   return { settings, listeners: listeners.value, cluster: cluster.value, clusterId: clusterIdOf(settings.clusterId) };
 }
 
-/** Loads the certificates, and finds out which node this is. A new node joins its cluster here. */
-async function prepare(context: Omit<StartContext, "nodeId" | "seat">): Promise<StartContext> {
-  const { config, settings, cluster, tls, listeners, attempt } = context;
+async function loadCertificates({ tls, listeners, attempt }: EarlyContext): Promise<void> {
   attempt.onFailure(() => tls.close());
   await tls.load(listeners, attempt.deadline).catch((error) => {
     throw error instanceof InvalidCredentials ? new SettingsRefused(error.message) : error;
   });
+}
+
+/** Finds out which node this is. A new node joins its cluster here. */
+async function takeSeat(context: EarlyContext, facts: FactCollector): Promise<StartContext> {
+  const { config, settings, cluster, tls, tuning } = context;
   const configured = toNodeId(settings.nodeId);
   if (cluster === null) return { ...context, nodeId: configured, seat: null };
-  const isGiven = config.sourced("node.id").some(({ source }) => source !== "default");
-  const { levelMax } = levelSettings(settings, context.tuning?.levelMax);
-  const place = await findPlace({ ...context, cluster, levelMax, security: tls.ofPeers(), nodeId: isGiven ? configured : null });
+  const place = await findPlace({
+    ...context,
+    cluster,
+    levelMax: levelSettings(settings, tuning?.levelMax).levelMax,
+    security: tls.ofPeers(),
+    nodeId: config.isGiven("node.id") ? configured : null,
+    onProblem: (problem) => facts.joinProblem = problem,
+  });
+  facts.joinProblem = null;
   const nodeId = place.nodeId ?? configured;
   config.setDefaults(new Map([["node.id", String(nodeId)]]));
   return { ...context, nodeId, seat: { nodeId, cluster, founders: place.founders ?? [nodeId], list: place.list } };
 }
 
 async function openAdminListener(
-  { io, config, settings, meter, attempt, tls }: StartContext,
+  { io, config, settings, meter, attempt, tls }: EarlyContext,
   facts: FactCollector,
 ): Promise<AdminNode | null> {
   if (settings.adminListener === "none") return null;

@@ -100,6 +100,7 @@ async function drain(parts: NodeParts, deadline: Deadline): Promise<void> {
   // HTTP requests come first, because they need this node's partitions and coordinators. If the leader changed during an HTTP produce
   // request, its outcome would be unknown.
   await admin?.drain(narrow(deadline, "stop.http", clock.mono(), (deadline.at - clock.mono()) * HTTP_SHARE));
+  links?.raft.reportProgress();
   // Without a majority, no other node can take over.
   if (links?.raft.hasMajority() === true) await handOver(parts, deadline);
   const draining = narrow(deadline, "stop.drain", clock.mono(), (deadline.at - clock.mono()) * DRAIN_SHARE);

@@ -214,11 +214,33 @@ describe("what Apache Kafka is started with", () => {
       expect(errors[0]).toContain(message);
     });
   }
-  test("accepts controllers that are this node, or that are also in the list of voters", () => {
+  const clusterOf = (...lines: readonly string[]) => {
+    const { errors, given } = load({ properties: lines.join("\n") });
+    expect(errors).toEqual([]);
+    const cluster = parseCluster(new NodeSettings(given).values);
+    return cluster.ok ? cluster.value : cluster.message;
+  };
+  test("a node joins at the bootstrap servers, unless they are only itself or it is a voter", () => {
     const own = "listeners=OUT://:1,CONTROLLER://:2\nadvertised.listeners=OUT://kafka:1\ncontroller.listener.names=CONTROLLER";
-    expect(load({ properties: `${own}\ncontroller.quorum.bootstrap.servers=kafka:2` }).errors).toEqual([]);
+    expect(clusterOf(own, "controller.quorum.bootstrap.servers=kafka:2")).toBeNull();
+    expect(clusterOf(own, "controller.quorum.bootstrap.servers=other:2")).toMatchObject({
+      isFounder: false,
+      advertised: { host: "kafka", port: 2 },
+    });
     const voters = "node.id=1\ncontroller.quorum.voters=1@a:1,2@b:1,3@c:1";
-    expect(load({ properties: `${voters}\ncontroller.quorum.bootstrap.servers=a:1,b:1,c:1` }).errors).toEqual([]);
+    expect(clusterOf(voters, "controller.quorum.bootstrap.servers=a:1,b:1,c:1")).toMatchObject({ isFounder: true });
+  });
+  test("a broker of isolated controllers listens for other nodes beside its listener between brokers", () => {
+    const cluster = clusterOf(
+      "node.id=4\nprocess.roles=broker\ncontroller.quorum.voters=1@controller:9093\ninter.broker.listener.name=IN",
+      "listeners=OUT://:19093,IN://:19092\nadvertised.listeners=OUT://localhost:29092,IN://kafka:19092",
+    );
+    expect(cluster).toMatchObject({
+      isFounder: false,
+      contacts: [{ host: "controller", port: 9093 }],
+      listen: { host: "0.0.0.0", port: 19094 },
+      advertised: { host: "kafka", port: 19094 },
+    });
   });
   test("accepts disabled and empty settings", () => {
     const properties =

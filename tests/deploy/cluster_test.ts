@@ -38,7 +38,7 @@ class Addresses {
   /** @param published ports of the containers, by port of the host. */
   translate(value: string | number, self: string, published: ReadonlyMap<string, string>): string {
     return String(value)
-      .replace(/\b(kafka-\d):(\d+)/g, (_, host, port) => this.of(host, port))
+      .replace(/\b((?:kafka|controller)-\d):(\d+)/g, (_, host, port) => this.of(host, port))
       .replace(/localhost:(\d+)/g, (_, port) => published.get(port)!)
       .replace(/:\/\/:(\d+)/g, (_, port) => `://${this.of(self, port)}`);
   }
@@ -71,6 +71,8 @@ async function check(
       env: {
         PATH: `${folder}:${process.env["PATH"]}`,
         ...env,
+        // The default, the port after that for clients, may be in use on this machine.
+        ...environment["KAFKA_PROCESS_ROLES"] === "broker" && { BARNABAS_PEER_LISTENER: addresses.of(host, "peers") },
         KAFKA_LOG_DIRS: join(folder, name, host),
         BARNABAS_ADMIN_LISTENER: "127.0.0.1:0",
         BARNABAS_LOGGING_LEVEL: "error",
@@ -83,14 +85,16 @@ async function check(
   try {
     const started = await Promise.all(children.map((child) => linesUntil(child.stdout, /Kafka Server started/)));
     expect(started.map(({ found }) => found)).toEqual(children.map(() => true));
-    const bootstrapServers = Object.keys(services).map((host) => addresses.of(host, 9092));
+    const brokers = Object.entries(services).filter(([, { ports }]) => ports.length > 0);
+    const bootstrapServers = brokers.map(([host]) => addresses.of(host, 9092));
+    const ids = brokers.map(([, { environment }]) => Number(environment["KAFKA_NODE_ID"]));
     await using admin = await Admin.connect({ ...login, bootstrapServers });
     // The node that answers may not have applied all registrations yet, and a slow broker is fenced for a moment.
     const { clusterId, nodes } = await eventually("all brokers", async () => {
       const described = await admin.describeCluster();
-      return described.nodes.length === children.length ? described : null;
+      return described.nodes.length === brokers.length ? described : null;
     });
-    expect(nodes.map(({ id, host, port }) => [id, `${host}:${port}`])).toEqual(bootstrapServers.map((address, at) => [at + 1, address]));
+    expect(nodes.map(({ id, host, port }) => [id, `${host}:${port}`])).toEqual(bootstrapServers.map((address, at) => [ids[at]!, address]));
     await admin.createTopics([{ name: "orders", partitions: 3, replicationFactor: 3 }]);
     await using producer = await Producer.connect({ ...login, bootstrapServers });
     await Promise.all(["a", "b", "c"].map((value, partition) => producer.send({ topic: "orders", partition, value })));
@@ -126,25 +130,62 @@ test("deploy/compose.cluster.yaml starts a secure cluster", async () => {
   await check("own", services, { ssl: { ca: { path: join(secrets, "ca.pem") } }, sasl });
 });
 
-test("variables for three nodes of the apache/kafka image start a cluster", async () => {
-  const service = (id: number): Service => ({
-    ports: [`${id + 1}9092:9092`],
+const CLUSTER_ID = "4L6g3nShT-eMCtK--X86sw";
+const SHARED = {
+  CLUSTER_ID,
+  KAFKA_CONTROLLER_LISTENER_NAMES: "CONTROLLER",
+  KAFKA_INTER_BROKER_LISTENER_NAME: "PLAINTEXT",
+  KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS: 0,
+  KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 1,
+  KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: 1,
+  KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: 1,
+  KAFKA_SHARE_COORDINATOR_STATE_TOPIC_REPLICATION_FACTOR: 1,
+};
+const NUMBERS = [1, 2, 3];
+const listOf = (entry: (number: number) => string): string => NUMBERS.map(entry).join();
+const servicesOf = (name: string, service: (number: number) => Service) =>
+  Object.fromEntries(NUMBERS.map((number) => [`${name}-${number}`, service(number)]));
+
+/** Returns three brokers. They are also controllers, unless `variables` says otherwise. */
+const brokersWith = (variables: (number: number) => Variables) =>
+  servicesOf("kafka", (number) => ({
+    ports: [`${number + 1}9092:9092`],
     environment: {
-      KAFKA_NODE_ID: id,
+      ...SHARED,
+      KAFKA_NODE_ID: number,
       KAFKA_PROCESS_ROLES: "broker,controller",
-      KAFKA_CONTROLLER_QUORUM_VOTERS: "1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093",
-      KAFKA_CONTROLLER_LISTENER_NAMES: "CONTROLLER",
-      KAFKA_INTER_BROKER_LISTENER_NAME: "PLAINTEXT",
       KAFKA_LISTENERS: "PLAINTEXT://:19092,CONTROLLER://:9093,PLAINTEXT_HOST://:9092",
-      KAFKA_ADVERTISED_LISTENERS: `PLAINTEXT://kafka-${id}:19092,PLAINTEXT_HOST://localhost:${id + 1}9092`,
+      KAFKA_ADVERTISED_LISTENERS: `PLAINTEXT://kafka-${number}:19092,PLAINTEXT_HOST://localhost:${number + 1}9092`,
       KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT",
-      CLUSTER_ID: "4L6g3nShT-eMCtK--X86sw",
-      KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS: 0,
-      KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: 1,
-      KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: 1,
-      KAFKA_SHARE_COORDINATOR_STATE_TOPIC_REPLICATION_FACTOR: 1,
+      ...variables(number),
     },
-  });
-  const { clusterId } = await check("kafka", { "kafka-1": service(1), "kafka-2": service(2), "kafka-3": service(3) });
-  expect(clusterId).toBe("4L6g3nShT-eMCtK--X86sw");
+  }));
+
+test("variables of the apache/kafka image start a cluster of combined nodes", async () => {
+  const services = brokersWith(() => ({ KAFKA_CONTROLLER_QUORUM_VOTERS: listOf((id) => `${id}@kafka-${id}:9093`) }));
+  expect(await check("combined", services)).toEqual({ clusterId: CLUSTER_ID });
+});
+
+test("variables of the apache/kafka image start isolated controllers with a dynamic quorum, and their brokers", async () => {
+  const quorum = { KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: listOf((id) => `controller-${id}:9093`) };
+  const controllers = servicesOf("controller", (id) => ({
+    ports: [],
+    environment: {
+      ...SHARED,
+      ...quorum,
+      KAFKA_NODE_ID: id,
+      KAFKA_PROCESS_ROLES: "controller",
+      KAFKA_LISTENERS: "CONTROLLER://:9093",
+      KAFKA_ADVERTISED_LISTENERS: `CONTROLLER://controller-${id}:9093`,
+      STORAGE_FORMAT_ARGS: `--initial-controllers ${listOf((id) => `${id}@controller-${id}:9093:${id}F8JcoXA2wdo2w-J8PZU_Q`)}`,
+    },
+  }));
+  const brokers = brokersWith((number) => ({
+    // One broker names the controllers as the example with a static quorum does.
+    ...number === 1 ? { KAFKA_CONTROLLER_QUORUM_VOTERS: listOf((id) => `${id}@controller-${id}:9093`) } : quorum,
+    KAFKA_NODE_ID: number + 3,
+    KAFKA_PROCESS_ROLES: "broker",
+    KAFKA_LISTENERS: "PLAINTEXT://:19092,PLAINTEXT_HOST://:9092",
+  }));
+  expect(await check("isolated", { ...controllers, ...brokers })).toEqual({ clusterId: CLUSTER_ID });
 });

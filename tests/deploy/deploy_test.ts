@@ -60,6 +60,15 @@ describe("deploy/docker/run", () => {
     ];
     expect((await Promise.all(all)).map(({ out }) => out.includes("without authentication"))).toEqual([false, true, true]);
   });
+  test("lets a standalone controller start a cluster that others can join", async () => {
+    const checked = await entry(["--check"], {
+      STORAGE_FORMAT_ARGS: "--standalone",
+      KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: "a:9093,b:9093",
+      KAFKA_CONTROLLER_LISTENER_NAMES: "CONTROLLER",
+      KAFKA_LISTENERS: "PLAINTEXT://:9092,CONTROLLER://:9093",
+    });
+    expect([checked.code, checked.has("peer.listener=:9093"), checked.out.includes("bootstrap.servers")]).toEqual([0, true, false]);
+  });
   test("listens on all interfaces for listeners that are only advertised, like Kafka's image", async () => {
     const env = { KAFKA_ADVERTISED_LISTENERS: "A://kafka.example:9092,B://[fd00::1]:9093" };
     expect((await entry(["--check"], env)).has("listeners=A://0.0.0.0:9092,B://0.0.0.0:9093")).toBe(true);

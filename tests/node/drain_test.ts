@@ -11,7 +11,7 @@ import { TestClient } from "./client.ts";
 
 test("/livez is available from the start, and /readyz says why the node is not ready", async () => {
   const io = createMemoryIo({ onFatal: () => {} });
-  const admin = await openAdmin(io, new FactCollector(io, 1), { host: "127.0.0.1", port: 0 }, io.deadlines.in("test", 5_000), {
+  const admin = await openAdmin(io, new FactCollector(io, { nodeId: 1 }), { host: "127.0.0.1", port: 0 }, io.deadlines.in("test", 5_000), {
     isRestricted: false,
   });
   try {

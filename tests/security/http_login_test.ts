@@ -129,7 +129,9 @@ describe("logins", () => {
   test("a restricted node that is starting shows only the findings about missing nodes", async () => {
     const io = createMemoryIo({ onFatal() {} });
     const address = { host: "127.0.0.1", port: 0 };
-    const admin = await openAdmin(io, new FactCollector(io, 1), address, io.deadlines.in("test", 5_000), { isRestricted: true });
+    const admin = await openAdmin(io, new FactCollector(io, { nodeId: 1 }), address, io.deadlines.in("test", 5_000), {
+      isRestricted: true,
+    });
     using _ = { [Symbol.dispose]: () => admin.close() };
     const { body } = await send(admin.address.port, {}, "GET /v1/diagnosis");
     expect(body).toMatchObject({ findings: [{ id: "node-starting" }], notes: [expect.stringContaining("cannot check logins")] });

@@ -53,6 +53,14 @@ test("in runs of the tier upgrade, the version level rises and consumers read fr
   expect([...missing]).toEqual([]);
 }, 120_000);
 
+test("one node grows into several in the tier elastic, which violates no invariant", async () => {
+  const elastic = await TIERS.elastic!();
+  for (const seed of [8, 11]) {
+    const { violation, coverage } = elastic.run(elastic.plan(seed));
+    expect([seed, violation, coverage.has("raft.voter_added")]).toEqual([seed, null, true]);
+  }
+}, 60_000);
+
 test("the tier unclean has unclean elections and violates no invariant", async () => {
   const unclean = await TIERS.unclean!();
   const { violation, counts } = unclean.run(unclean.plan(4));

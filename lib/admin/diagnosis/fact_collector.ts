@@ -21,13 +21,16 @@ const ANSWER_MS = 2_000;
 
 export class FactCollector {
   readonly io: Io;
-  readonly #nodeId: number;
+  readonly #settings: { readonly nodeId: number };
+  /** Why the node has not joined its cluster yet, or null. */
+  joinProblem: string | null = null;
   #others: OtherNodes | null = null;
   #broker: BrokerFactsReader | null = null;
 
-  constructor(io: Io, nodeId: number) {
+  /** @param settings the id changes if the node gets one from its cluster. */
+  constructor(io: Io, settings: { readonly nodeId: number }) {
     this.io = io;
-    this.#nodeId = nodeId;
+    this.#settings = settings;
   }
 
   /** Includes the other nodes from now on. */
@@ -43,11 +46,11 @@ export class FactCollector {
 
   /** Returns why the node is still starting. */
   waitsFor(): string {
-    return this.#others?.waitsFor() ?? "it is recovering its data";
+    return this.#others?.waitsFor() ?? this.joinProblem ?? "it is recovering its data";
   }
 
   async collect(): Promise<ClusterFacts> {
-    const nodeId = this.#nodeId;
+    const { nodeId } = this.#settings;
     const own = this.#own().then((facts) => ({ kind: "answered", id: nodeId, facts, clockAheadMs: { min: 0, max: 0 } } as const));
     const nodes = await Promise.all([own, ...this.#others?.commands.facts.others.map((id) => this.#ask(id)) ?? []]);
     return { nodeId, nodes: nodes.sort((a, b) => a.id - b.id) };

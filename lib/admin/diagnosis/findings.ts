@@ -59,7 +59,7 @@ function lacksMajority({ nodes, metadata }: Cluster): boolean {
   return 2 * voters.filter(({ kind }) => kind !== "silent").length <= voters.length;
 }
 
-const CHECK_NETWORK = fix("Check the network and the firewalls between the nodes, and the addresses in --voters");
+const CHECK_NETWORK = fix("Check the network and the firewalls between the nodes, and the addresses in --voters or --peer-advertise");
 const RESCUE = fix(
   "Only if most nodes have lost their data for good: stop all nodes, and let the one with the newest data continue alone. The command shows what may be lost",
   "barnabas cluster rescue --data DIRECTORY",
@@ -101,7 +101,9 @@ function* missingNodes(cluster: Cluster): Iterable<Finding> {
       impact: "The cluster works only while a majority of its nodes run and reach each other",
       fixes: isRunning ? [CHECK_NETWORK] : [
         fix(`Start node ${id} with the same settings and data directory. If it exits, the last line of its log names the reason`),
-        fix("If its data is lost, start it with the same --node-id and --voters and an empty data directory. It copies everything"),
+        fix(
+          "If its data is lost, start it with the same --node-id, the same --voters or --join, and an empty data directory. It copies everything",
+        ),
         fix("If it runs, it may be recovering its data, or be cut off. Ask it directly", "barnabas doctor --url HOST:PORT"),
       ],
     };

@@ -23,7 +23,11 @@ survived, stop all, and choose the one with the largest offsets in --dry-run.
 The node becomes a working cluster. Records and metadata changes that it has not copied are lost, even
 acknowledged ones. Start it with the same settings as before, and the other nodes with empty data directories.
 They copy its data, and then count as replicas and voters again. A node that returns with its old directory
-removes the records that the rescued node lacks.`,
+removes the records that the rescued node lacks.
+
+The rescued node becomes the only voter, so its process.roles must contain "controller". In a cluster that has
+grown, start the empty nodes with --join and their --node-id. Keep the directories of all nodes that still have
+one: they have the partitions of which the rescued node has no replica.`,
   isDestructive: true,
   json: "nodeId, clusterId, lostNodes, lostAddresses, securedAddresses, and partitions with topic, partition, state and endOffset",
   flags: {
@@ -54,7 +58,7 @@ async function run(context: Context, directory: string, isDryRun: boolean): Prom
   await refuseIfOthersRun(context, plan);
   await confirm(context, `Give up the data of ${lost}, and continue the cluster with node ${plan.nodeId} alone`);
   await rescueDirectory(io, directory);
-  out.note(`Rescued. Start node ${plan.nodeId} as before, and then ${lost} with empty data directories`);
+  out.note(`Rescued. Start node ${plan.nodeId} as before, and then ${lost}, with empty data directories if theirs are lost`);
   if (plan.partitions.some(({ state }) => state === "no replica")) {
     out.note('When they run, "barnabas cluster elect-leaders --lose-records" lets the partitions without a replica start again');
   }
@@ -109,7 +113,7 @@ function report(out: Output, { nodeId, clusterId, partitions }: RescuePlan): str
       ["Node", `${nodeId} of cluster ${clusterId}`],
       ["In sync", `${count("in sync")}: complete, unless the other nodes continued after this one had stopped`],
       ["Behind", `${count("behind")}: acknowledged records from the end offset on are lost`],
-      ["No replica", `${count("no replica")}: all records are lost`],
+      ["No replica", `${count("no replica")}: all records are lost, unless another node returns with its data`],
     ])
   }`;
 }

@@ -12,6 +12,8 @@ const OTHER_PORT = "To use another port, change it in node-1.properties and so o
 const RESERVED: ReadonlyMap<string, string> = new Map([
   ["node.id", OWN_CLUSTER],
   ["controller.quorum.voters", OWN_CLUSTER],
+  ["controller.quorum.bootstrap.servers", OWN_CLUSTER],
+  ["process.roles", OWN_CLUSTER],
   ["peer.listener", OWN_CLUSTER],
   ["advertised.listeners", OWN_CLUSTER],
   ["listeners", OTHER_PORT],

@@ -23,7 +23,8 @@ them. The next start uses the same data, ports and settings: DIRECTORY/node-1.pr
 --set applies only to this start. To keep a setting, add it to these files. The command itself chooses the node
 ids, voters, listeners and data directories. The listener for Kafka clients has the name PLAINTEXT.
 
-To run the nodes on different machines, start each with \`barnabas serve --voters\`.`,
+To run the nodes on different machines, start each with \`barnabas serve --voters\`. To add a node, run
+\`barnabas serve --join\` with one of the addresses that these files have in controller.quorum.voters.`,
   ownsProcess: true,
   flags: {
     "data": {

@@ -58,7 +58,7 @@ export class RaftPeer {
       onOpen: () => this.#sendQueued(),
       onWritable: () => this.#sendQueued(),
       onRoundTrip: (ms) => context.roundTrips.measured(id, ms),
-      onPing: () => this.connection.send(...this.#progressFrames()),
+      onPing: () => this.reportProgress(),
       onClose: (byPeer) => {
         this.#reportedSequence = 0;
         context.roundTrips.disconnected(id);
@@ -81,6 +81,10 @@ export class RaftPeer {
     }
     if (this.connection.isWritable && this.#queue.length === 0) this.#write(message);
     else this.#queue.push(message);
+  }
+
+  reportProgress(): void {
+    if (this.connection.isOpen) this.connection.send(...this.#progressFrames());
   }
 
   #sendQueued(): void {

@@ -128,6 +128,11 @@ export class RaftPeers implements Peers, PurposeHandler {
     return this.#otherVoters.filter((id) => this.#logs.get(id) === state && this.problemOf(id) === null);
   }
 
+  /** Reports this node's WAL progress now. Otherwise a node that gets no Raft messages from this one learns it with the next ping. */
+  reportProgress(): void {
+    for (const peer of this.#peers.values()) peer.reportProgress();
+  }
+
   stats(): readonly PeerStats[] {
     return Array.from(this.#peers.values(), (peer) => peer.stats());
   }

@@ -1,5 +1,13 @@
 /** Registers, fences and unfences brokers, and moves partition leadership accordingly (KIP-500, KIP-966). */
-import { type ConfiguredMinInSync, effectiveMinInSync, type NodeId, ZERO_UUID } from "../../protocol/mod.ts";
+import {
+  type ConfiguredMinInSync,
+  defaultMinInSync,
+  effectiveMinInSync,
+  MIN_IN_SYNC_CONFIG,
+  type NodeId,
+  TRANSACTIONS_TOPIC,
+  ZERO_UUID,
+} from "../../protocol/mod.ts";
 import type { Decision } from "../machine.ts";
 import type { BrokerInstance, BrokerToRegister } from "./commands.ts";
 import { LOST_BROKER_EPOCH, type PartitionImage, type TopicImage } from "./image.ts";
@@ -42,7 +50,11 @@ export function registerBroker(
     return mayGrow ? withReplica(next, broker.id, rules.internalReplicationFactor(topic.name)) : next;
   });
   return {
-    records: [{ type: "brokerRegistered", broker: { ...broker, directoryId, brokerEpoch, fenced: false } }, ...changed],
+    records: [
+      { type: "brokerRegistered", broker: { ...broker, directoryId, brokerEpoch, fenced: false } },
+      ...changed,
+      ...withSafeTransactions(state, changed, rules),
+    ],
     reply: brokerEpoch,
   };
 }
@@ -134,4 +146,17 @@ export function withReplica(partition: PartitionImage, id: NodeId, replicationFa
   const target = targetReplicas(partition);
   if (target.length >= replicationFactor || replicas.includes(id)) return partition;
   return { ...partition, replicas: [...target, id, ...removing], neverInSync: [...neverInSync, id], partitionEpoch: partitionEpoch + 1 };
+}
+
+/** Raises the minimum of in-sync replicas that `__transaction_state` got in a smaller cluster, if `changed` gives it a third replica. */
+function withSafeTransactions(state: MetadataState, changed: readonly MetadataRecord[], rules: MetadataRules): readonly MetadataRecord[] {
+  const topic = state.topics.get(TRANSACTIONS_TOPIC);
+  if (topic?.configs.get(MIN_IN_SYNC_CONFIG) !== "1" || !rules.hasDefaultTransactionMinInSync) return [];
+  const minimumOf = (partition: PartitionImage) => defaultMinInSync(targetReplicas(partition).length);
+  const partitions = changed.flatMap((record) =>
+    record.type === "partitionsChanged" && record.topicId === topic.topicId ? record.partitions : []
+  );
+  const grown = partitions.find((next) => minimumOf(next) > minimumOf(topic.partitions[next.partition]!));
+  if (grown === undefined) return [];
+  return [{ type: "configsChanged", resource: "topic", name: topic.name, changes: [[MIN_IN_SYNC_CONFIG, String(minimumOf(grown))]] }];
 }

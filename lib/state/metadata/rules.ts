@@ -11,6 +11,8 @@ export interface MetadataRules {
   readonly defaultReplicationFactor: number;
   /** Returns the replication factor of an internal topic. A cluster with fewer brokers puts one replica on each broker. */
   internalReplicationFactor(topic: string): number;
+  /** Whether `transaction.state.log.min.isr` has its default, which depends on the number of replicas. */
+  readonly hasDefaultTransactionMinInSync?: boolean;
   readonly partitionsPerTopicMax: number;
   readonly partitionsPerClusterMax: number;
   /** Returns why a value is invalid, or null. Unknown settings are invalid. */

@@ -12,7 +12,20 @@ const root = resolve(import.meta.dir, "../../..");
 /** Files and folders that are copied. */
 const COPIED = ["lib", "main.ts", "package.json", "tsconfig.json", "deno.json"];
 export const SEEDS_MAX = 1000;
-const LISTS = ["raft", "peers", "metadata", "storage", "broker", "cluster", "failover", "unclean", "access", "upgrade", "transactions"];
+const LISTS = [
+  "raft",
+  "peers",
+  "metadata",
+  "storage",
+  "broker",
+  "cluster",
+  "failover",
+  "unclean",
+  "access",
+  "upgrade",
+  "nodes",
+  "transactions",
+];
 
 /** Returns the planted bugs of all tiers. */
 export async function plantedBugs(): Promise<readonly PlantedBug[]> {

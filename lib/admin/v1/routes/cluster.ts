@@ -1,5 +1,6 @@
 /** Read-only operations about the cluster and its nodes. */
 import { z } from "@hono/zod-openapi";
+import { formatAddress } from "../../../config/mod.ts";
 import type { FollowerLag } from "../../../replication/mod.ts";
 import type { BrokerImage, MetadataImage } from "../../../state/mod.ts";
 import { VERSION } from "../../../version.ts";
@@ -36,6 +37,13 @@ const Broker = z.object({
   ),
 }).openapi("Broker");
 
+const Member = z.object({
+  id: field(z.int().min(0), "Id of the node", 1),
+  address: text("Address at which other nodes reach it, and at which new nodes can join", "a.example:9093"),
+  roles: field(z.array(z.enum(["broker", "controller"])), "Its process.roles", ["broker", "controller"]),
+  isVoter: flag("Whether it votes on the metadata", true),
+}).openapi("ClusterMember");
+
 const Cluster = z.object({
   clusterId: text("Id of the cluster", "5L6g3nShT-eMCtK--X86sw"),
   nodeId: field(z.int().min(0), "Node that received the request", 1),
@@ -49,7 +57,8 @@ const Cluster = z.object({
     examples: [{ "metadata.version": 1 }],
     additionalProperties: { type: "integer", description: "Level of the feature", examples: [1] },
   }),
-  brokers: field(z.array(Broker), "Nodes, ordered by id", []),
+  brokers: field(z.array(Broker), "Nodes that have served Kafka clients, ordered by id", []),
+  nodes: field(z.array(Member), "All nodes, ordered by id. Empty on a single node, and below version level 2", []),
 }).openapi("Cluster");
 
 export function clusterRoutes(api: Api, { services, followerLags }: AdminContext): void {
@@ -68,18 +77,25 @@ export function clusterRoutes(api: Api, { services, followerLags }: AdminContext
     answers: { 200: "The cluster" },
   }, () => {
     const { image } = controller;
+    const { leader, voters } = controller.quorum();
     return {
       status: 200,
       body: {
         clusterId: image.clusterId,
         nodeId: services.nodeId,
         version: VERSION,
-        controllerId: controller.quorum().leader,
+        controllerId: leader,
         metadataIndex: image.index,
         topicCount: image.topics.size,
         partitionCount: image.partitionCount,
         features: Object.fromEntries(image.features),
         brokers: [...image.brokers.values()].sort((a, b) => a.id - b.id).map(viewOf),
+        nodes: [...image.nodes.values()].sort((a, b) => a.id - b.id).map(({ id, address, isBroker, mayVote }) => ({
+          id,
+          address: formatAddress(address.host, address.port),
+          roles: [...isBroker ? ["broker" as const] : [], ...mayVote ? ["controller" as const] : []],
+          isVoter: voters.some((voter) => voter.id === id),
+        })),
       },
     };
   });

@@ -1,0 +1,21 @@
+/** Planted bugs of nodes that join a cluster. */
+import type { PlantedBug } from "./types.ts";
+
+export const PLANTED: readonly PlantedBug[] = [
+  {
+    name: "a node gets the id of the node that has joined before it",
+    tier: "elastic",
+    file: "lib/state/metadata/decide_nodes.ts",
+    line: "nodeId(state.highestNodeId + 1)",
+    wrong: "nodeId(Math.max(state.highestNodeId, 4))",
+    seedsMax: 20,
+  },
+  {
+    name: "a node that repeats its join is taken for a new one",
+    tier: "elastic",
+    file: "lib/state/metadata/decide_nodes.ts",
+    line: "if (known !== undefined) return unchanged(done(known.id));",
+    wrong: "",
+    seedsMax: 100,
+  },
+];

@@ -156,6 +156,8 @@ function happen(run: StorageRun, fault: Fault): void {
     case "newDisk":
     case "damage":
     case "join":
+    case "remove":
+    case "keep":
     case "oldCopy":
     case "startFileRot":
     case "clientPause":

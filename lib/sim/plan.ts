@@ -107,6 +107,9 @@ export type JoinFault = NodeFault & { readonly kind: "join" };
 /** An administrator starts or cancels the removal of the node with this id. */
 export type RemovalFault = NodeFault & { readonly kind: "remove" | "keep" };
 
+/** `toggleVoter` asks to add the node as a voter, or to remove it. `quorumSize` sets a random number of voters (`cluster/voters.ts`). */
+export type VoterFault = NodeFault & { readonly kind: "toggleVoter" | "quorumSize" };
+
 /** Network faults. `from` and `to` are machine names rather than node ids, so that they can also refer to clients. */
 export type NetFault =
   /** All connections of the node are reset. */
@@ -133,6 +136,7 @@ export type Fault =
   | DamageFault
   | JoinFault
   | RemovalFault
+  | VoterFault
   | NetFault
   | LeaderFault;
 

@@ -112,6 +112,8 @@ const FAULTS: { readonly [Kind in Fault["kind"]]: readonly FieldsOf<Fault, Kind>
   join: ["node"],
   remove: ["node"],
   keep: ["node"],
+  toggleVoter: ["node"],
+  quorumSize: ["node"],
   newDisk: ["node", "forMs"],
   oldCopy: ["node", "forMs", "ageMs", "othersDownMs"],
   startFileRot: ["node", "forMs"],

@@ -11,7 +11,7 @@ import { PageCacheDisk } from "../disk/disk.ts";
 import { formatRecordId } from "../disk/types.ts";
 import { formatHistory, type HistoryEvent } from "../history.ts";
 import { Network } from "../net/network.ts";
-import type { ClientFault, Fault, NetFault, Plan, RemovalFault, ReplacementFault, RunResult, WorkloadPlan } from "../plan.ts";
+import type { ClientFault, Fault, NetFault, Plan, RemovalFault, ReplacementFault, RunResult, VoterFault, WorkloadPlan } from "../plan.ts";
 import { configureLog } from "../../telemetry/mod.ts";
 import type { Draws } from "../random.ts";
 import { Violation, World } from "../world.ts";
@@ -24,6 +24,7 @@ import { injectOneAtATime } from "../cluster/one_at_a_time.ts";
 import { withOutdatedReads, withUnconfirmedDeletions } from "../cluster/outdated_reads.ts";
 import type { Isolation } from "../cluster/replica_records.ts";
 import { withUncleanElections } from "../cluster/unclean_elections.ts";
+import { applyVoterFault } from "../cluster/voters.ts";
 import { heldForClients } from "./resource_leak_check.ts";
 import { networkOptionsOf } from "./knobs.ts";
 import { ADMIN_PORT, clientName, nodeName, PORT } from "./names.ts";
@@ -162,6 +163,7 @@ export class BrokerRun {
     else if (isOfNetwork(fault)) this.#network.apply(fault);
     else if (fault.kind === "join") this.#nodes.join(fault);
     else if (isRemoval(fault)) injectRemoval(this.#world, this.#plan, this.#nodes, fault);
+    else if (isOfVoters(fault)) applyVoterFault(this.#world, this.#nodes.running, fault);
     else if (fault.kind === "damage") this.#nodes.damage(fault);
     else if (isReplacement(fault) && this.#plan.nodes > 1) {
       this.#nodes.replaceDisk(fault, this.#recordIds, (afterMs, inject) => this.#whenWhole(afterMs, inject));
@@ -360,6 +362,7 @@ const isOfClient = (fault: Fault): fault is ClientFault => fault.kind === "clien
 const REPLACEMENTS: ReadonlySet<string> = new Set<ReplacementFault["kind"]>(["newDisk", "oldCopy", "startFileRot"]);
 const isReplacement = (fault: Fault): fault is ReplacementFault => REPLACEMENTS.has(fault.kind);
 const isRemoval = (fault: Fault): fault is RemovalFault => fault.kind === "remove" || fault.kind === "keep";
+const isOfVoters = (fault: Fault): fault is VoterFault => fault.kind === "toggleVoter" || fault.kind === "quorumSize";
 const isOfNetwork = (fault: Fault): fault is NetFault => NET_FAULTS.has(fault.kind);
 
 function sumOf(text: string): number {

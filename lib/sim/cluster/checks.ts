@@ -17,9 +17,11 @@ import { UNCLEAN_TOPIC } from "../workloads/unclean.ts";
 import type { World } from "../world.ts";
 import { unfinishedBalancing } from "./balancing.ts";
 import { differenceInRecords, type Isolation, type Replica } from "./replica_records.ts";
+import { differenceInVoters, VoterChecks } from "./voters.ts";
 
 export class ClusterChecks {
   readonly #world: World;
+  readonly #voters: VoterChecks;
   /** Hash of the cluster metadata after each Raft entry, by entry index. */
   readonly #hashes = new Map<number, string>();
   /** Leader by partition and leader epoch. */
@@ -34,11 +36,14 @@ export class ClusterChecks {
 
   constructor(world: World, hasDrift = false) {
     this.#world = world;
+    this.#voters = new VoterChecks(world);
     this.#hasDrift = hasDrift;
   }
 
   /** Checks each metadata change that this node applies. */
-  watch({ controller }: RunningNode): void {
+  watch(node: RunningNode): void {
+    const { controller } = node;
+    this.#voters.watch(node);
     this.#checkMetadata(controller.image, controller.stateHash);
     controller.onApplied((_, image) => this.#checkMetadata(image, controller.stateHash));
   }
@@ -134,7 +139,7 @@ export class ClusterChecks {
       const difference = differenceInTopic(topic, nodes);
       if (difference !== null) return difference;
     }
-    return unfinishedBalancing(first!);
+    return unfinishedBalancing(first!) ?? differenceInVoters(first!);
   }
 
   /** Checks that all replicas of each partition have the same records. */

@@ -8,11 +8,13 @@ import { httpCluster } from "../workloads/http_cluster.ts";
 import { drawBalanceKnobs, drawRemovals } from "./balancing.ts";
 import { drawClusterFaults } from "./draw_faults.ts";
 import { clusterTier } from "./tier.ts";
+import { drawVoterFaults } from "./voters.ts";
 
 const NODES_MAX = 9;
 const LARGE_NODES = 25;
 /** Every seed that is a multiple of this has `LARGE_NODES` nodes. Such a run takes much longer. */
 const LARGE_EVERY = 50;
+const VOTER_CHANGES_CHANCE = 0.4;
 const ONE_FOUNDER_CHANCE = 0.25;
 /** Faults of the cluster tier that take data from a node. They need three copies of each record. */
 const LOSSES: ReadonlySet<Fault["kind"]> = new Set(["newDisk", "oldCopy", "startFileRot", "damage"]);
@@ -26,17 +28,28 @@ export const elasticTier: Tier = {
     const draws = (stream: string) => new Draws(seed, `plan/elastic/${stream}`);
     const founders = draws("founders").chance(ONE_FOUNDER_CHANCE) ? 1 : 3;
     const nodes = seed % LARGE_EVERY === 0 ? LARGE_NODES : Math.floor(draws("nodes").skewed(founders + 1, NODES_MAX + 0.9));
-    const workloads = base.workloads.filter(({ kind }) => kind !== httpCluster.kind);
+    // `changesLeader` pretends that any node may have been the leader. A partition that has only ever had one replica knows better.
+    const workloads = base.workloads.filter(({ kind, knobs }) => kind !== httpCluster.kind && (founders > 1 || knobs.changesLeader !== 1));
     const clients = Array.from({ length: workloads[0]!.clients }, (_, at) => clientName(at + 1));
-    const knobs = { ...drawNodeKnobs(draws("knobs"), founders, nodes), ...drawBalanceKnobs(draws("balance")) };
+    // Two voters or one do not survive the loss of a disk, so a run has only one of the two kinds of faults.
+    const changesVoters = draws("voters").chance(VOTER_CHANGES_CHANCE);
+    const knobs = {
+      ...drawNodeKnobs(draws("knobs"), founders, nodes),
+      ...drawBalanceKnobs(draws("balance")),
+      ...changesVoters && { "controller.quorum.replace.after.ms": 1_000 },
+    };
     // A node that has lost its disk needs its id to return.
     const losers = founders === 1 ? 0 : AUTOMATIC_IDS in knobs ? founders : nodes;
     const losses = draws("losses");
     const faults = [
       ...drawJoins(draws("joins"), founders, nodes, horizonMs),
       ...drawRemovals(draws("removals"), nodes, nodes - (knobs[CONTROLLERS_ONLY] ?? 0), horizonMs),
+      ...changesVoters ? drawVoterFaults(draws("voter faults"), nodes, horizonMs) : [],
       ...drawClusterFaults(draws("faults"), { horizonMs, nodes, clients }),
-      ...base.faults.filter(({ kind }) => losers > 0 && LOSSES.has(kind)).map((fault) => ({ ...fault, node: 1 + losses.below(losers) })),
+      ...base.faults.filter(({ kind }) => !changesVoters && losers > 0 && LOSSES.has(kind)).map((fault) => ({
+        ...fault,
+        node: 1 + losses.below(losers),
+      })),
     ];
     const { "default.replication.factor": _, ...inherited } = base.knobs;
     return { ...base, tier: "elastic", nodes, knobs: { ...inherited, ...knobs }, workloads, faults: faults.sort((a, b) => a.at - b.at) };

@@ -158,6 +158,8 @@ function happen(run: StorageRun, fault: Fault): void {
     case "join":
     case "remove":
     case "keep":
+    case "toggleVoter":
+    case "quorumSize":
     case "oldCopy":
     case "startFileRot":
     case "clientPause":

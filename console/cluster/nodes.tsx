@@ -23,6 +23,7 @@ import {
 } from "../ui/mod.ts";
 import { Pinned, Plan, REFRESH_MS, RunningMoves } from "./plan.tsx";
 import type { Balance, NodeLoad } from "./types.ts";
+import { ChangeVoters } from "./voters.tsx";
 import { Versions } from "./versions.tsx";
 
 export function Nodes() {
@@ -38,7 +39,14 @@ export function Nodes() {
     REFRESH_MS,
   );
   const { data } = loaded;
-  const actions = data && <DialogButton dialog={(close) => <AddNode balance={data} onClose={close} />}>Add a node</DialogButton>;
+  const actions = data && (
+    <>
+      {data.nodes.length > 1 && may("alter", "cluster") && (
+        <DialogButton dialog={(close) => <ChangeVoters nodes={data.nodes} onClose={close} />}>Change voters</DialogButton>
+      )}
+      <DialogButton dialog={(close) => <AddNode balance={data} onClose={close} />}>Add a node</DialogButton>
+    </>
+  );
   return (
     <Page title="Nodes" actions={actions}>
       <Await loaded={loaded}>

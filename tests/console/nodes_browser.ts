@@ -27,6 +27,15 @@ test("an administrator sees the plan, removes a node with progress, and cancels 
   expect(cluster.node(1).controller.image.leaving.size).toBe(0);
   await click(page, "Balance now");
   await cluster.until(({ topics }) => topics.get("orders")!.partitions.filter(({ replicas }) => replicas[0] === 3).length === 1);
+
+  await click(page, "Change voters");
+  await page.getByLabel("Voters", { exact: true }).selectOption({ label: "Remove voter 3" });
+  await checkView(page, "nodes-voters");
+  await submit(page, "Change");
+  expect(cluster.node(1).controller.core.voters).toHaveLength(2);
+  await click(page, "Change voters");
+  await submit(page, "Change");
+  await cluster.until((image) => !image.configs("broker", "").has("controller.quorum.size"));
 });
 
 test("an administrator checks whether a node may stop, and raises the version level", async () => {

@@ -33,7 +33,7 @@ export const elasticTier: Tier = {
     const clients = Array.from({ length: workloads[0]!.clients }, (_, at) => clientName(at + 1));
     // Two voters or one do not survive the loss of a disk, so a run has only one of the two kinds of faults.
     const changesVoters = draws("voters").chance(VOTER_CHANGES_CHANCE);
-    const knobs = {
+    const knobs: Plan["knobs"] = {
       ...drawNodeKnobs(draws("knobs"), founders, nodes),
       ...drawBalanceKnobs(draws("balance")),
       ...changesVoters && { "controller.quorum.replace.after.ms": 1_000 },

@@ -24,6 +24,7 @@ const LISTS = [
   "access",
   "upgrade",
   "nodes",
+  "voters",
   "transactions",
 ];
 

@@ -44,6 +44,10 @@ export const ALLOWED: readonly Allowed[] = [
     reason: `${UNLIKE}: there are no configurable loggers`,
   },
   {
+    where: /^DescribeQuorum v2: metadata log .* replicaDirectoryId$/,
+    reason: "the voters can change, so they have directory ids. Kafka's have none with a static list",
+  },
+  {
     where: /^DescribeQuorum .* nodes \[1\] listeners (CONTROLLER|PLAINTEXT)$/,
     reason: "the node has no separate listener for controllers",
   },

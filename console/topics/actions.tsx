@@ -16,6 +16,7 @@ import {
   useForm,
 } from "../ui/mod.ts";
 import type { Topic } from "./model.ts";
+import { SetReplicas } from "./moves.tsx";
 
 interface Props {
   readonly topic: Topic;
@@ -28,6 +29,9 @@ export function TopicActions({ topic }: { readonly topic: Topic }) {
     <>
       {may("alter", "topic", topic.name) && (
         <DialogButton dialog={(close) => <AddPartitions topic={topic} onClose={close} />}>Add partitions</DialogButton>
+      )}
+      {may("alter", "cluster") && (
+        <DialogButton dialog={(close) => <SetReplicas topic={topic} onClose={close} />}>Change replicas</DialogButton>
       )}
       {mayDelete && <DialogButton dialog={(close) => <DeleteRecords topic={topic} onClose={close} />}>Delete records</DialogButton>}
       {mayDelete && (

@@ -10,6 +10,7 @@ export interface TopicSummary {
   readonly sizeBytes: number | null;
   readonly recordCount: number | null;
   readonly underReplicatedCount: number;
+  readonly movingCount: number;
   readonly leaderlessCount: number;
 }
 
@@ -17,6 +18,8 @@ export interface Partition {
   readonly partition: number;
   readonly leader: number | null;
   readonly inSyncReplicas: readonly number[];
+  readonly addingReplicas: readonly number[];
+  readonly removingReplicas: readonly number[];
   readonly offlineReplicas: readonly number[];
   readonly sizeBytes: number | null;
   readonly startOffset: number | null;

@@ -1,4 +1,5 @@
 /** The partitions of a topic with their replicas. A row opens the details of its replicas. */
+import { useState } from "preact/hooks";
 import {
   Badge,
   Button,
@@ -7,6 +8,7 @@ import {
   formatBytes,
   formatCount,
   hrefWith,
+  may,
   Notice,
   param,
   plural,
@@ -14,6 +16,7 @@ import {
   Table,
 } from "../ui/mod.ts";
 import { type Partition, recordsIn, type Topic } from "./model.ts";
+import { MovePartition } from "./moves.tsx";
 
 type Log = Partition["logs"][number];
 
@@ -24,8 +27,10 @@ const figure = <Row,>(
   format: (value: number | null) => string = formatCount,
 ): Column<Row> => ({ label, width, isNumeric: true, sortBy: of, cell: (row) => format(of(row)) });
 
-function stateOf({ inSyncReplicas, offlineReplicas }: Partition, node: number) {
+function stateOf({ inSyncReplicas, offlineReplicas, addingReplicas, removingReplicas }: Partition, node: number) {
   if (offlineReplicas.includes(node)) return { tone: "bad", text: "offline" } as const;
+  if (removingReplicas.includes(node)) return { tone: "accent", text: "leaving" } as const;
+  if (addingReplicas.includes(node)) return { tone: "accent", text: "new" } as const;
   return inSyncReplicas.includes(node) ? { tone: "neutral", text: "in sync" } as const : { tone: "warning", text: "out of sync" } as const;
 }
 
@@ -66,7 +71,7 @@ const COLUMNS: readonly Column<Partition>[] = [
   figure("Size", 100, ({ sizeBytes }) => sizeBytes, formatBytes),
 ];
 
-export function Partitions({ topic: { partitions } }: { readonly topic: Topic }) {
+export function Partitions({ topic: { name, partitions } }: { readonly topic: Topic }) {
   const unknownCount = partitions.filter(({ highWatermark }) => highWatermark === null).length;
   const opened = partitions.find(({ partition }) => String(partition) === param("replicas"));
   return (
@@ -85,13 +90,15 @@ export function Partitions({ topic: { partitions } }: { readonly topic: Topic })
         onRowClick={({ partition }) => setParams({ replicas: partition })}
         empty={null}
       />
-      {opened && <Replicas partition={opened} />}
+      {opened && <Replicas topic={name} partition={opened} />}
     </>
   );
 }
 
-function Replicas({ partition }: { readonly partition: Partition }) {
+function Replicas({ topic, partition }: { readonly topic: string; readonly partition: Partition }) {
   const close = () => setParams({ replicas: null });
+  const [isMoved, setMoved] = useState(false);
+  if (isMoved) return <MovePartition topic={topic} partition={partition} onClose={close} />;
   const { endOffset, leader } = partition;
   const columns: readonly Column<Log>[] = [
     { label: "Node", cell: ({ node }) => `Node ${node}${node === leader ? ", leader" : ""}` },
@@ -105,6 +112,7 @@ function Replicas({ partition }: { readonly partition: Partition }) {
       <div class="stack">
         <Table label="Replicas" rows={partition.logs} columns={columns} keyOf={({ node }) => node} sortParam="sortReplicas" empty={null} />
         <div class="actions">
+          {may("alter", "cluster") && <Button onClick={() => setMoved(true)}>Move to other nodes</Button>}
           <Button onClick={close}>Close</Button>
         </div>
       </div>

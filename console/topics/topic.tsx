@@ -7,6 +7,7 @@ import { Await, Badge, Facts, formatBytes, formatCount, href, may, Page, Tabs, u
 import { TopicActions } from "./actions.tsx";
 import { Health } from "./health.tsx";
 import { loadTopic, type Topic } from "./model.ts";
+import { TopicMoves } from "./moves.tsx";
 import { Partitions } from "./partitions.tsx";
 
 interface TopicTab {
@@ -55,6 +56,7 @@ export function TopicPage({ name, tab }: { readonly name: string; readonly tab: 
                 Id: <span class="mono">{topic.topicId}</span>,
               }}
             />
+            {topic.movingCount > 0 && may("describe", "cluster") && <TopicMoves topic={name} />}
             <Tabs label="Topic" tabs={tabs} />
             {current.view(topic)}
           </>

@@ -87,7 +87,7 @@ export interface Partition {
   readonly isLeader: boolean;
   /** Whether other nodes have replicas, so that one of them may take over. */
   readonly isReplicated: boolean;
-  /** Whether requests may still be on their way to another leader. Also true for a single replica that has moved here. */
+  /** Whether requests may still be on their way to another leader. In a cluster, even a single replica may have moved here. */
   readonly mayHaveFormerLeader: boolean;
   /**
    * Whether this node is a follower from which `read` returns the same records as from the leader of `leaderEpoch`. The follower's offsets

@@ -87,3 +87,24 @@ test("a user changes a setting of all nodes, and sees its source on one node", a
   await checkView(page, "node-settings");
   expect((await ask(cluster, 1, "PATCH", "/cluster/configs", { remove: ["metrics.topics.max"] })).status).toBe(200);
 });
+
+test("a user adds replicas, sees the progress, cancels, and moves a partition", async () => {
+  await using cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0", "move.bytes.per.second": "1" } });
+  await ask(cluster, 1, "PUT", "/topics/growing", { replicas: [[1], [2]] });
+  for (let at = 0; at < 9; at++) {
+    await ask(cluster, 1, "POST", "/topics/growing/records", { records: [{ partition: 0, value: "x".repeat(9_000) }] });
+  }
+  await using page = await openConsole(`${consoleUrl(cluster)}#/topics/growing/partitions`);
+  await click(page, "Change replicas");
+  await page.getByLabel("Replicas of each partition").fill("3");
+  await submit(page, "Change");
+  await page.getByText("1 partition moving").waitFor();
+  await checkView(page, "moves");
+  await click(page, "Cancel moves");
+  await submit(page, "Return to the former replicas");
+  await open(page, "Replicas of partition 1");
+  await click(page, "Move to other nodes");
+  await page.getByRole("textbox", { name: "Nodes" }).fill("3");
+  await submit(page, "Move");
+  await cluster.until(({ topics }) => topics.get("growing")!.partitions.map(({ replicas }) => replicas.join()).join(" ") === "1 3");
+});

@@ -111,3 +111,27 @@ describe("InSyncChanges", () => {
     expect(requests.map(({ change }) => change.isr)).toEqual([[ONE, TWO], REPLICAS]);
   });
 });
+
+describe("InSyncChanges during a move", () => {
+  test("ends the move only after a follower that leaves has answered, because it may have been the leader", () => {
+    const { time, partition, requests, changes } = start(REPLICAS);
+    partition.update(partitionState({ replicas: REPLICAS, isr: REPLICAS, removing: [THREE], partitionEpoch: 1 }));
+    changes.check(partition);
+    time.advance(0);
+    expect(requests).toEqual([]);
+    partition.followerDurable(THREE, 0);
+    changes.check(partition);
+    time.advance(0);
+    expect(requests.map(({ change }) => change)).toMatchObject([{ isr: REPLICAS, endsMove: true }]);
+  });
+
+  test("adds no follower before the leader has synced the records that it wrote as the only replica", () => {
+    const { log, partition } = setUp();
+    partition.append(batch(), unpooled, { internal: false });
+    partition.update(partitionState({ replicas: [ONE, TWO], isr: [ONE], adding: [TWO], partitionEpoch: 1 }));
+    partition.followerDurable(TWO, 1);
+    expect(partition.mayJoinIsr(TWO)).toBe(false);
+    log.sync();
+    expect(partition.mayJoinIsr(TWO)).toBe(true);
+  });
+});

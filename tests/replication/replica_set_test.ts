@@ -198,3 +198,30 @@ test("ReplicaSet reports a failed deletion and continues", async () => {
   await replicaSet.close();
   expect(lines).toEqual(["Cannot delete a log. The next start tries again"]);
 });
+
+test("ReplicaSet deletes a log that has moved away only after the registration, and only if the metadata shows a newer copy", () => {
+  const { replicaSet, storage } = replicas();
+  const own = topicImage("orders", 1, 3);
+  replicaSet.apply(metadataDelta({ topicsCreated: [own] }), metadataImage([own]));
+  for (const partition of replicaSet.all()) partition.append(batch(), unpooled, { internal: false });
+  const other = [nodeId(2)];
+  const moved = topicImage("orders", 1, 3, {
+    partitions: [
+      partitionState({ partition: 0, replicas: other, isr: other, leader: 2, leaderEpoch: 9 }),
+      partitionState({ partition: 1, replicas: other, isr: [], leader: -1, leaderEpoch: 9 }),
+      partitionState({ partition: 2, replicas: other, isr: other, leader: 2 }),
+    ],
+  });
+  const { directoryId } = storage.identity;
+  const image = (brokerEpoch: number) =>
+    metadataImage([moved], [{ id: NODE, brokerEpoch, fenced: false, rack: null, endpoints: [], directoryId }]);
+  const kept = () => [0, 1, 2].filter((partition) => storage.log(topicId(1), partition) !== null);
+
+  const restarted = replicas(storage).replicaSet;
+  restarted.start(image(1));
+  expect(kept()).toEqual([0, 1, 2]);
+  restarted.apply(metadataDelta({ brokersChanged: true }), image(2));
+  expect(kept()).toEqual([1, 2]);
+  restarted.apply(metadataDelta({ topicsDeleted: [moved] }), metadataImage([]));
+  expect(kept()).toEqual([]);
+});

@@ -18,8 +18,10 @@ export const UNLIMITED_RATES: CopyRates = { total: () => Infinity, to: () => Inf
 
 /** A changed rate takes effect within this time. */
 const REFRESH_MS = 1_000;
-/** An idle throttle saves up the bytes of this time. One read has at most that size, or one batch. */
+/** An idle throttle saves up the bytes of this time. One read has at most that many old bytes, or one batch. */
 const BURST_MS = 100;
+/** Limit for the free bytes of a read, in normal reads. A copy then has as many bytes in flight as an in-sync follower. */
+const FREE_READS = 3;
 
 /**
  * Returns the rates that the settings give. The leaders that copy to a node share its rate equally.
@@ -90,6 +92,8 @@ export class CopyThrottle {
   readonly #buckets: readonly ByteBucket[];
   /** The follower gets the difference between the partition's `appendedBytes` and this number for free. */
   #freeFrom: number;
+  /** The free part of the last allowance. */
+  #freeBytes = 0;
   /** The source of the last allowance. */
   #source: "unthrottled" | "appends" | "buckets" = "unthrottled";
 
@@ -100,22 +104,28 @@ export class CopyThrottle {
     this.#freeFrom = partition.appendedBytes;
   }
 
-  /** Returns how many bytes may be read for the follower now, at most `maxBytes`. With 0, the partition must wait for the buckets. */
+  /**
+   * Returns how many bytes may be read for the follower now. With 0, the partition must wait for the buckets.
+   * @param maxBytes the limit for old records. The free bytes come on top, because only a few reads are in flight.
+   */
   allowance(maxBytes: number): number {
     if (!isThrottled(this.#partition, this.#follower)) {
       this.#source = "unthrottled";
       this.restart();
       return maxBytes;
     }
-    const freeBytes = this.#partition.appendedBytes - this.#freeFrom;
     this.#source = this.#buckets.every((bucket) => bucket.waitMs() === 0) ? "buckets" : "appends";
-    return Math.min(maxBytes, ...this.#source === "buckets" ? this.#buckets.map(({ burstBytes }) => burstBytes) : [Math.max(0, freeBytes)]);
+    const oldBytes = this.#source === "buckets" ? Math.min(maxBytes, ...this.#buckets.map(({ burstBytes }) => burstBytes)) : 0;
+    this.#freeBytes = Math.max(0, Math.min(this.#partition.appendedBytes - this.#freeFrom, FREE_READS * maxBytes));
+    return oldBytes + this.#freeBytes;
   }
 
   /** Call this with the size of the read for the last allowance. */
   sent(bytes: number): void {
-    if (this.#source === "appends") this.#freeFrom += bytes;
-    else if (this.#source === "buckets") { for (const bucket of this.#buckets) bucket.take(bytes); }
+    if (this.#source === "unthrottled") return;
+    const freeBytes = this.#source === "appends" ? bytes : Math.min(bytes, this.#freeBytes);
+    this.#freeFrom += freeBytes;
+    for (const bucket of this.#buckets) bucket.take(bytes - freeBytes);
   }
 
   /** Counts all records that the partition has now as old ones. Call this after a pause of the copy. */

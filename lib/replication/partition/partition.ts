@@ -67,7 +67,6 @@ export class LocalPartition implements Partition {
   readonly #readableBytes: ReadableBytes;
   #settings: TopicConfig;
   #appendedBytes = 0;
-  #wasReplicated = false;
   #isClosed = false;
   /** Time until which this follower expects fetches of consumers. 0 if it does not. */
   #consumersUntil = 0;
@@ -119,7 +118,7 @@ export class LocalPartition implements Partition {
     return this.#image.replicas.length > 1;
   }
   get mayHaveFormerLeader(): boolean {
-    return this.#wasReplicated;
+    return this.isReplicated || this.#listener !== null;
   }
   get isReadableFollower(): boolean {
     return this.#state.hasLeadersRecords && !this.#isClosed && this.#followerLog.isReadable(this.highWatermark);
@@ -428,7 +427,6 @@ export class LocalPartition implements Partition {
     }
     if (!this.isReplicated && state.replicas.length > 1) this.#aloneUntil = this.#log.logEndOffset;
     if (state.leaderEpoch >= this.leaderEpoch) this.#image = state;
-    this.#wasReplicated ||= this.isReplicated;
     this.#tombstones.update(this.#image);
     this.#step({ kind: "metadata", state });
     if (this.isLeader) this.#log.uncleanEpoch = this.#image.uncleanEpoch;

@@ -3,6 +3,7 @@
  * - All nodes have the same state after each metadata change.
  * - A partition has only one leader per leader epoch.
  * - Only a broker with all committed records becomes leader.
+ * - A move does not reduce the number of in-sync replicas. All moves end, and leave no logs behind.
  * - At the end of the run, all replicas are in sync and have the same committed records. None has a value of a deleted key.
  *
  * The topic of the workload `unclean` may lose committed records, so the checks that protect them skip this topic.
@@ -10,7 +11,7 @@
 import type { RunningNode } from "../../node/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";
 import type { LocalPartition, Partition } from "../../replication/mod.ts";
-import type { MetadataImage, PartitionImage, TopicImage } from "../../state/mod.ts";
+import { isMoving, type MetadataImage, type PartitionImage, type TopicImage } from "../../state/mod.ts";
 import type { History } from "../history.ts";
 import { byPartition, eventsOf } from "../oracles/facts.ts";
 import { UNCLEAN_TOPIC } from "../workloads/unclean.ts";
@@ -167,6 +168,14 @@ function problemOf({ brokers }: MetadataImage, { leader, replicas, isr, elr }: P
 
 /** Returns the reason why a change of leader may lose committed records, or null if it is safe. */
 function problemOfChange(before: PartitionImage, after: PartitionImage): string | null {
+  const removed = before.isr.filter((id) => !after.replicas.includes(id) && !before.adding?.includes(id));
+  const kept = after.isr.filter((id) => !before.adding?.includes(id));
+  // One entry may end a move in two steps. It may also remove slow followers.
+  const isNext = after.partitionEpoch > before.partitionEpoch && after.partitionEpoch <= before.partitionEpoch + 2 &&
+    after.leaderEpoch === before.leaderEpoch + 1;
+  if (isNext && removed.length > 0 && after.isr.length < Math.min(removed.length + kept.length, after.replicas.length)) {
+    return `is in sync only on the nodes ${after.isr.join(", ")} after a move, and was on ${before.isr.join(", ")}`;
+  }
   if (after.partitionEpoch !== before.partitionEpoch + 1 || after.leader < 0 || after.leader === before.leader) return null;
   const mayLead = [...before.isr, ...before.elr].some((id) => id === after.leader);
   return mayLead
@@ -181,8 +190,12 @@ const replicasOf = (topicId: TopicImage["topicId"], partition: number, nodes: re
   });
 
 function differenceInTopic({ name, topicId, partitions }: TopicImage, nodes: readonly RunningNode[]): string | null {
-  for (const { partition, leader, isr, replicas } of partitions) {
+  for (const image of partitions) {
+    const { partition, leader, isr, replicas } = image;
     const title = `${name}-${partition}`;
+    if (isMoving(image)) return `${title} is still moving: ${JSON.stringify(image)}`;
+    const former = nodes.find(({ services }) => !replicas.includes(services.nodeId) && services.storage.log(topicId, partition) !== null);
+    if (former !== undefined) return `node ${former.services.nodeId} still has a log of ${title}`;
     if (leader < 0) return `${title} has no leader`;
     if (isr.length < replicas.length) return `only the nodes ${isr.join(", ")} are in sync for ${title}`;
     const found = replicasOf(topicId, partition, nodes);

@@ -6,6 +6,7 @@ import type { Fault, Plan, Tier } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { httpCluster } from "../workloads/http_cluster.ts";
 import { drawBalanceKnobs, drawRemovals } from "./balancing.ts";
+import { moves } from "../workloads/moves.ts";
 import { drawClusterFaults } from "./draw_faults.ts";
 import { clusterTier } from "./tier.ts";
 import { drawVoterFaults } from "./voters.ts";
@@ -16,6 +17,8 @@ const LARGE_NODES = 25;
 const LARGE_EVERY = 50;
 const VOTER_CHANGES_CHANCE = 0.4;
 const ONE_FOUNDER_CHANCE = 0.25;
+/** Fraction of runs in which an administrator moves partitions. */
+const MOVES_CHANCE = 0.5;
 /** Faults of the cluster tier that take data from a node. They need three copies of each record. */
 const LOSSES: ReadonlySet<Fault["kind"]> = new Set(["newDisk", "oldCopy", "startFileRot", "damage"]);
 
@@ -51,6 +54,11 @@ export const elasticTier: Tier = {
         node: 1 + losses.below(losers),
       })),
     ];
+    if (draws("moves?").chance(MOVES_CHANCE)) {
+      const plan = moves.plan(draws("moves"));
+      const needsCopies = faults.some(({ kind }) => LOSSES.has(kind));
+      workloads.push(needsCopies ? { ...plan, knobs: { ...plan.knobs, lowestMinInSync: 2 } } : plan);
+    }
     const { "default.replication.factor": _, ...inherited } = base.knobs;
     return { ...base, tier: "elastic", nodes, knobs: { ...inherited, ...knobs }, workloads, faults: faults.sort((a, b) => a.at - b.at) };
   },
@@ -65,6 +73,7 @@ function drawNodeKnobs(draws: Draws, founders: number, nodes: number): Plan["kno
     ...draws.chance(0.3) && { [LAST_NODE_MOVES]: 1 },
     ...draws.chance(0.2) && { [SECURED]: 1 },
     ...draws.chance(0.2) && { [draws.pick([NON_VOTERS, CONTROLLERS_ONLY])]: 1 + draws.below(nodes - founders) },
+    ...draws.chance(0.5) && { "move.bytes.per.second": Math.ceil(draws.skewed(20_000, 1_000_000)) },
   };
 }
 

@@ -8,6 +8,7 @@ import { httpCluster } from "./http_cluster.ts";
 import { imports } from "./imports.ts";
 import { log } from "./log.ts";
 import { minInSync } from "./min_in_sync.ts";
+import { moves } from "./moves.ts";
 import { pipeline } from "./pipeline.ts";
 import { replicaReads } from "./replica_reads.ts";
 import { retention } from "./retention.ts";
@@ -31,6 +32,7 @@ const OTHERS: readonly Workload[] = [
   steady,
   steadyThroughStalls,
   minInSync,
+  moves,
   unclean,
   firstBatches,
   replicaReads,

@@ -25,6 +25,7 @@ const LISTS = [
   "upgrade",
   "nodes",
   "voters",
+  "moves",
   "transactions",
 ];
 

@@ -1,0 +1,24 @@
+/** Planted bugs in the moves of partitions. */
+import type { PlantedBug } from "./types.ts";
+
+const tier = "elastic";
+
+export const PLANTED: readonly PlantedBug[] = [
+  {
+    name: "a move ends before its new replicas are in sync",
+    tier,
+    file: "lib/state/metadata/moves.ts",
+    line: "!isMoving(partition) || !newReplicas(partition).every((id) => isr.includes(id))",
+    wrong: "!isMoving(partition)",
+    also: [{ file: "lib/state/metadata/moves.ts", line: "Math.max(inSyncBefore, ", wrong: "Math.max(1, " }],
+    seedsMax: 100,
+  },
+  {
+    name: "a node keeps the log of a partition that has moved away",
+    tier,
+    file: "lib/replication/replica_set.ts",
+    line: "log.latestEpoch >= state.leaderEpoch",
+    wrong: "true",
+    seedsMax: 50,
+  },
+];

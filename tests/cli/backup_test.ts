@@ -297,10 +297,9 @@ test("a node runs the jobs for the HTTP API in its backup directory, and refuses
   const resume = cluster.stallDisk(1);
   await ask(cluster, 1, "POST", "/backup-job", { action: "backup", name: "daily" });
   expect((await ask(cluster, 1, "POST", "/backup-job", { action: "backup", name: "daily" })).status).toBe(409);
-  const cancelled = ask(cluster, 1, "DELETE", "/backup-job");
-  await ask(cluster, 1, "GET", "/backup-job");
+  expect((await ask(cluster, 1, "DELETE", "/backup-job?timeoutMs=1")).status).toBe(504);
   resume();
-  expect((await cancelled).body.job.state).toBe("cancelled");
+  expect((await ask(cluster, 1, "DELETE", "/backup-job")).body.job.state).toBe("cancelled");
 
   const { services } = other.node(1);
   const call = { caller: NODE_CALLER, deadline: services.io.deadlines.in("test", 30_000) };

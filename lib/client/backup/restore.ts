@@ -2,11 +2,10 @@
  * Checks a backup, and restores it into a cluster. A restore only adds: it refuses partitions with other records, and keeps existing users,
  * settings and quotas. So it can run again after an interruption.
  */
-import { forEachBatch, isControl, readBatchHeader } from "../../protocol/mod.ts";
+import { forEachBatch, ImportRecords, isControl, readBatchHeader } from "../../protocol/mod.ts";
 import { partitionKey } from "../admin/at_leaders.ts";
 import { openAdmin } from "../admin/mod.ts";
 import type { NewTopic } from "../admin_types.ts";
-import { KafkaError } from "../errors.ts";
 import type { Cluster, TopicView } from "../types.ts";
 import { importUsers, NO_CLUSTER_PARTS, ownSettings, restoreAccess, restoreSettings, type Session } from "./cluster_parts.ts";
 import { BackupDirectory } from "./directory.ts";
@@ -73,10 +72,11 @@ export async function restoreBackup(task: BackupTask, cluster: Cluster, options:
   };
 
   work.begin("preparing");
-  await importUsers(session, []).catch((error: unknown) => {
-    if (!(error instanceof KafkaError) || !error.message.includes("does not support this API")) throw error;
+  const deadline = io.deadlines.in("check the cluster", cluster.options.requestTimeoutMs);
+  if (await cluster.retry(deadline, () => cluster.versionOf("any", ImportRecords, deadline)) === null) {
     throw new BackupFailed("Cannot restore into this cluster: it is not Barnabas, or its version is too old");
-  });
+  }
+  await importUsers(session, []);
   const views = new Map((await admin.listTopics()).map((view) => [view.name, view]));
   const ends = await checkExisting(session, directory, topics, views);
   await checkGroups(session, groups);

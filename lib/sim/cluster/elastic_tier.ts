@@ -5,6 +5,7 @@ import { BrokerRun } from "../broker/run.ts";
 import type { Fault, Plan, Tier } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { httpCluster } from "../workloads/http_cluster.ts";
+import { imports } from "../workloads/imports.ts";
 import { drawBalanceKnobs, drawRemovals } from "./balancing.ts";
 import { moves } from "../workloads/moves.ts";
 import { drawClusterFaults } from "./draw_faults.ts";
@@ -16,6 +17,8 @@ const LARGE_NODES = 25;
 /** Every seed that is a multiple of this has `LARGE_NODES` nodes. Such a run takes much longer. */
 const LARGE_EVERY = 50;
 const VOTER_CHANGES_CHANCE = 0.4;
+/** Fraction of runs that also restore a partition. */
+const IMPORTS_CHANCE = 0.25;
 const ONE_FOUNDER_CHANCE = 0.25;
 /** Fraction of runs in which an administrator moves partitions. */
 const MOVES_CHANCE = 0.5;
@@ -33,6 +36,7 @@ export const elasticTier: Tier = {
     const nodes = seed % LARGE_EVERY === 0 ? LARGE_NODES : Math.floor(draws("nodes").skewed(founders + 1, NODES_MAX + 0.9));
     // `changesLeader` pretends that any node may have been the leader. A partition that has only ever had one replica knows better.
     const workloads = base.workloads.filter(({ kind, knobs }) => kind !== httpCluster.kind && (founders > 1 || knobs.changesLeader !== 1));
+    if (draws("imports?").chance(IMPORTS_CHANCE)) workloads.push(imports.plan(draws("imports")));
     const clients = Array.from({ length: workloads[0]!.clients }, (_, at) => clientName(at + 1));
     // Two voters or one do not survive the loss of a disk, so a run has only one of the two kinds of faults.
     const changesVoters = draws("voters").chance(VOTER_CHANGES_CHANCE);

@@ -193,4 +193,11 @@ export const PLANTED: readonly PlantedBug[] = [
     line: "isBehind(partition.logEnd, end)",
     wrong: "isBehind(end, end)",
   },
+  {
+    name: "a repeated import appends its records again",
+    tier: "elastic",
+    file: "lib/broker/imports/records.ts",
+    line: "endBefore === offset && records.length > 0",
+    wrong: "endBefore >= offset && records.length > 0",
+  },
 ];

@@ -7,6 +7,7 @@ import type { Caller } from "../../../broker/mod.ts";
 import {
   BackupDirectory,
   BackupFailed,
+  type BackupProgress,
   type BackupSummary,
   type BackupTask,
   createBackup,
@@ -196,7 +197,11 @@ class Jobs {
     const { signal } = this.#controller = new AbortController();
     const progress = { phase: "preparing", done: 0, total: 0, recordCount: 0, bytes: 0 } as const;
     const job: Job = this.#latest = { action, name, state: "running", ...progress, result: null, error: null };
-    const task: BackupTask = { io, directory: `${settings.backupDir}/${name}`, signal, onProgress: (now) => Object.assign(job, now) };
+    const onProgress = (now: BackupProgress): void => {
+      if (this.#context.readiness.phase === "draining") throw new BackupFailed("The node is stopping");
+      Object.assign(job, now);
+    };
+    const task: BackupTask = { io, directory: `${settings.backupDir}/${name}`, signal, onProgress };
     this.#ended = this.#run(task, request, caller).then((result) => {
       Object.assign(job, { state: "done", result });
       log("info", "A backup job is done", { action, name, number: result.number, notes: result.notes });

@@ -82,7 +82,7 @@ describe("settingsReport()", () => {
       "Understood (4):",
       "  offsets.topic.replication.factor=3  line 4 of the properties file",
       "  node.id=3                           KAFKA_NODE_ID",
-      "  process.roles=broker,controller     KAFKA_PROCESS_ROLES: a node is always broker and controller",
+      "  process.roles=broker,controller     KAFKA_PROCESS_ROLES",
       "  log.dirs=/d                         the flags",
       "Ignored (4):",
       "  KAFKA_HEAP_OPTS                     the environment: Java: Barnabas does not use Java; memory is limited by queued.max.request.bytes and wal.queue.bytes.max",
@@ -125,10 +125,10 @@ test("logSettings() logs all applied settings in one line, and explains those wi
   const lines: { readonly event: string; readonly name?: string; readonly settings?: readonly string[] }[] = [];
   configureLog({ level: "info", format: "json", write: (line) => lines.push(JSON.parse(line) as { event: string }) });
   logSettings(await settings(["--set", "num.partitions=2"]));
-  logSettings(await settings(["--config", "x"], {}, "node.id=7\nlog.retention.ms=5\nprocess.roles=broker,controller"));
+  logSettings(await settings(["--config", "x"], {}, "node.id=7\nlog.retention.ms=5\nearly.start.listeners=A"));
   resetSync();
   expect(lines.map(({ event, name, settings }) => [event, name ?? settings])).toEqual([
     ["Settings applied", ["node.id=7", "log.retention.ms=5"]],
-    ["Setting without effect", "process.roles"],
+    ["Setting without effect", "early.start.listeners"],
   ]);
 });

@@ -82,8 +82,8 @@ export const ALLOWED: readonly Allowed[] = [
     reason: "each node has its own directory and addresses",
   },
   {
-    where: /^DescribeConfigs .*: broker.* controller\.quorum\.voters (value|configSource|synonyms)/,
-    reason: "a single node needs no list of voters",
+    where: /^DescribeConfigs .*: broker.* (controller\.quorum\.(voters|bootstrap\.servers)|process\.roles) (value|configSource|synonyms)/,
+    reason: "a single node needs no list of voters and no roles",
   },
   {
     where:

@@ -249,6 +249,7 @@ export class Roster {
     if (!request.isLookup) {
       const { host, port, isBroker, mayVote, directoryId } = request;
       const node = { id: id < 0 ? null : nodeId(id), address: { host, port }, isBroker, mayVote, directoryId, hasMoved: true };
+      if (controller.image.nodes.values().some((known) => known.directoryId === directoryId)) io.coveragePoint("join.repeated");
       try {
         const row = await controller.joinNode(node, io.deadlines.in("add a node", JOIN_MS / 2));
         if (!row.ok) return { problem: row.message, isFinal: row.error === "INVALID_REGISTRATION" };

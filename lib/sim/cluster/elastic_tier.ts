@@ -22,6 +22,7 @@ const IMPORTS_CHANCE = 0.25;
 const ONE_FOUNDER_CHANCE = 0.25;
 /** Fraction of runs in which an administrator moves partitions. */
 const MOVES_CHANCE = 0.5;
+const CRASHED_JOINS_CHANCE = 0.4;
 /** Faults of the cluster tier that take data from a node. They need three copies of each record. */
 const LOSSES: ReadonlySet<Fault["kind"]> = new Set(["newDisk", "oldCopy", "startFileRot", "damage"]);
 
@@ -81,9 +82,16 @@ function drawNodeKnobs(draws: Draws, founders: number, nodes: number): Plan["kno
   };
 }
 
-/** In half of the runs, all nodes join at the same moment. */
+/** In half of the runs, all nodes join at the same moment. In some, they crash during their join. */
 function drawJoins(draws: Draws, founders: number, nodes: number, horizonMs: number): readonly Fault[] {
   const drawTime = () => Math.round(draws.between(0, 0.7 * horizonMs));
   const together = draws.chance(0.5) ? drawTime() : null;
-  return Array.from({ length: nodes - founders }, (_, at) => ({ kind: "join", at: together ?? drawTime(), node: founders + at + 1 }));
+  const joins = Array.from({ length: nodes - founders }, (_, at) => ({ at: together ?? drawTime(), node: founders + at + 1 }));
+  const crashed = draws.chance(CRASHED_JOINS_CHANCE) ? joins : [];
+  return [
+    ...joins.map((join): Fault => ({ ...join, kind: "join" })),
+    ...crashed.map(({ at, node }): Fault => (
+      { kind: draws.pick(["kill", "powerLoss"] as const), at: at + Math.round(draws.skewed(2, 100)), node, forMs: 100 }
+    )),
+  ];
 }

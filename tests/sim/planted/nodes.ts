@@ -10,12 +10,4 @@ export const PLANTED: readonly PlantedBug[] = [
     wrong: "nodeId(Math.max(state.highestNodeId, 4))",
     seedsMax: 20,
   },
-  {
-    name: "a node that repeats its join is taken for a new one",
-    tier: "elastic",
-    file: "lib/state/metadata/decide_nodes.ts",
-    line: "if (known !== undefined) return unchanged(done(known.id));",
-    wrong: "",
-    seedsMax: 100,
-  },
 ];

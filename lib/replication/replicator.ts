@@ -44,10 +44,11 @@ export class Replicator implements ReplicationListener {
     };
     this.#inSync = new InSyncChanges(io, inSync, (partition, follower) => this.#isTooSlow(partition, follower));
     const events: SenderEvents = {
-      progressed: (partition, follower, { durableEnd, logStart }) => {
+      progressed: (partition, follower, { durableEnd, logStart, next }) => {
         partition.followerDurable(follower, durableEnd, logStart);
         this.#lags.reported(partition, follower, durableEnd);
         if (partition.highWatermark < partition.logEndOffset) this.committed();
+        if (next >= partition.logEndOffset) this.#inSync.approached(partition, follower);
         const { image } = partition;
         if (image.isr.length < image.replicas.length || isMoving(image)) this.#inSync.check(partition);
       },

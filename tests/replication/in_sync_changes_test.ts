@@ -125,6 +125,25 @@ describe("InSyncChanges during a move", () => {
     expect(requests.map(({ change }) => change)).toMatchObject([{ isr: REPLICAS, endsMove: true }]);
   });
 
+  test("lets the high watermark wait briefly for a new replica that is always one record behind", () => {
+    const { time, partition, requests, changes, append } = start([ONE]);
+    partition.update(partitionState({ replicas: REPLICAS, isr: [ONE], adding: [TWO, THREE], partitionEpoch: 1 }));
+    const round = (follower: typeof TWO): void => {
+      append();
+      partition.followerDurable(follower, partition.logEndOffset - 1);
+      changes.approached(partition, follower);
+      changes.check(partition);
+    };
+    round(THREE);
+    append();
+    expect(partition.highWatermark).toBe(1);
+    time.advance(1_000); // This follower never answers again.
+    expect([partition.highWatermark, requests]).toEqual([2, []]);
+    for (let count = 0; count < 3; count++) round(TWO);
+    time.advance(0);
+    expect(requests.map(({ change }) => change.isr)).toEqual([[ONE, TWO]]);
+  });
+
   test("adds no follower before the leader has synced the records that it wrote as the only replica", () => {
     const { log, partition } = setUp();
     partition.append(batch(), unpooled, { internal: false });

@@ -24,7 +24,8 @@ export const partitionReassignments: readonly AnyHandler[] = [
         name,
         partitions: partitions.map(({ partitionIndex }) => {
           const row = rows[next++]!;
-          return { partitionIndex, errorCode: row.ok ? 0 : errorCode(row.error), errorMessage: row.ok ? null : row.message || null };
+          const errorMessage = row.ok || row.error === "NO_REASSIGNMENT_IN_PROGRESS" ? null : row.message; // As in Kafka.
+          return { partitionIndex, errorCode: row.ok ? 0 : errorCode(row.error), errorMessage };
         }),
       }));
       return { allowReplicationFactorChange, errorCode: 0, errorMessage: null, responses };

@@ -35,6 +35,8 @@ export class InSyncChanges {
   readonly #due = new Set<LocalPartition>();
   /** Partitions whose last ISR change has an unknown outcome. They are submitted again until the outcome is known. */
   readonly #uncertain = new WeakSet<LocalPartition>();
+  /** Partitions that wait for a new replica, or have just done so. */
+  readonly #waited = new WeakSet<LocalPartition>();
   #isRequesting = false;
   #isScheduled = false;
 
@@ -49,6 +51,22 @@ export class InSyncChanges {
     if (this.#due.has(partition) || this.#next(partition) === null && !endsMove(partition, partition.image.isr)) return;
     this.#due.add(partition);
     this.#schedule(0);
+  }
+
+  /**
+   * Call this when all records are on their way to a follower. If it is a new replica, the high watermark waits for it briefly. While
+   * producers write without a pause, a follower that is slower than the in-sync replicas would otherwise never have all committed records.
+   */
+  approached(partition: LocalPartition, follower: NodeId): void {
+    const { isr, adding, neverInSync } = partition.image;
+    const isNew = adding?.includes(follower) || neverInSync?.includes(follower);
+    if (!isNew || isr.includes(follower) || this.#waited.has(partition) || !this.#controller.isActive(follower)) return;
+    // The lease is longer in a slow network. By default, producers wait less than 0.3 seconds, and at most a quarter of the time.
+    const waitMs = this.#controller.readLeaseMs / 3;
+    this.#waited.add(partition);
+    partition.followerJoining(follower, true);
+    this.#io.timers.after(waitMs, () => partition.followerJoining(follower, false));
+    this.#io.timers.after(4 * waitMs, () => this.#waited.delete(partition));
   }
 
   /** Returns the in-sync replicas that the partition should have, or null if nothing must change. */

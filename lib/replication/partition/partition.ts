@@ -395,6 +395,11 @@ export class LocalPartition implements Partition {
     return end !== null && end >= Math.max(this.highWatermark, this.#epochStart) && this.#deletions.hasAll(follower);
   }
 
+  /** Sets whether the high watermark waits for a follower that is about to join the ISR. */
+  followerJoining(follower: NodeId, isJoining: boolean): void {
+    this.#step({ kind: "followerJoining", follower, isJoining });
+  }
+
   /** Call this before proposing `isr` to the controller. The high watermark then waits for the proposed replicas as well. */
   inSyncRequested(isr: readonly NodeId[]): void {
     this.#step({ kind: "inSyncRequested", isr });

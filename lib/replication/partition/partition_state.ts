@@ -28,6 +28,8 @@ export type PartitionInput =
    * no response arrives, because the controller may have accepted the proposal.
    */
   | { readonly kind: "inSyncRequested"; readonly isr: readonly NodeId[] }
+  /** Starts or stops waiting for a follower outside the ISR, so that it can reach the high watermark. */
+  | { readonly kind: "followerJoining"; readonly follower: NodeId; readonly isJoining: boolean }
   /** The controller has refused all ISR changes that this leader has proposed since the last metadata update. */
   | { readonly kind: "inSyncRefused" }
   /** This follower has received the leader's high watermark. Its log matches the leader's log up to offset `end`. */
@@ -87,6 +89,8 @@ export class PartitionState {
   #awaited: readonly NodeId[] = [];
   /** Durable end offset of each follower in `#awaited`, in the same order. 0 for a follower that has not reported yet. */
   readonly #awaitedEnds: number[] = [];
+  /** Further followers that the high watermark waits for, if they have reported. Safety does not depend on them. */
+  #joining: readonly NodeId[] = [];
   #highWatermark: number;
 
   /**
@@ -138,6 +142,9 @@ export class PartitionState {
       case "inSyncRequested":
         this.#setAwaited([...new Set([...this.#awaited, ...input.isr.filter((id) => id !== this.#nodeId)])]);
         return NOTHING;
+      case "followerJoining":
+        this.#joining = [...this.#joining.filter((id) => id !== input.follower), ...input.isJoining ? [input.follower] : []];
+        return this.#commit();
       case "inSyncRefused":
         this.#setAwaited(this.#inSyncFollowers);
         return this.#commit();
@@ -258,7 +265,9 @@ export class PartitionState {
     // For `min.insync.replicas`, count only replicas in the ISR, not those that the leader has asked to add. Otherwise the controller
     // could elect a leader without the committed records.
     if (!this.#isLeader || !this.#mayCommit) return NOTHING;
-    const next = nextHighWatermark({ highWatermark: this.#highWatermark, leaderEnd: this.#durableEnd, followerEnds: this.#awaitedEnds });
+    let leaderEnd = this.#durableEnd;
+    for (const id of this.#joining) leaderEnd = Math.min(leaderEnd, this.#followerEnds.get(id) ?? Infinity);
+    const next = nextHighWatermark({ highWatermark: this.#highWatermark, leaderEnd, followerEnds: this.#awaitedEnds });
     if (next === this.#highWatermark) return NOTHING;
     this.#highWatermark = next;
     return ADVANCED;

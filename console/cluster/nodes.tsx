@@ -72,18 +72,18 @@ function NodeTable({ balance: { nodes, controllerId, nodeId } }: { readonly bala
     cell: (node) => node.isBroker ? format(of(node)) : "–",
     sortBy: of,
     isNumeric: true,
-    width: 90,
+    width: 85,
   });
   const action = (node: NodeLoad) => {
     const text = node.isLeaving ? "Keep" : "Remove";
     return <Button kind="quiet" label={`${text} node ${node.id}`} onClick={() => choose(node)}>{text}</Button>;
   };
   const columns: Column<NodeLoad>[] = [
-    { label: "Node", cell: ({ id }) => <>{id} {id === controllerId && <Badge tone="accent">Controller</Badge>}</>, width: 125 },
-    { label: "State", cell: (node) => <State node={node} />, width: 125 },
-    { label: "Roles", cell: rolesOf, width: 130, isSecondary: true },
+    { label: "Node", cell: ({ id }) => <>{id} {id === controllerId && <Badge tone="accent">Controller</Badge>}</>, width: 120 },
+    { label: "State", cell: (node) => <State node={node} />, width: 120 },
+    { label: "Roles", cell: rolesOf, width: 110, isSecondary: true },
     { label: "Address", cell: ({ address }) => <Name>{address ?? "–"}</Name>, isSecondary: true },
-    { label: "Rack", cell: ({ rack }) => <Name>{rack ?? "–"}</Name>, sortBy: ({ rack }) => rack, width: 90, isSecondary: true },
+    { label: "Rack", cell: ({ rack }) => <Name>{rack ?? "–"}</Name>, sortBy: ({ rack }) => rack, width: 70, isSecondary: true },
     numeric("Replicas", ({ replicaCount }) => replicaCount, formatCount),
     numeric("Leads", ({ leaderCount }) => leaderCount, formatCount),
     numeric("Stored", ({ logBytes }) => logBytes, formatBytes),
@@ -92,7 +92,7 @@ function NodeTable({ balance: { nodes, controllerId, nodeId } }: { readonly bala
       label: "Actions",
       isLabelHidden: true,
       isNumeric: true,
-      width: 90,
+      width: 95,
       cell: (node) => may("alter", "cluster") && nodes.length > 1 && action(node),
     },
   ];

@@ -65,7 +65,7 @@ export function RunningMoves() {
   const columns: Column<RunningMove>[] = [...COLUMNS, {
     label: "Progress",
     cell: (move) => move.obstacle === null ? <Progress {...move} /> : <Name>{move.obstacle}</Name>,
-    width: 260,
+    width: 310,
   }];
   return (
     <Section title="Running moves">

@@ -108,6 +108,7 @@ export class Roster {
     const { io, seat, onRefused } = this.#options;
     const why = `node ${seat.nodeId} was removed from the cluster. Its data directory is no longer needed. ` +
       'To add this machine again, start it with an empty directory and "--join"';
+    if (this.#phase === "running" && this.#exit === null) log("info", "This node was removed from the cluster, and stops in a moment");
     if (this.#phase === "running") this.#exit ??= io.timers.after(EXIT_MS, () => io.fatal(0, why));
     else if (this.#phase !== "closed") onRefused(new SettingsRefused(`Cannot start: ${why}`));
   }

@@ -63,6 +63,12 @@ test("one node grows into several in the tier elastic, which violates no invaria
   }
 }, 60_000);
 
+test("nodes are removed in the tier elastic, which violates no invariant", async () => {
+  const elastic = await TIERS.elastic!();
+  const { violation, coverage } = elastic.run(elastic.plan(5));
+  expect([violation, coverage.has("sim.node_removed")]).toEqual([null, true]);
+}, 60_000);
+
 test("the tier unclean has unclean elections and violates no invariant", async () => {
   const unclean = await TIERS.unclean!();
   const { violation, counts } = unclean.run(unclean.plan(4));

@@ -21,7 +21,7 @@ import { type ClusterUsage, clusterUsage, type DescribeDisk } from "./usage.ts";
 export interface BalancerOptions {
   readonly io: Io;
   readonly nodeId: NodeId;
-  readonly controller: Pick<Controller, "image" | "onApplied" | "quorum" | "reassignPartitions" | "removeNode">;
+  readonly controller: Pick<Controller, "image" | "onApplied" | "quorum" | "electLeaders" | "reassignPartitions" | "removeNode">;
   readonly settings: BrokerSettings;
   readonly describeDisk: DescribeDisk;
 }
@@ -76,7 +76,9 @@ export class Balancer {
 
   /** Starts the next moves of the plan, even if automatic balancing is off or still waits. */
   async balanceNow(deadline: Deadline): Promise<void> {
-    await this.#startMoves(true, true, deadline);
+    const { moves } = await this.#startMoves(true, true, deadline);
+    // The controller would do this only after some seconds.
+    if (moves.every(({ reason }) => reason === "leaders")) await this.#options.controller.electLeaders(null, false, deadline);
   }
 
   /** Returns why automatic balancing does not run now, or null. */

@@ -23,6 +23,7 @@ const LISTS = [
   "unclean",
   "access",
   "upgrade",
+  "balance",
   "nodes",
   "voters",
   "moves",

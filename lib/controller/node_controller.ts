@@ -23,6 +23,7 @@ import {
   type NodeListToCreate,
   type NodeToJoin,
   type PartitionImage,
+  type Refusal,
   refusalBelowLevel,
   stateChecksum,
   stateHash,
@@ -290,7 +291,7 @@ export class NodeController implements Controller, RaftHost {
     return (await this.#commands.run({ kind: "updateNode", node }, deadline))[0];
   }
   async removeNode(id: NodeId, deadline: Deadline, onlyIfLeaving = false): Promise<Row<null>> {
-    return (await this.#commands.run({ kind: "removeNode", id, onlyIfLeaving }, deadline))[0];
+    return this.#refusalOfNew(`remove node ${id}`) ?? (await this.#commands.run({ kind: "removeNode", id, onlyIfLeaving }, deadline))[0];
   }
   async registerBroker(broker: BrokerRegistration, deadline: Deadline, onCommitted?: (brokerEpoch: number) => void): Promise<number> {
     return await this.#commands.run({ kind: "registerBroker", broker }, deadline, false, true, onCommitted);
@@ -311,19 +312,21 @@ export class NodeController implements Controller, RaftHost {
     return await this.#commands.run({ kind: "electLeaders", partitions, isUnclean }, deadline);
   }
   async reassignPartitions(reassignments: readonly Reassignment[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]> {
-    // A controller of an older version does not know this command.
-    const tooOld = refusalBelowLevel(this.#state, VERSION_LEVELS.elastic, "move partitions");
+    const tooOld = this.#refusalOfNew("move partitions");
     if (tooOld !== null) return reassignments.map(() => tooOld);
     return await this.#commands.run({ kind: "reassignPartitions", reassignments }, deadline);
   }
   async changeVoter(id: NodeId, isVoter: boolean, deadline: Deadline): Promise<Row<null>> {
-    return (await this.#commands.run({ kind: "changeVoter", id, isVoter }, deadline))[0];
+    const tooOld = this.#refusalOfNew(`${isVoter ? "add" : "remove"} voter ${id}`);
+    return tooOld ?? (await this.#commands.run({ kind: "changeVoter", id, isVoter }, deadline))[0];
   }
   async setLeaving(ids: readonly NodeId[], isLeaving: boolean, deadline: Deadline): Promise<Row<null>> {
-    return (await this.#commands.run({ kind: "setLeaving", ids, isLeaving }, deadline))[0];
+    const tooOld = this.#refusalOfNew(`${isLeaving ? "remove" : "cancel the removal of"} node ${ids.join(" and node ")}`);
+    return tooOld ?? (await this.#commands.run({ kind: "setLeaving", ids, isLeaving }, deadline))[0];
   }
   async pinTopic(topic: string, isPinned: boolean, deadline: Deadline): Promise<Row<null>> {
-    return (await this.#commands.run({ kind: "pinTopic", topic, isPinned }, deadline))[0];
+    const tooOld = this.#refusalOfNew(`${isPinned ? "pin" : "unpin"} "${topic}"`);
+    return tooOld ?? (await this.#commands.run({ kind: "pinTopic", topic, isPinned }, deadline))[0];
   }
   async setFeature(feature: string, level: number, deadline: Deadline): Promise<void> {
     await this.#commands.run({ kind: "setFeature", feature, level }, deadline);
@@ -452,6 +455,11 @@ export class NodeController implements Controller, RaftHost {
   #changed(): void {
     this.#start?.advance();
     this.#commands.changed();
+  }
+
+  /** Refuses a command of version level 2 before it is sent, because a controller of an older version does not know it. */
+  #refusalOfNew(action: string): Refusal | null {
+    return refusalBelowLevel(this.#state, VERSION_LEVELS.elastic, action);
   }
 
   /** Executes a command on the leader. A change of the voters needs a Raft entry of its own kind. */

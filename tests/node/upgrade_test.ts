@@ -1,6 +1,6 @@
 /** Clusters in which nodes support different version levels. */
 import { expect, test } from "bun:test";
-import { ApiVersions, UpdateFeatures } from "../../lib/protocol/mod.ts";
+import { ApiVersions, nodeId, UpdateFeatures } from "../../lib/protocol/mod.ts";
 import { VERSION_FEATURE, versionLevel } from "../../lib/state/mod.ts";
 import { runWith } from "../cli/fake.ts";
 import { TestCluster } from "../support/cluster.ts";
@@ -17,10 +17,10 @@ const run = (cluster: TestCluster, ...args: string[]) =>
   runWith({ isReal: true, env: { BARNABAS_ADMIN_URL: urlOf(cluster) } }, "cluster", ...args);
 
 /** Starts a cluster in which node 3 supports only level 1. */
-async function startMixed(delayMs: string) {
+async function startMixed(delayMs: string, settings: Readonly<Record<string, string>> = {}) {
   const levels = new Map([[3, 1]]);
   const cluster = await TestCluster.start({
-    settings: { ...WITH_ADMIN, [DELAY]: delayMs },
+    settings: { ...WITH_ADMIN, [DELAY]: delayMs, ...settings },
     tuningOf: (id) => ({ levelMax: levels.get(id) ?? 2 }),
   });
   return { cluster, levels, [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose]() };
@@ -49,6 +49,26 @@ test("the version level rises by itself when the last node is upgraded, and an o
   const log = collectLog();
   void cluster.start(3);
   await log.until("Upgrade node 3");
+});
+
+test("below level 2, all founders keep their votes, and no new command is sent to a controller that may not know it", async () => {
+  await using setup = await startMixed("0", { "controller.quorum.size": "1" });
+  const { cluster } = setup;
+  const { controller, services: { io } } = cluster.node(1);
+  await cluster.stop(2);
+  await cluster.start(2);
+  expect(controller.quorum().voters).toHaveLength(3);
+
+  for (const id of [2, 3]) cluster.kill(id);
+  const deadline = io.deadlines.in("test", 1_000);
+  const rows = await Promise.all([
+    controller.setLeaving([nodeId(2)], true, deadline),
+    controller.setLeaving([nodeId(2)], false, deadline),
+    controller.changeVoter(nodeId(2), false, deadline),
+    controller.removeNode(nodeId(2), deadline),
+    controller.pinTopic("orders", true, deadline),
+  ]);
+  expect(rows).toMatchObject(rows.map(() => ({ error: "UNSUPPORTED_VERSION" })));
 });
 
 test("one node can hold the version level back, until an administrator raises it while all nodes run", async () => {

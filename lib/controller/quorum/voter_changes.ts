@@ -14,6 +14,8 @@ import {
   refusalOfVoterChange,
   refused,
   type Row,
+  VERSION_LEVELS,
+  versionLevel,
 } from "../../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import type { Proposals } from "../commands/proposals.ts";
@@ -77,7 +79,9 @@ export class VoterChanges {
     if (this.#requests > 0) return;
     const { voters: founders, quorum } = this.#options.settings;
     // The settings of this node do not show a pending change by hand yet.
-    const text = image.configs("broker", "").get(QUORUM_SIZE_CONFIG) ?? quorum.size;
+    const setting = image.configs("broker", "").get(QUORUM_SIZE_CONFIG) ?? quorum.size;
+    // Nodes of an older version expect all founders to vote.
+    const text = versionLevel(image) < VERSION_LEVELS.elastic ? "auto" : setting;
     const size = text === "auto" || text === "manual" ? text : Number(text);
     const change = nextVoterChange({ leader, nodes, founders, size, deadAfterMs: quorum.replaceAfterMs });
     if (change !== null) this.#append(change);

@@ -39,6 +39,8 @@ test("CopyThrottle throttles only new replicas and listed ones, and never while 
   const image = partitionState({ replicas: [NODE, NEW], isr: [NODE] });
   expect(secondsToCopy(0, { image })).toBe(0);
   expect(secondsToCopy(0, { awaits: () => true })).toBe(0);
+  const rebuilt = partitionState({ replicas: [NODE, NEW, nodeId(2), nodeId(3)], isr: [NODE], adding: [NEW] });
+  expect(secondsToCopy(0, { image: rebuilt, settings: { ...SETTINGS, minInsyncReplicas: 2 } })).toBe(0);
   expect(secondsToCopy(0, { image, settings: { ...SETTINGS, throttledFollowers: new Set(["0:4"]) } })).toBe(10);
   expect(secondsToCopy(0, { image, settings: { ...SETTINGS, throttledLeaders: new Set(["*"]) } })).toBe(10);
   expect(secondsToCopy(0, { image, settings: { ...SETTINGS, throttledLeaders: new Set(["0:4"]) } })).toBe(0);

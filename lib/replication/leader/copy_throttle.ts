@@ -4,7 +4,7 @@
  */
 import type { BrokerSettings } from "../../config/mod.ts";
 import type { Clock } from "../../io/mod.ts";
-import { INT64_MAX, type NodeId } from "../../protocol/mod.ts";
+import { effectiveMinInSync, INT64_MAX, type NodeId } from "../../protocol/mod.ts";
 import type { MetadataImage } from "../../state/mod.ts";
 import type { LocalPartition } from "../partition/partition.ts";
 
@@ -136,8 +136,9 @@ export class CopyThrottle {
 
 /** Returns whether a move adds the follower, or the topic lists it. A follower for which writes may wait is never throttled. */
 function isThrottled(partition: LocalPartition, follower: NodeId): boolean {
-  const { image: { leader, adding, elr }, settings: { throttledLeaders, throttledFollowers } } = partition;
-  if (partition.awaits(follower) || elr.includes(follower)) return false;
+  const { image, settings: { throttledLeaders, throttledFollowers, minInsyncReplicas } } = partition;
+  const { leader, adding, isr } = image;
+  if (partition.awaits(follower) || isr.length < effectiveMinInSync(minInsyncReplicas, image)) return false;
   const lists = (list: ReadonlySet<string>, id: number) => list.has("*") || list.has(`${partition.partition}:${id}`);
   return adding?.includes(follower) === true || lists(throttledLeaders, leader) || lists(throttledFollowers, follower);
 }

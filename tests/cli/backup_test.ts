@@ -78,8 +78,9 @@ test("a secured node is restored into a cluster, with offsets, transactions, gro
   await admin.alterGroupOffsets("early", [{ topic: "orders", partition: 0, offset: 2, leaderEpoch: 0, metadata: "note" }]);
   await admin.alterGroupOffsets("late", [{ topic: "orders", partition: 0, offset: 8 }]);
   const set = (name: string, value: string) => [{ name, value, operation: "set" as const }];
+  const manual = set("controller.quorum.size", "manual");
   await admin.alterConfigs([
-    { resource: { type: "broker" }, changes: [...set("metrics.topics.max", "7"), ...set("min.insync.replicas", "3")] },
+    { resource: { type: "broker" }, changes: [...set("metrics.topics.max", "7"), ...set("min.insync.replicas", "3"), ...manual] },
     { resource: { type: "group", name: "early" }, changes: set("consumer.session.timeout.ms", "50000") },
   ]);
   await admin.alterQuotas({ user: "alice" }, { producer_byte_rate: 1000 });
@@ -119,7 +120,7 @@ test("a secured node is restored into a cluster, with offsets, transactions, gro
   await cluster.until(({ access }) => access.users.has("alice"));
   const { controller, services } = cluster.node(1);
   expect(controller.image.topics.get("orders")!.partitions.map(({ replicas }) => replicas.length)).toEqual([3, 3]);
-  expect(services.settings).toMatchObject({ metricsTopicsMax: 7, minInsyncReplicas: 3 });
+  expect(services.settings).toMatchObject({ metricsTopicsMax: 7, minInsyncReplicas: 3, controllerQuorumSize: "auto" });
   expect([...controller.image.configs("group", "early")]).toEqual([["consumer.session.timeout.ms", "50000"]]);
   await using again = await startBroker({ users: { admin: users.admin } });
   await using fresh = openCluster(io, { ...at(again), sasl: login("admin") });

@@ -23,9 +23,12 @@ export const NO_CLUSTER_PARTS: ClusterBackup = { settings: {}, credentials: [], 
 const MIN_IN_SYNC = "min.insync.replicas";
 const OWN_SOURCES: readonly ConfigEntry["source"][] = ["topic", "group", "dynamic-default-broker"];
 
-/** Returns the settings that were set on a resource itself. Leaves out secrets, which brokers do not return, and lists of node ids. */
+/** Settings that fit only the nodes of one cluster. With `controller.quorum.size=manual`, a restored cluster would never get more voters. */
+const OF_NODES = /\.throttled\.replicas$|^controller\.quorum\.size$/;
+
+/** Returns the settings that were set on a resource itself. Leaves out secrets, which brokers do not return, and `OF_NODES`. */
 export function ownSettings(entries: readonly ConfigEntry[], source: ConfigEntry["source"]): Settings {
-  const own = entries.filter((entry) => entry.source === source && !entry.name.endsWith(".throttled.replicas"));
+  const own = entries.filter((entry) => entry.source === source && !OF_NODES.test(entry.name));
   return Object.fromEntries(own.flatMap(({ name, value }) => value === null ? [] : [[name, value]]));
 }
 

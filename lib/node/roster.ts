@@ -4,9 +4,10 @@
  */
 import { type ClusterAddresses, formatAddress, isLoopback } from "../config/mod.ts";
 import { type NodeController, NotController, randomUuid } from "../controller/mod.ts";
-import { type Deadline, DeadlineExceeded, type Io, Overloaded, stopIfBroken, type Timer } from "../io/mod.ts";
+import { type Deadline, DeadlineExceeded, EXIT_DATA, type Io, Overloaded, stopIfBroken, type Timer } from "../io/mod.ts";
 import {
   type ClusterList,
+  type Introduction,
   isSameAddress,
   type JoinProblem,
   type JoinRequest,
@@ -82,6 +83,10 @@ export class Roster {
     return this.nodes.announcement.originId === ZERO_UUID;
   }
 
+  get hasController(): boolean {
+    return this.nodes.list !== null && (this.#controller?.quorum().leader ?? null) !== null;
+  }
+
   /** Call this before the controller starts. */
   follow(controller: NodeController): void {
     this.#controller = controller;
@@ -105,11 +110,26 @@ export class Roster {
 
   /** Ends this process or its start, because the cluster has removed the node. */
   removed(): void {
-    const { io, seat, onRefused } = this.#options;
-    const why = `node ${seat.nodeId} was removed from the cluster. Its data directory is no longer needed. ` +
+    const why = `node ${this.#options.seat.nodeId} was removed from the cluster. Its data directory is no longer needed. ` +
       'To add this machine again, start it with an empty directory and "--join"';
     if (this.#phase === "running" && this.#exit === null) log("info", "This node was removed from the cluster, and stops in a moment");
-    if (this.#phase === "running") this.#exit ??= io.timers.after(EXIT_MS, () => io.fatal(0, why));
+    this.#end(why, 0, EXIT_MS);
+  }
+
+  /** Ends a first node that has lost its data and has started a new cluster. Clients of the old cluster would otherwise write to it. */
+  claimedBy(other: Introduction): void {
+    const { nodeId: id, founders } = this.#options.seat;
+    const { list } = this.nodes;
+    if (list === null || [...founders, ...list.nodes.map((node) => node.id)].some((each) => each !== id)) return;
+    const why = `this node is a cluster of its own, but a running cluster has node ${id} at this address. If this node has lost its ` +
+      `data, start it with an empty directory and "--node-id ${id} --join ${formatAddress(other.host, other.port)}". ` +
+      `Otherwise remove node ${id} from that cluster, or use another "--peer-listen"`;
+    this.#end(why, EXIT_DATA, 0);
+  }
+
+  #end(why: string, exitCode: number, afterMs: number): void {
+    const { io, onRefused } = this.#options;
+    if (this.#phase === "running") this.#exit ??= io.timers.after(afterMs, () => io.fatal(exitCode, why));
     else if (this.#phase !== "closed") onRefused(new SettingsRefused(`Cannot start: ${why}`));
   }
 
@@ -220,7 +240,7 @@ export class Roster {
         if (response.problem === null) {
           this.nodes.replace(listIn(response));
           this.nodes.heard(nodeId(response.responderId), response);
-        } else if (response.isFinal && !seat.cluster.isFounder) {
+        } else if (response.isFinal && !seat.cluster.isFounder && !this.hasController) {
           return onRefused(
             new SettingsRefused(`Cannot join the cluster at "${formatAddress(contact.host, contact.port)}": ${response.problem}`),
           );

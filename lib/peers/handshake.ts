@@ -64,6 +64,10 @@ export interface LocalCluster {
   readonly nodes: NodeList;
   /** Called when another node reports that the cluster has removed this one. */
   removed(): void;
+  /** Whether the cluster has a list of nodes, and this node knows its controller. */
+  readonly hasController?: boolean;
+  /** Called when a node of another cluster, which has a controller, expects this node's id at this node's address. */
+  claimedBy?(other: Introduction): void;
   /** Answers a node that has authenticated. Absent if this node does not listen. */
   answer?(request: JoinRequest, remoteHost: string): Promise<JoinResponse | JoinProblem>;
 }

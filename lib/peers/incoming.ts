@@ -55,6 +55,7 @@ export type HelloRequest = Introduction & {
   readonly receiverId: number;
   readonly directoryId: Uuid;
   readonly recoveredSequence: number;
+  readonly hasController: boolean;
 };
 
 /** State after a successful handshake. */

@@ -67,7 +67,10 @@ export class PeerListener {
     const own = identity.introduce();
     const isForOther = hello.receiverId !== own.nodeId && hello.nodeId !== own.nodeId;
     const problem = isForOther ? wrongNode(hello.receiverId, own.nodeId) : identity.problemWith(hello) ?? this.#problemOf(hello.purpose);
-    if (problem !== null) return this.#reject(connection, own, problem);
+    if (problem !== null) {
+      if (hello.hasController && hello.receiverId === own.nodeId && hello.originId !== own.originId) identity.cluster?.claimedBy?.(hello);
+      return this.#reject(connection, own, problem);
+    }
     const reportedSequence = this.#reportedSequence(hello);
     if (hello.purpose === RAFT_PURPOSE && identity.disk?.isStarting && reportedSequence > hello.recoveredSequence) {
       return this.#reject(connection, own, oldCopy(hello.nodeId, own.nodeId), reportedSequence);

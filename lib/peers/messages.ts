@@ -96,6 +96,8 @@ export const Hello = api(
       directoryId: tagged(0, 0, uuid, ZERO_UUID),
       /** WAL sequence number that the sender had when it started. */
       recoveredSequence: tagged(1, 0, int64, 0),
+      /** Whether the sender's cluster has a list of nodes and a controller. */
+      hasController: tagged(16, 0, bool, false),
       roundTripMaxMs,
       ...release,
     },

@@ -1,6 +1,14 @@
 /** The transport between the nodes of a cluster: connections, handshake, pings and round trips. Other modules send their messages on it. */
 export type { PeerSecurity } from "./authentication.ts";
-export { type LocalCluster, type LocalDisk, type LocalNode, RAFT_PURPOSE, type Release, type VoterRule } from "./handshake.ts";
+export {
+  type Introduction,
+  type LocalCluster,
+  type LocalDisk,
+  type LocalNode,
+  RAFT_PURPOSE,
+  type Release,
+  type VoterRule,
+} from "./handshake.ts";
 export type { IncomingConnection, PurposeHandler } from "./incoming.ts";
 export { Ping } from "./messages.ts";
 export type { OutgoingConnection, PeerContext } from "./outgoing.ts";

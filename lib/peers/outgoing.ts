@@ -252,7 +252,7 @@ export class OutgoingConnection implements FrameHandler {
     const { identity } = this.#context;
     const { directoryId, recoveredSequence } = identity.disk ?? { directoryId: ZERO_UUID, recoveredSequence: 0 };
     const introduction = { ...identity.introduce(), purpose: this.#purpose, receiverId: this.peerId, directoryId, recoveredSequence };
-    this.#request(Hello, 0, introduction, (other) => {
+    this.#request(Hello, 0, { ...introduction, hasController: identity.cluster?.hasController ?? false }, (other) => {
       const own = identity.introduce();
       const isOther = other.nodeId !== this.peerId && other.nodeId !== own.nodeId;
       const problem = other.problem ??

@@ -83,6 +83,26 @@ test("a first node that has lost its data and starts a cluster with the same id 
   expect([controller.image.nodes.size, cluster.node(2).controller.image.topics.has("orders")]).toEqual([1, true]);
 });
 
+test("a first node that has lost its data does not serve a second cluster while the first one runs", async () => {
+  await using cluster = await startFirst(FEW_PARTITIONS);
+  await Promise.all([cluster.join(), cluster.join()]);
+  await createTopic(cluster, "orders", [[1, 2, 3], [2, 3, 1], [3, 1, 2]]);
+  await cluster.until(() => cluster.ids.every((id) => cluster.node(id).controller.quorum().voters.length === 3));
+  await write(cluster, "before");
+  await cluster.stop(1);
+  cluster.replaceDisk(1);
+  const exit = cluster.nextFailure();
+  const why = await cluster.start(1).then(() => exit, String);
+  expect(why).toMatch(/a running cluster has node 1 at this address.*"--node-id 1 --join node-[23]:/);
+  cluster.kill(1);
+  cluster.failures.length = 0;
+
+  cluster.replaceDisk(1);
+  await cluster.start(1, joining(1, [2]));
+  await allInSync(cluster);
+  expect(await readAll(cluster)).toEqual(inEachPartition("before"));
+});
+
 test("a removed node exits, and cannot start again with its directory", async () => {
   await using cluster = await startFirst();
   await cluster.join();

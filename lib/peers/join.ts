@@ -48,7 +48,8 @@ export async function requestJoin(
       return { problem: `it is for Kafka clients. ${USE_PEER_PORT}`, isFinal: true };
     }
     const causes = "That node may be stopping, have other TLS settings or need an upgrade: see its log. Or the address is not for nodes";
-    return { problem: `${error.message}. ${causes}`, isFinal: false };
+    const hint = security.dial === undefined ? ". This node has no TLS: if the cluster is secured, add --secrets" : "";
+    return { problem: `${error.message}. ${causes}${hint}`, isFinal: false };
   } finally {
     exchange.close();
   }

@@ -27,6 +27,8 @@ export class Progress {
   /** Sequence numbers of acknowledged records with an unknown offset, by partition. Clients do not always learn the offset after a failover. */
   readonly withoutOffset: readonly Set<number>[];
   readonly problems: string[] = [];
+  /** Number of records that were added again. */
+  repeatedCount = 0;
   #lastAt: number[];
   #longest: number[];
   #wake: () => void = () => {};
@@ -44,6 +46,7 @@ export class Progress {
     if (known.has(offset) && known.get(offset) !== sequence) {
       this.problem(`offset ${offset} of partition ${partition} has the records ${known.get(offset)} and ${sequence}`);
     }
+    if (known.has(offset)) this.repeatedCount++;
     if (offset < 0) this.withoutOffset[partition]!.add(sequence);
     else known.set(offset, sequence);
     this.#longest[partition] = Math.max(this.#longest[partition]!, at - this.#lastAt[partition]!);

@@ -28,6 +28,8 @@ import { SettingsRefused } from "./start_attempt.ts";
 const LOOKUP_MS = 3_000;
 const STEP_MS = 10_000;
 const RETRY_MS = 1_000;
+/** A node that has answered the controller within this time counts as running. */
+const RUNNING_MS = 1_000;
 /** Time for which a removed node keeps running, so that clients can learn of its removal from it. */
 const EXIT_MS = 2_000;
 
@@ -272,7 +274,11 @@ export class Roster {
       const node = { id: id < 0 ? null : nodeId(id), address: { host, port }, isBroker, mayVote, directoryId, hasMoved: true };
       if (controller.image.nodes.values().some((known) => known.directoryId === directoryId)) io.coveragePoint("join.repeated");
       try {
-        const row = await controller.joinNode(node, io.deadlines.in("add a node", JOIN_MS / 2));
+        const deadline = io.deadlines.in("add a node", JOIN_MS / 2);
+        if (await this.#isTaken(id, deadline)) {
+          return { problem: `node ${id} is running. Start this node with another id, or without one`, isFinal: true };
+        }
+        const row = await controller.joinNode(node, deadline);
         if (!row.ok) return { problem: row.message, isFinal: row.error === "INVALID_REGISTRATION" };
         id = row.value;
       } catch (error) {
@@ -288,6 +294,19 @@ export class Roster {
     }));
     const cluster = { clusterId: this.#options.clusterId(), founders: seat.founders, nodes };
     return { ...this.nodes.announcement, ...cluster, problem: null, isFinal: true, nodeId: id, responderId: seat.nodeId };
+  }
+
+  /** Returns whether a node with this id runs. A new node with its id would replace it at its next restart, without its records. */
+  async #isTaken(id: number, deadline: Deadline): Promise<boolean> {
+    const hasAnswered = async (): Promise<boolean> => {
+      const { leader, voters, observers } = await this.#controller!.leaderQuorum(deadline);
+      const timeOf = (node: number | null) => [...voters, ...observers].find((one) => one.id === node)?.lastFetchMs ?? -1;
+      return timeOf(id) !== -1 && timeOf(leader) - timeOf(id) < RUNNING_MS;
+    };
+    if (id < 0 || !await hasAnswered()) return false;
+    // The answer may have come from the previous process of the same machine.
+    await new Promise<void>((resolve) => this.#options.io.timers.after(RUNNING_MS, resolve));
+    return await hasAnswered();
   }
 
   #problemWith(

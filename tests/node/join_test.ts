@@ -136,6 +136,12 @@ test("a join is refused with advice, and adds no node", async () => {
   await expect(cluster.start(1, joining(1, [2]))).rejects.toThrow("it has the data of a single node");
 });
 
+test("a new node cannot take the id of a running node", async () => {
+  await using cluster = await startFirst();
+  await cluster.join();
+  await expect(cluster.join({ "node.id": "2", [JOIN]: peerAddressOf(1) })).rejects.toThrow("node 2 is running");
+});
+
 test("with mutual TLS, only a super user may join from a new host", async () => {
   const ca = new TestAuthority();
   const tlsOf = (name: string, id: number) => {

@@ -117,10 +117,11 @@ export function changePartitions(
 ): MetadataRecord[] {
   const records: MetadataRecord[] = [];
   for (const topic of state.topics.values()) {
-    const partitions = topic.partitions.flatMap((partition) => {
+    const partitions: PartitionImage[] = [];
+    for (const partition of topic.partitions) {
       const next = change(partition, topic);
-      return next === partition ? [] : [next];
-    });
+      if (next !== partition) partitions.push(next);
+    }
     if (partitions.length > 0) records.push({ type: "partitionsChanged", topicId: topic.topicId, partitions });
   }
   return records;

@@ -48,7 +48,10 @@ export function checkDecision(state: MetadataState, records: readonly MetadataRe
   }
   if (![...fenced.values()].includes(true)) return;
   for (const topic of state.topics.values()) {
-    for (const partition of topic.partitions) if (!replaced.has(partition)) check(topic, partition, partition);
+    for (const partition of topic.partitions) {
+      // An unchanged partition can only break the rule about fenced brokers.
+      if (!partition.isr.every(willBeActive) && !replaced.has(partition)) check(topic, partition, partition);
+    }
   }
 }
 

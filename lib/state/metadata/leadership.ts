@@ -12,8 +12,8 @@ type IsActive = (id: NodeId) => boolean;
  * Removes replicas from the ISR, for example because their brokers are fenced. If the leader is one of them, call `electLeader` afterwards.
  */
 export function shrinkInSync(partition: PartitionImage, isRemoved: IsActive, minInSync: ConfiguredMinInSync): PartitionImage {
-  const isr = partition.isr.filter((id) => !isRemoved(id));
-  return isr.length === partition.isr.length ? partition : withInSync(partition, isr, minInSync);
+  const { isr } = partition;
+  return isr.some(isRemoved) ? withInSync(partition, isr.filter((id) => !isRemoved(id)), minInSync) : partition;
 }
 
 export function withInSync(partition: PartitionImage, isr: readonly NodeId[], minInSync: ConfiguredMinInSync): PartitionImage {

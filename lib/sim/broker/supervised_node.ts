@@ -250,7 +250,7 @@ function isDiskError(error: unknown): boolean {
 }
 
 /** Reports zero memory and CPU usage, because a simulated process has none to measure. */
-const NO_METER: ProcessMeter = {
+export const NO_METER: ProcessMeter = {
   runtime: "simulated",
   startSeconds: 0,
   residentBytes: () => 0,

@@ -8,6 +8,7 @@ import type { NodeStorage } from "../../lib/storage/node_storage.ts";
 import { Broker, type FixtureRecord } from "../../mod.ts";
 import { nodeOf } from "../support/node_of.ts";
 import { TestClient } from "./client.ts";
+import { CLUSTER_BEHAVIOURS } from "./live_cluster_settings.ts";
 
 const MIB = 1 << 20;
 const HOUR = 3_600_000;
@@ -321,6 +322,7 @@ const BEHAVIOURS: Readonly<Record<string, () => Promise<void>>> = {
     await node.set("metrics.group.lag.max", "0");
     expect(await node.metricRows("barnabas_group_lag_records")).toBe(0);
   },
+  ...CLUSTER_BEHAVIOURS,
 };
 
 /** Settings that only affect the executable. `tests/crash/operations_crash.ts` tests them. */

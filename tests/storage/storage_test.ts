@@ -49,7 +49,7 @@ test("openStorage() rejects the data of other voters", async () => {
   };
   await use("/single", [1]);
   await expect(open("/single", [1, 2, 3])).rejects.toThrow(
-    /data of a single node, and this node is part of a cluster .* Use an empty directory/,
+    /data of a single node, and this node is part of a cluster .* "--peer-listen" instead/,
   );
   await use("/cluster", [1, 2, 3]);
   await expect(open("/cluster", [1])).rejects.toThrow(/a cluster of the nodes 1, 2, 3, and this node is a single node\. Set .*--voters/);

@@ -86,6 +86,10 @@ export const ALLOWED: readonly Allowed[] = [
     reason: "a single node needs no list of voters and no roles",
   },
   {
+    where: /^DescribeConfigs .*: broker.* replica\.selector\.class (value|synonyms)/,
+    reason: "consumers read from their rack by default: docs/decisions/60_reads_from_followers.md",
+  },
+  {
     where:
       /^DescribeConfigs .*: broker.* (group\.(consumer\.)?max\.size|max\.connections\S*|max\.connection\.creation\.rate|queued\.max\.request\.bytes|log\.cleaner\.dedupe\.buffer\.size) (value|synonyms)/,
     reason: `${SETTINGS}: every queue has a maximum`,

@@ -91,7 +91,9 @@ export function groupLagRoutes(api: Api, history: History): void {
     const all = new Map([...answers.values()].flatMap(({ groups }) => groups).map((group) => [group.groupId, group]));
     const { rows, nextCursor } = pageByText(all.values(), ({ groupId }) => groupId, { limit });
     const shards = history.services.controller.image.topics.get(OFFSETS_TOPIC)?.partitions ?? [];
-    const complete = shards.every(({ leader }) => answers.get(leader)?.isLoaded);
+    // Leaders may have changed since the nodes answered, so only their own word counts.
+    const covered = new Set([...answers.values()].flatMap(({ covered }) => covered));
+    const complete = shards.every(({ partition }) => covered.has(partition));
     return { status: 200, body: { groups: rows, complete, missingNodes, nextCursor } };
   });
 
@@ -113,14 +115,16 @@ export function groupLagRoutes(api: Api, history: History): void {
   });
 }
 
+/** `covered` has the partitions of the offsets topic of which no group is missing. */
 async function localLags(node: History, wanted: Wanted, call: Call) {
   const { services } = node;
   const isLoaded = services.groups.list().error === "NONE";
-  const found = await localGroups(services, wanted, call);
+  const led = services.controller.image.topics.get(OFFSETS_TOPIC)?.partitions.filter(({ leader }) => leader === services.nodeId) ?? [];
+  const { found, hasAll } = await localGroups(services, wanted, call);
   const lookup = { caller: call.caller, deadline: shortWait(services.io, call.deadline) };
   const positions = await positionsOf(node, found.map(({ offsets }) => offsets), READS_MAX, lookup);
   const groups = found.map(({ group }, at) => ({ ...group, lag: totalLag(positions[at]!), lagMs: oldestMs(positions[at]!) }));
-  return { groups, isLoaded };
+  return { groups, covered: isLoaded && hasAll ? led.map(({ partition }) => partition) : [] };
 }
 
 /** Returns the first wanted groups that this node coordinates, with their committed offsets. */
@@ -144,5 +148,5 @@ async function localGroups(services: Services, { topic, after, limit }: Wanted, 
     const group = { groupId, state, protocolType, type, memberCount: members.length, topics };
     found.push({ group, offsets: offsets.filter((row) => topic === null || row.topic === topic) });
   }
-  return found;
+  return { found, hasAll: committed.size === listed.length };
 }

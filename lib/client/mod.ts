@@ -4,6 +4,7 @@ export { CorruptBatch, KafkaError } from "./errors.ts";
 export { openConsumer } from "./consumer/mod.ts";
 export { defaultGroupProtocol } from "./consumer/group/protocol_choice.ts";
 export { type BrokerIdentity, identifyBroker } from "./identify.ts";
+export * as input from "./input/checks.ts";
 export { clientSettings } from "./options.ts";
 export { openCluster } from "./pool.ts";
 export { openProducer } from "./producer/mod.ts";

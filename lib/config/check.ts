@@ -1,7 +1,7 @@
 /** Validates changes of settings. Error messages name the setting, the given value and the accepted values. */
-import { parseInt64 } from "../protocol/mod.ts";
+import { parseInt64, suggestion } from "../protocol/mod.ts";
 import type { ConfigResourceType } from "../state/metadata/image.ts";
-import { settingsOf, suggestion } from "./names.ts";
+import { settingsOf } from "./names.ts";
 import { formatValue, parseValue } from "./setting.ts";
 
 /** Validates a new value for a setting. Returns an error message, or null if the change is allowed. */

@@ -2,13 +2,13 @@
  * Describes settings for users: meaning, accepted values, ways to set them, and the effective value. Used by the command `config explain`
  * and by docs/configuration.md.
  */
-import { INT64_MAX } from "../protocol/mod.ts";
+import { INT64_MAX, suggestion } from "../protocol/mod.ts";
 import { brokerSettings } from "./broker_settings.ts";
 import { sourcesOf } from "./describe.ts";
 import { clientMetricsSettings, groupSettings } from "./group_settings.ts";
 import { unsupportedRule } from "./unsupported_settings.ts";
 import type { LoadedSettings } from "./load.ts";
-import { brokerSettingByName, suggestion, topicSettingByName } from "./names.ts";
+import { brokerSettingByName, topicSettingByName } from "./names.ts";
 import { NodeSettings } from "./node_settings.ts";
 import { keyOf } from "./declare.ts";
 import { acceptedForm, type ConfigType, formatValue, type Setting, type SettingValue, unitOf } from "./setting.ts";

@@ -3,7 +3,8 @@
  * Precedence, highest first: flags, environment, properties file, defaults of the container image or package, built-in defaults.
  */
 import { unsupportedRule } from "./unsupported_settings.ts";
-import { brokerSettingByName, brokerSettingOf, suggestion, topicSettingByName } from "./names.ts";
+import { suggestion } from "../protocol/mod.ts";
+import { brokerSettingByName, brokerSettingOf, topicSettingByName } from "./names.ts";
 import { NodeSettings } from "./node_settings.ts";
 import { settingProblems, settingWarnings } from "./relations.ts";
 import { isSecret } from "./security/secrets.ts";

@@ -23,7 +23,6 @@ export {
   usesTls,
 } from "./listeners.ts";
 export { type Ignored, type LoadedSettings, loadSettings, loadWithFiles, type Understood } from "./load.ts";
-export { suggestion } from "./names.ts";
 export { type BrokerSettings, CONFIG_SOURCE_CODES, type ConfigSource, NodeSettings, type SourcedValue } from "./node_settings.ts";
 export { STANDARD_AUTHORIZER } from "./security/acl_settings.ts";
 export { arePeersAuthenticated, peerSecurityOf, peerSecurityProblems } from "./security/peers.ts";

@@ -1,4 +1,5 @@
-/** Finds settings by name, and suggests the closest name for a misspelled one. */
+/** Finds settings by name, and detects misspelled names. */
+import { editDistance } from "../protocol/mod.ts";
 import type { ConfigResourceType } from "../state/metadata/image.ts";
 import { brokerSettings } from "./broker_settings.ts";
 import { clientMetricsSettings, groupSettings } from "./group_settings.ts";
@@ -31,34 +32,10 @@ const settingsByName: Readonly<Record<ConfigResourceType, ReadonlyMap<string, Se
 };
 export const settingsOf = (type: ConfigResourceType): ReadonlyMap<string, Setting> => settingsByName[type];
 
-/** Returns the edit distance, or `limit + 1` if the lengths differ by more than `limit`. */
-function distance(a: string, b: string, limit: number): number {
-  if (Math.abs(a.length - b.length) > limit) return limit + 1;
-  let row = Array.from({ length: b.length + 1 }, (_, i) => i);
-  for (let i = 1; i <= a.length; i++) {
-    const next = [i];
-    for (let j = 1; j <= b.length; j++) next[j] = Math.min(next[j - 1]! + 1, row[j]! + 1, row[j - 1]! + (a[i - 1] === b[j - 1] ? 0 : 1));
-    row = next;
-  }
-  return row[b.length]!;
-}
-
 /** Largest edit distance of a misspelled name. Kafka's other settings differ more than this from all supported ones. */
 const MISSPELLED_DISTANCE_MAX = 3;
 
 /** Returns whether `name` is almost the name of a supported broker setting. */
 export const isMisspelled = (name: string): boolean =>
   !brokerSettingByName.has(name) &&
-  brokerSettings.some((setting) => distance(name, setting.name, MISSPELLED_DISTANCE_MAX) <= MISSPELLED_DISTANCE_MAX);
-
-/** Returns `: did you mean "x"?`, or an empty string if no name is similar. */
-export function suggestion(name: string, known: Iterable<string>): string {
-  const limit = Math.max(2, Math.floor(name.length / 4));
-  let best: string | null = null;
-  let bestDistance = limit + 1;
-  for (const candidate of known) {
-    const d = distance(name.slice(0, 100), candidate, limit);
-    if (d < bestDistance) [best, bestDistance] = [candidate, d];
-  }
-  return best === null ? "" : `: did you mean "${best}"?`;
-}
+  brokerSettings.some((setting) => editDistance(name, setting.name, MISSPELLED_DISTANCE_MAX) <= MISSPELLED_DISTANCE_MAX);

@@ -16,6 +16,7 @@ export * from "./messages/mod.ts";
 export * from "./records/mod.ts";
 export * from "./sasl/mod.ts";
 export * from "./schema/mod.ts";
+export * from "./suggestion.ts";
 export * from "./topics.ts";
 export * from "./transaction_states.ts";
 export * from "./wire/mod.ts";

@@ -1,5 +1,6 @@
 /** `barnabas config get`: shows settings with their values and sources. */
-import { isDefault, noEffectIn, suggestion } from "../../config/mod.ts";
+import { suggestion } from "../../protocol/mod.ts";
+import { isDefault, noEffectIn } from "../../config/mod.ts";
 import { command } from "../framework/declare.ts";
 import { CommandFailed } from "../framework/exit.ts";
 import { valueOf } from "../framework/outcomes.ts";

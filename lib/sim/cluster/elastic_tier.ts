@@ -35,8 +35,7 @@ export const elasticTier: Tier = {
     const draws = (stream: string) => new Draws(seed, `plan/elastic/${stream}`);
     const founders = draws("founders").chance(ONE_FOUNDER_CHANCE) ? 1 : 3;
     const nodes = seed % LARGE_EVERY === 0 ? LARGE_NODES : Math.floor(draws("nodes").skewed(founders + 1, NODES_MAX + 0.9));
-    // `changesLeader` pretends that any node may have been the leader. A partition that has only ever had one replica knows better.
-    const workloads = base.workloads.filter(({ kind, knobs }) => kind !== httpCluster.kind && (founders > 1 || knobs.changesLeader !== 1));
+    const workloads = base.workloads.filter(({ kind }) => kind !== httpCluster.kind);
     if (draws("imports?").chance(IMPORTS_CHANCE)) workloads.push(imports.plan(draws("imports")));
     const clients = Array.from({ length: workloads[0]!.clients }, (_, at) => clientName(at + 1));
     // Two voters or one do not survive the loss of a disk, so a run has only one of the two kinds of faults.

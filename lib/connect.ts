@@ -4,6 +4,9 @@
  */
 import {
   type AdminApi,
+  checkedAdmin,
+  checkedConsumer,
+  checkedOptions,
   type ClientOptions,
   type Cluster,
   type ConsumerApi,
@@ -25,8 +28,8 @@ export const Producer = {
    * Creates a producer, and resolves when a broker has answered.
    * @throws {KafkaError} for invalid options, or if no broker answers within `connectTimeoutMs`.
    */
-  connect: (options: ProducerOptions): Promise<Producer> =>
-    connected(options, async (io, cluster, deadline) => {
+  connect: (given: ProducerOptions): Promise<Producer> =>
+    connected(given, async (io, options, cluster, deadline) => {
       const producer = openProducer(io, options, cluster);
       await cluster.connect(deadline);
       await producer.start(deadline);
@@ -40,13 +43,13 @@ export const Consumer = {
    * Creates a consumer, and resolves when a broker has answered. Call `subscribe` or `assign` before the first read.
    * @throws {KafkaError} for invalid options, or if no broker answers within `connectTimeoutMs`.
    */
-  connect: (options: ConsumerOptions): Promise<Consumer> =>
-    connected(options, async (io, cluster, deadline) => {
+  connect: (given: ConsumerOptions): Promise<Consumer> =>
+    connected(given, async (io, options, cluster, deadline) => {
       // Create the consumer before the first request, only to report invalid options at once.
       const consumer = openConsumer(io, options, cluster);
       await cluster.connect(deadline);
-      if (options.groupProtocol !== undefined) return consumer;
-      return openConsumer(io, options, cluster, await defaultGroupProtocol(options, cluster, deadline));
+      if (options.groupProtocol !== undefined) return checkedConsumer(consumer);
+      return checkedConsumer(openConsumer(io, options, cluster, await defaultGroupProtocol(options, cluster, deadline)));
     }),
 };
 
@@ -56,10 +59,10 @@ export const Admin = {
    * Creates an admin client, and resolves when a broker has answered.
    * @throws {KafkaError} for invalid options, or if no broker answers within `connectTimeoutMs`.
    */
-  connect: (options: ClientOptions): Promise<Admin> =>
-    connected(options, async (io, cluster, deadline) => {
+  connect: (given: ClientOptions): Promise<Admin> =>
+    connected(given, async (io, options, cluster, deadline) => {
       await cluster.connect(deadline);
-      return openAdmin(io, options, cluster);
+      return checkedAdmin(openAdmin(io, options, cluster));
     }),
 };
 
@@ -68,13 +71,14 @@ export const Admin = {
  * @param open must contact a broker before it resolves, so that an unreachable cluster is detected at once.
  */
 async function connected<Client>(
-  options: ClientOptions,
-  open: (io: Io, cluster: Cluster, deadline: Deadline) => Promise<Client>,
+  given: ClientOptions,
+  open: (io: Io, options: ProducerOptions & ConsumerOptions, cluster: Cluster, deadline: Deadline) => Promise<Client>,
 ): Promise<Client> {
+  const options = checkedOptions(given);
   const io = createRealIo({ onFatal: (_code, why) => invariant(false, why) });
   const cluster = openCluster(io, options);
   try {
-    return await open(io, cluster, io.deadlines.in("connect", cluster.options.connectTimeoutMs));
+    return await open(io, options, cluster, io.deadlines.in("connect", cluster.options.connectTimeoutMs));
   } catch (error) {
     await cluster.close();
     throw error;

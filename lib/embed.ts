@@ -1,14 +1,16 @@
 /** An embedded broker for tests and applications. It runs in the same process, on a free port, and uses the same code as the executable. */
 import type { Int64 } from "./protocol/mod.ts";
 import { type Call, committedOffsets, EMBEDDING_CALLER, withLag } from "./broker/mod.ts";
+import { input } from "./client/mod.ts";
 import { loadSettings, NodeSettings } from "./config/mod.ts";
-import { type BrokerEventName, type BrokerEvents, Events, type Subscription } from "./embed/events.ts";
+import { argument, BROKER_ADVICE, BROKER_FIELDS, RECORDS_OPTIONS, TOPIC, WAIT_OPTIONS } from "./embed/arguments.ts";
+import { type BrokerEventName, type BrokerEvents, EVENT_NAMES, Events, type Subscription } from "./embed/events.ts";
 import { type FixtureRecord, produce, type ProducedRecord } from "./embed/produce.ts";
 import { type Decoded, records, type RecordsOptions, type SeenRecord } from "./embed/records.ts";
 import { type Authority, clientCertificate, type SecurityOptions, securitySettings, storeAccess } from "./embed/security.ts";
 import { createTopic, deleteTopic, type FixtureTopic } from "./embed/topics.ts";
 import { waitForEvent, waitUntil } from "./embed/wait.ts";
-import type { Address, Deadline } from "./io/mod.ts";
+import { type Address, Closed, type Deadline } from "./io/mod.ts";
 import { createMemoryIo } from "./io/memory/mod.ts";
 import { createRealIo } from "./io/real/mod.ts";
 import { type BootTopic, type RunningNode, SettingsRefused, startNode } from "./node/mod.ts";
@@ -45,6 +47,11 @@ const WAIT_MS = 5_000;
 /** Includes the time to hash the passwords of all users. */
 const STORE_ACCESS_MS = 60_000;
 
+const OPTIONS = input.object<BrokerOptions>(BROKER_FIELDS, BROKER_ADVICE);
+const EVENT_NAME = input.oneOf(...EVENT_NAMES);
+
+const timeoutOf = (method: string, options: unknown): number => argument(method, "options", WAIT_OPTIONS, options)?.timeoutMs ?? WAIT_MS;
+
 const logFailedStop = (cause: unknown) => logOf("node")("error", "Cannot stop gracefully", { cause: String(cause) });
 
 export class Broker implements AsyncDisposable {
@@ -71,6 +78,12 @@ export class Broker implements AsyncDisposable {
    * @throws {IoFailed} for example if the address is in use.
    */
   static async start(options: BrokerOptions): Promise<Broker> {
+    options = input.check(
+      options === undefined ? {} : options,
+      OPTIONS,
+      "",
+      (why) => new SettingsRefused(`Cannot start the broker: ${why}`),
+    );
     const inMemory = options.storage === "memory";
     const listen = options.listen === undefined
       ? "127.0.0.1:0"
@@ -129,19 +142,21 @@ export class Broker implements AsyncDisposable {
 
   /** Returns the TLS options of a client that logs in as `User:NAME`, in PEM format. @throws {Error} without the option `tls`. */
   async clientCertificate(name: string): Promise<{ ca: string; cert: string; key: string }> {
+    argument("broker.clientCertificate", "name", input.nonEmptyText, name);
     return await clientCertificate(this.#node.services.io, this.#ownAuthority(), name);
   }
 
   // ── test data: write and read without a client ──
 
   /** @throws {RequestRefused} for example if the topic already exists. */
-  async createTopic(name: string, topic: FixtureTopic = {}): Promise<void> {
-    await createTopic(this.#node, name, topic, this.#in("createTopic", WAIT_MS));
+  async createTopic(name: string, topic?: FixtureTopic): Promise<void> {
+    argument("broker.createTopic", "name", input.text, name);
+    await createTopic(this.#node, name, argument("broker.createTopic", "options", TOPIC, topic) ?? {}, this.#in("createTopic", WAIT_MS));
   }
 
   /** @throws {RequestRefused} for example if the topic does not exist. */
-  deleteTopic(name: string): Promise<void> {
-    return deleteTopic(this.#node, name, this.#in("deleteTopic", WAIT_MS));
+  async deleteTopic(name: string): Promise<void> {
+    await deleteTopic(this.#node, argument("broker.deleteTopic", "name", input.text, name), this.#in("deleteTopic", WAIT_MS));
   }
 
   /** Names of all topics, without internal ones. */
@@ -154,12 +169,10 @@ export class Broker implements AsyncDisposable {
    * the topic if it is missing and `auto.create.topics.enable` is on, which is the default.
    * @throws {RequestRefused} for example if a record is too large.
    */
-  produce(
-    topic: string,
-    records: readonly (FixtureRecord | string)[],
-    { timeoutMs = WAIT_MS }: WaitOptions = {},
-  ): Promise<readonly ProducedRecord[]> {
-    return produce(this.#node, topic, records, this.#call("produce", timeoutMs));
+  async produce(topic: string, records: readonly (FixtureRecord | string)[], options?: WaitOptions): Promise<readonly ProducedRecord[]> {
+    argument("broker.produce", "topic", input.text, topic);
+    const all = argument("broker.produce", "records", input.list((record) => record as FixtureRecord), records);
+    return await produce(this.#node, topic, all, this.#call("produce", timeoutOf("broker.produce", options)));
   }
 
   /**
@@ -169,9 +182,11 @@ export class Broker implements AsyncDisposable {
    * @throws {WaitTimeoutError} if fewer than `count` records arrive in time.
    * @throws {SyntaxError} if `decode` is `"json"` and a value is not JSON.
    */
-  records<As extends keyof Decoded = "text">(topic: string, options: RecordsOptions<As> = {}): Promise<readonly SeenRecord<As>[]> {
-    const timeoutMs = options.timeoutMs ?? WAIT_MS;
-    return records(this.#node, topic, { ...options, timeoutMs }, this.#call("records", timeoutMs));
+  async records<As extends keyof Decoded = "text">(topic: string, given?: RecordsOptions<As>): Promise<readonly SeenRecord<As>[]> {
+    argument("broker.records", "topic", input.text, topic);
+    const options = argument("broker.records", "options", RECORDS_OPTIONS, given) as RecordsOptions<As> | undefined;
+    const timeoutMs = options?.timeoutMs ?? WAIT_MS;
+    return await records(this.#node, topic, { ...options, timeoutMs }, this.#call("records", timeoutMs));
   }
 
   /**
@@ -179,6 +194,7 @@ export class Broker implements AsyncDisposable {
    * @throws {RangeError} if a client has committed an offset beyond 2^53. No log can contain such an offset.
    */
   async lag(groupId: string): Promise<readonly GroupLag[]> {
+    argument("broker.lag", "groupId", input.text, groupId);
     const { services } = this.#node;
     const call = this.#call("lag", WAIT_MS);
     const { offsets } = await committedOffsets(services, groupId, call);
@@ -194,6 +210,8 @@ export class Broker implements AsyncDisposable {
 
   /** Calls `listener` for each future event, in a later event-loop turn. Errors of the listener are logged. */
   on<Name extends BrokerEventName>(name: Name, listener: (event: BrokerEvents[Name]) => void): Subscription {
+    argument("broker.on", "name", EVENT_NAME, name);
+    argument("broker.on", "listener", input.callback, listener);
     return this.#events.on(name, listener);
   }
 
@@ -202,7 +220,8 @@ export class Broker implements AsyncDisposable {
    * @param bufferMax limit of unread events. Above it, the iteration throws `Overloaded`. Default: 1,024.
    */
   events<Name extends BrokerEventName>(name: Name, bufferMax?: number): AsyncIterableIterator<BrokerEvents[Name]> {
-    return this.#events.iterate(name, bufferMax);
+    argument("broker.events", "name", EVENT_NAME, name);
+    return this.#events.iterate(name, argument("broker.events", "bufferMax", input.optional(input.integer(1)), bufferMax));
   }
 
   /** Waits for the next event for which `fits` returns true. @throws {WaitTimeoutError} */
@@ -217,19 +236,22 @@ export class Broker implements AsyncDisposable {
    * @throws {WaitTimeoutError} and any error that `condition` throws.
    */
   waitFor<T>(condition: () => T | Promise<T>, options?: WaitOptions): Promise<Exclude<T, false | null | undefined>>;
-  waitFor(
+  async waitFor(
     what: BrokerEventName | (() => unknown),
     second?: ((event: never) => boolean) | WaitOptions,
     third?: WaitOptions,
   ): Promise<unknown> {
     const { deadlines } = this.#node.services.io;
     if (typeof what === "function") {
-      const { timeoutMs = WAIT_MS } = (second ?? {}) as WaitOptions;
-      return waitUntil(this.#events, what, deadlines, this.#in("waitFor", timeoutMs), timeoutMs);
+      const timeoutMs = timeoutOf("broker.waitFor", second);
+      return await waitUntil(this.#events, what, deadlines, this.#in("waitFor", timeoutMs), timeoutMs);
     }
-    const { timeoutMs = WAIT_MS } = third ?? {};
+    if (typeof what !== "string") argument("broker.waitFor", "condition", input.callback, what);
+    argument("broker.waitFor", "name", EVENT_NAME, what);
+    argument("broker.waitFor", "fits", input.optional(input.callback), second);
+    const timeoutMs = timeoutOf("broker.waitFor", third);
     const fits = (second ?? (() => true)) as (event: BrokerEvents[BrokerEventName]) => boolean;
-    return waitForEvent(this.#events, what, fits, deadlines, this.#in("waitFor", timeoutMs), timeoutMs);
+    return await waitForEvent(this.#events, what, fits, deadlines, this.#in("waitFor", timeoutMs), timeoutMs);
   }
 
   /** Completes requests in progress, syncs the data and closes the broker. Can be called more than once. */
@@ -260,6 +282,7 @@ export class Broker implements AsyncDisposable {
   }
 
   #in(op: string, budgetMs: number): Deadline {
+    if (this.#closing !== null) throw new Closed("broker");
     return this.#node.services.io.deadlines.in(`embed.${op}`, budgetMs);
   }
 }

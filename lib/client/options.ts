@@ -1,58 +1,74 @@
 /** Applies defaults to the client options and validates them. */
 import type { Address } from "../io/mod.ts";
+import { COMPRESSION_TYPES } from "../protocol/mod.ts";
+import { ASSIGNORS } from "./consumer/assignors/by_name.ts";
 import { KafkaError } from "./errors.ts";
-import type { ClientOptions, Cluster, ConsumerOptions, ProducerOptions } from "./types.ts";
+import * as input from "./input/checks.ts";
+import { CLIENT_ADVICE } from "./input/foreign_names.ts";
+import type { Assignor, ClientOptions, Cluster, ConsumerOptions, ProducerOptions } from "./types.ts";
 
 export type ClientSettings = Cluster["options"];
 
-/** The options of all clients, so that one object can configure several. The type keeps this list complete. */
-const OPTIONS: Readonly<Record<keyof ProducerOptions | keyof ConsumerOptions, 1>> = {
-  bootstrapServers: 1,
-  ssl: 1,
-  sasl: 1,
-  clientId: 1,
-  requestTimeoutMs: 1,
-  connectTimeoutMs: 1,
-  metadataMaxAgeMs: 1,
-  retryBackoffMs: 1,
-  retryBackoffMaxMs: 1,
-  connectionsMaxIdleMs: 1,
-  acks: 1,
-  idempotent: 1,
-  compression: 1,
-  lingerMs: 1,
-  batchBytes: 1,
-  deliveryTimeoutMs: 1,
-  inFlightMax: 1,
-  bufferBytes: 1,
-  transactionalId: 1,
-  transactionTimeoutMs: 1,
-  partitioner: 1,
-  groupId: 1,
-  groupInstanceId: 1,
-  groupProtocol: 1,
-  assignors: 1,
-  sessionTimeoutMs: 1,
-  heartbeatIntervalMs: 1,
-  maxPollIntervalMs: 1,
-  autoOffsetReset: 1,
-  autoCommitIntervalMs: 1,
-  isolation: 1,
-  fetchMinBytes: 1,
-  fetchMaxWaitMs: 1,
-  partitionBytes: 1,
-  rackId: 1,
-  closeTimeoutMs: 1,
-  onAssigned: 1,
-  onRevoked: 1,
-  onLost: 1,
-  onFetchRetry: 1,
-};
+const { boolean, callback, integer, nonEmptyText, oneOf, optional, text } = input;
+const CALLBACK = optional(callback<never>);
+const INT32 = optional(integer(1));
+/** For values that no request contains. */
+const POSITIVE = optional(integer(1, Number.MAX_SAFE_INTEGER));
+
+/** The options of all clients, so that one object can configure several. */
+const OPTIONS = input.object<ProducerOptions & ConsumerOptions>({
+  bootstrapServers: serverList,
+  // security/settings.ts checks these two.
+  ssl: (value) => value as ClientOptions["ssl"],
+  sasl: (value) => value as ClientOptions["sasl"],
+  clientId: optional(text),
+  requestTimeoutMs: INT32,
+  connectTimeoutMs: POSITIVE,
+  metadataMaxAgeMs: POSITIVE,
+  retryBackoffMs: POSITIVE,
+  retryBackoffMaxMs: POSITIVE,
+  connectionsMaxIdleMs: POSITIVE,
+  acks: optional(oneOf<"all" | 1 | 0>("all", 1, 0)),
+  idempotent: optional(boolean),
+  compression: optional(oneOf(...COMPRESSION_TYPES)),
+  lingerMs: optional(integer(0, Number.MAX_SAFE_INTEGER)),
+  batchBytes: POSITIVE,
+  deliveryTimeoutMs: POSITIVE,
+  inFlightMax: POSITIVE,
+  bufferBytes: POSITIVE,
+  transactionalId: optional(nonEmptyText),
+  transactionTimeoutMs: INT32,
+  partitioner: CALLBACK,
+  groupId: optional(nonEmptyText),
+  groupInstanceId: optional(nonEmptyText),
+  groupProtocol: optional(oneOf("classic", "consumer")),
+  assignors: optional(input.list(oneOf(...Object.keys(ASSIGNORS) as Assignor[]))),
+  sessionTimeoutMs: INT32,
+  heartbeatIntervalMs: INT32,
+  maxPollIntervalMs: INT32,
+  autoOffsetReset: optional(oneOf("earliest", "latest", "none")),
+  autoCommitIntervalMs: input.nullable(POSITIVE),
+  isolation: optional(oneOf("read_uncommitted", "read_committed")),
+  fetchMinBytes: optional(integer(0)),
+  fetchMaxWaitMs: optional(integer(0)),
+  partitionBytes: INT32,
+  rackId: optional(text),
+  closeTimeoutMs: POSITIVE,
+  onAssigned: CALLBACK,
+  onRevoked: CALLBACK,
+  onLost: CALLBACK,
+  onFetchRetry: CALLBACK,
+}, CLIENT_ADVICE);
+
+/** Checks the name and the type of each option, and returns the options in their normal form. @throws {KafkaError} `INVALID_CONFIG` */
+export const checkedOptions = (options: ClientOptions): ProducerOptions & ConsumerOptions =>
+  input.check(options, OPTIONS, "", optionsError);
 
 /** Returns the options with defaults. @throws {KafkaError} `INVALID_CONFIG` for an invalid option. */
-export function clientSettings(options: ClientOptions): ClientSettings {
-  const settings = {
-    bootstrapServers: serverList(options.bootstrapServers),
+export function clientSettings(given: ClientOptions): ClientSettings {
+  const options = checkedOptions(given);
+  return {
+    bootstrapServers: [options.bootstrapServers].flat(),
     clientId: options.clientId ?? "barnabas",
     requestTimeoutMs: options.requestTimeoutMs ?? 30_000,
     connectTimeoutMs: options.connectTimeoutMs ?? 10_000,
@@ -61,40 +77,22 @@ export function clientSettings(options: ClientOptions): ClientSettings {
     retryBackoffMaxMs: options.retryBackoffMaxMs ?? 1_000,
     connectionsMaxIdleMs: options.connectionsMaxIdleMs ?? 540_000,
   };
-  expectAtLeast(
-    settings,
-    ["requestTimeoutMs", "connectTimeoutMs", "metadataMaxAgeMs", "retryBackoffMs", "retryBackoffMaxMs", "connectionsMaxIdleMs"],
-    1,
-  );
-  for (const server of settings.bootstrapServers) addressOf(server);
-  expectKnown(options, Object.keys(OPTIONS));
-  return settings;
 }
 
-/** Checks the names of options. @throws {KafkaError} `INVALID_CONFIG` */
-export function expectKnown(options: object, known: readonly string[], prefix = ""): void {
-  const unknown = Object.keys(options).find((name) => !known.includes(name));
-  if (unknown !== undefined) rejectOptions(`"${prefix}${unknown}" is unknown, expected one of ${known.join(", ")}`);
-}
-
-/** Checks numeric options. @throws {KafkaError} `INVALID_CONFIG` if an option in `names` is not an integer or is less than `min`. */
-export function expectAtLeast<Name extends string>(options: Readonly<Record<Name, number>>, names: readonly Name[], min: number): void {
-  for (const name of names) {
-    const value = options[name];
-    if (!(Number.isSafeInteger(value) && value >= min)) rejectOptions(`"${name}" is ${value}, expected an integer of at least ${min}`);
-  }
-}
+export const optionsError = (why: string): KafkaError => new KafkaError("INVALID_CONFIG", `Cannot use the options: ${why}`);
 
 /** Throws `INVALID_CONFIG` with the message "Cannot use the options: <why>". */
 export function rejectOptions(why: string): never {
-  throw new KafkaError("INVALID_CONFIG", `Cannot use the options: ${why}`);
+  throw optionsError(why);
 }
 
-function serverList(servers: string | readonly string[] | undefined): readonly string[] {
-  if (servers === undefined) rejectOptions(`"bootstrapServers" is missing, expected host:port`);
-  const list = (typeof servers === "string" ? servers.split(",") : servers.flatMap((one) => one.split(","))).map((one) => one.trim())
-    .filter((one) => one !== "");
-  if (list.length === 0) rejectOptions(`"bootstrapServers" is empty, expected host:port`);
+function serverList(value: unknown, name: string): readonly string[] {
+  if (typeof value !== "string" && !input.isList(value)) input.rejectType(name, value, "host:port");
+  const servers = typeof value === "string" ? [value] : input.list(text)(value, name);
+  const list = servers.flatMap((one) => one.split(",")).map((one) => one.trim()).filter((one) => one !== "");
+  if (list.length === 0) input.reject(name, "is empty, expected host:port");
+  if (list.some((one) => one.includes("@"))) input.reject(name, 'contains a login, expected host:port. Use the option "sasl"');
+  for (const server of list) addressOf(server);
   return [...new Set(list)];
 }
 

@@ -137,7 +137,7 @@ export interface OutgoingRecord {
   readonly topic: string;
   readonly key?: Bytes | null;
   readonly value: Bytes | null;
-  readonly headers?: readonly RecordHeader[] | Readonly<Record<string, Bytes | null>>;
+  readonly headers?: readonly RecordHeader[] | Readonly<Record<string, Bytes | null>> | ReadonlyMap<string, Bytes | null>;
   /** Default: chosen by the partitioner. */
   readonly partition?: number;
   /** Milliseconds since 1970. Default: now. */
@@ -187,7 +187,7 @@ export interface ProducerOptions extends ClientOptions {
 }
 
 export interface ProducerApi extends AsyncDisposable {
-  /** Resolves when the record is acknowledged according to `acks`. @throws {KafkaError} */
+  /** Resolves when the record is acknowledged according to `acks`. Do not change it or its bytes until then. @throws {KafkaError} */
   send(record: OutgoingRecord): Promise<RecordMetadata>;
   /** Sends many records. Resolves with their results in the same order. */
   sendAll(records: Iterable<OutgoingRecord> | AsyncIterable<OutgoingRecord>): Promise<readonly RecordMetadata[]>;

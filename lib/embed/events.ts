@@ -35,7 +35,13 @@ export interface Subscription extends Disposable {
   cancel(): void;
 }
 
-const EVENT_NAMES: readonly BrokerEventName[] = ["topicCreated", "topicChanged", "topicDeleted", "recordsAppended", "groupRebalanced"];
+export const EVENT_NAMES: readonly BrokerEventName[] = [
+  "topicCreated",
+  "topicChanged",
+  "topicDeleted",
+  "recordsAppended",
+  "groupRebalanced",
+];
 const TOPIC_EVENTS: readonly BrokerEventName[] = ["topicCreated", "topicChanged", "topicDeleted"];
 /** Default maximum number of unread events that an event iterator buffers. If more arrive, the iterator throws. */
 const BUFFER_MAX = 1024;
@@ -65,9 +71,8 @@ export class Events {
     return EVENT_NAMES.reduce((sum, name) => sum + this.#listeners[name].size, 0);
   }
 
-  /** Registers a listener, see `Broker.on`. @throws {TypeError} for an unknown event name. @throws {Closed} after the broker has closed. */
+  /** Registers a listener, see `Broker.on`. @throws {Closed} after the broker has closed. */
   on<Name extends BrokerEventName>(name: Name, listener: (event: BrokerEvents[Name]) => void): Subscription {
-    if (!EVENT_NAMES.includes(name)) throw new TypeError(`Unknown event "${name}": there are ${EVENT_NAMES.join(", ")}`);
     if (this.#isClosed) throw new Closed("events of a broker");
     // Wraps the function, so that the same function can be registered more than once.
     const own = (event: BrokerEvents[Name]) => listener(event);
@@ -202,10 +207,12 @@ export class Events {
 
   #deliver<Name extends BrokerEventName>(name: Name, event: BrokerEvents[Name]): void {
     for (const listener of [...this.#listeners[name]]) {
-      try {
-        (listener as (event: BrokerEvents[Name]) => void)(event);
-      } catch (error) {
+      const logFailure = (error: unknown) =>
         logOf("embed")("error", "A listener of a broker's events failed", { on: name, cause: String(error) });
+      try {
+        Promise.resolve((listener as (event: BrokerEvents[Name]) => void)(event)).catch(logFailure);
+      } catch (error) {
+        logFailure(error);
       }
     }
   }

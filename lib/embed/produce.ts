@@ -3,7 +3,7 @@
  * Sources: KIP-98 (batches), KIP-480 (partitions for records without a key).
  */
 import { type Call, writeBatch, type Written } from "../broker/mod.ts";
-import { murmur2, partitionOfHash } from "../client/mod.ts";
+import { type KafkaError, murmur2, type OutgoingRecord, partitionOfHash, partsOf } from "../client/mod.ts";
 import { resolveTopicConfig } from "../config/mod.ts";
 import type { RunningNode } from "../node/mod.ts";
 import { BATCH_HEADER_BYTES, encodeBatch, type Int64, type NewRecord } from "../protocol/mod.ts";
@@ -15,7 +15,7 @@ export type Payload = string | Uint8Array | null;
 export interface FixtureRecord {
   readonly key?: Payload;
   readonly value: Payload;
-  readonly headers?: Readonly<Record<string, Payload>>;
+  readonly headers?: NonNullable<OutgoingRecord["headers"]>;
   /** Partition to write to. Default: by key hash, as in Kafka's clients. All keyless records of one call go to the same partition. */
   readonly partition?: number;
   /** Milliseconds since 1970. Default: now. */
@@ -43,17 +43,15 @@ export async function produce(
   call: Call,
 ): Promise<readonly ProducedRecord[]> {
   const { services } = node;
+  const wanted = records.map((record) => checked(topic, record));
   const image = await topicOf(node, topic, call.deadline);
   const { partitions, configs } = image;
   const batchBytesMax = Math.min(BATCH_BYTES_TARGET, resolveTopicConfig(configs, services.settings).batch.maxMessageBytes);
   const nowMs = services.io.clock.wall();
   const keyless = Math.floor(services.io.random("produce").float() * partitions.length);
-  const wanted = records.map((record) => typeof record === "string" ? { value: record } : record);
-  const placed = wanted.map((record: FixtureRecord, index) => {
-    const key = bytesOf(record.key ?? null);
-    const partition = record.partition ?? (key === null ? keyless : partitionOfHash(murmur2(key), partitions.length));
-    const headers = Object.entries(record.headers ?? {}).map(([key, value]) => ({ key, value: bytesOf(value) }));
-    return { index, partition, key, value: bytesOf(record.value), headers, timestamp: record.timestamp ?? nowMs };
+  const placed = wanted.map((record, index) => {
+    const partition = record.partition ?? (record.key === null ? keyless : partitionOfHash(murmur2(record.key), partitions.length));
+    return { ...record, index, partition, timestamp: record.timestamp ?? nowMs };
   });
   const missing = placed.find(({ partition }) => partitions[partition] === undefined);
   if (missing !== undefined) {
@@ -72,6 +70,17 @@ export async function produce(
     }
   }));
   return results;
+}
+
+/** Checks a record as the client does, and encodes its strings. @throws {RequestRefused} */
+function checked(topic: string, given: FixtureRecord | string) {
+  const record = typeof given === "string" ? { value: given } : given;
+  try {
+    const { key, value, headers } = partsOf(record, topic);
+    return { key: bytesOf(key), value: bytesOf(value), headers, partition: record.partition, timestamp: record.timestamp };
+  } catch (error) {
+    throw new RequestRefused((error as KafkaError).error, (error as KafkaError).message);
+  }
 }
 
 function refusal(where: string, { error, message, recordErrors }: Written & { readonly ok: false }): RequestRefused {

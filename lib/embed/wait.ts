@@ -20,7 +20,11 @@ export function waitForEvent<Name extends BrokerEventName>(
     let others = 0;
     const subscription = events.on(name, (event) => {
       try {
-        if (fits(event)) settle.resolve(event);
+        const isMatch: unknown = fits(event);
+        // An async function returns a promise, which would count as a match.
+        if (typeof (isMatch as PromiseLike<unknown> | null)?.then === "function") {
+          (isMatch as PromiseLike<unknown>).then((fitted) => fitted ? settle.resolve(event) : others++, settle.reject);
+        } else if (isMatch) settle.resolve(event);
         else others++;
       } catch (error) {
         settle.reject(error);

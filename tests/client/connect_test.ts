@@ -27,25 +27,25 @@ test("connect() rejects invalid options and names them", async () => {
     const error = await Producer.connect(options).catch((error: unknown) => error);
     return error instanceof KafkaError && error.error === "INVALID_CONFIG" ? error.message : error;
   };
-  expect(await errorFor({ bootstrapServers, acks: 2 as never })).toBe('Cannot use the options: "acks" is 2, expected "all", 1 or 0');
+  expect(await errorFor({ bootstrapServers, acks: 2 as never })).toBe('Cannot use the options: "acks" is 2, expected one of all, 1, 0');
   expect(await errorFor({ bootstrapServers, acks: 1, idempotent: true })).toContain('"idempotent" needs "acks" to be "all"');
   expect(await errorFor({ bootstrapServers, compression: "brotli" as never })).toContain("expected one of none, gzip, snappy, lz4, zstd");
   expect(await errorFor({ bootstrapServers, inFlightMax: 6 })).toContain('"inFlightMax" is 6');
   expect(await errorFor({ bootstrapServers, lingerMs: -1 })).toContain('"lingerMs" is -1');
-  expect(await errorFor({ brokers: [bootstrapServers] } as never)).toContain('"bootstrapServers" is missing');
+  expect(await errorFor({ brokers: [bootstrapServers] } as never)).toContain('did you mean "bootstrapServers"?');
 });
 
 test("a consumer rejects arguments that JavaScript programs may pass by mistake", async () => {
   await using broker = await Broker.start({ storage: "memory", topics: ["orders"] });
   await using consumer = await Consumer.connect({ bootstrapServers: broker.bootstrapServers, groupId: "g" });
   for (const topics of ["orders", { topics: ["orders"] }]) {
-    expect(() => consumer.subscribe(topics as never)).toThrow("Cannot subscribe: expected a list of topics or a regular expression");
+    expect(() => consumer.subscribe(topics as never)).toThrow("expected a list of topics or a regular expression");
   }
   const partition = { topic: "orders", partition: 0 };
   consumer.assign([partition]);
   await expect(consumer.poll(undefined as never)).rejects.toThrow(
-    "Cannot poll: the wait time is undefined, expected a number of milliseconds",
+    'Cannot call consumer.poll(): "waitMs" is missing, expected a number of milliseconds',
   );
   expect(await consumer.poll(0)).toEqual([]);
-  await expect(consumer.seek(partition, "3" as never)).rejects.toThrow('Cannot seek in "orders-0": "3" is not a valid offset');
+  await expect(consumer.seek(partition, "3" as never)).rejects.toThrow('"position" is "3", expected an offset as a number');
 });

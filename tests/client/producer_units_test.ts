@@ -1,7 +1,8 @@
 /** Unit tests of the producer's parts: partitioner, batches, and the order and sequence numbers of a partition queue. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { Batch, partsOf } from "../../lib/client/producer/batch.ts";
+import { partsOf } from "../../lib/client/input/records.ts";
+import { Batch } from "../../lib/client/producer/batch.ts";
 import { murmur2 } from "../../lib/client/producer/murmur2.ts";
 import { PartitionQueue } from "../../lib/client/producer/partition_queue.ts";
 import { PendingRecords } from "../../lib/client/producer/pending_records.ts";

@@ -1,7 +1,7 @@
 /** The options `ssl` and `sasl` of the client, against scripted brokers that misbehave or end sessions. */
 import { expect, test } from "bun:test";
 import { inspect } from "node:util";
-import { type ClientOptions, type KafkaError, openAdmin, openCluster } from "../../lib/client/mod.ts";
+import { checkedAdmin, type ClientOptions, type KafkaError, openAdmin, openCluster } from "../../lib/client/mod.ts";
 import { createDeadlines, type Io } from "../../lib/io/mod.ts";
 import {
   decodeOAuthBearer,
@@ -50,8 +50,8 @@ test.each([
   [{ ssl: { verify: false } }, '"ssl.verify" is false'],
   [{ ssl: { ca: "ca.pem" } }, "For a file, write { path"],
   [{ ssl: { ca: [] } }, '"ssl.ca" is empty'],
-  [{ ssl: { versions: ["TLSv1"] } }, '"ssl.versions"'],
-  [{ sasl: null }, '"sasl.mechanism" is undefined'],
+  [{ ssl: { versions: ["TLSv1"] } }, '"ssl.versions[0]"'],
+  [{ sasl: null }, '"sasl" is null'],
   [{ sasl: { mechanism: "GSSAPI" } }, "Kerberos"],
   [{ sasl: { ...PLAIN, password: undefined } }, '"sasl.password" is missing'],
   [{ sasl: { ...PLAIN, token: "a" } }, '"sasl.token" is unknown'],
@@ -168,7 +168,7 @@ test("connect() retries while the identity provider is down, but not after a ref
 });
 
 test("deleteAcls() refuses a misspelled filter, which would match all ACLs", async () => {
-  await using admin = openAdmin(io, { bootstrapServers: "localhost:1" });
-  await expect(admin.deleteAcls([{ user: "User:alice" } as never])).rejects.toThrow('"user" is unknown');
+  await using admin = checkedAdmin(openAdmin(io, { bootstrapServers: "localhost:1" }));
+  await expect(admin.deleteAcls([{ user: "User:alice" } as never])).rejects.toThrow('"filters[0].user" is unknown');
   await expect(admin.deleteAcls([{ operation: "READ" } as never])).rejects.toThrow('"operation" is "READ"');
 });

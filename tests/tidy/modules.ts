@@ -218,7 +218,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       io: "the real machine, or files in memory",
       telemetry: "logs",
       protocol: "encodes and decodes records for tests",
-      client: "chooses the partition for a key",
+      client: "chooses the partition for a key, and checks arguments and records",
     },
     types: {
       controller: "source of events",

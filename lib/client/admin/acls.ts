@@ -12,27 +12,21 @@ import {
 } from "../../protocol/mod.ts";
 import type { NewAcl, Outcome } from "../admin_types.ts";
 import { expectNoError } from "../errors.ts";
-import { expectKnown, rejectOptions } from "../options.ts";
+import { rejectOptions } from "../options.ts";
 import type { AdminContext } from "./context.ts";
 import { eachOutcome, noAnswer, outcomeOf } from "./outcomes.ts";
 
-/** A misspelled field would make a filter match more ACLs, or an ACL allow more. */
-const FIELDS = ["resourceType", "resourceName", "patternType", "principal", "host", "operation", "permission"] satisfies (keyof Acl)[];
-
 export async function createAcls(admin: AdminContext, acls: readonly NewAcl[]): Promise<readonly Outcome<void>[]> {
   const deadline = admin.deadline("create ACLs");
-  const all = acls.map((acl) => {
-    expectKnown(acl, FIELDS);
-    return {
-      resourceType: codeOf(RESOURCE_TYPES, "resourceType", acl.resourceType),
-      resourceName: acl.resourceName,
-      resourcePatternType: codeOf(PATTERN_TYPES, "patternType", acl.patternType ?? "literal"),
-      principal: acl.principal,
-      host: acl.host ?? "*",
-      operation: codeOf(ACL_OPERATIONS, "operation", acl.operation),
-      permissionType: codeOf(PERMISSIONS, "permission", acl.permission ?? "allow"),
-    };
-  });
+  const all = acls.map((acl) => ({
+    resourceType: codeOf(RESOURCE_TYPES, "resourceType", acl.resourceType),
+    resourceName: acl.resourceName,
+    resourcePatternType: codeOf(PATTERN_TYPES, "patternType", acl.patternType ?? "literal"),
+    principal: acl.principal,
+    host: acl.host ?? "*",
+    operation: codeOf(ACL_OPERATIONS, "operation", acl.operation),
+    permissionType: codeOf(PERMISSIONS, "permission", acl.permission ?? "allow"),
+  }));
   return await eachOutcome(admin.cluster, deadline, all, async (creations) => {
     const { results } = await admin.cluster.call("any", CreateAcls, { creations }, { deadline });
     return creations.map(({ principal }, at): Outcome<void> => {
@@ -66,7 +60,6 @@ export async function deleteAcls(admin: AdminContext, all: readonly AclFilter[])
 }
 
 function wireFilter(filter: AclFilter) {
-  expectKnown(filter, FIELDS);
   return {
     resourceTypeFilter: codeOf(RESOURCE_TYPES, "resourceType", filter.resourceType ?? "any"),
     resourceNameFilter: filter.resourceName ?? null,

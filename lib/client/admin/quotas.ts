@@ -2,7 +2,6 @@
 import { AlterClientQuotas, DescribeClientQuotas } from "../../protocol/mod.ts";
 import type { Quota, QuotaEntity } from "../admin_types.ts";
 import { expectNoError } from "../errors.ts";
-import { expectKnown } from "../options.ts";
 import type { AdminContext } from "./context.ts";
 
 const ENTITY_TYPES = { user: "user", clientId: "client-id", ip: "ip" } as const;
@@ -23,7 +22,6 @@ export function listQuotas(admin: AdminContext): Promise<readonly Quota[]> {
 }
 
 export async function alterQuotas(admin: AdminContext, of: QuotaEntity, values: Readonly<Record<string, number | null>>): Promise<void> {
-  expectKnown(of, FIELDS);
   const deadline = admin.deadline("change quotas");
   const entity = FIELDS.flatMap((field) => of[field] === undefined ? [] : [{ entityType: ENTITY_TYPES[field], entityName: of[field] }]);
   const ops = Object.entries(values).map(([key, value]) => ({ key, value: value ?? 0, remove: value === null }));

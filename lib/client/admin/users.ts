@@ -31,7 +31,7 @@ export function listUsers(admin: AdminContext, deadline = admin.deadline("list u
 
 export async function setPassword(admin: AdminContext, name: string, password: string): Promise<void> {
   const action = `set the password of user "${name}"`;
-  if (typeof password !== "string" || password === "") throw new KafkaError("INVALID_CONFIG", `Cannot ${action}: it is empty`);
+  if (password === "") throw new KafkaError("INVALID_CONFIG", `Cannot ${action}: it is empty`);
   const deadline = admin.deadline("set a password");
   const iterations = SCRAM_ITERATIONS_MIN;
   const changes = SCRAM_MECHANISMS.map((mechanism, at) => {

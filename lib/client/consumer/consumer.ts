@@ -10,6 +10,7 @@
 import { type Deadline, type Io, nextTurn } from "../../io/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { failureOf, KafkaError } from "../errors.ts";
+import { argument, OFFSET } from "../input/arguments.ts";
 import { clientSettings } from "../options.ts";
 import type { Cluster, ConsumerApi, ConsumerOptions, IncomingRecord, OffsetAndMetadata, Position, TopicPartition } from "../types.ts";
 import type { AssignedPartition } from "./assigned_partition.ts";
@@ -25,7 +26,7 @@ import { OffsetCommits, type OffsetRow } from "./group/offset_commits.ts";
 import { keyOf } from "./partitions.ts";
 import type { GroupProtocol } from "./group/protocol_choice.ts";
 import { RecordQueue } from "./record_queue.ts";
-import { type ConsumerSettings, consumerSettings, expectTopics, expectWaitTime } from "./settings.ts";
+import { type ConsumerSettings, consumerSettings } from "./settings.ts";
 import { TopicWatch } from "./topic_watch.ts";
 
 /** Longest time that the consumer returns buffered records without yielding to the event loop. Yielding lets heartbeats run. */
@@ -108,7 +109,6 @@ export class Consumer implements ConsumerApi {
 
   subscribe(topics: readonly string[] | RegExp): void {
     this.#expectOpen();
-    expectTopics(topics);
     if (this.#member === null) {
       throw new KafkaError("INVALID_GROUP_ID", `Cannot subscribe: the consumer has no "groupId". Without a group, use "assign"`);
     }
@@ -145,14 +145,8 @@ export class Consumer implements ConsumerApi {
    */
   async seek(partition: TopicPartition, position: Position): Promise<void> {
     const assigned = this.#expectAssigned(partition, "seek in");
-    if (typeof position !== "object" && position !== "earliest" && position !== "latest") {
-      if (!(Number.isSafeInteger(position) && position >= 0)) {
-        throw new KafkaError(
-          "OFFSET_OUT_OF_RANGE",
-          `Cannot seek in "${nameOf(partition)}": ${JSON.stringify(position)} is not a valid offset`,
-        );
-      }
-      assigned.moveTo(position, -1);
+    if (typeof position === "number") {
+      assigned.moveTo(argument("consumer.seek", "position", OFFSET, position), -1);
       return this.#fetcher.wake();
     }
     assigned.seek(position);
@@ -191,7 +185,7 @@ export class Consumer implements ConsumerApi {
   // ── reading ──
 
   async poll(waitMs: number): Promise<readonly IncomingRecord[]> {
-    const deadline = this.#io.deadlines.in("poll", expectWaitTime(waitMs));
+    const deadline = this.#io.deadlines.in("poll", waitMs);
     this.#beginRead();
     try {
       while (this.#closing === null) {

@@ -1,9 +1,7 @@
 /** Applies defaults to the consumer options and validates them. */
-import { KafkaError } from "../errors.ts";
 import type { ClientSettings } from "../options.ts";
-import { expectAtLeast, rejectOptions } from "../options.ts";
+import { rejectOptions } from "../options.ts";
 import type { Assignor, ConsumerOptions } from "../types.ts";
-import { ASSIGNORS } from "./assignors/by_name.ts";
 import type { GroupProtocol } from "./group/protocol_choice.ts";
 
 type Callbacks = Pick<ConsumerOptions, "onAssigned" | "onRevoked" | "onLost" | "onFetchRetry">;
@@ -48,13 +46,6 @@ export function consumerSettings(
   const fetchMinBytes = options.fetchMinBytes ?? 1;
   const fetchMaxWaitMs = options.fetchMaxWaitMs ?? 500;
   const autoCommitIntervalMs = options.autoCommitIntervalMs === undefined ? 5_000 : options.autoCommitIntervalMs;
-  expectAtLeast(
-    numbers,
-    ["sessionTimeoutMs", "heartbeatIntervalMs", "maxPollIntervalMs", "partitionBytes", "bufferBytes", "closeTimeoutMs"],
-    1,
-  );
-  expectAtLeast({ fetchMinBytes, fetchMaxWaitMs }, ["fetchMinBytes", "fetchMaxWaitMs"], 0);
-  if (autoCommitIntervalMs !== null) expectAtLeast({ autoCommitIntervalMs }, ["autoCommitIntervalMs"], 1);
   if (numbers.heartbeatIntervalMs >= numbers.sessionTimeoutMs) {
     rejectOptions(
       `"heartbeatIntervalMs" is ${numbers.heartbeatIntervalMs}, expected less than "sessionTimeoutMs" (${numbers.sessionTimeoutMs})`,
@@ -62,14 +53,6 @@ export function consumerSettings(
   }
   const { groupProtocol, assignors } = protocolSettings(options, defaultProtocol);
   const autoOffsetReset = options.autoOffsetReset ?? "latest";
-  if (!["earliest", "latest", "none"].includes(autoOffsetReset)) {
-    rejectOptions(`"autoOffsetReset" is "${autoOffsetReset}", expected earliest, latest or none`);
-  }
-  const isolation = options.isolation ?? "read_uncommitted";
-  if (!["read_uncommitted", "read_committed"].includes(isolation)) {
-    rejectOptions(`"isolation" is "${isolation}", expected read_uncommitted or read_committed`);
-  }
-  if (options.groupId === "") rejectOptions(`"groupId" is empty`);
   if (options.groupInstanceId !== undefined && options.groupId === undefined) rejectOptions(`"groupInstanceId" needs a "groupId"`);
   const { onAssigned, onRevoked, onLost, onFetchRetry } = options;
   return {
@@ -85,7 +68,7 @@ export function consumerSettings(
     assignors,
     autoOffsetReset,
     autoCommitIntervalMs: options.groupId === undefined ? null : autoCommitIntervalMs,
-    isCommittedOnly: isolation === "read_committed",
+    isCommittedOnly: options.isolation === "read_committed",
     fetchMinBytes,
     fetchMaxWaitMs,
     rackId: options.rackId ?? "",
@@ -95,35 +78,10 @@ export function consumerSettings(
 
 function protocolSettings(options: ConsumerOptions, defaultProtocol: GroupProtocol): Pick<ConsumerSettings, "groupProtocol" | "assignors"> {
   const groupProtocol = options.groupProtocol ?? defaultProtocol;
-  if (!["classic", "consumer"].includes(groupProtocol)) {
-    rejectOptions(`"groupProtocol" is "${groupProtocol}", expected classic or consumer`);
-  }
   if (groupProtocol === "consumer" && options.assignors !== undefined) {
     rejectOptions(`"assignors" needs "groupProtocol" classic: with the consumer protocol, the broker assigns the partitions`);
   }
   const assignors = options.assignors ?? ["range", "cooperative-sticky"];
-  const unknown = assignors.find((name) => !(name in ASSIGNORS));
-  if (unknown !== undefined) {
-    rejectOptions(`"assignors" contains "${unknown}", expected one or more of ${Object.keys(ASSIGNORS).join(", ")}`);
-  }
   if (assignors.length === 0 || new Set(assignors).size < assignors.length) rejectOptions(`"assignors" is empty or contains a duplicate`);
   return { groupProtocol, assignors };
-}
-
-/**
- * Checks that the argument of `subscribe` is an array or a pattern. A plain string would otherwise be read as one topic per letter.
- * @throws {KafkaError} `INVALID_CONFIG`
- */
-export function expectTopics(topics: readonly string[] | RegExp): void {
-  if (Array.isArray(topics) || topics instanceof RegExp) return;
-  throw new KafkaError("INVALID_CONFIG", "Cannot subscribe: expected a list of topics or a regular expression");
-}
-
-/**
- * Validates the wait time passed to `poll`, and returns it. Negative values become 0.
- * @throws {KafkaError} `INVALID_CONFIG` if it is missing or not a number, because `poll` would otherwise wait forever.
- */
-export function expectWaitTime(waitMs: number): number {
-  if (typeof waitMs === "number" && !Number.isNaN(waitMs)) return Math.max(0, waitMs);
-  throw new KafkaError("INVALID_CONFIG", `Cannot poll: the wait time is ${waitMs}, expected a number of milliseconds`);
 }

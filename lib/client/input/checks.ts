@@ -14,6 +14,12 @@ export type Check<T> = (value: unknown, name: string) => T;
 /** One check for each property of `T`. The type keeps the list complete. */
 export type Fields<T> = { readonly [Name in keyof Required<T>]: Check<T[Name]> };
 
+/**
+ * What to write instead of the names of other libraries. A key is the right name, or a sentence. Its value lists the wrong names, separated
+ * by spaces. Case, dots, dashes and underscores in these names do not matter.
+ */
+export type Advice = Readonly<Record<string, string>>;
+
 class WrongInput extends Error {}
 
 /**
@@ -46,6 +52,14 @@ export function rejectValue(name: string, value: unknown, expected: string): nev
   return rejectType(name, value, expected);
 }
 
+/** Ends a check because the object `name` has an unknown property. */
+export function rejectName(name: string, unknown: string, known: readonly string[], advice: Advice): never {
+  return reject(pathOf(name, unknown), `is unknown${hint(unknown, known, advice)}`);
+}
+
+/** Returns whether `value` is a `Uint8Array` or a `Buffer`, from any realm. */
+export const isBytes = (value: unknown): value is Uint8Array => (value as Uint8Array | null)?.[Symbol.toStringTag] === "Uint8Array";
+
 /** Returns the built-in class of a value from any realm, for example `Map`. Instances of other classes are `Object`. */
 export const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
 
@@ -71,7 +85,7 @@ export const callback = <F>(value: unknown, name: string): F =>
 export const integer = (min: number, max = 2 ** 31 - 1): Check<number> => (value, name) => {
   const number = typeof value === "bigint" ? Number(value) : value as number;
   if (Number.isInteger(number) && number >= min && number <= max) return number;
-  return rejectValue(name, number, `an integer of ${number > max ? `at most ${max}` : `at least ${min}`}`);
+  return rejectValue(name, number, `an integer of ${typeof number === "number" && number > max ? `at most ${max}` : `at least ${min}`}`);
 };
 
 /** Accepts a time to wait, including fractions and `Infinity`. A negative time has already passed, and becomes 0. */
@@ -109,16 +123,13 @@ export const dictionary = <T>(item: Check<T>): Check<Record<string, T>> => (valu
 export const settingValue: Check<string> = (value, name) =>
   typeof value === "boolean" || typeof value === "bigint" || Number.isFinite(value) ? String(value) : text(value, name);
 
-/**
- * Accepts an object without unknown properties. Returns a copy without the properties that are undefined.
- * @param advice what to write instead of names from other libraries. Keys are in lower case, without dots, dashes and underscores.
- */
-export function object<T>(fields: Fields<T>, advice: Readonly<Record<string, string>> = {}): Check<T> {
+/** Accepts an object without unknown properties. Returns a copy without the properties that are undefined. */
+export function object<T>(fields: Fields<T>, advice: Advice = {}): Check<T> {
   const known = Object.keys(fields);
   const knownPart = objectWith(fields);
   return (value, name) => {
     const unknown = tagOf(value) === "Object" ? Object.keys(value as object).find((key) => !known.includes(key)) : undefined;
-    return unknown === undefined ? knownPart(value, name) : reject(pathOf(name, unknown), `is unknown${hint(unknown, known, advice)}`);
+    return unknown === undefined ? knownPart(value, name) : rejectName(name, unknown, known, advice);
   };
 }
 
@@ -140,10 +151,12 @@ const pathOf = (name: string, key: string): string => name === "" ? key : `${nam
 
 const plain = (name: string): string => name.toLowerCase().replace(/[._-]/g, "");
 
-function hint(unknown: string, known: readonly string[], advice: Readonly<Record<string, string>>): string {
+function hint(unknown: string, known: readonly string[], advice: Advice): string {
   const key = plain(unknown);
   const same = known.find((name) => plain(name) === key || plain(name) === `${key}ms`);
   if (same !== undefined) return `: did you mean "${same}"?`;
-  if (Object.hasOwn(advice, key)) return `: ${advice[key]}`;
+  const instead = Object.keys(advice).find((one) => advice[one]!.split(" ").some((name) => plain(name) === key));
+  if (instead?.includes(" ")) return `: ${instead}`;
+  if (instead !== undefined && known.includes(instead)) return `: did you mean "${instead}"?`;
   return suggestion(unknown, known) || `, expected one of ${known.join(", ")}`;
 }

@@ -12,7 +12,6 @@ import {
   LOG_OVERHEAD_BYTES,
   MAGIC_V2,
   patchCrc,
-  type RecordHeader,
   subtractInt64,
   varintBytes,
   varlongBytes,
@@ -23,8 +22,9 @@ import {
   writeVarlong,
 } from "../../protocol/mod.ts";
 import type { BufferPool, Piece } from "../../io/mod.ts";
-import { KafkaError } from "../errors.ts";
-import type { Bytes, OutgoingRecord, RecordMetadata } from "../types.ts";
+import type { KafkaError } from "../errors.ts";
+import { byteLength, type RecordParts } from "../input/records.ts";
+import type { Bytes, RecordMetadata } from "../types.ts";
 
 /** Callbacks that receive the result of each record. `appendId` is a number that the caller of `append` chose to identify the record. */
 export interface Delivery {
@@ -32,49 +32,7 @@ export interface Delivery {
   onFailed(appendId: number, error: KafkaError): void;
 }
 
-/** Key, value and headers of a record with their sizes. Strings are not encoded yet. */
-export interface RecordParts {
-  readonly key: Bytes | null;
-  /** Size in bytes, 0 for null. */
-  readonly keyLength: number;
-  readonly value: Bytes | null;
-  readonly valueLength: number;
-  readonly headers: readonly RecordHeader[];
-  /** Total size of key, value and headers. */
-  readonly bytes: number;
-}
-
-export const byteLength = (bytes: Bytes | null): number =>
-  bytes === null ? 0 : typeof bytes === "string" ? Buffer.byteLength(bytes) : bytes.length;
-
-const NO_HEADERS: readonly RecordHeader[] = [];
 const CAPACITY_BYTES_MIN = 1024;
-
-/** Validates a record and measures its key, value and headers. @throws {KafkaError} `INVALID_RECORD` if a field has the wrong type. */
-export function partsOf(record: OutgoingRecord): RecordParts {
-  const key = record.key ?? null;
-  const { value } = record;
-  const headers = record.headers === undefined ? NO_HEADERS : headersOf(record.headers);
-  const [keyLength, valueLength] = [checkedLength(record, "key", key), checkedLength(record, "value", value)];
-  let bytes = keyLength + valueLength;
-  for (const header of headers) bytes += checkedLength(record, "header name", header.key) + checkedLength(record, "header", header.value);
-  return { key, keyLength, value, valueLength, headers, bytes };
-}
-
-function checkedLength({ topic }: OutgoingRecord, name: string, field: Bytes | null): number {
-  // Does not use `instanceof`, because a test runner can have several Uint8Array classes.
-  if (field === null || typeof field === "string" || field?.BYTES_PER_ELEMENT === 1) return byteLength(field);
-  const why = `its ${name} is of the type ${typeof field}, expected a string, a Uint8Array or null`;
-  throw new KafkaError("INVALID_RECORD", `Cannot send a record to "${topic}": ${why}`);
-}
-
-function headersOf(headers: NonNullable<OutgoingRecord["headers"]>): readonly RecordHeader[] {
-  if (Array.isArray(headers)) return headers as readonly RecordHeader[];
-  return Object.entries(headers as Readonly<Record<string, Bytes | null>>).map(([key, value]) => ({
-    key,
-    value: typeof value === "string" ? Buffer.from(value) : value,
-  }));
-}
 
 export class Batch {
   readonly topic: string;

@@ -2,13 +2,15 @@
  * The producer: groups records into batches by partition, and passes the batches to `Sender`. Once unacknowledged records fill
  * `bufferBytes`, new records wait in a queue.
  */
-import { isInt64 } from "../../protocol/mod.ts";
 import { BufferPool, type Deadline, type Io } from "../../io/mod.ts";
 import { KafkaError } from "../errors.ts";
+import * as input from "../input/checks.ts";
+import { argument } from "../input/arguments.ts";
+import { partsOf } from "../input/records.ts";
 import { openCluster } from "../pool.ts";
 import type { Cluster, OutgoingRecord, ProducerApi, ProducerOptions, RecordMetadata, Transaction } from "../types.ts";
 import { type PendingRecord, PendingRecords } from "./pending_records.ts";
-import { Batch, type Delivery, partsOf } from "./batch.ts";
+import { Batch, type Delivery } from "./batch.ts";
 import { ListDelivery, type RecordOwner, SingleDelivery } from "./deliveries.ts";
 import { LingerQueue } from "./linger_queue.ts";
 import type { PartitionQueue } from "./partition_queue.ts";
@@ -30,6 +32,11 @@ export function openProducer(io: Io, options: ProducerOptions, cluster: Cluster 
 
 const CLOSED = new KafkaError("NETWORK_EXCEPTION", "Cannot send: the producer is closed", { retriable: false });
 const OUTSIDE = new KafkaError("INVALID_TXN_STATE", `Cannot send outside of a transaction: the producer has a "transactionalId"`);
+
+const WORK: input.Check<unknown> = (value, name) =>
+  typeof value === "function" ? value : input.rejectType(name, value, "a function. The transaction commits when the function returns");
+const RECORDS: input.Check<unknown> = (value, name) =>
+  input.isList(value) || Symbol.asyncIterator in Object(value) ? value : input.rejectType(name, value, "a list of records");
 
 /** A record's default timestamp and delivery deadline, both computed when it is passed to `send` or `sendAll`. */
 interface SendTime {
@@ -106,6 +113,7 @@ export class Producer implements ProducerApi {
   }
 
   async transaction<T>(work: (transaction: Transaction) => T | Promise<T>): Promise<T> {
+    argument("producer.transaction", "work", WORK, work);
     if (this.#transactions !== null) return await this.#transactions.run(work);
     throw new KafkaError("INVALID_CONFIG", `Cannot begin a transaction: the producer has no "transactionalId"`);
   }
@@ -120,6 +128,7 @@ export class Producer implements ProducerApi {
     records: Iterable<OutgoingRecord> | AsyncIterable<OutgoingRecord>,
     owner: RecordOwner | null,
   ): Promise<readonly RecordMetadata[]> {
+    argument("sendAll", "records", RECORDS, records);
     const deliveries = new ListDelivery(owner);
     let count = 0;
     // Reading the clocks takes as long as encoding a record. The records of an array are added at once, so they share the time.
@@ -192,10 +201,6 @@ export class Producer implements ProducerApi {
   #add(record: OutgoingRecord, time: SendTime, delivery: Delivery, appendId: number, owner: RecordOwner | null): void {
     const refusal = this.#closing !== null ? CLOSED : owner !== null ? owner.refusal : this.#transactions !== null ? OUTSIDE : null;
     if (refusal !== null) return delivery.onFailed(appendId, refusal);
-    if (record.timestamp !== undefined && !isInt64(record.timestamp)) {
-      const why = `its timestamp ${record.timestamp} is not an exact 64-bit integer. Use a bigint beyond 2^53`;
-      return delivery.onFailed(appendId, new KafkaError("INVALID_TIMESTAMP", `Cannot send a record to "${record.topic}": ${why}`));
-    }
     let parts;
     try {
       parts = partsOf(record);

@@ -6,7 +6,8 @@ import type { Deadlines, TimerHandle } from "../../io/mod.ts";
 import type { Int64 } from "../../protocol/mod.ts";
 import { KafkaError } from "../errors.ts";
 import type { OutgoingRecord } from "../types.ts";
-import type { Delivery, RecordParts } from "./batch.ts";
+import type { RecordParts } from "../input/records.ts";
+import type { Delivery } from "./batch.ts";
 
 /** Maximum number of records per queue. More are rejected. */
 export const PENDING_RECORDS_MAX = 1_000_000;

@@ -1,6 +1,6 @@
 /** Applies defaults to the producer options and validates them. Source: the Java producer's configuration. */
-import { COMPRESSION_TYPES, requireCompression } from "../../protocol/mod.ts";
-import { expectAtLeast, rejectOptions } from "../options.ts";
+import { requireCompression } from "../../protocol/mod.ts";
+import { rejectOptions } from "../options.ts";
 import type { OutgoingRecord, ProducerOptions } from "../types.ts";
 
 type Defaulted = Omit<ProducerOptions, "partitioner" | "lingerMs" | "transactionalId" | keyof import("../types.ts").ClientOptions>;
@@ -34,20 +34,13 @@ export function producerSettings(options: ProducerOptions): ProducerSettings {
     transactionalId: options.transactionalId ?? null,
     transactionTimeoutMs: options.transactionTimeoutMs ?? 60_000,
   };
-  if (acks !== "all" && acks !== 1 && acks !== 0) rejectOptions(`"acks" is ${JSON.stringify(acks)}, expected "all", 1 or 0`);
   if (settings.idempotent && acks !== "all") rejectOptions(`"idempotent" needs "acks" to be "all"`);
-  if (settings.transactionalId === "") rejectOptions(`"transactionalId" is empty`);
   if (settings.transactionalId !== null && !settings.idempotent) rejectOptions(`"transactionalId" needs "idempotent" to be true`);
-  if (!COMPRESSION_TYPES.includes(settings.compression)) {
-    rejectOptions(`"compression" is ${JSON.stringify(settings.compression)}, expected one of ${COMPRESSION_TYPES.join(", ")}`);
-  }
   try {
     requireCompression(settings.compression);
   } catch (error) {
     rejectOptions(`"compression" is ${JSON.stringify(settings.compression)}. ${(error as Error).message}`);
   }
-  if (settings.lingerMs !== null) expectAtLeast({ lingerMs: settings.lingerMs }, ["lingerMs"], 0);
-  expectAtLeast(settings, ["batchBytes", "deliveryTimeoutMs", "inFlightMax", "bufferBytes", "transactionTimeoutMs"], 1);
   if (settings.idempotent && settings.inFlightMax > IDEMPOTENT_IN_FLIGHT_MAX) {
     rejectOptions(`"inFlightMax" is ${settings.inFlightMax}, expected at most ${IDEMPOTENT_IN_FLIGHT_MAX} for an idempotent producer`);
   }

@@ -5,6 +5,7 @@
 import type { Random } from "../../io/mod.ts";
 import { type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
 import { KafkaError } from "../errors.ts";
+import { rejectOptions } from "../options.ts";
 import type { Bytes, OutgoingRecord, TopicView } from "../types.ts";
 import type { PendingRecords } from "./pending_records.ts";
 import { murmur2, partitionOfHash } from "./murmur2.ts";
@@ -86,7 +87,10 @@ export class Topic {
   #partitionOf(record: OutgoingRecord): number {
     if (record.partition !== undefined) return record.partition;
     const count = this.#partitionCount;
-    if (this.#settings.partitioner !== null) return this.#settings.partitioner(record, count);
+    if (this.#settings.partitioner !== null) {
+      const chosen = this.#settings.partitioner(record, count);
+      return Number.isInteger(chosen) ? chosen : rejectOptions(`"partitioner" must return an integer, and cannot be async`);
+    }
     if (record.key !== undefined && record.key !== null) return partitionOfHash(this.#hash(record.key), count);
     if (this.#sticky < 0) this.#sticky = this.#randomPartition(count);
     return this.#sticky;

@@ -5,6 +5,8 @@
 import type { Io } from "../../io/mod.ts";
 import type { KafkaErrorName } from "../../protocol/mod.ts";
 import { KafkaError } from "../errors.ts";
+import { optional } from "../input/checks.ts";
+import { argument, GROUP_METADATA, OFFSETS } from "../input/arguments.ts";
 import type {
   ConsumerApi,
   GroupMetadata,
@@ -90,9 +92,14 @@ export class OpenTransaction implements Transaction, RecordOwner {
     source: ConsumerApi | GroupMetadata,
     explicitOffsets?: readonly (TopicPartition & OffsetAndMetadata)[],
   ): Promise<void> {
-    const { group, offsets, rejoined } = "offsetsForTransaction" in source
-      ? commitOf(source, explicitOffsets)
-      : { group: source, offsets: explicitOffsets ?? [], rejoined: null };
+    const method = "transaction.commitOffsets";
+    const { group, offsets, rejoined } = "offsetsForTransaction" in Object(source)
+      ? commitOf(source as ConsumerApi, argument(method, "offsets", optional(OFFSETS), explicitOffsets))
+      : {
+        group: argument(method, "source", GROUP_METADATA, source),
+        offsets: argument(method, "offsets", OFFSETS, explicitOffsets),
+        rejoined: null,
+      };
     if (offsets.length === 0) return;
     this.hasStarted = true;
     const { io, requests, timeoutMs } = this.#context;

@@ -283,7 +283,7 @@ describe("consumer.close()", () => {
 test("a consumer rejects invalid options and names them", async () => {
   await using broker = await Broker.start({ storage: "memory" });
   const bad = [
-    [{ assignors: ["fair" as never] }, '"assignors" contains "fair"'],
+    [{ assignors: ["fair" as never] }, '"assignors[0]" is "fair"'],
     [{ assignors: [] }, '"assignors" is empty'],
     [{ heartbeatIntervalMs: 50_000 }, '"heartbeatIntervalMs" is 50000'],
     [{ bufferBytes: 0 }, '"bufferBytes" is 0'],

@@ -6,12 +6,11 @@
  * new Kafka({ brokers: [broker.bootstrapServers] });
  * ```
  */
-export { Admin, Consumer, Producer } from "./lib/connect.ts";
-export { KafkaError } from "./lib/client/mod.ts";
-export type * from "./lib/client/mod.ts";
+export * from "./client.ts";
 export { Broker, type BrokerOptions, type GroupLag, type WaitOptions } from "./lib/embed.ts";
 export type { AppendedEvent, BrokerEventName, BrokerEvents, Subscription, TopicEvent } from "./lib/embed/events.ts";
 export { RequestRefused, WaitTimeoutError } from "./lib/embed/errors.ts";
+export { type TestHook, useBroker } from "./lib/embed/hooks.ts";
 export type { FixtureRecord, Payload, ProducedRecord } from "./lib/embed/produce.ts";
 export type { RecordsOptions, SeenRecord } from "./lib/embed/records.ts";
 export type { FixtureAcl, SecurityOptions } from "./lib/embed/security.ts";

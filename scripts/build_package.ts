@@ -4,7 +4,7 @@
  */
 import { cp, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join, relative, resolve } from "node:path";
-import { bundledConsole } from "./build_console.ts";
+import { bundlePackage, COPIED_PACKAGES } from "./bundle_package.ts";
 
 const root = join(import.meta.dir, "..");
 
@@ -22,13 +22,20 @@ export async function buildPackage(directory: string): Promise<void> {
   await rm(directory, { recursive: true, force: true });
   await mkdir(directory, { recursive: true });
   const manifest = JSON.parse(await readFile(join(root, "package.json"), "utf8")) as Manifest;
-  await bundle(directory, Object.keys(manifest.dependencies));
+  const dependencies = Object.fromEntries(Object.entries(manifest.dependencies).filter(([name]) => !(name in COPIED_PACKAGES)));
+  await bundlePackage(directory, Object.keys(dependencies));
   await declarations(directory);
   await cp(join(directory, "types"), join(directory, "cjs/types"), { recursive: true });
   await cp(join(root, "scripts/npm"), directory, { recursive: true });
   for (const file of ["LICENSE", "README.md"]) await cp(join(root, file), join(directory, file));
-  await writeFile(join(directory, "package.json"), JSON.stringify(published(manifest), null, 2) + "\n");
+  await writeFile(join(directory, "package.json"), JSON.stringify(published({ ...manifest, dependencies }), null, 2) + "\n");
 }
+
+/** Only bundlers know the condition "module". They get the ES modules also for `require`, so that they can leave out unused code. */
+const entryPoint = (name: string) => ({
+  import: { types: `./types/${name}.d.ts`, default: `./${name}.js` },
+  require: { types: `./cjs/types/${name}.d.ts`, module: `./${name}.js`, default: `./cjs/${name}.js` },
+});
 
 function published({ name, version, description, license, engines, dependencies }: Manifest) {
   return {
@@ -41,62 +48,19 @@ function published({ name, version, description, license, engines, dependencies 
     main: "./cjs/mod.js",
     types: "./types/mod.d.ts",
     exports: {
-      ".": {
-        import: { types: "./types/mod.d.ts", default: "./mod.js" },
-        require: { types: "./cjs/types/mod.d.ts", default: "./cjs/mod.js" },
-      },
+      ".": entryPoint("mod"),
+      "./client": entryPoint("client"),
+      "./setup": "./setup.cjs",
+      "./teardown": "./teardown.cjs",
+      "./jest-preset": "./jest-preset.cjs",
       "./package.json": "./package.json",
     },
+    // For compilers that do not read `exports`.
+    typesVersions: { "*": { client: ["./cjs/types/client.d.ts"] } },
     bin: { barnabas: "barnabas.mjs" },
     engines,
     dependencies,
   };
-}
-
-/** Writes the same code as ES modules, with the command line, and as one CommonJS file. Both run in Node.js, Deno and Bun. */
-async function bundle(directory: string, packages: readonly string[]): Promise<void> {
-  const paths = JSON.parse(await readFile(join(root, "deno.json"), "utf8")).imports as Readonly<Record<string, string>>;
-  const options = {
-    target: "node",
-    external: packages.flatMap((name) => [name, `${name}/*`]),
-    plugins: [await bundledConsole(), {
-      name: "package",
-      setup(build) {
-        // Outside of this project, `@std/cli/parse-args` is `deno-std/cli/parse_args.js`.
-        build.onResolve(
-          { filter: /^@std\// },
-          ({ path }) => ({ path: paths[path]!.replace(/^npm:(deno-std)@[^/]+/, "$1"), external: true }),
-        );
-        // The bundler takes `require` for always defined, and would remove the processor check that Node.js and Deno need.
-        build.onLoad({ filter: /\/crc32c\.ts$/ }, async ({ path }) => ({
-          loader: "ts",
-          contents: (await readFile(path, "utf8")).replace('typeof require === "function"', 'typeof Bun !== "undefined"'),
-        }));
-        build.onLoad({ filter: /\/(?:mod|main)\.ts$/ }, async ({ path }) => {
-          const text = await readFile(path, "utf8");
-          return {
-            loader: "ts",
-            contents: [join(root, "mod.ts"), join(root, "main.ts")].includes(path) ? `import "./lib/io/real/polyfills.ts";\n${text}` : text,
-          };
-        });
-      },
-    }],
-  } satisfies Partial<Bun.BuildConfig>;
-  const builds: readonly Bun.BuildConfig[] = [
-    { ...options, entrypoints: [join(root, "mod.ts"), join(root, "main.ts")], outdir: directory, splitting: true },
-    {
-      ...options,
-      entrypoints: [join(root, "mod.ts")],
-      outdir: join(directory, "cjs"),
-      format: "cjs",
-      define: { "import.meta.url": "module.filename" },
-    },
-  ];
-  for (const build of builds) {
-    const built = await Bun.build(build);
-    if (!built.success) throw new AggregateError(built.logs, "Cannot bundle the package");
-  }
-  await writeFile(join(directory, "cjs/package.json"), JSON.stringify({ type: "commonjs" }) + "\n");
 }
 
 /** Returns the declaration files that `mod.d.ts` imports, directly or indirectly. */

@@ -30,7 +30,7 @@ for (const path of tracked) {
 const pick = (pattern: RegExp): readonly Source[] =>
   [...texts].filter(([path]) => pattern.test(path)).map(([path, text]) => source(path, text));
 const lib = pick(/^lib\/.*(?<!\.d)\.ts$/);
-const entryPoints = pick(/^(?:main|mod)\.ts$/);
+const entryPoints = pick(/^(?:main|mod|client)\.ts$/);
 const tests = pick(/^tests\/.*\.ts$/);
 const product = [...lib, ...entryPoints];
 
@@ -155,6 +155,13 @@ describe("only lib/io uses the machine", () => {
       "// Date.now()\nconst a = 'process.roles';",
       "const a = io.clock.setTimer; this.process.stop();",
     ]);
+  });
+
+  test("only clock.ts uses timers and clocks that a test can fake", () => {
+    const bad = ["setImmediate(a);", "process.nextTick(a);", "a(Date.now());", "AbortSignal.timeout(1);", 'import a from "node:timers";'];
+    checkRule(rules.fakeableTime, "lib/io/a.ts", bad, ["realTimers.after(1, a);", "socket.setTimeout(1);", "new Date(a);"]);
+    // Only the command line uses process.ts.
+    expect(lib.filter(({ path }) => !/^lib\/io\/real\/(?:clock|process)\.ts$/.test(path)).flatMap(rules.fakeableTime)).toEqual([]);
   });
 
   test("no other module does", () => {

@@ -7,6 +7,7 @@ import { listData } from "../../lib/cli/debug/data_listing.ts";
 import { tarOf } from "../../lib/cli/debug/tar.ts";
 import type { Io } from "../../lib/io/mod.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
+import { realClock } from "../../lib/io/real/mod.ts";
 import { runWith } from "./fake.ts";
 
 setDefaultTimeout(60_000);
@@ -173,7 +174,7 @@ test("debug bundle numbers the default names of one second, up to a limit", asyn
   const written = new Map<string, string>();
   const bundle = () => runWith({ written, http: async () => ({ status: 200, text: "{}" }) }, "debug", "bundle", "--json");
   const name = "barnabas-debug-20260131-120000";
-  const now = spyOn(Date, "now").mockReturnValue(Date.parse("2026-01-31T12:00:00Z"));
+  const now = spyOn(realClock, "wall").mockReturnValue(Date.parse("2026-01-31T12:00:00Z"));
   try {
     for (const path of [`${name}.tar.gz`, `${name}-2.tar.gz`, `${name}-3.tar.gz`]) {
       const { code, out } = await bundle();

@@ -6,9 +6,11 @@
 import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Broker } from "../../mod.ts";
 import { buildPackage } from "../../scripts/build_package.ts";
 import { node } from "../compat/support/install.ts";
 import { type Ended, root, run, typeErrors, writeProject } from "./consumer.ts";
+import { checkBundlers, checkRunners, ENVIRONMENT_PACKAGES } from "./environments.ts";
 import { NEST_PACKAGES, runNestExample } from "./nest.ts";
 
 const RUNNERS = ["vitest@3.2.4", "jest@30.5.2", "@types/node@24"];
@@ -42,7 +44,7 @@ try {
   ended("npm install of the tarball", await npm("install", join(folder, tarball)));
   const { devDependencies } = await Bun.file(join(root, "package.json")).json();
   const pinned = ["kafkajs", "typescript"].map((name) => `${name}@${devDependencies[name]}`);
-  ended("npm install of the test runners", await npm("install", "--save-dev", ...pinned, ...RUNNERS));
+  ended("npm install of the test runners", await npm("install", "--save-dev", ...pinned, ...RUNNERS, ...ENVIRONMENT_PACKAGES));
   const types = await typeErrors(project, join(project, "node_modules/.bin/tsc"), ["node"], true);
   say("types of the examples", types === "", types);
   for (const version of ["node20", "node22", "node24"] as const) {
@@ -53,6 +55,9 @@ try {
     ended(`node:test in ${version}`, await withNode("--test", "orders.node.mjs"));
     ended(`the command in ${version}`, await withNode("node_modules/barnabas/barnabas.mjs", "version"));
   }
+  await checkRunners(project, await node("node20"), ended);
+  await using broker = await Broker.start({ storage: "memory" });
+  await checkBundlers(project, await node("node20"), broker.bootstrapServers, ended);
   ended("the example with a separate process", await run(project, "node", "separate_process.mjs"));
   ended("npm install of NestJS", await npm("install", ...NEST_PACKAGES));
   ended("the NestJS example", await runNestExample(project));

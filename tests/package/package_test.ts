@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { buildPackage } from "../../scripts/build_package.ts";
 import { root, run, typeErrors, writeProject } from "./consumer.ts";
+import { writeFakeTimerTests } from "./environments.ts";
 
 setDefaultTimeout(120_000);
 
@@ -41,7 +42,11 @@ async function link(modules: string, name: string): Promise<void> {
 describe("the npm package", () => {
   test("contains only the documented files", async () => {
     const files = (await readdir(installed)).filter((name) => name !== "node_modules" && !/^chunk-\w+\.js$/.test(name)).sort();
-    expect(files).toEqual(["LICENSE", "README.md", "barnabas.mjs", "cjs", "main.js", "mod.js", "package.json", "types"]);
+    expect(files).toEqual(
+      "LICENSE NOTICE README.md barnabas.mjs cjs client.js jest-preset.cjs main.js mod.js package.json setup.cjs teardown.cjs types".split(
+        " ",
+      ),
+    );
     for (const file of ["mod.js", "cjs/mod.js"]) expect((await readFile(join(installed, file), "utf8")).includes(root)).toBe(false);
   });
 
@@ -50,6 +55,21 @@ describe("the npm package", () => {
     const ended = await run(project, "bun", "test", "--timeout", "60000");
     expect(ended.text).toContain(" 0 fail");
     expect(ended.code).toBe(0);
+  });
+
+  test("works on real time under the fake timers of bun:test", async () => {
+    for (const file of await writeFakeTimerTests(project, "bun")) {
+      expect(await run(project, "bun", "test", "--timeout", "60000", file)).toMatchObject({
+        code: 0,
+        text: expect.stringContaining("1 pass"),
+      });
+    }
+  });
+
+  test("has the same classes in barnabas and barnabas/client", async () => {
+    const same = (load: string) => `console.log((await ${load}("barnabas")).KafkaError === (await ${load}("barnabas/client")).KafkaError);`;
+    await writeFile(join(project, "same.cjs"), `(async () => { ${same("import")} ${same("require")} })();`);
+    expect(await run(project, "node", "same.cjs")).toEqual({ code: 0, text: "true\ntrue\n" });
   });
 
   test("runs with Deno.test and the documented permission", async () => {
@@ -66,7 +86,10 @@ describe("the npm package", () => {
   });
 
   test("has correct types for strict projects, for ES modules and CommonJS", async () => {
-    await writeFile(join(project, "common.cts"), `import barnabas = require("barnabas");\nexport const start = barnabas.Broker.start;\n`);
+    await writeFile(
+      join(project, "common.cts"),
+      `import barnabas = require("barnabas");\nexport const start = barnabas.Broker.start;\nexport { Producer } from "barnabas/client";\n`,
+    );
     expect(await typeErrors(project, join(root, "node_modules/.bin/tsc"), ["bun"])).toBe("");
   });
 

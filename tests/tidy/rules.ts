@@ -36,6 +36,22 @@ export function rawMachine(file: Source): readonly string[] {
   return findAll(file, file.code, RAW_MACHINE);
 }
 
+/** Finds timers and clocks that a test can replace with fake ones. */
+export function fakeableTime(file: Source): readonly string[] {
+  const why = "stops under fake timers: use realTimers or realClock";
+  return [
+    ...findAll(file, file.code, [
+      { pattern: /(?<![.\w])(?:(?:set|clear)(?:Timeout|Interval|Immediate)|queueMicrotask)\b/, why },
+      {
+        pattern:
+          /\b(?:Date\.now|new Date\(\)|performance\.now|process\.(?:hrtime|nextTick)|AbortSignal\.timeout|Bun\.(?:sleep|nanoseconds))/,
+        why,
+      },
+    ]),
+    ...file.imports.filter(({ specifier }) => specifier.startsWith("node:timers")).map(({ line }) => `${file.path}:${line}: ${why}`),
+  ];
+}
+
 /** Finds errors that are caught and ignored. A block with only a comment counts as empty. */
 export function swallowedErrors(file: Source): readonly string[] {
   return findAll(file, file.code, [

@@ -5,6 +5,7 @@
  * Only one lookup runs at a time, because lookups and disk writes share a thread pool. If the name server does not respond, each lookup
  * blocks a thread for ten seconds, and just two such lookups can delay all writes.
  */
+import { realTimers } from "./clock.ts";
 
 /** Returns the IP addresses of a host name. @throws {Error} with a `code` if there are none. */
 export type Lookup = (host: string) => Promise<readonly string[]>;
@@ -43,14 +44,14 @@ export class HostNames {
     const known = this.#known.get(host);
     if (known === undefined) return await pending;
     const { promise: waited, resolve: stopWaiting } = Promise.withResolvers<readonly string[]>();
-    const timer = setTimeout(() => stopWaiting(known), this.#patienceMs);
+    const timer = realTimers.after(this.#patienceMs, () => stopWaiting(known));
     try {
       return await Promise.race([pending, waited]);
     } catch (error) {
       if (isTemporary(error)) return known;
       throw error;
     } finally {
-      clearTimeout(timer);
+      timer.cancel();
     }
   }
 

@@ -4,6 +4,7 @@ import { createServer as createHttpServer, type Server } from "node:http";
 import { createServer, type Server as NetServer, type Socket as NetSocket } from "node:net";
 import type { Address, HttpHandler, Listener } from "../io.ts";
 import type { TlsServer, TlsSession } from "../tls/types.ts";
+import { realTimers } from "./clock.ts";
 import { BODY_BYTES_MAX, DEFAULT_HOST, IDLE_TIMEOUT_S } from "./http_limits.ts";
 import { plainIp } from "./tcp.ts";
 import { bind } from "./tcp_node.ts";
@@ -98,12 +99,16 @@ function httpServer(serve: HttpHandler, sessions: WeakMap<object, TlsSession>): 
  * Stops accepting connections and lets requests in progress finish. Closes each connection once it is idle, so that the process can exit.
  */
 function closeServer(server: Server, listening: NetServer = server): void {
-  const timer = setInterval(() => server.closeIdleConnections(), 50);
+  const closeIdle = () => {
+    timer = realTimers.after(50, closeIdle);
+    server.closeIdleConnections();
+  };
+  let timer = realTimers.after(50, closeIdle);
   // A connection is never idle if it has sent no request yet, or if its client does not read the response.
-  const limit = setTimeout(() => server.closeAllConnections(), CLOSE_MS);
+  const limit = realTimers.after(CLOSE_MS, () => server.closeAllConnections());
   listening.close(() => {
-    clearTimeout(limit);
-    clearInterval(timer);
+    limit.cancel();
+    timer.cancel();
     if (listening !== server) server.close();
   });
   server.closeIdleConnections();

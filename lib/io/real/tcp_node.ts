@@ -2,8 +2,9 @@
 import { createConnection, createServer, type LookupFunction, type Server, type Socket as NetSocket } from "node:net";
 import type { Duplex } from "node:stream";
 import { BufferPool } from "../buffers.ts";
-import type { Address, Listener, Socket, SocketHandler } from "../io.ts";
+import type { Address, Listener, Socket, SocketHandler, Timer } from "../io.ts";
 import type { TlsSession } from "../tls/types.ts";
+import { realTimers } from "./clock.ts";
 import type { MemoryRelief } from "./garbage.ts";
 import type { HostNames } from "./host_names.ts";
 import { deno, isBun } from "./runtime.ts";
@@ -60,7 +61,7 @@ export function nodeTcp(relief: MemoryRelief | null, ids: { next: number }, host
       const server = createServer({ allowHalfOpen: true }, (net) => {
         const socket = attach(tune(net), accept, tls === undefined ? undefined : "handshake");
         if (!net.destroyed) tls?.accept(net, (result) => socket.onHandshake(result));
-        else if (tls !== undefined) setImmediate(() => socket.onHandshake(null));
+        else if (tls !== undefined) realTimers.soon(() => socket.onHandshake(null));
       });
       return { address: await bind(server, address), close: () => void server.close() };
     },
@@ -126,7 +127,7 @@ class NodeSocket implements Socket {
   #hasPeerEnded = false;
   /** True after `end` or `destroy`. Received bytes are then discarded. */
   #isEnding = false;
-  #lingerTimer: ReturnType<typeof setTimeout> | undefined;
+  #lingerTimer: Timer | undefined;
 
   /** @param state "handshake" if `onHandshake` will be called. Absent without TLS. */
   constructor(
@@ -223,7 +224,7 @@ class NodeSocket implements Socket {
     // Keeps reading, because `node:net` closes a socket only after it has read the peer's last byte.
     this.#setReading(true);
     this.#net.once("finish", () => {
-      if (!this.#isClosed) this.#lingerTimer = setTimeout(() => this.destroy(), LINGER_MS);
+      if (!this.#isClosed) this.#lingerTimer = realTimers.after(LINGER_MS, () => this.destroy());
     });
     this.#net.end();
   }
@@ -259,7 +260,7 @@ class NodeSocket implements Socket {
   #closed(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    clearTimeout(this.#lingerTimer);
+    this.#lingerTimer?.cancel();
     this.#handler.onClose(this.#error);
   }
 }

@@ -8,6 +8,7 @@ import { checkServerIdentity, connect, createServer, type Server, type TLSSocket
 import { InvalidCredentials } from "../errors.ts";
 import { altNamesOf, subjectOf } from "../tls/subject.ts";
 import type { TlsClient, TlsCredentials, TlsServer, TlsSession } from "../tls/types.ts";
+import { realClock, realTimers } from "./clock.ts";
 import { deno, isBun } from "./runtime.ts";
 import { isIpAddress, type Secured } from "./tcp.ts";
 import { contextOptions } from "./tls_options.ts";
@@ -57,9 +58,12 @@ export class TlsAcceptor {
 
   /** Calls `done` exactly once. Closes the connection if the handshake fails. */
   accept(tcp: NetSocket, done: Done): void {
-    const timer = setTimeout(() => this.#finish(tcp, `the handshake did not finish within ${this.#handshakeMs} ms`), this.#handshakeMs);
+    const timer = realTimers.after(
+      this.#handshakeMs,
+      () => this.#finish(tcp, `the handshake did not finish within ${this.#handshakeMs} ms`),
+    );
     this.#unfinished.set(tcp, (result) => {
-      clearTimeout(timer);
+      timer.cancel();
       done(result);
     });
     tcp.allowHalfOpen = false; // Otherwise a client that leaves during the handshake is noticed only at the deadline.
@@ -84,7 +88,7 @@ export class TlsAcceptor {
       this.#scheduleTurn();
     };
     // An error of the TLS layer follows the close event, and has the better reason.
-    tcp.on("data", onData).on("error", onLeft).on("end", onLeft).on("close", () => setImmediate(onLeft));
+    tcp.on("data", onData).on("error", onLeft).on("end", onLeft).on("close", () => realTimers.soon(onLeft));
     if (this.#unfinished.size > HANDSHAKES_MAX) this.#finish(tcp, `${HANDSHAKES_MAX} other handshakes are unfinished`);
   }
 
@@ -96,7 +100,7 @@ export class TlsAcceptor {
   #scheduleTurn(): void {
     if (this.#isTurnScheduled || this.#waiting.size === 0) return;
     this.#isTurnScheduled = true;
-    setImmediate(() => {
+    realTimers.soon(() => {
       this.#isTurnScheduled = false;
       for (const tcp of this.#waiting.values().take(HANDSHAKES_PER_TURN).toArray()) {
         this.#waiting.delete(tcp);
@@ -150,7 +154,7 @@ export class TlsAcceptor {
     if (deno === undefined) return raw;
     const hash = sha256(raw).toString("base64");
     const isKnown = this.#verified.delete(hash);
-    if (socket.isSessionReused() && !(isKnown && Date.parse(validTo) >= Date.now())) return null;
+    if (socket.isSessionReused() && !(isKnown && Date.parse(validTo) >= realClock.wall())) return null;
     if (isKnown || credentials === this.#current.credentials) this.#verified.add(hash);
     if (this.#verified.size > VERIFIED_MAX) this.#verified.delete(this.#verified.values().next().value!);
     return raw;

@@ -1,0 +1,99 @@
+/** Writes the JavaScript of the npm package, in a form that works in test runners and in the bundles of users (decision 62). */
+import type { BunPlugin } from "bun";
+import { readdir, readFile, writeFile } from "node:fs/promises";
+import { join, resolve } from "node:path";
+import { ANY_REALM } from "./any_realm.ts";
+import { bundledConsole } from "./build_console.ts";
+
+const root = join(import.meta.dir, "..");
+const quoted = (path: string) => JSON.stringify(join(root, path));
+
+/** Dependencies that are copied into the package, with the reason. */
+export const COPIED_PACKAGES: Readonly<Record<string, string>> = {
+  "@hono/node-server": "needs real timers",
+  "node-forge": "requires built-in modules, which fails in a bundle of ES modules",
+  "prom-client": "requires built-in modules, which fails in a bundle of ES modules",
+  "re2js": "is loaded with a `require` that bundlers do not see",
+};
+
+/** The parts of node-forge that `lib/io/tls` uses. */
+const FORGE = `module.exports = require("./forge"); require("./md.all"); require("./pki");`;
+
+const REAL_TIMERS = `import { realTimers } from ${quoted("lib/io/real/clock.ts")};
+const setTimeout = (fire, delayMs = 0) => realTimers.after(delayMs, fire, delayMs === 0);
+const clearTimeout = (timer) => timer?.cancel();
+const queueMicrotask = (fire) => void Promise.resolve().then(fire);`;
+
+const INSTANCE_OF = new RegExp(`\\binstanceof (${Object.keys(ANY_REALM).join("|")})\\b`, "g");
+
+/** Writes the same code as ES modules, with the command line, and as one CommonJS file. Both run in Node.js, Deno and Bun. */
+export async function bundlePackage(directory: string, externals: readonly string[]): Promise<void> {
+  const options = {
+    target: "node",
+    external: externals.flatMap((name) => [name, `${name}/*`]),
+    plugins: [await bundledConsole(), await adaptedSources()],
+  } satisfies Partial<Bun.BuildConfig>;
+  const entrypoints = ["mod.ts", "client.ts", "main.ts"].map((name) => join(root, name));
+  const { outputs, metafile } = await Bun.build({ ...options, entrypoints, outdir: directory, splitting: true, metafile: true });
+  for (const { path } of outputs) await writeFile(path, withHiddenRequire(await readFile(path, "utf8")));
+  await writeFile(join(directory, "NOTICE"), await licences(Object.keys(metafile!.inputs)));
+
+  const outdir = join(directory, "cjs");
+  await Bun.build({ ...options, entrypoints: [join(root, "mod.ts")], outdir, format: "cjs", define: { "import.meta.url": "__filename" } });
+  await writeFile(join(outdir, "package.json"), JSON.stringify({ type: "commonjs" }) + "\n");
+  // Both entry points must have the same classes. Bundlers take the ES modules instead, through the condition "module".
+  const names = new Bun.Transpiler({ loader: "ts" }).scan(await readFile(join(root, "client.ts"), "utf8")).exports;
+  await writeFile(join(outdir, "client.js"), names.map((name) => `exports.${name} = require("./mod.js").${name};\n`).join(""));
+}
+
+async function adaptedSources(): Promise<BunPlugin> {
+  const paths = JSON.parse(await readFile(join(root, "deno.json"), "utf8")).imports as Readonly<Record<string, string>>;
+  return {
+    name: "package",
+    setup(build) {
+      // Outside of this project, `@std/cli/parse-args` is `deno-std/cli/parse_args.js`.
+      build.onResolve({ filter: /^@std\// }, ({ path }) => ({ path: paths[path]!.replace(/^npm:(deno-std)@[^/]+/, "$1"), external: true }));
+      build.onLoad({ filter: /\/node-forge\/lib\/index\.js$/ }, () => ({ loader: "js", contents: FORGE }));
+      build.onLoad({ filter: /\/@hono\/node-server\/dist\/index\.mjs$/ }, async ({ path }) => ({
+        loader: "js",
+        contents: `${REAL_TIMERS}\n${await readFile(path, "utf8")}`,
+      }));
+      build.onLoad({ filter: /\.ts$/ }, async ({ path }) => ({ loader: "ts", contents: adapted(path, await readFile(path, "utf8")) }));
+    },
+  };
+}
+
+function adapted(path: string, text: string): string {
+  if (!path.startsWith(join(root, "lib/"))) {
+    return path === join(root, "scripts/any_realm.ts") ? text : `import ${quoted("lib/io/real/polyfills.ts")};\n${text}`;
+  }
+  // A direct `require` would skip the processor check that Node.js and Deno need, and bundlers fail on the native file.
+  const source = text.replace('typeof require === "function" ? require("@node-rs/crc32") : ', "");
+  const inAnyRealm = source.replace(INSTANCE_OF, "instanceof ANY_REALM.$1");
+  return inAnyRealm === source ? source : `import { ANY_REALM } from ${quoted("scripts/any_realm.ts")};\n${inAnyRealm}`;
+}
+
+/**
+ * Replaces the imports of `createRequire` with a function that bundlers leave alone. webpack would follow its calls to the native checksum,
+ * and a CommonJS bundle has no `import.meta.url`.
+ */
+function withHiddenRequire(code: string): string {
+  return code.replace(/^import \{ createRequire(?: as (\w+))? \} from "node:module";$/gm, (_, name = "createRequire") =>
+    [
+      `import ${name}Module from "node:module";`,
+      `function ${name}(url) { return Reflect.get(${name}Module, "createRequire")(url ?? process.argv[1] ?? process.execPath); }`,
+    ].join("\n"));
+}
+
+/** Returns the licences of the packages to which the bundled files belong. */
+async function licences(files: readonly string[]): Promise<string> {
+  const folders = new Set(files.flatMap((file) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(resolve(file)) ?? []));
+  let text = "This package contains code of the following packages.\n";
+  for (const folder of [...folders].sort()) {
+    const { name, version } = JSON.parse(await readFile(join(folder, "package.json"), "utf8"));
+    const licence = (await readdir(folder)).find((file) => /^licen[cs]e/i.test(file));
+    if (licence === undefined) throw new Error(`Cannot copy "${name}" into the package: it has no licence file`);
+    text += `\n── ${name} ${version}\n\n${await readFile(join(folder, licence), "utf8")}`;
+  }
+  return text;
+}

@@ -2,8 +2,7 @@
  * Detects new records in all partitions, including partitions created later. Keeps only one range of new offsets per partition, so memory
  * use does not grow with the number of appends.
  */
-import type { Services } from "../broker/services.ts";
-import type { Controller } from "../controller/types.ts";
+import type { RunningNode } from "../node/mod.ts";
 import type { Partition } from "../replication/types.ts";
 import type { TopicImage } from "../state/metadata/image.ts";
 
@@ -16,30 +15,43 @@ export interface AppendedEvent {
   readonly count: number;
 }
 
+/** A partition with its replicas on the watched nodes. */
 interface Watched {
-  readonly partition: Partition;
+  readonly topic: string;
+  readonly partition: number;
   readonly isInternal: boolean;
-  readonly subscription: { cancel(): void };
+  readonly replicas: Map<RunningNode, { readonly replica: Partition; cancel(): void }>;
   /** Offset up to which records have been reported. */
   seen: number;
+  /** Highest high watermark of any replica. */
+  end: number;
 }
 
+/** @internal */
 export class AppendWatch {
-  readonly #services: Services;
   readonly #moved: () => void;
   /** Watched partitions by topic id and partition index. */
   readonly #watched = new Map<string, Watched>();
   readonly #dirty = new Set<Watched>();
-  readonly #metadata: { cancel(): void };
+  #metadata: readonly { cancel(): void }[] = [];
 
   /** @param moved called when new records are readable. Must return at once, because the call happens during an append. */
-  constructor(services: Services, controller: Controller, moved: () => void) {
-    this.#services = services;
+  constructor(nodes: readonly RunningNode[], moved: () => void) {
     this.#moved = moved;
-    for (const topic of controller.image.topics.values()) this.#watch(topic);
-    this.#metadata = controller.onApplied((delta) => {
-      for (const topic of delta.topicsDeleted) this.#forget(topic);
-      for (const topic of [...delta.topicsCreated, ...delta.topicsChanged]) this.#watch(topic);
+    this.follow(nodes);
+    // Earlier records are not reported.
+    for (const watched of this.#dirty) watched.seen = watched.end;
+  }
+
+  /** Watches these nodes instead of the previous ones. */
+  follow(nodes: readonly RunningNode[]): void {
+    this.cancel();
+    this.#metadata = nodes.map((node) => {
+      for (const topic of node.controller.image.topics.values()) this.#watch(node, topic);
+      return node.controller.onApplied((delta) => {
+        for (const topic of delta.topicsDeleted) this.#forget(topic);
+        for (const topic of [...delta.topicsCreated, ...delta.topicsChanged]) this.#watch(node, topic);
+      });
     });
   }
 
@@ -48,37 +60,37 @@ export class AppendWatch {
     const dirty = [...this.#dirty];
     this.#dirty.clear();
     for (const watched of dirty) {
-      const { partition: { topic, partition, highWatermark, logStartOffset }, isInternal, seen } = watched;
+      const { topic, partition, isInternal, replicas, seen, end } = watched;
       // Leaves out records that were deleted before they could be reported.
-      const baseOffset = Math.max(seen, Math.min(logStartOffset, highWatermark));
-      watched.seen = highWatermark;
-      if (highWatermark > baseOffset && !isInternal) yield { topic, partition, baseOffset, count: highWatermark - baseOffset };
+      const baseOffset = Math.max(seen, ...Array.from(replicas.values(), ({ replica }) => replica.logStartOffset));
+      watched.seen = end;
+      if (end > baseOffset && !isInternal) yield { topic, partition, baseOffset, count: end - baseOffset };
     }
   }
 
   cancel(): void {
-    this.#metadata.cancel();
-    for (const { subscription } of this.#watched.values()) subscription.cancel();
-    this.#watched.clear();
-    this.#dirty.clear();
+    for (const subscription of this.#metadata) subscription.cancel();
+    for (const watched of this.#watched.values()) unsubscribe(watched);
   }
 
-  #watch(topic: TopicImage): void {
-    for (const { partition: index } of topic.partitions) {
-      const key = `${topic.topicId}/${index}`;
-      const partition = this.#services.partitions.byId(topic.topicId, index);
-      if (partition === null || this.#watched.has(key)) continue;
-      const watched: Watched = {
-        partition,
-        isInternal: topic.internal,
-        seen: partition.highWatermark,
-        subscription: partition.subscribe(() => {
-          if (partition.highWatermark === watched.seen || this.#dirty.has(watched)) return;
-          this.#dirty.add(watched);
-          this.#moved();
-        }),
+  #watch(node: RunningNode, { name, topicId, internal, partitions }: TopicImage): void {
+    for (const { partition } of partitions) {
+      const key = `${topicId}/${partition}`;
+      const replica = node.services.partitions.byId(topicId, partition);
+      const watched: Watched = this.#watched.get(key) ??
+        { topic: name, partition, isInternal: internal, replicas: new Map(), seen: 0, end: 0 };
+      if (replica === null || watched.replicas.get(node)?.replica === replica) continue;
+      const check = () => {
+        if (replica.highWatermark <= watched.end) return;
+        watched.end = replica.highWatermark;
+        this.#dirty.add(watched);
+        this.#moved();
       };
+      const subscription = replica.subscribe(check);
+      watched.replicas.get(node)?.cancel();
+      watched.replicas.set(node, { replica, cancel: () => subscription.cancel() });
       this.#watched.set(key, watched);
+      check();
     }
   }
 
@@ -87,9 +99,14 @@ export class AppendWatch {
       const key = `${topic.topicId}/${partition}`;
       const watched = this.#watched.get(key);
       if (watched === undefined) continue;
-      watched.subscription.cancel();
+      unsubscribe(watched);
       this.#watched.delete(key);
       this.#dirty.delete(watched);
     }
   }
+}
+
+function unsubscribe({ replicas }: Watched): void {
+  for (const subscription of replicas.values()) subscription.cancel();
+  replicas.clear();
 }

@@ -1,6 +1,8 @@
 /** Checks the options of an embedded broker, and the arguments of its methods. */
+import { EMBEDDING_CALLER } from "../broker/mod.ts";
 import { input, NEW_ACL, TOPIC_ADVICE } from "../client/mod.ts";
 import { RequestRefused } from "./errors.ts";
+import type { Nodes, TimedCall } from "./nodes.ts";
 import type { RecordsOptions } from "./records.ts";
 import type { FixtureTopic } from "./topics.ts";
 
@@ -11,7 +13,7 @@ export const argument = <T>(method: string, name: string, expected: input.Check<
   input.check(value, expected, name, (why) => new RequestRefused("INVALID_CONFIG", `Cannot call ${method}(): ${why}`));
 
 const SETTINGS = optional(dictionary(input.settingValue));
-const TOPIC_FIELDS = { partitions: optional(integer(-1)), configs: SETTINGS };
+const TOPIC_FIELDS = { partitions: optional(integer(-1)), replicationFactor: optional(integer(-1, 32_767)), configs: SETTINGS };
 const NAMED_TOPIC = object<FixtureTopic & { name: string }>({ name: text, ...TOPIC_FIELDS }, TOPIC_ADVICE);
 const TLS = object({ clientAuth: oneOf("requested", "required") });
 
@@ -48,7 +50,14 @@ export const BROKER_ADVICE = {
 
 export const TOPIC = optional(object<FixtureTopic>(TOPIC_FIELDS, TOPIC_ADVICE));
 
-export const WAIT_OPTIONS = optional(object<{ timeoutMs?: number }>({ timeoutMs: optional(input.milliseconds) }));
+const WAIT_OPTIONS = optional(object<{ timeoutMs?: number }>({ timeoutMs: optional(input.milliseconds) }));
+
+/** Begins a call with the timeout in `options`. @throws {RequestRefused} `INVALID_CONFIG` @throws {Closed} */
+export function timedCall(nodes: Nodes, method: string, options?: unknown): TimedCall {
+  const timeoutMs = argument(method, "options", WAIT_OPTIONS, options)?.timeoutMs ?? nodes.waitMs;
+  nodes.checkOpen();
+  return { method, timeoutMs, caller: EMBEDDING_CALLER, deadline: nodes.io.deadlines.in(method, timeoutMs) };
+}
 
 export const RECORDS_OPTIONS = optional(object<RecordsOptions<"text" | "json" | "bytes">>({
   partition: optional(integer(0)),

@@ -3,11 +3,11 @@
  * they never interrupt the broker. Events without listeners are not tracked and cost nothing.
  */
 import { Closed, Overloaded } from "../io/mod.ts";
-import type { RunningNode } from "../node/mod.ts";
 import type { RebalancedGroup } from "../coordinator/types.ts";
 import type { MetadataDelta, TopicImage } from "../state/metadata/image.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { type AppendedEvent, AppendWatch } from "./append_watch.ts";
+import type { Nodes } from "./nodes.ts";
 
 export type { AppendedEvent };
 
@@ -20,7 +20,7 @@ export interface TopicEvent {
 
 export interface BrokerEvents {
   readonly topicCreated: TopicEvent;
-  /** Partitions of a topic were added, or its settings changed. */
+  /** Partitions of a topic were added, or its settings changed. In a cluster also after a change of leaders or replicas. */
   readonly topicChanged: TopicEvent;
   readonly topicDeleted: TopicEvent;
   /** New records in topics that are not internal. The records are durable. */
@@ -48,21 +48,25 @@ const BUFFER_MAX = 1024;
 
 type Listener = (event: never) => void;
 
+/** @internal */
 export class Events {
-  readonly #node: RunningNode;
+  readonly #nodes: Nodes;
   readonly #listeners: Record<BrokerEventName, Set<Listener>>;
   /** Listener calls that will run in the next event-loop turn, in order. */
   #pendingCalls: (() => void)[] = [];
   #isPlanned = false;
   #metadata: { cancel(): void } | null = null;
+  /** Raft index of the last reported change of the metadata. Each node of a cluster applies the same changes. */
+  #reportedIndex = 0;
   #groups: { cancel(): void } | null = null;
   #appends: AppendWatch | null = null;
   readonly #onAny = new Set<() => void>();
   readonly #onClose = new Set<() => void>();
   #isClosed = false;
 
-  constructor(node: RunningNode) {
-    this.#node = node;
+  constructor(nodes: Nodes) {
+    this.#nodes = nodes;
+    nodes.onChanged(() => nodes.isClosed ? this.#close() : this.#followOtherNodes());
     this.#listeners = Object.fromEntries(EVENT_NAMES.map((name) => [name, new Set<Listener>()])) as Record<BrokerEventName, Set<Listener>>;
   }
 
@@ -159,7 +163,7 @@ export class Events {
   }
 
   /** Ends all iterations and removes all listeners. */
-  close(): void {
+  #close(): void {
     if (this.#isClosed) return;
     for (const name of EVENT_NAMES) this.#listeners[name].clear();
     this.#onAny.clear();
@@ -171,18 +175,38 @@ export class Events {
 
   /** Updates the subscriptions to the node's events, so that only events with listeners are tracked. */
   #follow(): void {
-    const { services, controller } = this.#node;
+    const { available } = this.#nodes;
+    const onAll = (subscribe: (node: typeof available[number]) => { cancel(): void }) => {
+      const subscriptions = available.map(subscribe);
+      return { cancel: () => subscriptions.forEach(cancelled) };
+    };
+    const onMetadata = () => {
+      this.#reportedIndex = Math.max(this.#reportedIndex, ...available.map(({ controller }) => controller.image.index));
+      return onAll(({ controller }) => controller.onApplied((delta, { index }) => this.#applied(delta, index)));
+    };
+    const onGroups = () => onAll(({ services }) => services.groups.onRebalanced((group) => this.#tell("groupRebalanced", group)));
     const has = (name: BrokerEventName) => this.#listeners[name].size > 0;
     const any = this.#onAny.size > 0;
-    if (any || TOPIC_EVENTS.some(has)) this.#metadata ??= controller.onApplied((delta) => this.#applied(delta));
+    if (any || TOPIC_EVENTS.some(has)) this.#metadata ??= onMetadata();
     else this.#metadata = cancelled(this.#metadata);
-    if (any || has("groupRebalanced")) this.#groups ??= services.groups.onRebalanced((group) => this.#tell("groupRebalanced", group));
+    if (any || has("groupRebalanced")) this.#groups ??= onGroups();
     else this.#groups = cancelled(this.#groups);
-    if (any || has("recordsAppended")) this.#appends ??= new AppendWatch(services, controller, () => this.#plan());
+    if (any || has("recordsAppended")) this.#appends ??= new AppendWatch(available, () => this.#plan());
     else this.#appends = cancelled(this.#appends);
   }
 
-  #applied(delta: MetadataDelta): void {
+  /** Moves the subscriptions to the nodes that are available now. */
+  #followOtherNodes(): void {
+    this.#metadata = cancelled(this.#metadata);
+    this.#groups = cancelled(this.#groups);
+    this.#appends?.follow(this.#nodes.available);
+    this.#follow();
+    if (this.#onAny.size > 0) this.#plan();
+  }
+
+  #applied(delta: MetadataDelta, index: number): void {
+    if (index <= this.#reportedIndex) return;
+    this.#reportedIndex = index;
     for (const topic of delta.topicsDeleted) this.#tell("topicDeleted", eventOf(topic));
     for (const topic of delta.topicsCreated) this.#tell("topicCreated", eventOf(topic));
     for (const topic of delta.topicsChanged) this.#tell("topicChanged", eventOf(topic));
@@ -197,7 +221,7 @@ export class Events {
   #plan(): void {
     if (this.#isPlanned) return;
     this.#isPlanned = true;
-    this.#node.services.io.timers.soon(() => {
+    this.#nodes.io.timers.soon(() => {
       this.#isPlanned = false;
       for (const call of this.#pendingCalls.splice(0)) call();
       for (const event of this.#appends?.take() ?? []) this.#deliver("recordsAppended", event);

@@ -1,5 +1,6 @@
 /** Ties a broker or a cluster to the hooks of a test runner. Works with every runner, because the caller passes its hooks. */
 import { Broker, type BrokerOptions } from "../embed.ts";
+import { Cluster, type ClusterOptions } from "./cluster/cluster.ts";
 
 /** `beforeAll` or `afterAll` of vitest, jest and `bun:test`, `before` or `after` of `node:test`, or their forms for each test. */
 export type TestHook = (run: () => Promise<void>) => unknown;
@@ -10,6 +11,11 @@ export type TestHook = (run: () => Promise<void>) => unknown;
  */
 export function useBroker(before: TestHook, after: TestHook, options: Partial<BrokerOptions> = {}): Broker {
   return useInTests("useBroker", before, after, () => Broker.start({ storage: "memory", ...objectOf("useBroker", options) }));
+}
+
+/** Like `useBroker`, for a cluster. */
+export function useCluster(before: TestHook, after: TestHook, options?: ClusterOptions): Cluster {
+  return useInTests("useCluster", before, after, () => Cluster.start(options));
 }
 
 function objectOf<Options>(name: string, options: Options): Options {

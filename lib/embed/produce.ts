@@ -2,12 +2,12 @@
  * Writes records to an embedded broker without a client. Builds the same batches as a producer, and resolves when they are durable.
  * Sources: KIP-98 (batches), KIP-480 (partitions for records without a key).
  */
-import { type Call, writeBatch, type Written } from "../broker/mod.ts";
+import { writeBatch, type Written } from "../broker/mod.ts";
 import { type KafkaError, murmur2, type OutgoingRecord, partitionOfHash, partsOf } from "../client/mod.ts";
 import { resolveTopicConfig } from "../config/mod.ts";
-import type { RunningNode } from "../node/mod.ts";
 import { BATCH_HEADER_BYTES, encodeBatch, type Int64, type NewRecord } from "../protocol/mod.ts";
 import { RequestRefused } from "./errors.ts";
+import type { Nodes, TimedCall } from "./nodes.ts";
 import { topicOf } from "./topics.ts";
 
 export type Payload = string | Uint8Array | null;
@@ -35,20 +35,20 @@ const RECORD_OVERHEAD_BYTES_MAX = 36;
 /** Upper bound on the bytes that encode the two lengths of a header. */
 const HEADER_OVERHEAD_BYTES_MAX = 10;
 
-/** Writes records to a topic and resolves when they are durable. @throws {RequestRefused} for example if a record is too large. */
+/** @internal Writes records to a topic and resolves when they are durable. @throws {RequestRefused} for example if a record is too large. */
 export async function produce(
-  node: RunningNode,
+  nodes: Nodes,
   topic: string,
   records: readonly (FixtureRecord | string)[],
-  call: Call,
+  call: TimedCall,
 ): Promise<readonly ProducedRecord[]> {
-  const { services } = node;
   const wanted = records.map((record) => checked(topic, record));
-  const image = await topicOf(node, topic, call.deadline);
+  const image = await topicOf(nodes, topic, call);
+  const { settings } = (await nodes.retry(call, () => nodes.latest())).services;
   const { partitions, configs } = image;
-  const batchBytesMax = Math.min(BATCH_BYTES_TARGET, resolveTopicConfig(configs, services.settings).batch.maxMessageBytes);
-  const nowMs = services.io.clock.wall();
-  const keyless = Math.floor(services.io.random("produce").float() * partitions.length);
+  const batchBytesMax = Math.min(BATCH_BYTES_TARGET, resolveTopicConfig(configs, settings).batch.maxMessageBytes);
+  const nowMs = nodes.io.clock.wall();
+  const keyless = Math.floor(nodes.io.random("produce").float() * partitions.length);
   const placed = wanted.map((record, index) => {
     const partition = record.partition ?? (record.key === null ? keyless : partitionOfHash(murmur2(record.key), partitions.length));
     return { ...record, index, partition, timestamp: record.timestamp ?? nowMs };
@@ -64,7 +64,8 @@ export async function produce(
   await Promise.all(Array.from(Map.groupBy(placed, ({ partition }) => partition), async ([partition, own]) => {
     // One batch at a time, so that no record is written after a refused one.
     for (const batch of batchesOf(own, batchBytesMax)) {
-      const written = await writeBatch(services, { topic: image, partition, bytes: encodeBatch({ records: batch }), acks: -1 }, call);
+      const encoded = { topic: image, partition, bytes: encodeBatch({ records: batch }), acks: -1 } as const;
+      const written = await nodes.write({ topic, partition }, call, ({ services }) => writeBatch(services, encoded, call));
       if (!written.ok) throw refusal(`${topic}-${partition}`, written);
       for (const [at, { index }] of batch.entries()) results[index] = { topic, partition, offset: written.baseOffset + at };
     }

@@ -1,11 +1,10 @@
 /** Reads records from an embedded broker without a client. Returns committed records only, joins no group and commits no offset. */
-import { type Call, readBatches, type Services } from "../broker/mod.ts";
+import { type PartitionName, readBatches } from "../broker/mod.ts";
 import type { Deadline } from "../io/mod.ts";
-import type { RunningNode } from "../node/mod.ts";
 import { decodeBatch, type DecodedRecord, type Int64 } from "../protocol/mod.ts";
 import type { Partition } from "../replication/types.ts";
 import { RequestRefused, WaitTimeoutError } from "./errors.ts";
-import { unknownTopic } from "./topics.ts";
+import { type Leader, Missing, type Nodes, type TimedCall, topicIn } from "./nodes.ts";
 
 /** Types of keys and values for each `decode` option. With `json`, values are parsed and keys remain strings. */
 export interface Decoded {
@@ -33,7 +32,7 @@ export interface RecordsOptions<As extends keyof Decoded = "text"> {
   readonly count?: number;
   /** Type of the keys and values in the result. Default: `"text"`. */
   readonly decode?: As;
-  /** Time limit to wait for `count` records. Default: 5,000. */
+  /** Time limit to wait for `count` records, in milliseconds. Default: 5,000 for a broker, and 15,000 for a cluster. */
   readonly timeoutMs?: number;
 }
 
@@ -50,21 +49,29 @@ const UNPACKED_BYTES_MAX = 256 * 1024 * 1024;
  * @throws {RequestRefused} for an unknown topic or partition, or if there are more than 100,000 records and no `count`.
  * @throws {WaitTimeoutError} if fewer than `count` records arrive in time.
  * @throws {SyntaxError} if `decode` is `"json"` and a value is not JSON.
+ * @internal
  */
 export async function records<As extends keyof Decoded>(
-  node: RunningNode,
+  nodes: Nodes,
   topic: string,
   options: RecordsOptions<As>,
-  call: Call,
+  call: TimedCall,
 ): Promise<readonly SeenRecord<As>[]> {
   const { deadline } = call;
   const { count = Infinity, decode = "text" as As } = options;
-  const partitions = partitionsOf(node, topic, options.partition);
-  const wake = waker(node, partitions, deadline);
+  // Without an `await` before `readerAt`, "end" is the end at the time of the call.
+  const known = nodes.image();
+  const { partitions } = topicIn(known instanceof Missing ? await nodes.retry(call, () => nodes.image()) : known, topic);
+  const wanted = options.partition === undefined ? partitions.map(({ partition }) => partition) : [options.partition];
+  const wake = waker(nodes, deadline);
   try {
-    const readers = await Promise.all(partitions.map((partition) => readerAt(partition, options.from ?? "start", deadline)));
+    const readers = await Promise.all(
+      wanted.map((partition) =>
+        nodes.read({ topic, partition }, call, (leader) => readerAt(leader.partition, options.from ?? "start", deadline))
+      ),
+    );
     for (;;) {
-      for (const reader of readers) await reader.read(node.services, count === Infinity ? RECORDS_MAX + 1 : count, call);
+      for (const reader of readers) await reader.read(nodes, count === Infinity ? RECORDS_MAX + 1 : count, call, wake.watch);
       const found = readers.reduce((sum, { records }) => sum + records.length, 0);
       if (count === Infinity && found > RECORDS_MAX) {
         throw new RequestRefused(
@@ -73,29 +80,15 @@ export async function records<As extends keyof Decoded>(
         );
       }
       if (count === Infinity || found >= count) {
-        return readers.flatMap((reader) => reader.records.map((record) => seen(reader.partition, record, decode))).slice(0, count);
+        return readers.flatMap((reader) => reader.records.map((record) => seen(reader.name, record, decode))).slice(0, count);
       }
       if (!await wake.next()) {
-        throw new WaitTimeoutError(`Cannot read "${topic}" in time: ${found} of ${count} records arrived within ${options.timeoutMs} ms`);
+        throw new WaitTimeoutError(`Cannot read "${topic}" in time: ${found} of ${count} records arrived within ${call.timeoutMs} ms`);
       }
     }
   } finally {
     wake.cancel();
   }
-}
-
-function partitionsOf(node: RunningNode, topic: string, only: number | undefined): readonly Partition[] {
-  const image = node.controller.image.topics.get(topic);
-  if (image === undefined) throw unknownTopic(node, topic);
-  const wanted = only === undefined ? image.partitions.map(({ partition }) => partition) : [only];
-  return wanted.map((index) => {
-    const partition = node.services.partitions.byName(topic, index);
-    if (partition !== null) return partition;
-    throw new RequestRefused(
-      "UNKNOWN_TOPIC_OR_PARTITION",
-      `Cannot read "${topic}-${index}": the last partition of the topic is ${image.partitions.length - 1}`,
-    );
-  });
 }
 
 async function readerAt(partition: Partition, from: NonNullable<RecordsOptions["from"]>, deadline: Deadline): Promise<Reader> {
@@ -106,30 +99,27 @@ async function readerAt(partition: Partition, from: NonNullable<RecordsOptions["
   return new Reader(partition, found?.offset ?? partition.lastStableOffset);
 }
 
+/** Reads one partition from its current leader. */
 class Reader {
-  readonly partition: Partition;
+  readonly name: PartitionName;
   readonly records: DecodedRecord[] = [];
   #next: number;
 
-  constructor(partition: Partition, next: number) {
-    this.partition = partition;
+  constructor({ topic, partition }: PartitionName, next: number) {
+    this.name = { topic, partition };
     this.#next = next;
   }
 
-  /** Reads to the end of the partition, or until there are `max` records. */
-  async read(services: Services, max: number, call: Call): Promise<void> {
-    const { topic, partition } = this.partition;
-    while (this.#next < this.partition.lastStableOffset && this.records.length < max) {
+  /** Reads to the end of the partition, or until there are `max` records. Calls `watch` with the leader's replica before each read. */
+  async read(nodes: Nodes, max: number, call: TimedCall, watch: (partition: Partition) => void): Promise<void> {
+    while (this.records.length < max) {
       const from = this.#next;
-      // `timeoutMs` limits the wait for new records. Existing records are returned even if it is 0.
-      const deadline = { op: call.deadline.op, at: Math.max(call.deadline.at, services.io.clock.mono() + READ_MS) };
-      const read = await readBatches(services, { topic, partition, from, maxBytes: READ_BYTES, isCommittedOnly: true }, {
-        ...call,
-        deadline,
+      const batches = await nodes.read(this.name, call, (leader) => {
+        watch(leader.partition);
+        return batchesFrom(leader, from, call);
       });
-      if (!read.ok) throw new RequestRefused(read.error, read.message);
-      if (read.value.length === 0) return;
-      for (const { bytes, nextOffset } of read.value) {
+      if (batches.length === 0) return;
+      for (const { bytes, nextOffset } of batches) {
         for (const record of bytes === null ? [] : decodeBatch(bytes, 0, UNPACKED_BYTES_MAX)) {
           if (record.offset >= from) this.records.push(record);
         }
@@ -139,8 +129,23 @@ class Reader {
   }
 }
 
-/** Watches partitions for new records. If records arrive between two calls of `next`, the second call returns at once. */
-function waker(node: RunningNode, partitions: readonly Partition[], deadline: Deadline) {
+async function batchesFrom(
+  { node: { services }, partition: { topic, partition, lastStableOffset } }: Leader,
+  from: number,
+  call: TimedCall,
+) {
+  if (from >= lastStableOffset) return [];
+  // `timeoutMs` limits the wait for new records. Existing records are returned even if it is 0.
+  const deadline = { op: call.deadline.op, at: Math.max(call.deadline.at, services.io.clock.mono() + READ_MS) };
+  const range = { topic, partition, from, maxBytes: READ_BYTES, isCommittedOnly: true };
+  const read = await readBatches(services, range, { ...call, deadline });
+  if (read.ok) return read.value;
+  if (read.error === "NOT_LEADER_OR_FOLLOWER") return new Missing(read.message);
+  throw new RequestRefused(read.error, read.message);
+}
+
+/** Watches partitions and nodes. If something changes between two calls of `next`, the second call returns at once. */
+function waker(nodes: Nodes, deadline: Deadline) {
   let isChanged = false;
   let isOver = false;
   let resolve: (() => void) | null = null;
@@ -149,10 +154,14 @@ function waker(node: RunningNode, partitions: readonly Partition[], deadline: De
     isOver ||= over;
     resolve?.();
   };
-  const subscriptions = partitions.map((partition) => partition.subscribe(() => look(!partition.isLeader)));
-  subscriptions.push(node.services.io.deadlines.wake(deadline, () => look(true)));
+  const watched = new Set<Partition>();
+  const subscriptions = [nodes.onChanged(() => look(false)), nodes.io.deadlines.wake(deadline, () => look(true))];
   return {
-    /** Waits for new records. Returns false if the deadline has passed or this broker no longer leads one of the partitions. */
+    watch(partition: Partition): void {
+      if (!watched.has(partition)) subscriptions.push(partition.subscribe(() => look(false)));
+      watched.add(partition);
+    },
+    /** Waits for new records or another leader. Returns false if the deadline has passed. */
     async next(): Promise<boolean> {
       if (!isChanged) await new Promise<void>((done) => resolve = done);
       isChanged = false;
@@ -164,7 +173,7 @@ function waker(node: RunningNode, partitions: readonly Partition[], deadline: De
   };
 }
 
-function seen<As extends keyof Decoded>({ topic, partition }: Partition, record: DecodedRecord, decode: As): SeenRecord<As> {
+function seen<As extends keyof Decoded>({ topic, partition }: PartitionName, record: DecodedRecord, decode: As): SeenRecord<As> {
   const { offset, timestamp, key, value, headers } = record;
   const text = (bytes: Uint8Array | null) => bytes === null ? null : new TextDecoder().decode(bytes);
   const given = decode === "bytes"

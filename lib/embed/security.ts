@@ -6,7 +6,7 @@ import { type RunningNode, SettingsRefused } from "../node/mod.ts";
 import { type Acl, aclProblem, SCRAM_MECHANISMS, WILDCARD } from "../protocol/mod.ts";
 
 export interface SecurityOptions {
-  /** Serves TLS, with a certificate from a new authority. With `clientAuth`, clients log in with `Broker.clientCertificate`. */
+  /** Serves TLS, with a certificate from a new authority. With `clientAuth`, clients log in with `clientCertificate`. */
   readonly tls?: boolean | { readonly clientAuth: "requested" | "required" };
   /** Passwords by user name. Clients must then log in, with PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512. */
   readonly users?: Readonly<Record<string, string>>;
@@ -19,6 +19,8 @@ export type FixtureAcl = Pick<Acl, "principal" | "operation" | "resourceType" | 
 
 export type Authority = Awaited<ReturnType<typeof createAuthority>>;
 
+/** Includes the time to hash the passwords of all users. */
+export const STORE_ACCESS_MS = 60_000;
 const CERTIFICATE_DAYS = 365;
 const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
@@ -27,6 +29,7 @@ export async function securitySettings(
   io: Io,
   { tls = false, users, acls }: SecurityOptions,
   given: ReadonlyMap<string, string>,
+  peerHosts: readonly string[] = [],
 ): Promise<{ readonly settings: ReadonlyMap<string, string>; readonly authority: Authority | null }> {
   const problems = [...Object.entries(users ?? {}).map(userProblem), ...(acls ?? []).map((acl) => aclProblem(completed(acl)))];
   if (problems.some(Boolean)) throw new SettingsRefused(problems.filter(Boolean).join("; "));
@@ -45,7 +48,7 @@ export async function securitySettings(
 
   const authority = await createAuthority(io, "Barnabas test CA");
   const hosts = ["listeners", "advertised.listeners", "admin.listener"].flatMap(addressesOf).map(({ host }) => host);
-  const altNames = [...new Set([...LOCAL_HOSTS, ...hosts.filter((host) => !isWildcard(host))])];
+  const altNames = [...new Set([...LOCAL_HOSTS, ...peerHosts, ...hosts.filter((host) => !isWildcard(host))])];
   const { certificate, key } = await issueCertificate(io, authority, { subject: "Barnabas", altNames, days: CERTIFICATE_DAYS });
   settings.set("ssl.keystore.key", key).set("ssl.keystore.certificate.chain", certificate);
   if (tls === true) return { settings, authority };

@@ -3,6 +3,11 @@ import { Closed, type Deadline, type Deadlines } from "../io/mod.ts";
 import { WaitTimeoutError } from "./errors.ts";
 import type { BrokerEventName, BrokerEvents, Events } from "./events.ts";
 
+export interface WaitOptions {
+  /** Maximum wait in milliseconds. Default: 5,000 for a broker, and 15,000 for a cluster. */
+  readonly timeoutMs?: number;
+}
+
 /**
  * Resolves to the next matching event.
  * @throws {WaitTimeoutError} if no event matches in time.

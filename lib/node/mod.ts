@@ -3,6 +3,6 @@ export { NotController } from "./cluster.ts";
 export { RepairPostponed } from "./repair.ts";
 export { planRescue, rescue, type RescuePlan } from "./rescue.ts";
 export { kafkaLimits, storageSettings } from "./settings.ts";
-export { type BootTopic, bootTopicProblems, type NodeTuning, RunningNode, startNode } from "./start.ts";
+export { type BootTopic, bootTopicProblems, createMissing, type NodeTuning, RunningNode, startNode } from "./start.ts";
 export { SettingsRefused, StartInterrupted } from "./start_attempt.ts";
 export { tlsProblems } from "./tls.ts";

@@ -124,6 +124,8 @@ export interface BootTopic {
   readonly name: string;
   /** Number of partitions. -1 means the default, `num.partitions`. */
   readonly partitions: number;
+  /** Default: `default.replication.factor`. */
+  readonly replicationFactor?: number;
   readonly configs: ReadonlyMap<string, string>;
 }
 
@@ -588,14 +590,14 @@ export function bootTopicProblems(topics: readonly BootTopic[], settings: Broker
 }
 
 /** Creates all missing topics in one Raft entry. Leaves existing topics unchanged. */
-async function createMissing(controller: NodeController, topics: readonly BootTopic[], deadline: Deadline): Promise<void> {
+export async function createMissing(controller: NodeController, topics: readonly BootTopic[], deadline: Deadline): Promise<void> {
   const missing = topics.filter(({ name }) => !controller.image.topics.has(name));
   if (missing.length === 0) return;
   const rows = await controller.createTopics(
-    missing.map(({ name, partitions, configs }) => ({
+    missing.map(({ name, partitions, replicationFactor = -1, configs }) => ({
       name,
       partitions,
-      replicationFactor: -1,
+      replicationFactor,
       assignments: [],
       configs: [...configs].map(([key, value]) => ({ name: key, value })),
     })),

@@ -124,7 +124,7 @@ describe("Broker.records()", () => {
     await broker.createTopic("orders");
     const waiting = broker.records("orders", { count: 1 });
     await Promise.allSettled([waiting, broker.deleteTopic("orders")]);
-    await expect(waiting).rejects.toBeInstanceOf(WaitTimeoutError);
+    await expect(waiting).rejects.toMatchObject({ error: "UNKNOWN_TOPIC_OR_PARTITION" });
     await expect(broker.records("orders")).rejects.toMatchObject({ error: "UNKNOWN_TOPIC_OR_PARTITION" });
   });
 });

@@ -1,11 +1,13 @@
 /**
- * A cluster of several nodes in this process, for tests. Disks are in memory. Clients connect to free ports on the loopback address. The nodes reach
- * each other under host names that exist only here, so that no port must be known before the start. The nodes share a `SteadyClock`, so that a
+ * A cluster of several nodes in this process, for tests that need the internals of nodes. It uses the `Process` of the public `Cluster`. Disks are
+ * in memory. Clients connect to free ports on the loopback address. The nodes share a `SteadyClock`, so that a
  * stall of this process causes no election and fences no broker.
  */
 import { loadSettings, NodeSettings } from "../../lib/config/mod.ts";
+import { Process } from "../../lib/embed/cluster/process.ts";
+import { PEER_PORT, peerAddressOf } from "../../lib/embed/cluster/process_net.ts";
 import { createCpu } from "../../lib/io/cpu.ts";
-import { type Address, createDeadlines, type Disk, type Io, IoFailed, type Net, type Socket, type Timer } from "../../lib/io/mod.ts";
+import { type Address, createDeadlines, type Disk, type Io, type Net } from "../../lib/io/mod.ts";
 import { createMemoryDisk, createMemoryIo, type MemoryDisk } from "../../lib/io/memory/mod.ts";
 import { createRealNet } from "../../lib/io/real/net.ts";
 import { type BootTopic, type NodeTuning, type RunningNode, startNode } from "../../lib/node/mod.ts";
@@ -13,15 +15,12 @@ import type { MetadataImage } from "../../lib/state/mod.ts";
 import type { LogRing } from "../../lib/telemetry/mod.ts";
 import { copyFolder } from "./files.ts";
 import { freePort } from "./free_ports.ts";
-import { guardedDisk } from "./guarded_disk.ts";
 import { SteadyClock } from "./steady_clock.ts";
 
 export const DIRECTORY = "memory";
 const DISK_BYTES = 1 << 30;
-const PEER_PORT = 9093;
-const hostOf = (id: number): string => `node-${id}`;
 
-export const peerAddressOf = (id: number): string => `${hostOf(id)}:${PEER_PORT}`;
+export { peerAddressOf };
 
 /** Returns the settings with which a node joins the cluster of the other nodes. */
 export const joining = (id: number, others: readonly number[]): Readonly<Record<string, string>> => ({
@@ -50,6 +49,8 @@ interface Member {
   disk: MemoryDisk;
   isDiskFull: boolean;
   clockAheadMs: number;
+  /** Time after which this node gets the data that other nodes have sent. */
+  peerDelayMs: number;
   /** Address for clients. */
   address: Address;
   process: Process | null;
@@ -88,6 +89,7 @@ export class TestCluster implements AsyncDisposable {
       disk: createMemoryDisk(DISK_BYTES),
       isDiskFull: false,
       clockAheadMs: 0,
+      peerDelayMs: 0,
       // `freePort` needs Bun. In other runtimes, the system chooses the port at the first start.
       address: { host: "127.0.0.1", port: typeof Bun === "undefined" ? 0 : freePort() },
       process: null,
@@ -146,10 +148,16 @@ export class TestCluster implements AsyncDisposable {
     if (flags.get("node.id") === "") flags.delete("node.id");
     const { given, errors } = loadSettings({ flags });
     if (errors.length > 0) throw new Error(errors.join("; "));
-    const process = member.process = new Process(member, this.#clock, this.#peerPorts, (why) => this.#failed(`Node ${id}: ${why}`));
+    const process = member.process = new Process(
+      machineOf(member, this.#clock),
+      this.#peerPorts,
+      (why) => this.#failed(`Node ${id}: ${why}`),
+    );
+    process.disk.isFull = member.isDiskFull;
+    member.peerDelayMs = 0;
     const config = new NodeSettings(given);
     const running = await startNode({
-      io: process.io,
+      io: { ...process.io, net: withPeerDelay(process.io, member) },
       config,
       directory: DIRECTORY,
       inMemory: true,
@@ -187,17 +195,21 @@ export class TestCluster implements AsyncDisposable {
 
   /** Loses all messages between a node and the other nodes until the returned function is called. Clients still reach the node. */
   isolate(id: number): () => void {
-    return this.#members.get(id)!.process!.isolate();
+    const { net } = this.#members.get(id)!.process!;
+    net.setIsolated(true);
+    return () => net.setIsolated(false);
   }
 
   /** The disk of a node completes no write until the returned function is called. */
   stallDisk(id: number): () => void {
-    return this.#members.get(id)!.process!.stallDisk();
+    const { disk } = this.#members.get(id)!.process!;
+    disk.setDelay(Infinity);
+    return () => disk.setDelay(0);
   }
 
   /** Delays all data between the running nodes, so that each round trip takes `ms`. */
   setRoundTrip(ms: number): void {
-    for (const { process } of this.#members.values()) process!.peerDelayMs = ms / 2;
+    for (const member of this.#members.values()) member.peerDelayMs = ms / 2;
   }
 
   /** Replaces the disk of a stopped node by an empty one. */
@@ -215,7 +227,9 @@ export class TestCluster implements AsyncDisposable {
 
   /** Lets the disk of a node report that it has no free space. The node checks this when it starts, and then every second. */
   setDiskFull(id: number, isFull: boolean): void {
-    this.#members.get(id)!.isDiskFull = isFull;
+    const member = this.#members.get(id)!;
+    member.isDiskFull = isFull;
+    if (member.process !== null) member.process.disk.isFull = isFull;
   }
 
   /** Makes the wall clock of a node wrong. */
@@ -260,139 +274,46 @@ export class TestCluster implements AsyncDisposable {
   }
 }
 
-/** The `Io` of one node. After `kill`, its timers, connections and files do nothing more. */
-class Process {
-  readonly io: Io;
-  readonly #sockets = new Set<Socket>();
-  readonly #listeners = new Set<{ close(): void }>();
-  readonly #timers = new Set<Timer>();
-  #isKilled = false;
-  #isIsolated = false;
-  /** Time after which this node gets the data that other nodes have sent. */
-  peerDelayMs = 0;
-  /** Resolves when the disk can write. */
-  #diskResponds = Promise.resolve();
+/** Returns the `Io` below the `Process` of a node. */
+function machineOf(member: Member, clock: SteadyClock): Io {
+  const real = createMemoryIo({ onFatal() {} });
+  const timers: Io["timers"] = { after: (...timer) => clock.after(...timer), soon: (fire) => real.timers.soon(fire) };
+  const deadlines = createDeadlines(clock, timers);
+  return {
+    ...real,
+    clock: { mono: () => clock.mono(), wall: () => clock.wall() + member.clockAheadMs },
+    timers,
+    deadlines,
+    cpu: createCpu(deadlines),
+    disk: member.disk,
+    net: createRealNet(deadlines, null),
+  };
+}
 
-  constructor(
-    member: Pick<Member, "disk" | "isDiskFull" | "clockAheadMs">,
-    clock: SteadyClock,
-    peerPorts: Map<string, number>,
-    onFatal: (why: string) => void,
-  ) {
-    const real = createMemoryIo({ onFatal: (_code, why) => void (this.#isKilled || onFatal(why)) });
-    const timers = {
-      after: (ms: number, fire: () => void, keepsAlive?: boolean): Timer => {
-        if (this.#isKilled) return { cancel() {} };
-        const timer = clock.after(ms, () => {
-          this.#timers.delete(timer);
-          fire();
-        }, keepsAlive);
-        this.#timers.add(timer);
-        return { cancel: () => this.#timers.delete(timer) && timer.cancel() };
-      },
-      soon: (fire: () => void) => real.timers.soon(() => void (this.#isKilled || fire())),
-    };
-    const deadlines = createDeadlines(clock, timers);
-    const disk = guardedDisk(this.#whileAlive(member.disk), {
-      change: (work, _half, deadline) =>
-        (deadline === undefined ? this.#diskResponds : deadlines.guard(deadline, "the disk", this.#diskResponds)).then(work),
-      read: (work) => work(),
-    });
-    this.io = {
-      ...real,
-      clock: { mono: () => clock.mono(), wall: () => clock.wall() + member.clockAheadMs },
-      timers,
-      deadlines,
-      cpu: createCpu(deadlines),
-      disk: {
-        ...disk,
-        space: async (path, deadline) => member.isDiskFull ? { totalBytes: DISK_BYTES, freeBytes: 0 } : await disk.space(path, deadline),
-      },
-      net: this.#net(createRealNet(deadlines, null), peerPorts),
-    };
-  }
-
-  kill(): void {
-    this.#isKilled = true;
-    for (const timer of this.#timers) timer.cancel();
-    for (const listener of this.#listeners) listener.close();
-    for (const socket of this.#sockets) socket.destroy();
-  }
-
-  isolate(): () => void {
-    this.#isIsolated = true;
-    return () => void (this.#isIsolated = false);
-  }
-
-  stallDisk(): () => void {
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#diskResponds = promise;
-    return resolve;
-  }
-
-  #whileAlive(disk: Disk): Disk {
-    return new Proxy(disk, {
-      get: (_, name: keyof Disk) => (...args: unknown[]) =>
-        this.#isKilled ? new Promise(() => {}) : (disk[name] as (...args: unknown[]) => unknown)(...args),
-    });
-  }
-
-  /** A socket that loses all data while this node is isolated. */
-  #losing(socket: Socket): Socket {
-    return new Proxy(socket, {
-      get: (target, name: keyof Socket) => {
-        if (name === "write") return (bytes: Uint8Array) => this.#isIsolated ? bytes.length : target.write(bytes);
-        const value = target[name];
-        return typeof value === "function" ? value.bind(target) : value;
-      },
-    });
-  }
-
-  #net(net: Net, peerPorts: Map<string, number>): Net {
-    const track = (accept: Parameters<Net["dial"]>[1], isPeer: boolean): Parameters<Net["dial"]>[1] => (socket) => {
-      this.#sockets.add(socket);
-      const handler = accept(isPeer ? this.#losing(socket) : socket);
+/** Delays the data from other nodes by `member.peerDelayMs`. */
+function withPeerDelay({ net, timers }: Io, member: Member): Net {
+  type Accept = Parameters<Net["dial"]>[1];
+  const delaying = ({ port }: Address, accept: Accept): Accept =>
+    port !== PEER_PORT ? accept : (socket) => {
+      const handler = accept(socket);
       const delayed: Uint8Array[] = [];
-      const receive = (chunk: Uint8Array): void => {
-        if (!isPeer || this.peerDelayMs === 0 && delayed.length === 0) return handler.onData(chunk);
-        delayed.push(Uint8Array.from(chunk));
-        this.io.timers.after(this.peerDelayMs, () => void (this.#sockets.has(socket) && handler.onData(delayed.shift()!)));
-      };
+      let isOpen = true;
       return {
-        onData: (chunk) => void (this.#isKilled || isPeer && this.#isIsolated || receive(chunk)),
-        onDrain: () => void (this.#isKilled || handler.onDrain()),
-        onClose: (error) => {
-          this.#sockets.delete(socket);
-          if (!this.#isKilled) handler.onClose(error);
+        onData(chunk) {
+          if (member.peerDelayMs === 0 && delayed.length === 0) return handler.onData(chunk);
+          delayed.push(Uint8Array.from(chunk));
+          timers.after(member.peerDelayMs, () => void (isOpen && handler.onData(delayed.shift()!)));
+        },
+        onDrain: () => handler.onDrain(),
+        onClose(error) {
+          isOpen = false;
+          handler.onClose(error);
         },
       };
     };
-    return {
-      ...net,
-      listen: async (address, accept, deadline, tls) => {
-        const isPeer = address.port === PEER_PORT;
-        const listener = await net.listen(isPeer ? { host: "127.0.0.1", port: 0 } : address, track(accept, isPeer), deadline, tls);
-        if (isPeer) peerPorts.set(address.host, listener.address.port);
-        const closing = {
-          close: () => {
-            this.#listeners.delete(closing);
-            if (isPeer) peerPorts.delete(address.host);
-            listener.close();
-          },
-        };
-        this.#listeners.add(closing);
-        return { address: listener.address, close: closing.close };
-      },
-      dial: (address, open, deadline, tls) => {
-        const port = address.port === PEER_PORT ? peerPorts.get(address.host) : address.port;
-        if (port === undefined) return Promise.reject(new IoFailed("connect to", address.host, "ECONNREFUSED"));
-        return net.dial(
-          { host: "127.0.0.1", port },
-          track(open, address.port === PEER_PORT),
-          deadline,
-          tls && { serverName: address.host, ...tls },
-        );
-      },
-    };
-  }
+  return {
+    ...net,
+    listen: (address, accept, ...rest) => net.listen(address, delaying(address, accept), ...rest),
+    dial: (address, open, ...rest) => net.dial(address, delaying(address, open), ...rest),
+  };
 }

@@ -217,6 +217,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       config: "options are settings",
       io: "the real machine, or files in memory",
       telemetry: "logs",
+      state: "the metadata image, and moves of partitions",
       protocol: "encodes and decodes records for tests",
       client: "chooses the partition for a key, and checks arguments and records",
     },
@@ -224,7 +225,6 @@ export const MODULES: Readonly<Record<string, Module>> = {
       controller: "source of events",
       coordinator: "source of events",
       replication: "watches partitions for new records",
-      state: "the metadata image",
     },
   },
   connect: { imports: { client: "creates clients", io: "the real machine" } },
@@ -252,7 +252,7 @@ const OTHER_ENTRY_POINTS: Readonly<Record<string, string>> = {
 };
 
 /** Files that may choose between the real machine and a simulated one. */
-const CHOOSES_MACHINE = /^(?:main\.ts|lib\/cli\/.*|lib\/embed\.ts|lib\/connect\.ts)$/;
+const CHOOSES_MACHINE = /^(?:main\.ts|lib\/cli\/.*|lib\/embed(?:\/cluster\/cluster)?\.ts|lib\/connect\.ts)$/;
 
 export function moduleOf(path: string): string | null {
   return MODULE_OF_FILE[path] ?? /^lib\/([^/]+)\//.exec(path)?.[1] ?? null;

@@ -82,8 +82,10 @@ export async function writeFakeTimerTests(folder: string, kind: keyof typeof FAK
 
 const usesHooks = (before: string, after: string) =>
   `const broker = useBroker(${before}, ${after}, { topics: ["t"] });
+const cluster = useCluster(${before}, ${after}, { nodes: 3 });
 test("hooks", async () => {
   await broker.produce("t", ["a"]);
+  if (cluster.nodes.length !== 3) throw new Error("Nodes are missing");
 });`;
 
 const usesSetup = (nodes: number) =>
@@ -97,13 +99,13 @@ const usesSetup = (nodes: number) =>
 export async function checkRunners(project: string, node: string, report: Report): Promise<void> {
   const folder = join(project, "runners");
   await mkdir(folder);
-  const names = "{ Producer, useBroker }";
+  const names = "{ Producer, useBroker, useCluster }";
   const files = {
     "package.json": JSON.stringify({ jest: { preset: "barnabas", testMatch: ["**/*.jest*.cjs"], testTimeout: 60_000, transform: {} } }),
     "vitest.config.mjs": `export default { test: { globalSetup: "barnabas/setup", include: ["*.vitest.mjs"], testTimeout: 60000 } };`,
     "setup.jest.cjs": `const ${names} = require("barnabas");\n${usesHooks("beforeAll", "afterAll")}\n${usesSetup(1)}`,
     "setup.vitest.mjs": `import { afterAll, beforeAll, expect, test } from "vitest";\nimport ${names} from "barnabas";
-${usesHooks("beforeAll", "afterAll")}\n${usesSetup(1)}`,
+${usesHooks("beforeAll", "afterAll")}\n${usesSetup(3)}`,
     "setup.node.mjs": `import { after, before, test } from "node:test";\nimport ${names} from "barnabas";\n${usesHooks("before", "after")}`,
   };
   for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text);
@@ -111,7 +113,7 @@ ${usesHooks("beforeAll", "afterAll")}\n${usesSetup(1)}`,
   const nodeTests = [...await writeFakeTimerTests(folder, "node"), ...await writeFakeTimerTests(folder, "node_sinon"), "setup.node.mjs"];
   const commands = {
     "jest": [node, "../node_modules/jest/bin/jest.js", "--runInBand"],
-    "vitest": [node, "../node_modules/vitest/vitest.mjs", "run"],
+    "vitest": ["env", "BARNABAS_NODES=3", node, "../node_modules/vitest/vitest.mjs", "run"],
     "node:test": [node, "--test", "--test-timeout=60000", ...nodeTests],
   };
   await Promise.all(

@@ -16,6 +16,8 @@ export type { WaitOptions } from "./lib/embed/wait.ts";
 export type { AppendedEvent, BrokerEventName, BrokerEvents, Subscription, TopicEvent } from "./lib/embed/events.ts";
 export { RequestRefused, WaitTimeoutError } from "./lib/embed/errors.ts";
 export { type TestHook, useBroker, useCluster } from "./lib/embed/hooks.ts";
+export type { FaultApi, FaultHit, FaultOptions } from "./lib/broker/mod.ts";
+export type { Fault, Faults, FaultWaitOptions } from "./lib/embed/faults.ts";
 export type { FixtureRecord, Payload, ProducedRecord } from "./lib/embed/produce.ts";
 export type { RecordsOptions, SeenRecord } from "./lib/embed/records.ts";
 export type { FixtureAcl, SecurityOptions } from "./lib/embed/security.ts";

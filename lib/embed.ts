@@ -1,4 +1,5 @@
 /** An embedded broker for tests and applications. It runs in the same process, on a free port, and uses the same code as the executable. */
+import { FaultSet } from "./broker/mod.ts";
 import { input } from "./client/mod.ts";
 import { loadSettings, NodeSettings } from "./config/mod.ts";
 import { BROKER_ADVICE, BROKER_FIELDS } from "./embed/arguments.ts";
@@ -39,7 +40,7 @@ export class Broker extends EmbeddedKafka implements AsyncDisposable {
   private constructor(node: RunningNode, authority: Authority | null) {
     const nodes = new Nodes(node.services.io, "broker", WAIT_MS);
     nodes.setAvailable(node, true);
-    super(nodes, authority);
+    super(nodes, authority, node.services.faults!, [node.services.nodeId]);
     this.#node = node;
     this.#nodes = nodes;
   }
@@ -85,6 +86,7 @@ export class Broker extends EmbeddedKafka implements AsyncDisposable {
       config: new NodeSettings(given),
       directory: inMemory ? "memory" : options.storage,
       inMemory,
+      faults: new FaultSet(),
       topics: (options.topics ?? []).map(bootTopic),
     });
     try {

@@ -17,6 +17,7 @@ import {
 import { Histogram, type HistogramCounts } from "../telemetry/mod.ts";
 import { apiFamilyOf, isUnexpected, kafkaErrorOf } from "./error_mapping.ts";
 import { type CountErrors, errorCounterOf } from "./connections/reply_errors.ts";
+import { FaultInjector } from "./faults/injector.ts";
 import { type AnyHandler, type ConnectionInfo, NO_REPLY, type RequestContext } from "./handler.ts";
 import type { PeerEvent, PeerLog } from "./connections/client_log.ts";
 import type { ReplySlot, ReplyWriter } from "./connections/reply_writer.ts";
@@ -68,6 +69,8 @@ export class Router {
   /** Encodes the responses of all connections. One writer is enough, because encoding is synchronous. */
   readonly writer = new Writer(undefined, RESPONSE_BYTES_MAX);
   readonly waitingProducers: WaitingProducers;
+  /** Null unless a test can add faults. */
+  readonly faults: FaultInjector | null;
   readonly #routes: (Route | undefined)[] = [];
 
   /** @param handlers at most one per API key. */
@@ -75,6 +78,7 @@ export class Router {
     this.services = services;
     this.peerLog = peerLog;
     this.waitingProducers = new WaitingProducers(services.storage.backpressure);
+    this.faults = services.faults === undefined ? null : new FaultInjector(services.faults);
     for (const handler of handlers) {
       invariant(this.#routes[handler.api.key] === undefined, `API key ${handler.api.key} has one handler`);
       this.#routes[handler.api.key] = new Route(handler);
@@ -93,7 +97,7 @@ export class Router {
    */
   mayStart(apiKey: number, origin: Origin): boolean {
     const { replies, latestApiKey } = origin;
-    if (this.mustWaitForDisk(apiKey, origin)) return false;
+    if (this.faults?.isHeld(origin) || this.mustWaitForDisk(apiKey, origin)) return false;
     return replies.unanswered === 0 || (apiKey === latestApiKey && this.#routes[apiKey]?.handler.isPipelined === true);
   }
 
@@ -107,6 +111,7 @@ export class Router {
 
   /** Decodes a request and starts its handler. Takes ownership of `frame`. Does not throw if the input is invalid or the handler fails. */
   route(frame: Piece, origin: Origin): void {
+    if (this.faults?.isSilent(origin)) return frame.release();
     const throttle = origin.throttle?.isOn === true ? origin.throttle : null;
     const startedAt = throttle === null ? 0 : this.services.io.clock.mono();
     let request: ActiveRequest | null = null;
@@ -117,6 +122,7 @@ export class Router {
       else this.stop(error);
     }
     if (request === null) frame.release();
+    else if (this.faults?.hasFaults && !origin.info.isForwarded) request.startWithFaults(this.faults, throttle);
     else request.start(throttle);
     throttle?.worked(origin.latestApiKey, startedAt);
   }
@@ -198,6 +204,8 @@ class ActiveRequest implements RequestContext {
   #isAnswered = false;
   readonly #startedAt: number;
   #throttle: Throttle | null = null;
+  /** Set by a fault, and called instead of sending the response. */
+  #onResponse: (() => void) | undefined;
 
   constructor(
     readonly router: Router,
@@ -208,7 +216,7 @@ class ActiveRequest implements RequestContext {
     readonly clientId: string | null,
     readonly apiVersion: number,
     readonly correlationId: number,
-    readonly deadline: Deadline,
+    public deadline: Deadline,
     startedAt: number,
   ) {
     this.connection = origin.info;
@@ -221,12 +229,27 @@ class ActiveRequest implements RequestContext {
     this.#held.push(bufferRef);
   }
 
+  startWithFaults(faults: FaultInjector, throttle: Throttle | null): void {
+    const { origin, request, route: { handler }, deadline } = this;
+    faults.intercept({
+      origin,
+      handler,
+      request,
+      context: this,
+      start: (handle, onResponse) => {
+        // A delay does not count toward the time limit.
+        this.deadline = { op: deadline.op, at: deadline.at + this.services.io.clock.mono() - this.#startedAt };
+        this.#onResponse = onResponse;
+        this.start(throttle, handle === undefined ? handler : { ...handler, handle });
+      },
+    });
+  }
+
   /**
    * Calls the handler, which runs synchronously up to its first `await`.
    * @param throttle null if no quota can apply.
    */
-  start(throttle: Throttle | null): void {
-    const { handler } = this.route;
+  start(throttle: Throttle | null, handler = this.route.handler): void {
     this.#throttle = throttle;
     let outcome: unknown;
     try {
@@ -261,6 +284,11 @@ class ActiveRequest implements RequestContext {
 
   #answer(response: unknown): void {
     if (this.#isAnswered) return;
+    if (this.#onResponse !== undefined) {
+      this.#isAnswered = true;
+      this.#slot.skip();
+      return this.#onResponse();
+    }
     if (response === NO_REPLY || this.route.handler.expectsNoReply?.(this.request) === true) {
       this.#isAnswered = true;
       if (response !== NO_REPLY) this.closeConnection("the request failed, and the client expects no response");

@@ -10,6 +10,7 @@ import type { BrokerSettings, NodeSettings } from "../config/mod.ts";
 import type { Authorizer } from "./access/authorizer.ts";
 import type { AdvertisedCheck } from "./metadata/advertised_check.ts";
 import type { Execute } from "./call.ts";
+import type { FaultSet } from "./faults/fault_set.ts";
 import type { FetchBudget } from "./fetch/fetch_budget.ts";
 import type { DelayedFetches } from "./fetch/delayed_fetches.ts";
 import type { FetchSessions } from "./fetch/fetch_session.ts";
@@ -49,4 +50,6 @@ export interface Services {
   readonly stoppedBrokers: StoppedBrokers;
   /** Null on a single node. */
   readonly pendingFailovers: PendingFailovers | null;
+  /** Faults for the requests of clients. Set only in tests. */
+  readonly faults?: FaultSet | undefined;
 }

@@ -186,6 +186,10 @@ const identity = [
     own,
   ),
   text("backup.dir", "", "Directory for the backups that the HTTP API and the console create and restore. Empty turns this off", own),
+  flag("admin.faults.enable", false, "Lets tests make Kafka requests fail, with `/v1/faults`. Refused with TLS, logins or ACLs", {
+    ...own,
+    flag: "faults",
+  }),
   flag("admin.read.only", false, "Whether the HTTP API and the console refuse all changes. Kafka clients are not affected", own),
   durationMs(
     "shutdown.delay.ms",

@@ -50,3 +50,4 @@ export { topicSettings } from "./topic_settings.ts";
 export { clusterDefaults } from "./node_settings.ts";
 export { type ClusterAddresses, parseCluster } from "./voters.ts";
 export { httpNeedsLogin, isHttpRestricted } from "./security/http.ts";
+export { faultsRefusal } from "./relations.ts";

@@ -1,7 +1,7 @@
 /** Checks combinations of settings. Each value is already valid by itself. */
 import type { Int64 } from "../protocol/mod.ts";
 import { groupDefaultProblems } from "./group_limits.ts";
-import { formatAddress, isWildcard, parseAddress, parseListeners } from "./listeners.ts";
+import { adminProtocolOf, formatAddress, isWildcard, parseAddress, parseListeners } from "./listeners.ts";
 import { type ClusterAddresses, parseCluster } from "./voters.ts";
 import type { BrokerSettings } from "./node_settings.ts";
 
@@ -10,7 +10,7 @@ export function settingProblems(settings: BrokerSettings): readonly string[] {
   const problems: string[] = [];
   const planned = parseListeners(settings);
   if (!planned.ok) problems.push(...planned.problems);
-  problems.push(...adminProblems(settings), ...originProblems(settings));
+  problems.push(...adminProblems(settings), ...originProblems(settings), ...faultProblems(settings));
   const cluster = parseCluster(settings);
   if (!cluster.ok && !problems.includes(cluster.message)) problems.push(cluster.message);
   if (cluster.ok && cluster.value !== null) problems.push(...peerProblems(settings, cluster.value));
@@ -52,6 +52,26 @@ function peerProblems(
     ];
   });
 }
+
+/** Keeps faults for tests away from production. */
+function faultProblems(settings: BrokerSettings): readonly string[] {
+  if (!settings.adminFaultsEnable) return [];
+  const planned = parseListeners(settings);
+  const protocols = [adminProtocolOf(settings), ...planned.ok ? planned.value.map(({ securityProtocol }) => securityProtocol) : []];
+  const conflicts: readonly (readonly [boolean, string])[] = [
+    [settings.secretsDir !== "", "--secure or --secrets"],
+    [protocols.some((protocol) => protocol !== "PLAINTEXT"), "TLS or logins"],
+    [settings.authorizerClassName !== "", "ACLs"],
+    [settings.clusterSecret !== "", '"cluster.secret"'],
+    [settings.adminListener === "none", "--admin none"],
+    [settings.adminReadOnly, '"admin.read.only"'],
+  ];
+  const conflict = conflicts.find(([applies]) => applies);
+  return conflict === undefined ? [] : [faultsRefusal(conflict[1])];
+}
+
+export const faultsRefusal = (conflict: string): string =>
+  `Cannot use --faults ("admin.faults.enable") with ${conflict}: it is only for tests, and lets every HTTP client break requests. Remove one of them`;
 
 function originProblems({ adminOrigins }: BrokerSettings): readonly string[] {
   return adminOrigins.filter((origin) => !/^https?:\/\/[^/?#@*]+\/?$/.test(origin) || !URL.canParse(origin))

@@ -1,8 +1,10 @@
 /** The methods that an embedded broker and an embedded cluster share: test data, events and certificates. */
+import type { FaultSet } from "../broker/mod.ts";
 import { input } from "../client/mod.ts";
 import { argument, RECORDS_OPTIONS, timedCall, TOPIC } from "./arguments.ts";
 import { RequestRefused } from "./errors.ts";
 import { type BrokerEventName, type BrokerEvents, EVENT_NAMES, Events, type Subscription } from "./events.ts";
+import { EmbeddedFaults, type Faults } from "./faults.ts";
 import { type GroupLag, lag } from "./lag.ts";
 import { Missing, type Nodes, type TimedCall } from "./nodes.ts";
 import { type FixtureRecord, produce, type ProducedRecord } from "./produce.ts";
@@ -15,15 +17,19 @@ const EVENT_NAME = input.oneOf(...EVENT_NAMES);
 
 /** A `Broker` or a `Cluster`. In a cluster, each method waits for the leader or the controller that it needs. */
 export abstract class EmbeddedKafka {
+  /** Lets single requests of clients fail. Methods such as `produce` and the traffic between nodes are not affected. */
+  readonly faults: Faults;
   readonly #nodes: Nodes;
   readonly #events: Events;
   readonly #authority: Authority | null;
 
   /** @internal The types of the arguments are not part of the public API. */
-  protected constructor(nodes: unknown, authority: unknown) {
+  protected constructor(nodes: unknown, authority: unknown, faultSet: unknown, ids: readonly number[]) {
     this.#nodes = nodes as Nodes;
     this.#authority = authority as Authority | null;
     this.#events = new Events(this.#nodes);
+    const faults = this.faults = new EmbeddedFaults(faultSet as FaultSet, this.#nodes.io.deadlines, ids);
+    this.#events.onClosed(() => faults.close());
   }
 
   /** Value for the `bootstrap.servers` option of clients. */

@@ -10,6 +10,7 @@ import {
   createFirstUser,
   DelayedFetches,
   describeDisk,
+  FaultSet,
   FETCH_SESSION_LIMITS,
   FetchBudget,
   FetchSessions,
@@ -106,6 +107,8 @@ export interface NodeOptions {
   readonly interrupted?: AbortSignal;
   /** Whether to sample the last hour for the HTTP API. Default: true. */
   readonly keepsHistory?: boolean;
+  /** Faults for the requests of clients, which the test in this process controls. */
+  readonly faults?: FaultSet;
 }
 
 /** Internal sizes that are not settings. The simulator sets them very low, so that rare cases happen often. */
@@ -459,6 +462,7 @@ function createBroker(context: StartContext, { storage, links, controller, repli
     advertisedCheck: new AdvertisedCheck(io.clock, io.net.gateways ?? []),
     stoppedBrokers: new StoppedBrokers(io.clock, controller),
     pendingFailovers: links === null ? null : new PendingFailovers(io, controller, links.raft),
+    faults: context.faults ?? (settings.adminFaultsEnable ? new FaultSet() : undefined),
     execute: (...request) => execute(...request),
   };
   const forwarding = links === null ? null : new Forwarding(services, links.outgoing);

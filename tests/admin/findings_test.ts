@@ -70,6 +70,7 @@ const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ["a healthy cluster", second({}), []],
   ["a certificate with a month left", second(certificate(30)), []],
   ["a certificate with a week left", second(certificate(7)), ["warning certificate-expires 2"]],
+  ["a node with --faults", second({ allowsFaults: true }), ["warning faults-enabled 2"]],
   ["an expired certificate", second(certificate(-1)), ["error certificate-expires 2"]],
   ["refused TLS files", second(certificate(30, "Cannot use it")), ["warning certificate-refused 2"]],
   ["one node down", cluster(node(1), node(2, {}, cutFrom(3)), silent(3)), ["warning node-unreachable 3"]],

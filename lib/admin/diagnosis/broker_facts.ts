@@ -62,6 +62,7 @@ export class BrokerFactsReader {
       unready: readiness.reasons(),
       recentElections: this.#elections.filter((at) => io.clock.mono() - at < ELECTIONS_WINDOW_MS).length,
       snapshotFailure: controller.quorum().snapshotFailure,
+      allowsFaults: services.settings.adminFaultsEnable,
       disk: disk === null ? null : { totalBytes: disk.totalBytes, usableBytes: disk.usableBytes },
       logBytes: [...storage.logs()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
       recentCommitMs: storage.stats.recentCommitMs,

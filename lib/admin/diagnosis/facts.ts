@@ -60,6 +60,8 @@ export interface BrokerFacts {
   /** Number of Raft leaders that were elected in the last `ELECTIONS_WINDOW_MS`. */
   readonly recentElections: number;
   readonly snapshotFailure: string | null;
+  /** Whether the node runs with `--faults`. Older versions leave it out. */
+  readonly allowsFaults?: boolean;
   /** Null if the disk does not report its size in time. */
   readonly disk: { readonly totalBytes: number; readonly usableBytes: number } | null;
   /** Size of all partitions on this node. */

@@ -38,6 +38,7 @@ export const FINDING_IDS = [
   "transactions-not-loaded",
   "transactions-hanging",
   "transactions-long",
+  "faults-enabled",
 ] as const;
 
 export const SEVERITIES = ["error", "warning"] as const;

@@ -34,7 +34,7 @@ export function findingsOf(facts: ClusterFacts): readonly Finding[] {
   const metadata = brokers.map(({ metadata }) => metadata).sort((a, b) => b.index - a.index)[0] ?? null;
   const cluster = { ...facts, answered, brokers, metadata };
   return ordered([
-    ...[missingNodes, startingNodes, connections, controller, clocks, partitions, internalTopics, transactions].flatMap((rule) => [
+    ...[missingNodes, startingNodes, connections, controller, clocks, partitions, internalTopics, transactions, faults].flatMap((rule) => [
       ...rule(cluster),
     ]),
     ...[availability, diskState, diskLimits, damage, certificates].flatMap((rule) =>
@@ -541,6 +541,19 @@ function* transactions({ brokers, nodes }: Cluster): Iterable<Finding> {
 const isPlainWord = (text: string): boolean => /^\w[\w.:@/+-]*$/.test(text);
 
 // ── TLS ─────────────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+function* faults({ brokers }: Cluster): Iterable<Finding> {
+  const nodes = brokers.filter(({ allowsFaults }) => allowsFaults).map(({ id }) => id);
+  if (nodes.length === 0) return;
+  yield {
+    id: "faults-enabled",
+    severity: "warning",
+    nodes,
+    problem: `Faults for tests are on at ${nodesText(nodes)}`,
+    impact: "Every HTTP client can make Kafka requests fail. /v1/faults lists the current faults",
+    fixes: [fix('Unless this is a test, restart without --faults and "admin.faults.enable"')],
+  };
+}
 
 function* certificates({ id, certificates }: Broker, { answered }: Cluster): Iterable<Finding> {
   const { wallMs } = answered.find((node) => node.id === id)!.facts;

@@ -22,6 +22,7 @@ import { balanceRoutes, removalRoutes } from "./routes/balance.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
 import { configRoutes } from "./routes/configs.ts";
 import { diagnosisRoutes } from "./routes/diagnosis.ts";
+import { faultParts, faultRoutes, FAULTS_TAG } from "./routes/faults.ts";
 import { groupHistories, groupLagRoutes, groupLags } from "./routes/group_lags.ts";
 import { groupRoutes } from "./routes/groups.ts";
 import { hangingTransactionRoutes, openTransactions } from "./routes/hanging_transactions.ts";
@@ -105,13 +106,15 @@ export function v1App(context: AdminContext): App {
   quotaRoutes(api, context.services);
   nodeRoutes(api, context);
   backupRoutes(api, context);
+  faultRoutes(api, context.history);
 
   const { app } = api;
   for (const [name, scheme] of Object.entries(LOGINS)) app.openAPIRegistry.registerComponent("securitySchemes", name, scheme);
   const missing = new Missing(api.paths);
   let made: ReturnType<typeof app.getOpenAPI31Document> | null = null;
+  const tags = context.services.settings.adminFaultsEnable ? [...ABOUT.tags, FAULTS_TAG] : ABOUT.tags;
   // Creates the OpenAPI document when it is first requested. Creating this large document earlier would delay other requests.
-  const document = () => made ??= app.getOpenAPI31Document(ABOUT);
+  const document = () => made ??= app.getOpenAPI31Document({ ...ABOUT, tags });
   app.get("/v1/openapi.json", ({ json }) => json(document()));
   app.get("/v1/docs", ({ html, header }) => {
     header("content-security-policy", "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'; base-uri 'none'");
@@ -132,6 +135,7 @@ export function forwardedApp(history: History, logs: AdminContext["logs"]): App 
   groupLagRoutes(api, history);
   for (const query of [nodeReports, groupLags, groupHistories, openTransactions]) query.serve(api, history);
   logRoutes(api, { services, logs });
+  faultParts(api, history);
   peerSessionRoutes(api.app, services);
   return api.app;
 }

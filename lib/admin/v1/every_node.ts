@@ -5,6 +5,7 @@
 import { z } from "@hono/zod-openapi";
 import { type Call, isUnexpected } from "../../broker/mod.ts";
 import { narrow } from "../../io/mod.ts";
+import type { NodeId } from "../../protocol/mod.ts";
 import { forwardHttp } from "../forwarding.ts";
 import type { History } from "../history/history.ts";
 import type { RequestEnv } from "../requests_in_progress.ts";
@@ -35,23 +36,27 @@ export class NodeQuery<Question, Answer> {
 
   /** Returns the answers by node id, in ascending order. */
   async ask(node: History, question: Question, { caller, deadline }: Call) {
-    const { controller, io, nodeId, nodeRequests } = node.services;
+    const { controller, io, nodeId } = node.services;
     const now = io.clock.mono();
     const call = { caller, deadline: narrow(deadline, "admin.askNodes", now, Math.min(WAIT_MS, (deadline.at - now) / 2)) };
-    const request = { method: "POST", url: `http://localhost${this.#path}`, body: JSON.stringify(question) };
     const ids = [...new Set([nodeId, ...Array.from(controller.image.brokers.values(), ({ id }) => id)])].sort((a, b) => a - b);
-    const all = await Promise.all(ids.map(async (id) => {
-      if (id === nodeId) return await this.#answer(node, question, call);
-      if (!nodeRequests?.canReach(id)) return undefined;
-      try {
-        const response = await forwardHttp(nodeRequests, id, request, call);
-        return response.ok ? await response.json() as Answer : undefined;
-      } catch (error) {
-        if (isUnexpected(error)) throw error;
-        return undefined;
-      }
-    }));
+    const all = await Promise.all(ids.map((id) => this.askOne(node, id, question, call)));
     const answers = new Map<number, Answer>(ids.flatMap((id, at) => all[at] === undefined ? [] : [[id, all[at] as Answer]]));
     return { answers, missingNodes: ids.filter((id) => !answers.has(id)) as number[] };
+  }
+
+  /** Returns the answer of one node, or undefined if it does not respond. */
+  async askOne(node: History, id: NodeId, question: Question, call: Call): Promise<Answer | undefined> {
+    const { nodeId, nodeRequests } = node.services;
+    if (id === nodeId) return await this.#answer(node, question, call);
+    if (!nodeRequests?.canReach(id)) return undefined;
+    try {
+      const request = { method: "POST", url: `http://localhost${this.#path}`, body: JSON.stringify(question) };
+      const response = await forwardHttp(nodeRequests, id, request, call);
+      return response.ok ? await response.json() as Answer : undefined;
+    } catch (error) {
+      if (isUnexpected(error)) throw error;
+      return undefined;
+    }
   }
 }

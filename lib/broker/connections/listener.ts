@@ -203,6 +203,7 @@ export class KafkaServer {
 
   #refuseAll(): void {
     this.#isStopping = true;
+    this.#shared.router.faults?.stop();
     for (const listener of this.#listeners) listener.close();
   }
 

@@ -146,6 +146,11 @@ export class FetchSessions {
     return this.#partitionCount;
   }
 
+  /** Returns the partitions of a session. Empty for an unknown session. */
+  targetsOf(sessionId: number): readonly FetchTarget[] {
+    return Array.from(this.#sessions.get(sessionId)?.partitions.values() ?? [], ({ target }) => target);
+  }
+
   /** Looks up or creates the request's session, and updates its partition list. After an error, the client must start a new session. */
   open(request: SessionRequest, principal: string): SessionFetch | KafkaErrorName {
     const session = this.#sessions.get(request.sessionId);

@@ -117,7 +117,7 @@ const SPLITS: readonly (readonly [AnyApi, Split])[] = [
 /** Returns the rules for routing an API's requests to other nodes, or null if the API never needs forwarding. */
 export const splitOf = (apiKey: number): Split | null => SPLITS.find(([{ key }]) => key === apiKey)?.[1] ?? null;
 
-const keyOf = ({ topicId = ZERO_UUID, name = "", topic = name }: AnyMessage): TopicKey => ({ name: topic, topicId });
+export const keyOf = ({ topicId = ZERO_UUID, name = "", topic = name }: AnyMessage): TopicKey => ({ name: topic, topicId });
 
 function byPartition({ request: [topics, partitions, index], response }: PartitionFields): Split {
   return {
@@ -177,7 +177,7 @@ function byTransaction(field: string): Split {
 }
 
 /** Merges several responses into one. Combines entries for the same topic, because some clients expect each topic only once. */
-function mergeTopics(responses: readonly AnyMessage[], topics: string, partitions: string): AnyMessage {
+export function mergeTopics(responses: readonly AnyMessage[], topics: string, partitions: string): AnyMessage {
   const merged = new Map<string, AnyMessage>();
   for (const topic of responses.flatMap((response) => response[topics])) {
     const { name, topicId } = keyOf(topic);

@@ -1,4 +1,5 @@
 /** `barnabas cluster start`: runs a cluster of three nodes on this machine, each in its own process. */
+import { faultsRefusal } from "../../config/mod.ts";
 import { DeadlineExceeded, type Io, IoFailed } from "../../io/mod.ts";
 import { createRealIo } from "../../io/real/mod.ts";
 import type { ChildProgram, HostProcess } from "../../io/real/process.ts";
@@ -6,12 +7,13 @@ import { command } from "../framework/declare.ts";
 import { CommandFailed, ExitCode } from "../framework/exit.ts";
 import { Output } from "../framework/output.ts";
 import { shellWord } from "../framework/values.ts";
-import { SERVE_FLAGS } from "../serve/serve_flags.ts";
+import { FAULTS_NOTICE, SERVE_FLAGS } from "../serve/serve_flags.ts";
 import { addressOf, hasUsualPorts, type LocalNode, NODES, prepareNodes, runningNodes } from "./local_nodes.ts";
 import { type LocalSecurity, secureNodes } from "./secure_nodes.ts";
 import { checkSharedSettings } from "./shared_settings.ts";
 
 const READY = "Barnabas is ready";
+const FAULTS_ON = "admin.faults.enable=true";
 const LOCK_MS = 5_000;
 
 export const start = command({
@@ -35,6 +37,7 @@ To run the nodes on different machines, start each with \`barnabas serve --voter
       completes: "directory",
     },
     "secure": { type: "boolean", help: "require TLS and logins, and enforce ACLs, also at later starts; creates DIRECTORY/secrets" },
+    "faults": SERVE_FLAGS.faults,
     "set": { ...SERVE_FLAGS.set, help: "set a setting on all nodes, by its name" },
   },
   arguments: {},
@@ -43,7 +46,10 @@ To run the nodes on different machines, start each with \`barnabas serve --voter
     { command: "barnabas cluster start --secure", does: "with a private CA and a first user" },
     { command: "barnabas cluster start --set forwarding.listeners=PLAINTEXT", does: "clients need to reach only one node" },
   ],
-  run: ({ host }, { flags }) => runCluster(host, flags.data, flags.set, flags.secure),
+  run({ host }, { flags: { data, set, secure, faults } }) {
+    if (faults && secure) throw new CommandFailed(faultsRefusal("--secure"), ExitCode.config);
+    return runCluster(host, data, faults ? [...set, FAULTS_ON] : set, secure);
+  },
 });
 
 interface Running {
@@ -94,6 +100,7 @@ async function runCluster(host: HostProcess, data: string, set: readonly string[
   slow.cancel();
   const failed = outcome === "ready" ? null : outcome;
   if (outcome === "ready") {
+    if (set.includes(FAULTS_ON)) host.writeOut(`${FAULTS_NOTICE}\n\n`);
     host.writeOut(introduction(new Output(host, { json: false, quiet: false, color: true }), data, all, security));
     for (const { node, ended } of all) {
       void ended.then((how) => isStopping || host.writeOut(endedText(node, data, setFlags, how)));

@@ -30,7 +30,7 @@ import { ExitCode } from "../framework/exit.ts";
 import { clientInstructions, usesOwnSecrets, writeClientFiles } from "../secrets/client_files.ts";
 import { ensureSecrets } from "../secrets/directory.ts";
 import { markSecured } from "../secrets/marker.ts";
-import { SERVE_FLAGS, type ServeFlags, serveFlags } from "./serve_flags.ts";
+import { FAULTS_NOTICE, SERVE_FLAGS, type ServeFlags, serveFlags } from "./serve_flags.ts";
 import { logSettings, type ServeSettings, serveSettings, settingsReport } from "./serve_settings.ts";
 
 export const serveCommand = command({
@@ -276,6 +276,7 @@ function announce(
   if (adminAddress) {
     lines.push(`Console and HTTP admin on ${adminScheme(settings)}://${formatAddress(adminAddress.host, adminAddress.port)}`);
   }
+  if (settings.adminFaultsEnable) lines.push(FAULTS_NOTICE);
   if (instructions !== "") lines.push(instructions.slice(0, -1));
   if (withKafkaLines) {
     lines.push(

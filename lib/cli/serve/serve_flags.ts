@@ -60,6 +60,7 @@ export const SERVE_FLAGS = {
     completes: "directory",
   },
   "insecure": { type: "boolean", help: "allow connections from other machines without authentication" },
+  "faults": { type: "boolean", help: "let tests make Kafka requests fail, with /v1/faults of the HTTP API; never in production" },
   "log-level": { type: "choice", choices: ["debug", "info", "warn", "error"], help: "lowest level to log; default info" },
   "log-format": { type: "choice", choices: ["text", "json"], help: "format of log lines; default text on a terminal, otherwise json" },
   "check": { type: "boolean", help: "print the effective settings without starting the broker; exit code 78 if they are invalid" },
@@ -69,6 +70,8 @@ export const SERVE_FLAGS = {
 export const SETTING_FLAGS = Object.fromEntries(
   Object.entries(SERVE_FLAGS).filter(([name]) => !["topic", "secure", "insecure", "check"].includes(name)),
 ) as Omit<typeof SERVE_FLAGS, "topic" | "secure" | "insecure" | "check">;
+
+export const FAULTS_NOTICE = "Faults for tests are on: every HTTP client can make Kafka requests fail, with /v1/faults";
 
 const TOPIC_SHAPE = /^([^:]+)(?::(\d{1,10})?(?::(.+))?)?$/;
 
@@ -105,9 +108,9 @@ export function settingFlags(given: FlagValues<typeof SETTING_FLAGS>): SettingFl
   const problems: string[] = [];
   const settings = assignments("set", given.set, problems);
   for (const { name, flag } of brokerSettings as readonly Setting[]) {
-    const value = flag === undefined ? null : (given as Readonly<Record<string, string | readonly string[] | null>>)[flag];
+    const value = flag === undefined ? null : (given as Readonly<Record<string, string | boolean | readonly string[] | null>>)[flag];
     const text = typeof value === "object" ? value?.join(",") || null : value;
-    if (text !== null && text !== undefined) settings.set(name, text);
+    if (text !== null && text !== undefined && text !== false) settings.set(name, String(text));
   }
   return { configFile: given.config, settings, installation: assignments("default", given.default, problems), problems };
 }

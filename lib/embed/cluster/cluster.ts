@@ -1,5 +1,5 @@
 /** An embedded cluster for tests: several real nodes in this process, each with an `Io` that can fail (decision 63). */
-import type { PartitionName } from "../../broker/mod.ts";
+import { FaultSet, type PartitionName } from "../../broker/mod.ts";
 import { input } from "../../client/mod.ts";
 import { loadSettings, NodeSettings } from "../../config/mod.ts";
 import { createMemoryIo } from "../../io/memory/mod.ts";
@@ -78,15 +78,18 @@ const WITHOUT_NODE = { onFatal: (_: number, why: string) => broken(`only a node 
  */
 export class Cluster extends EmbeddedKafka implements AsyncDisposable {
   readonly #nodes: Nodes;
+  readonly #faultSet: FaultSet;
   readonly #members: ClusterNode[];
   readonly #ports: ReservedPort[] = [];
   readonly #machines: Io[] = [];
   #closing: Promise<void> | null = null;
 
-  private constructor(io: Io, authority: Authority | null) {
+  private constructor(io: Io, authority: Authority | null, ids: readonly number[]) {
     const members: ClusterNode[] = [];
     const nodes = new Nodes(io, "cluster", WAIT_MS, () => members.flatMap(({ problems }) => problems));
-    super(nodes, authority);
+    const faultSet = new FaultSet();
+    super(nodes, authority, faultSet, ids);
+    this.#faultSet = faultSet;
     this.#nodes = nodes;
     this.#members = members;
   }
@@ -104,7 +107,7 @@ export class Cluster extends EmbeddedKafka implements AsyncDisposable {
     const topics = (options.topics ?? []).map(bootTopic);
     const problems = bootTopicProblems(topics, nodeSettings(flags).values);
     if (problems.length > 0) throw refused(problems.join("; "));
-    const cluster = new Cluster(io, authority);
+    const cluster = new Cluster(io, authority, ids);
     try {
       const call = cluster.#call("start", { timeoutMs: STORE_ACCESS_MS });
       const peerPorts: PeerPorts = new Map();
@@ -221,7 +224,7 @@ export class Cluster extends EmbeddedKafka implements AsyncDisposable {
     const inMemory = (options.storage ?? "memory") === "memory";
     const directory = inMemory ? "memory" : `${options.storage}/${peerHostOf(id)}`;
     const machine = inMemory ? createMemoryIo(WITHOUT_NODE) : createRealIo(WITHOUT_NODE);
-    const start = (io: Io) => startNode({ io, config: nodeSettings(own), directory, inMemory, tuning: TUNING });
+    const start = (io: Io) => startNode({ io, config: nodeSettings(own), directory, inMemory, tuning: TUNING, faults: this.#faultSet });
     this.#machines.push(machine);
     this.#members.push(new ClusterNode({ id, address, adminAddress, machine, nodes: this.#nodes, peerPorts, start } satisfies NodePlan));
   }

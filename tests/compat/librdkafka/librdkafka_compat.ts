@@ -1,5 +1,10 @@
 /** librdkafka through confluent-kafka for Python. The scenarios are in `scenarios.py`. */
+import { expect, test } from "bun:test";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { executable, launch } from "../support/broker.ts";
+import { mustRun, run } from "../support/process.ts";
 import { python } from "../support/install.ts";
 import { runScenarios } from "../support/scenarios.ts";
 
@@ -20,3 +25,19 @@ runScenarios({
     return { command: [await python("librdkafka"), join(import.meta.dir, "scenarios.py")] };
   },
 });
+
+test("confluent-kafka meets the faults that its test adds over HTTP", async () => {
+  const directory = await mkdtemp(join(tmpdir(), "barnabas-faults-"));
+  const broker = await launch(directory, ["--faults", "--topic", "orders:2"]);
+  try {
+    const env = { BOOTSTRAP: broker.bootstrap, ADMIN: broker.admin };
+    await mustRun([await python("librdkafka"), join(import.meta.dir, "faults.py")], { env, timeoutMs: 110_000 });
+    for (const command of [["serve"], ["cluster", "start"]]) {
+      const { exitCode } = await run([executable, ...command, "--faults", "--secure", "--data", join(directory, "secure")]);
+      expect(exitCode).toBe(78);
+    }
+  } finally {
+    await broker.stop();
+    await rm(directory, { recursive: true, force: true });
+  }
+}, 120_000);

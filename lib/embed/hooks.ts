@@ -1,4 +1,5 @@
 /** Ties a broker or a cluster to the hooks of a test runner. Works with every runner, because the caller passes its hooks. */
+import { input } from "../client/mod.ts";
 import { Broker, type BrokerOptions } from "../embed.ts";
 import { Cluster, type ClusterOptions } from "./cluster/cluster.ts";
 
@@ -19,7 +20,7 @@ export function useCluster(before: TestHook, after: TestHook, options?: ClusterO
 }
 
 function objectOf<Options>(name: string, options: Options): Options {
-  if (typeof options === "object" && options !== null && !Array.isArray(options)) return options;
+  if (input.tagOf(options) === "Object") return options;
   throw new TypeError(`Cannot call ${name}: the options must be an object, as in { topics: ["orders"] }`);
 }
 

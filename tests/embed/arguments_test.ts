@@ -1,7 +1,7 @@
 /** Calls every public method with the values that JavaScript programs pass by mistake. */
 import { expect, test } from "bun:test";
 import { runInNewContext } from "node:vm";
-import { Admin, Broker, Consumer, Producer } from "../../mod.ts";
+import { Admin, Broker, Cluster, Consumer, Producer, useBroker } from "../../mod.ts";
 
 /** Valid arguments for each method. Null for a method that applications cannot call, or whose arguments another test covers. */
 type Rows = Readonly<Record<string, readonly unknown[] | null>>;
@@ -27,6 +27,33 @@ const BROKER: Rows = {
   events: ["topicCreated", 1],
   waitFor: [() => true, WAIT],
   close: [],
+};
+
+const CLUSTER: Rows = {
+  node: [1],
+  leader: ["t", 0, WAIT],
+  coordinator: ["g", WAIT],
+  controller: [WAIT],
+  moveLeader: ["t", 0, { to: 1, ...WAIT }],
+  moveCoordinator: ["g", { to: 1, ...WAIT }],
+  moveController: [WAIT],
+  waitUntilHealthy: [WAIT],
+  heal: [WAIT],
+  ...BROKER,
+};
+
+const NODE: Rows = {
+  pause: [],
+  resume: [],
+  isolate: [],
+  reconnect: [],
+  slowDisk: [0],
+  fillDisk: [WAIT],
+  healDisk: [WAIT],
+  stop: [WAIT],
+  restart: [WAIT],
+  kill: [],
+  start: [WAIT],
 };
 
 const PRODUCER: Rows = { send: [RECORD], sendAll: [[RECORD]], transaction: [nothing], flush: [], close: [], start: null };
@@ -110,7 +137,7 @@ async function refusalOf(call: () => unknown): Promise<string> {
   }
 }
 
-const REFUSED = /^Cannot (call [\w.]+\(\)|use the options|start the broker|send a record( to "t")?): ("[^"]+"|the argument) (is|has) /;
+const REFUSED = /^Cannot (call [\w.]+\(\)|use the options|start the \w+|send a record( to "t")?): ("[^"]+"|the argument) (is|has) /;
 
 async function expectChecks(call: (...all: never[]) => unknown, valid: readonly unknown[]): Promise<void> {
   const accepted = [];
@@ -121,10 +148,16 @@ async function expectChecks(call: (...all: never[]) => unknown, valid: readonly 
   expect(accepted).toEqual([]);
 }
 
-async function expectRows(target: object, rows: Rows): Promise<void> {
-  const methods = Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(target)))
+/** Returns the names of the methods in a chain of prototypes. */
+function methodsOf(prototype: object): readonly string[] {
+  if (prototype === Object.prototype) return [];
+  const own = Object.entries(Object.getOwnPropertyDescriptors(prototype))
     .filter(([name, { value }]) => typeof value === "function" && name !== "constructor").map(([name]) => name);
-  expect(methods.sort()).toEqual(Object.keys(rows).sort());
+  return [...own, ...methodsOf(Object.getPrototypeOf(prototype))];
+}
+
+async function expectRows(target: object, rows: Rows): Promise<void> {
+  expect(methodsOf(Object.getPrototypeOf(target)).toSorted()).toEqual(Object.keys(rows).sort());
   for (const [name, valid] of Object.entries(rows)) {
     if (valid === null) continue;
     const call = (...all: unknown[]) => (target as Record<string, (...all: unknown[]) => unknown>)[name]!(...all);
@@ -143,6 +176,19 @@ test("every method checks its arguments", async () => {
   await expectRows(await Consumer.connect({ bootstrapServers, groupId: "other", autoCommitIntervalMs: null }), CONSUMER);
   await expectChecks((name, fits, options) => broker.waitFor(name, fits, options), ["topicCreated", nothing, WAIT]);
   await expectRows(broker, BROKER);
+});
+
+test("every method of a cluster and of its nodes checks its arguments", async () => {
+  await expectChecks(Cluster.start, [{ nodes: 1, storage: "memory", admin: false, topics: [{ name: "t" }], settings: { a: "b" } }]);
+  await using cluster = await Cluster.start({ nodes: 1, topics: ["t"] });
+  await expectRows(cluster.node(1), NODE);
+  await expectRows(cluster, CLUSTER);
+});
+
+test("useBroker() refuses a promise of options", async () => {
+  const hooks: (() => Promise<void>)[] = [];
+  useBroker((run) => hooks.push(run), nothing, Promise.resolve({ topics: ["t"] }) as never);
+  await expect(hooks[0]!()).rejects.toThrow("the options must be an object");
 });
 
 test("a wrong argument aborts a transaction, even if its error is not awaited", async () => {

@@ -36,7 +36,8 @@ const CLUSTER: Rows = {
   controller: [WAIT],
   moveLeader: ["t", 0, { to: 1, ...WAIT }],
   moveCoordinator: ["g", { to: 1, ...WAIT }],
-  moveController: [WAIT],
+  // A single node has no other controller to wait for.
+  moveController: [{ timeoutMs: 0 }],
   waitUntilHealthy: [WAIT],
   heal: [WAIT],
   ...BROKER,
@@ -137,7 +138,8 @@ async function refusalOf(call: () => unknown): Promise<string> {
   }
 }
 
-const REFUSED = /^Cannot (call [\w.]+\(\)|use the options|start the \w+|send a record( to "t")?): ("[^"]+"|the argument) (is|has) /;
+const REFUSED =
+  /^Cannot (call [\w.]+\(\)|use the options|start the \w+|(add|wait for) the fault|send a record( to "t")?): ("[^"]+"|the argument) (is|has) /;
 
 async function expectChecks(call: (...all: never[]) => unknown, valid: readonly unknown[]): Promise<void> {
   const accepted = [];
@@ -175,6 +177,9 @@ test("every method checks its arguments", async () => {
   await expectRows(await Admin.connect({ bootstrapServers }), ADMIN);
   await expectRows(await Consumer.connect({ bootstrapServers, groupId: "other", autoCommitIntervalMs: null }), CONSUMER);
   await expectChecks((name, fits, options) => broker.waitFor(name, fits, options), ["topicCreated", nothing, WAIT]);
+  const fault = { topic: "t", partition: 0, clientId: "nobody", delayMs: 1, count: 1 };
+  await expectChecks(broker.faults.add(fault).wait, [{ count: 0, ...WAIT }]);
+  await expectRows(broker.faults, { add: [fault], list: [], clear: [], close: null });
   await expectRows(broker, BROKER);
 });
 

@@ -12,6 +12,7 @@ export interface WaitOptions {
  * Resolves to the next matching event.
  * @throws {WaitTimeoutError} if no event matches in time.
  * @throws {Closed} if the broker closes while waiting.
+ * @internal
  */
 export function waitForEvent<Name extends BrokerEventName>(
   events: Events,
@@ -52,6 +53,7 @@ export function waitForEvent<Name extends BrokerEventName>(
 /**
  * Calls `condition` after each change, and resolves to its first result other than false, null and undefined.
  * @throws the errors of `waitForEvent`, and those of `condition`.
+ * @internal
  */
 export function waitUntil<T>(
   events: Events,

@@ -39,7 +39,15 @@ export async function bundlePackage(directory: string, externals: readonly strin
   await writeFile(join(directory, "NOTICE"), await licences(Object.keys(metafile!.inputs)));
 
   const outdir = join(directory, "cjs");
-  await Bun.build({ ...options, entrypoints: [join(root, "mod.ts")], outdir, format: "cjs", define: { "import.meta.url": "__filename" } });
+  await Bun.build({
+    ...options,
+    entrypoints: [join(root, "mod.ts")],
+    outdir,
+    format: "cjs",
+    // In a user's bundle, the module has no file name.
+    banner: "const ownFile = module.filename ?? process.execPath;",
+    define: { "import.meta.url": "ownFile" },
+  });
   await writeFile(join(outdir, "package.json"), JSON.stringify({ type: "commonjs" }) + "\n");
   // Both entry points must have the same classes. Bundlers take the ES modules instead, through the condition "module".
   const names = new Bun.Transpiler({ loader: "ts" }).scan(await readFile(join(root, "client.ts"), "utf8")).exports;

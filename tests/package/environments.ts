@@ -13,8 +13,8 @@ export const ENVIRONMENT_PACKAGES = [
   "webpack@5.114.4",
 ];
 
-/** Size of a minified program that only produces. The limit fails if the broker gets into the client's entry point. */
-const CLIENT_BYTES_MAX = 650_000;
+/** Size of a minified program that only produces. The limit fails if the broker or a large dependency gets into the client's entry point. */
+const CLIENT_BYTES_MAX = 460_000;
 
 export type Report = (what: string, ended: Ended) => void;
 
@@ -142,6 +142,12 @@ async function main() {
   await produce(secure.bootstrapServers, { ssl: { ca: secure.ca }, sasl: { mechanism: "SCRAM-SHA-256", username: "a", password: "b" } });
   if ((await secure.records("t")).length !== 4) throw new Error("Records are missing");
   await secure.close();
+  // The package has only parts of node-forge. These stores need each of its ciphers.
+  for (const name of ["ec-openssl.p12", "rsa-legacy.p12", "rsa-3des.pem"]) {
+    const path = ${JSON.stringify(join(root, "tests/golden/tls"))} + "/" + name;
+    const settings = { "ssl.keystore.location": path, "ssl.keystore.password": "secret" };
+    await (await Broker.start({ storage: "memory", listen: "SSL://127.0.0.1:0", settings })).close();
+  }
   const broker = await Broker.start({ storage: "memory", admin: "127.0.0.1:0" });
   await broker.produce("t", ["a"]);
   const consumer = await Consumer.connect({ bootstrapServers: broker.bootstrapServers, groupId: "g", autoOffsetReset: "earliest" });

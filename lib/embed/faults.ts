@@ -12,14 +12,20 @@ import {
 } from "../broker/mod.ts";
 import { input } from "../client/mod.ts";
 import { Closed, type Deadlines } from "../io/mod.ts";
+import { ClusterNode } from "./cluster/node.ts";
 import { WaitTimeoutError } from "./errors.ts";
+
+interface OptionsWithNode extends Omit<FaultOptions, "node"> {
+  /** Selects requests that clients send to this node, or to the node with this id. Default: all nodes. */
+  readonly node?: ClusterNode | number;
+}
 
 export interface Faults {
   /**
    * Lets the next matching requests of clients fail. If several faults match a request, the oldest applies.
    * @throws {TypeError} if an option is invalid, or if no request could ever match.
    */
-  add(options: FaultOptions): Fault;
+  add(options: OptionsWithNode): Fault;
   /** Returns the faults that have not been removed, oldest first. Includes those that are used up. */
   list(): readonly Fault[];
   /** Removes all faults. */
@@ -60,7 +66,7 @@ const OPTIONS = input.object<FaultOptions>({
   partition: input.optional(input.integer(0)),
   groupId: name,
   clientId: input.optional(input.text),
-  node: input.optional(input.integer(0)),
+  node: (value, at) => value instanceof ClusterNode ? value.id : input.optional(input.integer(0))(value, at),
   error: name,
   dropResponse: input.optional(input.boolean),
   close: input.optional(input.oneOf("before", "after")),
@@ -85,7 +91,7 @@ export class EmbeddedFaults implements Faults {
     this.#nodes = nodes;
   }
 
-  add(given: FaultOptions): Fault {
+  add(given: OptionsWithNode): Fault {
     if (this.#isClosed) throw new Closed("broker");
     const options = Object.freeze(input.check(given, OPTIONS, "", (why) => new TypeError(`Cannot add the fault: ${why}`)));
     const problem = faultProblem(options, this.#nodes);

@@ -227,7 +227,8 @@ test("the nodes of a cluster share the count of a fault, and a killed node does 
   expect(new Set((await shared.wait()).map(({ node }) => node)).size).toBe(2);
 
   const leader = await cluster.leader("a", 0);
-  const delay = cluster.faults.add({ api: "Produce", node: leader.id, delayMs: 3_600_000 });
+  const delay = cluster.faults.add({ api: "Produce", node: leader, delayMs: 3_600_000 });
+  expect(delay.options.node).toBe(leader.id);
   const late = producer.send({ topic: "a", partition: 0, value: "late" });
   await delay.wait();
   await leader.kill();

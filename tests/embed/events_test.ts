@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { Broker, type BrokerEvents, WaitTimeoutError } from "../../mod.ts";
 import type { LocalPartition } from "../../lib/replication/partition/partition.ts";
 import { nodeOf } from "../support/node_of.ts";
+import { useStoppedClock } from "../support/steady_clock.ts";
 
 const start = (topics: readonly string[] = []) =>
   Broker.start({ storage: "memory", topics, settings: { "offsets.topic.num.partitions": "2" } });
@@ -119,8 +120,10 @@ describe("Broker.waitFor()", () => {
     await broker.createTopic("a");
     await broker.createTopic("b");
     expect((await found).topic).toBe("b");
+    using stopped = useStoppedClock();
     const never = broker.waitFor("topicCreated", () => false, { timeoutMs: 30 });
-    await broker.createTopic("c");
+    await Promise.all([broker.waitFor("topicCreated"), broker.createTopic("c")]);
+    stopped[Symbol.dispose]();
     await expect(never).rejects.toThrow("Events that did not match: 1");
   });
 

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { Broker, Producer, RequestRefused, WaitTimeoutError } from "../../mod.ts";
+import { useStoppedClock } from "../support/steady_clock.ts";
 
 const start = (settings: Readonly<Record<string, string>> = {}) => Broker.start({ storage: "memory", settings });
 
@@ -114,7 +115,10 @@ describe("Broker.records()", () => {
     expect((await three).map(({ partition, value }) => [partition, value])).toEqual([[0, "0"], [1, "1"], [2, "2"]]);
     expect(await broker.records("orders", { count: 2 })).toHaveLength(2);
     expect(await broker.records("orders", { partition: 1 })).toHaveLength(1);
+    using stopped = useStoppedClock();
     const late = broker.records("orders", { count: 4, timeoutMs: 20 });
+    await broker.records("orders", { count: 3 });
+    stopped[Symbol.dispose]();
     await expect(late).rejects.toBeInstanceOf(WaitTimeoutError);
     await expect(late).rejects.toThrow("3 of 4 records arrived within 20 ms");
   });

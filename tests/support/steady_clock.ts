@@ -74,6 +74,14 @@ export function useSteadyClock(): Disposable {
   };
 }
 
+/** Stops the clock of every real `Io` until the result is disposed. No deadline passes meanwhile, however slow the machine is. */
+export function useStoppedClock(): Disposable {
+  const { mono } = realClock;
+  const stoppedAt = realClock.mono();
+  realClock.mono = () => stoppedAt;
+  return { [Symbol.dispose]: () => void (realClock.mono = mono) };
+}
+
 function cpuMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;

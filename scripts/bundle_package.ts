@@ -17,9 +17,7 @@ export const COPIED_PACKAGES: Readonly<Record<string, string>> = {
 };
 
 /** The parts of node-forge that `lib/io/tls` uses. */
-const FORGE = `module.exports = require("./forge"); require("./md.all"); require("./pbe");`;
-/** Replaces RSA and random numbers, which `pbe.js` needs only to encrypt. It reads `jsbn` when it loads. */
-const FORGE_UNUSED = `require("./forge").jsbn = {};`;
+const FORGE = `module.exports = require("./forge"); require("./md.all"); require("./pki");`;
 
 const REAL_TIMERS = `import { realTimers } from ${quoted("lib/io/real/clock.ts")};
 const setTimeout = (fire, delayMs = 0) => realTimers.after(delayMs, fire, delayMs === 0);
@@ -64,7 +62,6 @@ async function adaptedSources(): Promise<BunPlugin> {
       // Outside of this project, `@std/cli/parse-args` is `deno-std/cli/parse_args.js`.
       build.onResolve({ filter: /^@std\// }, ({ path }) => ({ path: paths[path]!.replace(/^npm:(deno-std)@[^/]+/, "$1"), external: true }));
       build.onLoad({ filter: /\/node-forge\/lib\/index\.js$/ }, () => ({ loader: "js", contents: FORGE }));
-      build.onLoad({ filter: /\/node-forge\/lib\/(rsa|random)\.js$/ }, () => ({ loader: "js", contents: FORGE_UNUSED }));
       build.onLoad({ filter: /\/@hono\/node-server\/dist\/index\.mjs$/ }, async ({ path }) => ({
         loader: "js",
         contents: `${REAL_TIMERS}\n${await readFile(path, "utf8")}`,

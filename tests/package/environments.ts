@@ -14,7 +14,7 @@ export const ENVIRONMENT_PACKAGES = [
 ];
 
 /** Size of a minified program that only produces. The limit fails if the broker or a large dependency gets into the client's entry point. */
-const CLIENT_BYTES_MAX = 460_000;
+const CLIENT_BYTES_MAX = 600_000;
 
 export type Report = (what: string, ended: Ended) => void;
 

@@ -18,26 +18,12 @@ export interface CertificateRequest {
 
 const DAY_MS = 86_400_000;
 const AUTHORITY_DAYS = 3_650;
-const OIDS = {
-  commonName: "2.5.4.3",
-  keyId: "2.5.29.14",
-  keyUsage: "2.5.29.15",
-  altNames: "2.5.29.17",
-  basicConstraints: "2.5.29.19",
-  authorityKeyId: "2.5.29.35",
-  extendedKeyUsage: "2.5.29.37",
-  serverAuth: "1.3.6.1.5.5.7.3.1",
-  clientAuth: "1.3.6.1.5.5.7.3.2",
-  ecdsaWithSha256: "1.2.840.10045.4.3.2",
-};
-/** Bit strings. The first byte is the number of unused bits. */
-const KEY_USAGES = { signCertificatesAndRevocations: "\x01\x06", digitalSignature: "\x07\x80" };
+const [COMMON_NAME, KEY_ID, ECDSA_WITH_SHA256] = ["2.5.4.3", "2.5.29.14", "1.2.840.10045.4.3.2"];
 
 export function createAuthority(name: string, nowMs: number): Identity {
   return create({ subject: name, altNames: [], days: AUTHORITY_DAYS }, null, nowMs, [
-    // An authority that may not have other authorities below it.
-    extension(OIDS.basicConstraints, sequence(TRUE, value(Type.INTEGER, "\x00")), "critical"),
-    extension(OIDS.keyUsage, value(Type.BITSTRING, KEY_USAGES.signCertificatesAndRevocations), "critical"),
+    { name: "basicConstraints", critical: true, cA: true, pathLenConstraint: 0 },
+    { name: "keyUsage", critical: true, keyCertSign: true, cRLSign: true },
   ]);
 }
 
@@ -47,14 +33,15 @@ export function issueCertificate(authority: Identity, request: CertificateReques
   const key = createPrivateKey(authority.key);
   if (!certificate.ca || key.asymmetricKeyType !== "ec") throw new Error("it must contain a certificate authority with an EC key");
   const fields = childrenOf(childrenOf(elementAt(certificate.raw))[0]!);
-  const keyId = childrenOf(childrenOf(fields.at(-1)!)[0]!).map(childrenOf).find(([oid]) => oidOf(oid!) === OIDS.keyId)?.at(-1);
+  const keyId = childrenOf(childrenOf(fields.at(-1)!)[0]!).map(childrenOf).find(([oid]) => oidOf(oid!) === KEY_ID)?.at(-1);
+  const altNames = request.altNames.map((name) => isIP(name) === 0 ? { type: 2, value: name } : { type: 7, ip: name });
   return create(request, { name: decoded(fields[5]!.encoded), key }, nowMs, [
-    extension(OIDS.basicConstraints, sequence(), "critical"),
-    extension(OIDS.keyUsage, value(Type.BITSTRING, KEY_USAGES.digitalSignature), "critical"),
-    extension(OIDS.extendedKeyUsage, sequence(oid(OIDS.serverAuth), oid(OIDS.clientAuth))),
-    extension(OIDS.altNames, sequence(...request.altNames.map(altName))),
+    { name: "basicConstraints", critical: true, cA: false },
+    { name: "keyUsage", critical: true, digitalSignature: true },
+    { name: "extKeyUsage", serverAuth: true, clientAuth: true },
+    { name: "subjectAltName", altNames },
     // Python 3.13 refuses certificates without this extension.
-    ...keyId === undefined ? [] : [extension(OIDS.authorityKeyId, sequence(implicit(0, binary(elementAt(keyId.content).content))))],
+    ...keyId === undefined ? [] : [{ name: "authorityKeyIdentifier", keyIdentifier: binary(elementAt(keyId.content).content) }],
   ]);
 }
 
@@ -63,13 +50,16 @@ function create(
   { subject, days }: CertificateRequest,
   issuer: { readonly name: Asn1; readonly key: KeyObject } | null,
   nowMs: number,
-  extensions: readonly Asn1[],
+  extensions: readonly object[],
 ): Identity {
   const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const publicBytes = publicKey.export({ format: "der", type: "spki" });
-  const name = sequence(value(Type.SET, [sequence(oid(OIDS.commonName), value(Type.UTF8, binary(Buffer.from(subject))))]));
-  const algorithm = sequence(oid(OIDS.ecdsaWithSha256));
+  const name = sequence(value(Type.SET, [sequence(oid(COMMON_NAME), value(Type.UTF8, binary(Buffer.from(subject))))]));
+  const algorithm = sequence(oid(ECDSA_WITH_SHA256));
   const keyId = value(Type.OCTETSTRING, binary(createHash("sha256").update(publicBytes).digest().subarray(0, 20)));
+  // The certificate class of `node-forge` supports only RSA keys, so it only encodes the extensions.
+  const encoder = forge.pki.createCertificate();
+  encoder.setExtensions([...extensions, { id: KEY_ID, value: keyId }]);
   const content = sequence(
     explicit(0, value(Type.INTEGER, "\x02")),
     value(Type.INTEGER, `\x01${binary(randomBytes(16))}`),
@@ -79,7 +69,7 @@ function create(
     sequence(time(nowMs - DAY_MS), time(nowMs + days * DAY_MS)),
     name,
     decoded(publicBytes),
-    explicit(3, sequence(...extensions, extension(OIDS.keyId, keyId))),
+    explicit(3, sequence(...encoder.extensions.map(extensionOf))),
   );
   const signature = sign("sha256", encoded(content), issuer?.key ?? privateKey);
   const body = binary(encoded(sequence(content, algorithm, value(Type.BITSTRING, `\x00${binary(signature)}`))));
@@ -90,7 +80,7 @@ function create(
 const { asn1 } = forge;
 const { Class, Type } = asn1;
 /** The type declarations of `node-forge` lack this function. */
-const { bytesFromIP } = forge.util as unknown as { bytesFromIP(address: string): string | null };
+const extensionOf = (forge.pki as unknown as { certificateExtensionToAsn1(extension: object): Asn1 }).certificateExtensionToAsn1;
 
 /** `node-forge` keeps bytes in strings. */
 const binary = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
@@ -101,19 +91,7 @@ const value = (type: forge.asn1.Type, content: string | Asn1[]): Asn1 =>
   asn1.create(Class.UNIVERSAL, type, Array.isArray(content), content);
 const sequence = (...elements: Asn1[]): Asn1 => value(Type.SEQUENCE, elements);
 const explicit = (tag: number, element: Asn1): Asn1 => asn1.create(Class.CONTEXT_SPECIFIC, tag, true, [element]);
-const implicit = (tag: number, content: string): Asn1 => asn1.create(Class.CONTEXT_SPECIFIC, tag, false, content);
 const oid = (dotted: string): Asn1 => value(Type.OID, asn1.oidToDer(dotted).getBytes());
-const TRUE = value(Type.BOOLEAN, "\xff");
-
-const extension = (id: string, content: Asn1, critical?: "critical"): Asn1 =>
-  sequence(oid(id), ...critical === undefined ? [] : [TRUE], value(Type.OCTETSTRING, binary(encoded(content))));
-
-function altName(name: string): Asn1 {
-  if (isIP(name) === 0) return implicit(2, name);
-  const address = bytesFromIP(name);
-  if (address === null) throw new Error(`a certificate cannot contain the address "${name}"`);
-  return implicit(7, address);
-}
 
 function time(ms: number): Asn1 {
   const digits = new Date(ms).toISOString().replace(/[-:T]|\.\d+/g, "");

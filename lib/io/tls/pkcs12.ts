@@ -30,10 +30,7 @@ const DAMAGED = "the content is damaged, or is not PKCS#12";
 
 /** Functions of node-forge that its type declarations lack. Bytes are strings with one character per byte. */
 const { pbe } = forge.pki as unknown as {
-  readonly pbe: {
-    getCipher(oid: string, parameters: Node, password: string): forge.cipher.BlockCipher;
-    generatePkcs12Key: typeof forge.pkcs12.generateKey;
-  };
+  readonly pbe: { getCipher(oid: string, parameters: Node, password: string): forge.cipher.BlockCipher };
 };
 const { fromDer } = forge.asn1 as unknown as { fromDer(bytes: string, options: { decodeBitStrings: boolean }): Node };
 
@@ -85,7 +82,7 @@ function verifyMac(mac: Node, content: string, password: string): void {
   if (iterations > MAC_ITERATIONS_MAX) throw new Error(`its checksum has ${iterations} iterations, and the limit is ${MAC_ITERATIONS_MAX}`);
   const digest = forge.md[hash].create();
   const salt = forge.util.createBuffer(octetsOf(child(mac, 1)));
-  const key = pbe.generatePkcs12Key(password, salt, MAC_KEY_ID, iterations, digest.digestLength, digest);
+  const key = forge.pkcs12.generateKey(password, salt, MAC_KEY_ID, iterations, digest.digestLength, digest);
   const actual = createHmac(hash, bytesOf(key.getBytes())).update(bytesOf(content)).digest();
   const expected = bytesOf(octetsOf(child(mac, 0, 1)));
   if (actual.length !== expected.length || !timingSafeEqual(actual, expected)) {

@@ -16,6 +16,8 @@ export interface AdminDependencies {
   readonly server: KafkaServer;
   readonly history: History;
   readonly balancer: Balancer;
+  /** Returns whether the cluster has removed this node. Its own metadata may not show this, because the other nodes no longer send any. */
+  readonly isRemoved: () => boolean;
   readonly readiness: Readiness;
   /** Buffer with the latest log lines, or null if log lines are not kept. */
   readonly logs: LogRing | null;

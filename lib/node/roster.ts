@@ -73,6 +73,7 @@ export class Roster {
   #isRegistering = false;
   #timer: Timer | null = null;
   #exit: Timer | null = null;
+  #isRemoved = false;
 
   constructor(options: RosterOptions) {
     this.#options = options;
@@ -83,6 +84,10 @@ export class Roster {
   /** Whether this node may take part in the first election of a new cluster. False once it knows that its cluster exists. */
   get mayFound(): boolean {
     return this.nodes.announcement.originId === ZERO_UUID;
+  }
+
+  get isRemoved(): boolean {
+    return this.#isRemoved;
   }
 
   get hasController(): boolean {
@@ -115,6 +120,7 @@ export class Roster {
     const why = `node ${this.#options.seat.nodeId} was removed from the cluster. Its data directory is no longer needed. ` +
       'To add this machine again, start it with an empty directory and "--join"';
     if (this.#phase === "running" && this.#exit === null) log("info", "This node was removed from the cluster, and stops in a moment");
+    this.#isRemoved = true;
     this.#end(why, 0, EXIT_MS);
   }
 

@@ -550,6 +550,7 @@ function beginServing({ nodeId, logs = null, keepsHistory = true }: StartContext
     services,
     history,
     balancer: parts.balancer,
+    isRemoved: () => links?.roster.isRemoved ?? false,
     server,
     readiness,
     logs,

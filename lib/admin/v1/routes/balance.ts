@@ -61,9 +61,15 @@ const Removal = z.strictObject({ nodes: field(z.array(id).min(1).max(1_000), "Id
 const Leaving = z.object({ leaving: ids("All nodes that are being removed", [4]) }).openapi("Leaving");
 const Pin = z.object({ isPinned: flag("Whether the topic is pinned", true) }).openapi("Pin");
 
-export function balanceRoutes(api: Api, { services, balancer }: AdminContext): void {
+export function balanceRoutes(api: Api, { services, balancer, isRemoved }: AdminContext): void {
   const { controller } = services;
-  const view = async () => ({ status: 200, body: { ...balanceView(services, await balancer.preview()), waitsFor: balancer.waitsFor } });
+  const view = async () => {
+    const body = balanceView(services, await balancer.preview());
+    // Leaving nodes are removed together, except for those with an obstacle.
+    const isGone = (id: number) =>
+      isRemoved() && controller.image.leaving.has(nodeId(id)) && body.obstacles.every(({ node }) => node !== id);
+    return { status: 200, body: { ...body, nodes: body.nodes.filter(({ id }) => !isGone(id)), waitsFor: balancer.waitsFor } };
+  };
 
   api.add({
     method: "get",

@@ -5,6 +5,7 @@ import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import type { RunningNode } from "../../lib/node/mod.ts";
 import { Metadata } from "../../lib/protocol/mod.ts";
 import type { Storage } from "../../lib/storage/mod.ts";
+import { Producer } from "../../lib/connect.ts";
 import { Broker } from "../../mod.ts";
 import { useSteadyClock } from "../support/steady_clock.ts";
 import { TestClient } from "./client.ts";
@@ -53,7 +54,9 @@ test("a stopping node first changes /readyz, keeps serving for shutdown.delay.ms
   // A client that has not checked /readyz yet can still connect.
   using late = await TestClient.connect(broker);
   expect((await late.call(Metadata, { topics: null })).topics).toHaveLength(1);
-  expect(await broker.produce("orders", ["late"])).toHaveLength(1);
+  const producer = await Producer.connect({ bootstrapServers: broker.bootstrapServers });
+  expect(await producer.send({ topic: "orders", value: "late" })).toMatchObject({ offset: 0 });
+  await producer.close();
   await closing;
   await expect(TestClient.connect(broker)).rejects.toThrow();
 });

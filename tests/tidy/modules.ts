@@ -22,11 +22,15 @@ export const MODULES: Readonly<Record<string, Module>> = {
   protocol: {
     imports: {},
     packages: {
+      "@cfworker/json-schema": "validates JSON schemas and records",
       "@node-rs/crc32": "fast CRC-32C",
       "re2js": "regular expressions in searches for records",
       "snappyjs": "snappy compression",
       "node:zlib": "gzip and zstd with a limit on their output",
-      "node:crypto": "the hashes of SCRAM",
+      "node:crypto": "the hashes of SCRAM, and the GUIDs of schemas",
+      "avsc*": "Avro schemas and records",
+      "lossless-json": "JSON with 64-bit numbers",
+      "protobufjs*": "Protobuf schemas and records",
       "node:module": "loads the packages above on first use",
     },
   },

@@ -7,7 +7,7 @@ import { readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { testsCluster } from "./support/broker.ts";
-import { franzGoProgram, franzGoTests, javaTools, kcat, node, nodePackage, python } from "./support/install.ts";
+import { franzGoProgram, franzGoTests, javaAvro, javaTools, kcat, node, nodePackage, python } from "./support/install.ts";
 import { run } from "./support/process.ts";
 import { keepSeen } from "./support/seen.ts";
 
@@ -25,6 +25,7 @@ const clients: Readonly<Record<string, () => Promise<unknown>>> = {
   openapi_client: () => nodePackage("openapi_client"),
   cli: javaTools,
   pages: javaTools,
+  avro: javaAvro,
   async logins() {
     for (const client of ["java", "kcat", "kafkajs", "librdkafka", "kafka_python"]) await clients[client]!();
     await node("node22");

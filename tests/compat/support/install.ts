@@ -118,6 +118,11 @@ export async function jar(artifact: string): Promise<string> {
   return file;
 }
 
+/** Returns the class path of Apache Avro. The tools of Kafka include its dependencies, Jackson and SLF4J. */
+export async function javaAvro(): Promise<string> {
+  return `${await javaTools()}:${await jar("org.apache.avro:avro:1.12.2")}`;
+}
+
 /** Compiles a program for the Java client. Returns the class path that runs it. */
 export async function compileJava(source: string | readonly string[], directory: string, classPath: string): Promise<string> {
   await debian("javac", "openjdk-17-jdk-headless");

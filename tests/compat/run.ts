@@ -80,7 +80,8 @@ async function runTests(client: string): Promise<void> {
     timeoutMs: 1_200_000,
     env: records ? { COMPAT_SEEN: seen } : {},
   });
-  if (records) await keepSeen(client, seen);
+  // The Avro suite sends no requests.
+  if (records && client !== "avro") await keepSeen(client, seen);
   const output = result.stdout + result.stderr;
   console.log(`── ${client}\n${output}`);
   const count = (word: string) => Number(new RegExp(`^\\s*(\\d+) ${word}$`, "m").exec(output)?.[1] ?? 0);

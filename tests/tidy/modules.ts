@@ -28,6 +28,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       "snappyjs": "snappy compression",
       "node:zlib": "gzip and zstd with a limit on their output",
       "node:crypto": "the hashes of SCRAM, and the GUIDs of schemas",
+      "node:buffer": "avsc reads and writes only Buffers",
       "avsc*": "Avro schemas and records",
       "lossless-json": "JSON with 64-bit numbers",
       "protobufjs*": "Protobuf schemas and records",

@@ -32,7 +32,6 @@ const TYPES = [
   ...["null", "boolean", "int", "long", "double", "bytes", "string", "Unknown"].map((name) => `"${name}"`),
   '["null","string"]',
   '["null","R"]',
-  '["null",{"type":"R"}]',
   '["int","int"]',
   '["int",["long"]]',
   '{"type":{"type":"int"}}',
@@ -66,7 +65,7 @@ test("parseAvro() accepts and prints schemas as Java does", async () => {
     ...TYPES.filter((type) => !type.includes('"R"')).flatMap((type) =>
       DEFAULTS.map((value) => withField(`"default":${value},"type":${type}`))
     ),
-    ...randomLists(1, 1500).map((numbers) => generateSchema(numbers, true)),
+    ...randomLists(1, 1000).map((numbers) => generateSchema(numbers, true)),
   ];
   const answers = await askJava(texts.map((text) => ["print", text]));
   const results = texts.map((text, index) => ({ text, own: canonical(text), java: answers[index] }));

@@ -32,7 +32,9 @@ export function generateSchema(numbers: readonly number[], recursive: boolean): 
     const all = pick(`${at}branches`, [[0], [0, 1], [1, 0], [0, 1, 2]])
       .map((index) => type(at + index, space, depth + 1, ["record", "record", ["array", "map", "record"][index]!]));
     const branches = all.filter(({ branch }, index) => all.findIndex((other) => other.branch === branch) === index);
-    return { schema: branches.map(({ schema }) => schema), branch: kind, value: pick(`${at}value`, branches).value };
+    // Java refuses some valid defaults of a union that refers to a type by name.
+    const value = branches.some(({ schema }) => defined.includes(schema as string)) ? undefined : pick(`${at}value`, branches).value;
+    return { schema: branches.map(({ schema }) => schema), branch: kind, value };
   }
 
   function named(at: string, kind: string, outer: string, depth: number): Generated {

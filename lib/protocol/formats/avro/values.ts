@@ -61,7 +61,7 @@ export function isValidDefault(type: AvroType, value: Json | undefined, walk: Wa
     if (type.kind === "union") return type.branches.some((branch) => isValidDefault(branch, value, walk));
     if (!fits(type, value)) return false;
     if ("items" in type) {
-      const items = Object.values(value as JsonObject);
+      const items = Object.values(value as JsonObject | Json[]);
       walk.spend(items.length);
       return items.every((item) => isValidDefault(type.items, item, walk));
     }

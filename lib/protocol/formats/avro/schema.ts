@@ -13,7 +13,7 @@ import { isValidDefault } from "./values.ts";
 
 const NAME_LENGTH_MAX = 1000;
 /** Steps for the code that avsc generates. */
-const STEPS = { record: 150, field: 20, type: 25, union: 5, name: 3 };
+const STEPS = { record: 220, field: 25, type: 50, union: 5, name: 3 };
 const TYPE_KEYS = ["type", "name", "namespace", "doc", "aliases", "fields", "symbols", "items", "values", "size"];
 const FIELD_KEYS = ["type", "name", "doc", "aliases", "default", "order"];
 

@@ -107,7 +107,7 @@ function toAvsc(type: AvroType, value: Json, isDefault: boolean, walk: Walk): un
       return (value as Json[]).map((item, index) => walk.into(index, () => toAvsc(type.items, item, isDefault, walk)));
     case "map": {
       const keys = Object.keys(value as JsonObject);
-      for (const key of keys) walk.spend(2 + wellFormed(key, walk).length / CHARACTERS_PER_STEP);
+      for (const key of keys) walk.spend(3 + wellFormed(key, walk).length / CHARACTERS_PER_STEP);
       const convert = (key: string) => walk.into(key, () => toAvsc(type.items, (value as JsonObject)[key]!, isDefault, walk));
       return Object.fromEntries(keys.map((key) => [key, convert(key)]));
     }

@@ -1,0 +1,72 @@
+/** The keywords of the drafts of JSON Schema, and the values that they allow. Source: the specifications at json-schema.org. */
+import type { Schema } from "@cfworker/json-schema";
+import { BOUNDS, COUNTS, TYPES } from "./node.ts";
+
+export type Draft = 4 | 6 | 7 | 2019 | 2020;
+
+/** Returns the draft that `$schema` names, if it is a known one. */
+export function draftOf(uri: unknown): Draft | undefined {
+  const match = typeof uri === "string" && /^https?:\/\/json-schema\.org\/draft(?:-0([467])|\/(2019)-09|\/(2020)-12)\/schema#?$/.exec(uri);
+  return match ? Number(match[1] ?? match[2] ?? match[3]) as Draft : undefined;
+}
+
+interface Syntax {
+  /** Schema of the value. Subschemas are checked separately. */
+  readonly schema: Schema;
+  readonly expected: string;
+  /** Content of the value: one or more schemas, schemas by name, or a constraint. Absent for identifiers and annotations. */
+  readonly holds?: "schemas" | "named" | "constraint";
+}
+
+const constraint = (expected: string, schema: Schema): Syntax => ({ holds: "constraint", expected, schema });
+const TEXT: Syntax = { expected: "a string", schema: { type: "string" } };
+const ONE: Syntax = { holds: "schemas", expected: "a schema", schema: { type: ["object", "boolean"] } };
+const LIST: Syntax = { holds: "schemas", expected: "an array with at least one schema", schema: { type: "array", minItems: 1 } };
+const NAMED: Syntax = { holds: "named", expected: "an object", schema: { type: "object" } };
+const FLAG = constraint("true or false", { type: "boolean" });
+const COUNT = constraint("an integer of at least 0", { type: "integer", minimum: 0 });
+const TYPE: Schema = { enum: [...TYPES] };
+
+/** Later rows replace earlier ones. */
+const ROWS: readonly [keywords: readonly string[], syntax: Syntax, first?: Draft, last?: Draft][] = [
+  [["$schema", "$ref", "title", "description", "format"], TEXT],
+  [["id"], TEXT, 4, 4],
+  [["$id"], TEXT, 6],
+  [["$anchor"], TEXT, 2019],
+  [["$recursiveRef"], TEXT, 2019, 2019],
+  [["$dynamicRef", "$dynamicAnchor"], TEXT, 2020],
+  [["type"], constraint(`one of ${TYPES.join(", ")}, or an array of these`, { type: "array", minItems: 1, items: TYPE })],
+  [["enum"], constraint("an array", { type: "array" })],
+  [["required"], constraint("an array of property names", { type: "array", items: TEXT.schema })],
+  [["pattern"], { ...TEXT, holds: "constraint" }],
+  [["uniqueItems"], FLAG],
+  [["multipleOf"], constraint("a number above 0", { type: "number", exclusiveMinimum: 0 })],
+  [BOUNDS, constraint("a number", { type: "number" })],
+  [["exclusiveMinimum", "exclusiveMaximum"], { expected: "true or false in draft 4", schema: FLAG.schema }, 4, 4],
+  [COUNTS, COUNT],
+  [["minContains", "maxContains"], COUNT, 2019],
+  [["not", "additionalProperties", "items"], ONE],
+  [["items"], { ...ONE, schema: { type: ["object", "boolean", "array"] } }, 4, 2019],
+  [["additionalItems"], ONE, 4, 2019],
+  [["contains", "propertyNames"], ONE, 6],
+  [["if", "then", "else"], ONE, 7],
+  [["unevaluatedItems", "unevaluatedProperties"], ONE, 2019],
+  [["allOf", "anyOf", "oneOf"], LIST],
+  [["prefixItems"], LIST, 2020],
+  [["properties", "patternProperties", "definitions", "$defs", "dependencies"], NAMED],
+  [["dependentRequired", "dependentSchemas"], NAMED, 2019],
+];
+
+const SYNTAX = new Map([4, 6, 7, 2019, 2020].map((draft) => {
+  const rows = ROWS.filter(([, , first = 4, last = 2020]) => first <= draft && draft <= last);
+  return [draft, new Map(rows.flatMap(([keywords, syntax]) => keywords.map((keyword) => [keyword, syntax])))];
+}));
+
+export function syntaxOf(keyword: string, draft: Draft): Syntax | undefined {
+  return SYNTAX.get(draft)!.get(keyword);
+}
+
+/** Returns whether the members of a keyword can be lists of required properties. */
+export function listsDependencies(keyword: string): boolean {
+  return keyword === "dependencies" || keyword === "dependentRequired";
+}

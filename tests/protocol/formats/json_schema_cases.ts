@@ -48,7 +48,7 @@ export const HOSTILE: readonly [name: string, call: () => unknown, error: string
   ["many unique items", () => encode({ uniqueItems: true }, list(20_000, (i) => i)), STEPS],
   ["many unique objects", () => encode({ uniqueItems: true }, list(2000, (i) => ({ i }))), STEPS],
   ["deep recursion", () => parse(chain(60, (next) => next, { items: { $ref: "#" } })).encode(deep("1")), STEPS],
-  ["a deep and wide record", () => parse({}).encode(deep("{},".repeat(340_000) + "1")), "too many"],
+  ["a deep and wide record", () => parse({}).encode(deep("{},".repeat(170_000) + "1")), "too many"],
   ["a huge record", () => parse({}).decode(new Uint8Array(2_000_000)), "bytes"],
   ["half a surrogate pair", () => encode({ additionalProperties: {} }, { "\ud800": 1 }), "Unicode"],
   ["a catastrophic pattern", () => encode({ pattern: "^(a+)+$" }, "a".repeat(50_000) + "!"), "must match"],

@@ -36,6 +36,12 @@ function all<Key extends keyof Keywords>({ parts }: Written, keyword: Key): NonN
   return parts.map((part) => part.keywords[keyword]).filter((value) => value !== undefined);
 }
 
+/** Skips a schema that only refers to another one, so that recursion is recognized at once. */
+function target(node: Node): Node {
+  const { allOf } = node.keywords;
+  return allOf?.length === 1 && Object.keys(node.keywords).length === 1 ? allOf[0]! : node;
+}
+
 function typeOf(value: unknown): string {
   return value === null ? "null" : Array.isArray(value) ? "array" : Number.isInteger(value) ? "integer" : typeof value;
 }
@@ -86,7 +92,7 @@ class Comparison {
 
   /** Returns why `reader` may refuse a value that matches all `writers`. */
   compare(reader: Node, writers: readonly Node[], path: string): Problems {
-    this.#budget.spend(this.#depth < DEPTH_MAX ? 1 : Infinity);
+    this.#budget.spend(this.#depth < DEPTH_MAX ? 1 + path.length / 100 : Infinity);
     if (reader.acceptsAll) return [];
     const written = this.#written(writers, path);
     const key = this.#keyOf([reader, ...written.parts]);
@@ -99,6 +105,7 @@ class Comparison {
     const problems = this.#node(reader, written).slice(0, PROBLEMS_MAX);
     this.#depth--;
     if (problems.length > 0) {
+      for (const problem of problems) this.#budget.spend(0.2 + problem.path.length / 500);
       // Later successes may have relied on this comparison.
       for (const later of this.#assumedInOrder.splice(start)) this.#assumed.delete(later);
       this.#failed.set(key, problems.map((problem) => ({ ...problem, path: problem.path.slice(path.length) })));
@@ -245,7 +252,7 @@ class Comparison {
 
   /** Compares a property or an item of a tuple, and explains failures that come from the content model. */
   #member(noun: "property" | "item", reader: Node, writers: Node[], path: string): Problems {
-    const problems = this.compare(reader, writers, path);
+    const problems = this.compare(reader, writers.map(target), path);
     if (problems.length === 0) return problems;
     if (reader === NOTHING) {
       const rule = `${upperCase(noun)}_REMOVED_FROM_CLOSED_CONTENT_MODEL`;
@@ -266,7 +273,7 @@ class Comparison {
 
   /** Compares all properties or items that neither schema declares. */
   #additional(noun: "properties" | "items", reader: Node, writers: Node[], path: string): Problems {
-    const problems = this.compare(reader, writers, below(path, "*"));
+    const problems = this.compare(reader, writers.map(target), below(path, "*"));
     if (problems.length === 0 || reader !== NOTHING) return problems;
     return this.#problem(`ADDITIONAL_${upperCase(noun)}_REMOVED`, path, `forbids additional ${noun}`, "allows them", "allow them");
   }

@@ -3,7 +3,7 @@ import { validate } from "@cfworker/json-schema";
 import { InvalidSchema } from "../format.ts";
 import { isJsonObject, type JsonObject, member } from "../json_text.ts";
 import { type Draft, draftOf, listsDependencies, syntaxOf } from "./keywords.ts";
-import { ANYTHING, appliedInPlace, Budget, type Keywords, Node, NOTHING, shortened } from "./node.ts";
+import { ANYTHING, appliedInPlace, Budget, type Keywords, Node, NOTHING, shortened, sortedSet } from "./node.ts";
 
 const BASE_URL = "schema://registry/";
 const HEIGHT_MAX = 64;
@@ -75,7 +75,7 @@ class Graph {
   }
 
   #add(json: unknown, outer: Resource, at: string): Node {
-    this.#budget.spend(6);
+    this.#budget.spend(10);
     if (typeof json === "boolean") return json ? ANYTHING : NOTHING;
     if (!isJsonObject(json)) throw invalid(at, "must be a schema: an object, true or false");
     const known = this.#nodes.get(json);
@@ -104,13 +104,13 @@ class Graph {
     for (const keyword of Object.keys(json)) {
       const syntax = syntaxOf(keyword, resource.draft);
       if (!syntax) continue;
-      const value = keyword === "type" && !Array.isArray(json[keyword]) ? [json[keyword]] : json[keyword];
+      const value = keyword === "type" && !Array.isArray(json[keyword]) ? [json[keyword]!] : json[keyword];
       const here = `${at}/${keyword}`;
-      this.#budget.spend(1 + (Array.isArray(value) ? value.length : 0));
+      this.#budget.spend(1 + (Array.isArray(value) ? 3 * value.length : 0));
       if (!validate(value, syntax.schema, "7", {}).valid) throw invalid(here, `must be ${syntax.expected}`);
       const add = (child: unknown, key: string | number) =>
         this.#add(listsDependencies(keyword) && Array.isArray(child) ? { required: child } : child, resource, `${here}/${key}`);
-      if (syntax.holds === "constraint") written[keyword] = value;
+      if (syntax.holds === "constraint") written[keyword] = Array.isArray(value) ? sortedSet(value) : value;
       else if (syntax.holds === "schemas") written[keyword] = Array.isArray(value) ? value.map(add) : this.#add(value, resource, here);
       else if (syntax.holds === "named") {
         const named = new Map(Object.entries(value as JsonObject).map(([name, child]) => [name, add(child, name)]));

@@ -15,11 +15,12 @@ import { isJsonObject, type Json, parseJson, printJson, withSortedKeys } from ".
 import { findProblems } from "./compatibility.ts";
 import { buildGraph } from "./graph.ts";
 import { type Draft, draftOf, listsDependencies, syntaxOf } from "./keywords.ts";
-import { Budget, type Node } from "./node.ts";
+import { Budget, type Node, sortedSet } from "./node.ts";
 import { Patterns } from "./patterns.ts";
 import { findMismatch } from "./validation.ts";
 
-const RECORD_LENGTH_MAX = 1024 * 1024;
+/** Parsing and printing this many bytes of small properties takes about 50 ms. */
+const RECORD_LENGTH_MAX = 512 * 1024;
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 
 export const parseJsonSchema: ParseSchema = ({ text, references }) => {
@@ -58,11 +59,11 @@ class JsonSchema implements ParsedSchema {
 
   encode(json: string): Uint8Array {
     checkLength(Buffer.byteLength(json));
-    const text = compact(json, InvalidPayload);
+    const exact = parseJson(json, InvalidPayload);
     const budget = new Budget(InvalidPayload, "the record needs too many steps to validate: use a smaller record or a simpler schema");
-    const mismatch = findMismatch(this.root, JSON.parse(text), new Patterns(budget));
+    const mismatch = findMismatch(this.root, JSON.parse(json), new Patterns(budget));
     if (mismatch !== null) throw new InvalidPayload(mismatch);
-    return new TextEncoder().encode(text);
+    return new TextEncoder().encode(printJson(exact));
   }
 }
 
@@ -80,10 +81,7 @@ function sortSets(schema: Json, outerDraft: Draft): void {
   const draft = draftOf(schema["$schema"]) ?? outerDraft;
   for (const [keyword, value] of Object.entries(schema)) {
     const holds = syntaxOf(keyword, draft)?.holds;
-    if (holds === "constraint" && Array.isArray(value)) {
-      const byText = new Map(value.map((item) => [printJson(item), item]));
-      schema[keyword] = [...byText.keys()].sort().map((text) => byText.get(text)!);
-    }
+    if (holds === "constraint" && Array.isArray(value)) schema[keyword] = sortedSet(value);
     for (const child of holds === "schemas" ? [value].flat() : holds === "named" && isJsonObject(value) ? Object.values(value) : []) {
       if (listsDependencies(keyword) && Array.isArray(child) && child.every((name) => typeof name === "string")) child.sort();
       else sortSets(child, draft);

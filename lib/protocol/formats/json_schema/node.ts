@@ -1,4 +1,5 @@
 /** The form of a JSON schema that validation and comparison use: a graph with the keywords of draft 2020-12, without annotations. */
+import { type Json, printJson, withSortedKeys } from "../json_text.ts";
 
 export const TYPES = ["null", "boolean", "string", "integer", "number", "array", "object"] as const;
 export type Type = typeof TYPES[number];
@@ -45,6 +46,13 @@ export function cached<Key, Value>(cache: Map<Key, Value>, key: Key, compute: ()
   let value = cache.get(key);
   if (value === undefined) cache.set(key, value = compute());
   return value;
+}
+
+/** Returns a copy of a list whose order has no meaning, sorted by JSON text. */
+export function sortedSet(values: Json[]): Json[] {
+  if (values.length < 2) return values;
+  const printed = values.map((value) => ({ value, text: printJson(withSortedKeys(value)) }));
+  return printed.sort((a, b) => a.text < b.text ? -1 : Number(a.text > b.text)).map(({ value }) => value);
 }
 
 /** Limits the length of user input in a message. */

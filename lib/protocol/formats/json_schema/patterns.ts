@@ -13,7 +13,7 @@ export class Patterns {
 
   test(source: string, text: string): boolean {
     const pattern = cached(this.#compiled, source, () => this.#compile(source));
-    this.budget.spend(2 + (text.length + 1) * pattern.programSize() / 20);
+    this.budget.spend(2 + (text.length + 1) * pattern.programSize() / 10);
     // Unlike `test`, `find` builds no automaton, whose cost is hard to predict.
     return pattern.matcher(text).find();
   }
@@ -33,9 +33,12 @@ export class Patterns {
     // Ignoring case takes milliseconds for each wide range. JSON Schema has no such flag.
     if (/\(\?[a-zA-Z]*i/.test(translated)) throw unusable("remove the flag i, and list both cases");
     const unicodeClasses = translated.match(/\\p/gi)?.length ?? 0;
-    this.budget.spend(200 + 20 * translated.length + 20 * expandedLength(translated) + 2_000 * unicodeClasses);
+    // Groups need instructions even if they are empty.
+    const size = expandedLength(translated.replace(/\((?!\?[\w-]*\))/g, "(.."));
+    this.budget.spend(200 + 20 * translated.length + 10 * size + 2_000 * unicodeClasses);
     try {
-      const pattern = RE2JS.compile(translated);
+      // The empty group turns off an optimization of anchored patterns, which can take a second.
+      const pattern = RE2JS.compile(`()${translated}`);
       this.budget.spend(5 * pattern.programSize());
       return pattern;
     } catch (error) {

@@ -74,7 +74,7 @@ class Validation {
     return new Proxy(copy, {
       get: (target, key) => {
         const item: unknown = Reflect.get(target, key);
-        this.#budget.spend(0.2 + (typeof item === "string" ? item.length / 1000 : 0));
+        this.#budget.spend(0.4 + (typeof item === "string" ? item.length / 1000 : 0));
         return item;
       },
       ownKeys: (target) => {

@@ -31,7 +31,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       "node:buffer": "avsc reads and writes only Buffers",
       "avsc*": "Avro schemas and records",
       "lossless-json": "JSON with 64-bit numbers",
-      "protobufjs*": "Protobuf schemas and records",
+      "@bufbuild/protobuf*": "Protobuf schemas and records",
       "node:module": "loads the packages above on first use",
     },
   },

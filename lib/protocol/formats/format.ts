@@ -39,6 +39,8 @@ export interface ParsedSchema {
   readonly canonical: string;
   /** Returns a canonical text that also does not depend on any order that has no meaning. */
   normalized(): string;
+  /** Returns the schema for `?format=serialized`. Only Protobuf has this form: a FileDescriptorProto in base64. */
+  serialized?(): string;
   /**
    * Returns why this schema cannot read all records of `writer`, which has the same type. The list may be shortened.
    * @throws {InvalidSchema} if the comparison needs too many steps.

@@ -1,0 +1,115 @@
+/** The syntax tree of a .proto file. Unlike a descriptor, it keeps type names and options as they were written. */
+
+/** The text of a literal, a list, or a message in braces. */
+export type Value = string | Value[] | { readonly entries: Option[] };
+
+export interface Option {
+  /** The parts of the name: `["(a.b)", "c"]` for `(a.b).c`. In braces, a name has one part. */
+  readonly path: readonly string[];
+  readonly value: Value;
+  /** The first part with the full name of its extension, after linking. */
+  resolved?: string;
+}
+
+export interface TypeName {
+  readonly written: string;
+  /** The full name with a leading dot, after linking. Scalar types have none. */
+  resolved?: string;
+}
+
+export interface Constant {
+  readonly name: string;
+  readonly number: number;
+  readonly options: Option[];
+}
+
+export interface Field extends Constant {
+  readonly label: string;
+  readonly type: TypeName;
+  readonly mapKey?: string | undefined;
+  readonly group?: Block | undefined;
+}
+
+export interface Method {
+  readonly name: string;
+  /** The request and the response. */
+  readonly sides: readonly { readonly stream: boolean; readonly type: TypeName }[];
+  readonly options: Option[];
+}
+
+/** Includes both ends. */
+export interface Range {
+  readonly start: number;
+  readonly end: number;
+}
+
+export interface Block {
+  readonly kind: "file" | "message" | "enum" | "oneof" | "extend" | "service" | "rpc";
+  readonly name: string;
+  /** The full name of the message that an `extend` block extends, after linking. */
+  extendee?: string;
+  readonly options: Option[];
+  /** One list for each statement. Names are in quotes. */
+  readonly reserved: (Range | string)[][];
+  readonly extensions: { readonly ranges: readonly Range[]; readonly options: Option[] }[];
+  readonly fields: Field[];
+  readonly constants: Constant[];
+  readonly methods: Method[];
+  readonly blocks: Block[];
+}
+
+export interface ProtoFile {
+  syntax: string;
+  package: string;
+  readonly imports: { readonly path: string; readonly modifier: string }[];
+  readonly body: Block;
+}
+
+export const FIELD_NUMBER_MAX = 2 ** 29 - 1;
+
+/** Returns the meaning of `max` in the ranges of a block. */
+export function numberMax(block: Block): number {
+  return block.kind === "enum" ? 2 ** 31 - 1 : FIELD_NUMBER_MAX;
+}
+
+export function newBlock(kind: Block["kind"], name: string, content?: Partial<Block>): Block {
+  return { kind, name, options: [], reserved: [], extensions: [], fields: [], constants: [], methods: [], blocks: [], ...content };
+}
+
+export function children(block: Block, kind: Block["kind"]): Block[] {
+  return block.blocks.filter((child) => child.kind === kind);
+}
+
+export function optionValue(owner: { readonly options: readonly Option[] }, name: string): Value | undefined {
+  return owner.options.find(({ path }) => path[0] === name)?.value;
+}
+
+/** Returns the name of the message that holds the entries of a map field. */
+export function entryName(fieldName: string): string {
+  return `_${fieldName}`.replace(/_+(.?)/g, (_, letter: string) => letter.toUpperCase()) + "Entry";
+}
+
+/** Returns the same options with names of one part: `a.b = 1, a.c = 2` becomes `a = { b: 1, c: 2 }`. */
+export function withoutPaths(options: readonly Option[]): Option[] {
+  const messages = new Map<string, Option[]>();
+  const result: Option[] = [];
+  for (const { path: [first, second, ...rest], value, resolved: name = first! } of options) {
+    const inner = second === undefined ? value : { entries: [{ path: [second, ...rest].map(inBrackets), value }] };
+    if (!isBraces(inner)) result.push({ path: [name], value });
+    else if (second !== undefined && messages.has(name)) messages.get(name)!.push(inner.entries[0]!);
+    else {
+      messages.set(name, [...inner.entries]);
+      result.push({ path: [name], value: { entries: messages.get(name)! } });
+    }
+  }
+  return result.map(({ path, value }) => ({ path, value: isBraces(value) ? { entries: withoutPaths(value.entries) } : value }));
+}
+
+export function isBraces(value: Value): value is { readonly entries: Option[] } {
+  return typeof value !== "string" && !Array.isArray(value);
+}
+
+/** Returns a part of an option's name as the text format writes it: `[a.b]` for `(a.b)`. */
+export function inBrackets(part: string): string {
+  return part.replace(/^\(\.?(.*)\)$/, "[$1]");
+}

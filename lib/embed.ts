@@ -1,7 +1,7 @@
 /** An embedded broker for tests and applications. It runs in the same process, on a free port, and uses the same code as the executable. */
 import { FaultSet } from "./broker/mod.ts";
 import { input } from "./client/mod.ts";
-import { loadSettings, NodeSettings } from "./config/mod.ts";
+import { adminProtocolOf, formatAddress, loadSettings, NodeSettings, usesTls } from "./config/mod.ts";
 import { BROKER_ADVICE, BROKER_FIELDS } from "./embed/arguments.ts";
 import { EmbeddedKafka } from "./embed/embedded_kafka.ts";
 import { Nodes } from "./embed/nodes.ts";
@@ -24,6 +24,8 @@ export interface BrokerOptions extends SecurityOptions {
   readonly settings?: Readonly<Record<string, string>>;
   /** `host:port` of the HTTP admin API. Default: no admin API. */
   readonly admin?: string;
+  /** Whether to serve a schema registry on a free port. */
+  readonly schemaRegistry?: boolean;
 }
 
 const WAIT_MS = 5_000;
@@ -69,7 +71,13 @@ export class Broker extends EmbeddedKafka implements AsyncDisposable {
       : typeof options.listen === "string"
       ? options.listen
       : options.listen.join(",");
-    const flags = new Map([["listeners", listen], ["admin.listener", options.admin ?? "none"], ...Object.entries(options.settings ?? {})]);
+    const flags = new Map([
+      ["listeners", listen],
+      ["admin.listener", options.admin ?? "none"],
+      ["schema.registry.enable", String(options.schemaRegistry ?? false)],
+      ["schema.registry.listener", "127.0.0.1:0"],
+      ...Object.entries(options.settings ?? {}),
+    ]);
     let running: RunningNode | null = null;
     let fatalCause: string | null = null;
     const onFatal = (_: number, why: string) => {
@@ -113,6 +121,11 @@ export class Broker extends EmbeddedKafka implements AsyncDisposable {
   /** Address of the web console and the HTTP admin API, or null if they are off. */
   get adminAddress(): Address | null {
     return this.#node.adminAddress;
+  }
+  /** Value for the `schema.registry.url` option of serializers, or null if the registry is off. */
+  get schemaRegistryUrl(): string | null {
+    const { registryAddress: address, services: { settings } } = this.#node;
+    return address && `${usesTls(adminProtocolOf(settings)) ? "https" : "http"}://${formatAddress(address.host, address.port)}`;
   }
 
   /** Completes requests in progress, syncs the data and closes the broker. Can be called more than once. */

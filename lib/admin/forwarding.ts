@@ -15,6 +15,9 @@ const PeerHttp = api(
   message({ ...HEAD, name: "PeerHttpResponse", fields: { status: int16, headers: array({ name: string, value: string }), body: bytes } }),
 );
 
+/** Start of the path of a forwarded request to the schema registry. */
+export const REGISTRY_PREFIX = "/registry";
+
 export interface App {
   fetch(request: Request, env: RequestEnv): Response | Promise<Response>;
 }
@@ -40,8 +43,8 @@ export async function forwardHttp(
   const { pathname, search } = new URL(url);
   const request = { method, pathAndQuery: encode(pathname + search), body: encode(body) };
   const response = await requests.send(node, PeerHttp, 0, request, call.deadline, call.caller);
-  // A route that exists responds with a problem.
-  if (response.status === 404 && !response.headers.some(({ value }) => value === "application/problem+json")) {
+  // A route that exists responds with JSON.
+  if (response.status === 404 && !response.headers.some(({ value }) => value.endsWith("+json"))) {
     return problem("not-found", `Node ${node} runs a version that does not support this request: upgrade it`);
   }
   return new Response(decode(response.body), {

@@ -2,7 +2,7 @@
  * The HTTP server of a node, and the entry point of the `admin` module. The server answers health checks during recovery, so that a
  * recovering node is not mistaken for a dead one. The other routes are loaded once the node is ready.
  */
-import { ANONYMOUS, type ListenerTls, NO_ADDRESS, PeerLog, unmappedSubject } from "../broker/mod.ts";
+import { ANONYMOUS, type ListenerTls, NO_ADDRESS, PeerLog, type Services, unmappedSubject } from "../broker/mod.ts";
 import type { Address, Deadline, Io, TlsServer } from "../io/mod.ts";
 import { type ProcessMeter, processMeter } from "../io/real/process.ts";
 import type { AdminDependencies } from "./context.ts";
@@ -12,6 +12,7 @@ import { History } from "./history/history.ts";
 import { DiskSpace } from "./metrics/disk_space.ts";
 import { LeadershipChanges } from "./metrics/leadership_changes.ts";
 import { problem } from "./problem.ts";
+import { errorResponse } from "./registry/response.ts";
 import { type RequestEnv, RequestsInProgress } from "./requests_in_progress.ts";
 
 export { FactCollector } from "./diagnosis/fact_collector.ts";
@@ -60,9 +61,10 @@ export async function openAdmin(
   facts: FactCollector,
   address: Address,
   deadline: Deadline,
-  { tls, isRestricted, origins = [] }: AdminSecurity,
+  security: AdminSecurity,
   meter: ProcessMeter = processMeter(),
 ): Promise<AdminNode> {
+  const { isRestricted, origins = [] } = security;
   const site = { boundTo: address.host, origins };
   let app: Promise<App> | null = null;
   let startApp: Promise<App> | null = null;
@@ -74,24 +76,10 @@ export async function openAdmin(
     startApp ??= import("./app.ts").then((loaded) => loaded.startApp(facts, site, isRestricted));
     return await (await startApp).fetch(request, env);
   };
-  const requests = new RequestsInProgress(io);
   try {
-    const listener = await io.net.listenHttp(
-      address,
-      (request, remote, session) => {
-        const principal = tls === undefined ? ANONYMOUS : tls.principalOf(session!);
-        if (principal === null) return new Response(`Cannot identify the client: ${unmappedSubject(session!)}\n`, { status: 403 });
-        return requests.run((isLate) =>
-          answer(request, { isLate, stopping: requests.stopping, caller: { principal, remote: remote ?? NO_ADDRESS } })
-        );
-      },
-      deadline,
-      tls && loggingFailures(tls.server, new PeerLog(io.clock)),
-      // On an open node, a stranger can do more harm anyway.
-      isRestricted || tls !== undefined ? connectionsMax(io) : Infinity,
-    );
+    const listener = await listen(io, address, deadline, security, answer);
     return {
-      address: listener.address,
+      ...listener,
       serve(needs) {
         const { nodeId, controller, storage } = needs.services;
         const leadershipChanges = new LeadershipChanges(nodeId, controller);
@@ -99,8 +87,6 @@ export async function openAdmin(
           adminApp({ ...needs, site, facts, meter, disk: new DiskSpace(storage, io.deadlines), leadershipChanges })
         );
       },
-      drain: (deadline) => requests.drain(deadline),
-      whenQuiet: (deadline) => requests.whenQuiet(deadline),
       close() {
         listener.close();
         meter.close();
@@ -110,6 +96,49 @@ export async function openAdmin(
     meter.close();
     throw error;
   }
+}
+
+/** Starts the HTTP server of the schema registry. @throws {IoFailed} if the address cannot be used. */
+export async function openRegistry(io: Io, address: Address, deadline: Deadline, security: AdminSecurity): Promise<AdminNode> {
+  const site = { boundTo: address.host, origins: security.origins ?? [] };
+  let services: Services | null = null;
+  let app: Promise<App> | null = null;
+  const listener = await listen(io, address, deadline, security, async (request, env) => {
+    if (services === null) return errorResponse(503, "The node is starting: retry in a moment");
+    app ??= import("./registry/app.ts").then(({ registryApp }) => registryApp(services!, site));
+    return await (await app).fetch(request, env);
+  });
+  return { ...listener, serve: (needs) => void (services = needs.services) };
+}
+
+async function listen(
+  io: Io,
+  address: Address,
+  deadline: Deadline,
+  { tls, isRestricted }: AdminSecurity,
+  answer: (request: Request, env: RequestEnv) => Promise<Response>,
+): Promise<Omit<AdminNode, "serve">> {
+  const requests = new RequestsInProgress(io);
+  const listener = await io.net.listenHttp(
+    address,
+    (request, remote, session) => {
+      const principal = tls === undefined ? ANONYMOUS : tls.principalOf(session!);
+      if (principal === null) return new Response(`Cannot identify the client: ${unmappedSubject(session!)}\n`, { status: 403 });
+      return requests.run((isLate) =>
+        answer(request, { isLate, stopping: requests.stopping, caller: { principal, remote: remote ?? NO_ADDRESS } })
+      );
+    },
+    deadline,
+    tls && loggingFailures(tls.server, new PeerLog(io.clock)),
+    // On an open node, a stranger can do more harm anyway.
+    isRestricted || tls !== undefined ? connectionsMax(io) : Infinity,
+  );
+  return {
+    address: listener.address,
+    drain: (deadline) => requests.drain(deadline),
+    whenQuiet: (deadline) => requests.whenQuiet(deadline),
+    close: () => listener.close(),
+  };
 }
 
 /**

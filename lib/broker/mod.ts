@@ -46,4 +46,8 @@ export { TransactionPartitions } from "./produce/transaction_partitions.ts";
 export { type ListenerTls, unmappedSubject } from "./connections/listener_tls.ts";
 export { Quotas } from "./quotas/quotas.ts";
 export { topicChanges } from "./quotas/topic_changes.ts";
+export { SchemaLog } from "./schemas/schema_log.ts";
+export { SchemaParser, sourceIn } from "./schemas/schema_parser.ts";
+export { schemaTopic, schemaWriter } from "./schemas/schema_topic.ts";
+export { SubjectAccess, topicOfSubject } from "./schemas/subject_access.ts";
 export { Traffic } from "./traffic.ts";

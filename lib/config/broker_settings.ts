@@ -191,6 +191,12 @@ const identity = [
     flag: "faults",
   }),
   flag("admin.read.only", false, "Whether the HTTP API and the console refuse all changes. Kafka clients are not affected", own),
+  flag("schema.registry.enable", false, "Whether this node serves the schema registry", { ...own, flag: "schema-registry" }),
+  text("schema.registry.listener", "127.0.0.1:8081", "Address of the schema registry. It has the TLS and logins of the HTTP admin API", {
+    ...own,
+    flag: "schema-registry-listen",
+    form: { accepted: "host:port, with IPv6 in brackets" },
+  }),
   durationMs(
     "shutdown.delay.ms",
     0,

@@ -122,6 +122,16 @@ export const listenerProtocolOf = (name: string, settings: Pick<ListenerSettings
 /** Name of the HTTP listener in "listener.security.protocol.map" and "listener.name.*". */
 export const ADMIN_LISTENER = "ADMIN";
 
+/** Returns the addresses of the HTTP listeners that are on, by the name of their setting. All have the security of `ADMIN_LISTENER`. */
+export function httpListenersOf(
+  settings: { readonly adminListener: string; readonly schemaRegistryEnable: boolean; readonly schemaRegistryListener: string },
+): ReadonlyMap<"admin.listener" | "schema.registry.listener", string> {
+  return new Map([
+    ...settings.adminListener === "none" ? [] : [["admin.listener", settings.adminListener] as const],
+    ...settings.schemaRegistryEnable ? [["schema.registry.listener", settings.schemaRegistryListener] as const] : [],
+  ]);
+}
+
 /** Returns the protocol of the HTTP listener: SSL means HTTPS, and SASL means logins. */
 export const adminProtocolOf = (settings: Pick<ListenerSettings, "listenerSecurityProtocolMap">): SecurityProtocol =>
   listenerProtocolOf(ADMIN_LISTENER, settings);

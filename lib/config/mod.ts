@@ -11,6 +11,7 @@ export {
   ADMIN_LISTENER,
   adminProtocolOf,
   formatAddress,
+  httpListenersOf,
   isLoopback,
   isWildcard,
   type Listener,

@@ -1,7 +1,7 @@
 /** Checks combinations of settings. Each value is already valid by itself. */
 import type { Int64 } from "../protocol/mod.ts";
 import { groupDefaultProblems } from "./group_limits.ts";
-import { adminProtocolOf, formatAddress, isWildcard, parseAddress, parseListeners } from "./listeners.ts";
+import { adminProtocolOf, formatAddress, httpListenersOf, isWildcard, parseAddress, parseListeners } from "./listeners.ts";
 import { type ClusterAddresses, parseCluster } from "./voters.ts";
 import type { BrokerSettings } from "./node_settings.ts";
 
@@ -10,7 +10,7 @@ export function settingProblems(settings: BrokerSettings): readonly string[] {
   const problems: string[] = [];
   const planned = parseListeners(settings);
   if (!planned.ok) problems.push(...planned.problems);
-  problems.push(...adminProblems(settings), ...originProblems(settings), ...faultProblems(settings));
+  problems.push(...httpProblems(settings), ...originProblems(settings), ...faultProblems(settings));
   const cluster = parseCluster(settings);
   if (!cluster.ok && !problems.includes(cluster.message)) problems.push(cluster.message);
   if (cluster.ok && cluster.value !== null) problems.push(...peerProblems(settings, cluster.value));
@@ -39,10 +39,10 @@ const covers = (host: string, other: string): boolean => isWildcard(host) && (ho
 
 /** Returns an error for each client or admin listener that uses the port reserved for traffic between nodes. */
 function peerProblems(
-  { listeners, adminListener }: BrokerSettings,
+  settings: BrokerSettings,
   { listen: { host, port }, isBroker }: ClusterAddresses,
 ): readonly string[] {
-  return [...isBroker ? listeners : [], adminListener].flatMap((text) => {
+  return [...isBroker ? settings.listeners : [], ...httpListenersOf(settings).values()].flatMap((text) => {
     const parsed = parseAddress(text);
     if (!parsed.ok || parsed.value.port !== port || !hostsOverlap(parsed.value.host, host)) return [];
     return [
@@ -80,18 +80,21 @@ function originProblems({ adminOrigins }: BrokerSettings): readonly string[] {
     );
 }
 
-function adminProblems({ adminListener, listeners }: BrokerSettings): readonly string[] {
-  if (adminListener === "none") return [];
-  const parsed = parseAddress(adminListener);
-  if (!parsed.ok || adminListener.includes("://")) {
-    return [`Invalid value "${adminListener}" for "admin.listener": accepted is host:port, with IPv6 in brackets, or none`];
-  }
-  const { host, port } = parsed.value;
-  const taken = listeners.some((text) => {
-    const other = parseAddress(text);
-    return other.ok && port !== 0 && other.value.port === port && hostsOverlap(other.value.host, host);
+function httpProblems(settings: BrokerSettings): readonly string[] {
+  return [...httpListenersOf(settings)].flatMap(([name, text]) => {
+    const isAdmin = name === "admin.listener";
+    const parsed = parseAddress(text);
+    if (!parsed.ok || text.includes("://")) {
+      return [`Invalid value "${text}" for "${name}": accepted is host:port, with IPv6 in brackets${isAdmin ? ", or none" : ""}`];
+    }
+    const { host, port } = parsed.value;
+    const isSame = (text: string) => {
+      const other = parseAddress(text);
+      return other.ok && port !== 0 && other.value.port === port && hostsOverlap(other.value.host, host);
+    };
+    const user = settings.listeners.some(isSame) ? "a Kafka listener" : !isAdmin && isSame(settings.adminListener) ? "the admin API" : null;
+    return user === null ? [] : [`Cannot use "${name}=${formatAddress(host, port)}": ${user} has this address`];
   });
-  return taken ? [`Cannot use "admin.listener=${formatAddress(host, port)}": a Kafka listener has this address`] : [];
 }
 
 /** Returns warnings about an even number of nodes, and about replication settings that a single broker cannot satisfy. */

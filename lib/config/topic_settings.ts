@@ -24,6 +24,9 @@ const THROTTLED = {
   kafka: "throttles a move only if it is listed",
 };
 
+/** Hidden unless set, so that tools can copy all listed settings of a topic to Apache Kafka. */
+const SCHEMA_CHECK = { own: true, hidden: true } as const;
+
 export const topicSettings = [
   list(
     "cleanup.policy",
@@ -55,6 +58,8 @@ export const topicSettings = [
     ...ZSTD_LEVEL,
     synonyms: broker("compression.zstd.level"),
   }),
+  flag("confluent.key.schema.validation", false, "Whether each key needs the id of a schema in the subject TOPIC-key", SCHEMA_CHECK),
+  flag("confluent.value.schema.validation", false, "Whether each value needs the id of a schema in the subject TOPIC-value", SCHEMA_CHECK),
   durationMs("delete.retention.ms", 86_400_000, "Minimum time for which a tombstone stays readable after the first compaction", {
     synonyms: broker("log.cleaner.delete.retention.ms"),
   }),

@@ -27,6 +27,7 @@ export const BROKER_FIELDS = {
   },
   listen: optional((value, name) => input.isList(value) ? list(address)(value, name) : address(value, name)),
   admin: optional(address),
+  schemaRegistry: optional(input.boolean),
   topics: optional(list((value, name) => typeof value === "string" ? value : NAMED_TOPIC(value, name))),
   settings: SETTINGS,
   tls: optional((value, name) =>

@@ -2,7 +2,7 @@
  * The composition root. Builds the modules from settings and an `Io`, starts them in order and stops them in reverse order. All other logic
  * belongs in the modules.
  */
-import { type AdminNode, FactCollector, forwardedHttpHandler, History, openAdmin, type ProcessMeter } from "../admin/mod.ts";
+import { type AdminNode, FactCollector, forwardedHttpHandler, History, openAdmin, openRegistry, type ProcessMeter } from "../admin/mod.ts";
 import {
   AdvertisedCheck,
   Authorizer,
@@ -27,6 +27,9 @@ import {
   Quotas,
   Readiness,
   remoteMarkers,
+  SchemaLog,
+  SchemaParser,
+  schemaTopic,
   type Services,
   StoppedBrokers,
   Traffic,
@@ -39,6 +42,7 @@ import {
   checkConfigs,
   type ClusterAddresses,
   clusterIdOf,
+  httpListenersOf,
   isHttpRestricted,
   isWildcard,
   type Listener,
@@ -138,6 +142,8 @@ export class RunningNode {
   readonly listeners: readonly BoundListener[];
   /** Address of the HTTP admin API. Null if `admin.listener` is "none". */
   readonly adminAddress: Address | null;
+  /** Null if the schema registry is off. */
+  readonly registryAddress: Address | null;
   readonly #parts: NodeParts;
   #stopping: Promise<void> | null = null;
 
@@ -146,6 +152,7 @@ export class RunningNode {
     this.services = parts.services;
     this.listeners = parts.listeners;
     this.adminAddress = parts.admin?.address ?? null;
+    this.registryAddress = parts.registry?.address ?? null;
   }
 
   get controller(): NodeController {
@@ -198,7 +205,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     const early: EarlyContext = { ...options, ...plan, attempt, tls: new NodeTls(options.io, options.config) };
     await loadCertificates(early);
     const facts = new FactCollector(early.io, early.settings);
-    const admin = await openAdminListener(early, facts);
+    const http = await openHttpListeners(early, facts);
     const context = await takeSeat(early, facts);
     const { storage, topicNames } = await openDataDirectory(context, repair);
     const links = await connectToCluster(context, storage, facts);
@@ -224,7 +231,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
       membership,
       server,
       listeners,
-      admin,
+      ...http,
       history,
       balancer: startBalancer(services),
       readiness,
@@ -299,18 +306,21 @@ async function takeSeat(context: EarlyContext, facts: FactCollector): Promise<St
   return { ...context, nodeId, seat: { nodeId, cluster, founders: place.founders ?? [nodeId], list: place.list } };
 }
 
-async function openAdminListener(
-  { io, config, settings, meter, attempt, tls }: EarlyContext,
-  facts: FactCollector,
-): Promise<AdminNode | null> {
-  if (settings.adminListener === "none") return null;
-  const parsed = parseAddress(settings.adminListener);
-  if (!parsed.ok) throw new SettingsRefused(`Invalid "admin.listener": ${parsed.message}`);
-  const address = { host: parsed.value.host || "0.0.0.0", port: parsed.value.port };
-  const security = { tls: tls.of(ADMIN_LISTENER), isRestricted: isHttpRestricted(config), origins: settings.adminOrigins };
-  const admin = await openAdmin(io, facts, address, attempt.deadline, security, meter);
-  attempt.onFailure(() => admin.close());
-  return admin;
+async function openHttpListeners({ io, config, settings, meter, attempt, tls }: EarlyContext, facts: FactCollector) {
+  const open = async (name: "admin.listener" | "schema.registry.listener", listen: typeof openRegistry): Promise<AdminNode | null> => {
+    const text = httpListenersOf(settings).get(name);
+    if (text === undefined) return null;
+    const parsed = parseAddress(text);
+    if (!parsed.ok) throw new SettingsRefused(`Invalid "${name}": ${parsed.message}`);
+    const security = { tls: tls.of(ADMIN_LISTENER), isRestricted: isHttpRestricted(config), origins: settings.adminOrigins };
+    const server = await listen(io, { host: parsed.value.host || "0.0.0.0", port: parsed.value.port }, attempt.deadline, security);
+    attempt.onFailure(() => server.close());
+    return server;
+  };
+  return {
+    admin: await open("admin.listener", (io, ...rest) => openAdmin(io, facts, ...rest, meter)),
+    registry: await open("schema.registry.listener", openRegistry),
+  };
 }
 
 /** Recovers the data. A node of a cluster sets damaged files aside if the other nodes have copies. */
@@ -463,6 +473,8 @@ function createBroker(context: StartContext, { storage, links, controller, repli
     stoppedBrokers: new StoppedBrokers(io.clock, controller),
     pendingFailovers: links === null ? null : new PendingFailovers(io, controller, links.raft),
     faults: context.faults ?? (settings.adminFaultsEnable ? new FaultSet() : undefined),
+    schemas: new SchemaLog(io, schemaTopic(() => services)),
+    schemaParser: new SchemaParser(io),
     execute: (...request) => execute(...request),
   };
   const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
@@ -546,7 +558,7 @@ function beginServing({ nodeId, logs = null, keepsHistory = true }: StartContext
   facts.started({ services, server, readiness, listeners, certificates });
   // In a cluster, the HTTP API of another node may ask for the history.
   if (keepsHistory && (admin !== null || links !== null)) history.start(server);
-  admin?.serve({
+  const needs: Parameters<AdminNode["serve"]>[0] = {
     services,
     history,
     balancer: parts.balancer,
@@ -558,7 +570,9 @@ function beginServing({ nodeId, logs = null, keepsHistory = true }: StartContext
     peerConnectionsCreated: () => links?.network.connectionsCreated ?? 0,
     followerLags: () => links?.replicator.lags() ?? [],
     verifyPart: (...part) => verifyPart(nodeId, storage, links?.replicator.remote ?? null, ...part),
-  });
+  };
+  admin?.serve(needs);
+  parts.registry?.serve(needs);
   readiness.phase = "serving";
   links?.disk.started();
   links?.roster.started();

@@ -32,6 +32,7 @@ export interface NodeParts {
   readonly server: KafkaServer;
   readonly listeners: readonly BoundListener[];
   readonly admin: AdminNode | null;
+  readonly registry: AdminNode | null;
   readonly history: History;
   readonly balancer: Balancer;
   readonly readiness: Readiness;
@@ -73,6 +74,7 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
   const steps = [
     () => drain(parts, deadline),
     () => admin?.close(),
+    () => parts.registry?.close(),
     () => parts.tls.close(),
     () => replicas.close(),
     () => membership.close(),
@@ -95,11 +97,12 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
 
 /** Hands over leadership and completes the requests in progress. */
 async function drain(parts: NodeParts, deadline: Deadline): Promise<void> {
-  const { services, links, groups, transactions, server, admin } = parts;
+  const { services, links, groups, transactions, server, admin, registry } = parts;
   const { clock } = services.io;
   // HTTP requests come first, because they need this node's partitions and coordinators. If the leader changed during an HTTP produce
   // request, its outcome would be unknown.
-  await admin?.drain(narrow(deadline, "stop.http", clock.mono(), (deadline.at - clock.mono()) * HTTP_SHARE));
+  const drainHttp = (until: Deadline) => Promise.all([admin?.drain(until), registry?.drain(until)]);
+  await drainHttp(narrow(deadline, "stop.http", clock.mono(), (deadline.at - clock.mono()) * HTTP_SHARE));
   links?.raft.reportProgress();
   // Without a majority, no other node can take over.
   if (links?.raft.hasMajority() === true) await handOver(parts, deadline);
@@ -108,7 +111,7 @@ async function drain(parts: NodeParts, deadline: Deadline): Promise<void> {
   // Answers fetches that wait for new records, and group members that wait for a rebalance. All other requests complete on their own.
   services.delayedFetches.release();
   links?.outgoing.release();
-  await Promise.all([groups.stop(draining), transactions.stop(draining), admin?.drain(draining)]);
+  await Promise.all([groups.stop(draining), transactions.stop(draining), drainHttp(draining)]);
   await drained;
   await admin?.whenQuiet(narrow(draining, "stop.linger", clock.mono(), HTTP_LINGER_MS));
 }

@@ -4,6 +4,7 @@ import { ANONYMOUS, type ListenerTls } from "../broker/mod.ts";
 import {
   ADMIN_LISTENER,
   adminProtocolOf,
+  httpListenersOf,
   type Listener,
   nameMappingOf,
   type NodeSettings,
@@ -43,7 +44,7 @@ export class NodeTls {
   /** Loads the stores of all listeners that use TLS: for Kafka clients, HTTP and other nodes. @throws {InvalidCredentials} */
   async load(listeners: readonly Listener[], deadline: Deadline): Promise<void> {
     const { values } = this.#config;
-    const admin = values.adminListener === "none" ? [] : [{ name: ADMIN_LISTENER, securityProtocol: adminProtocolOf(values) }];
+    const admin = httpListenersOf(values).size === 0 ? [] : [{ name: ADMIN_LISTENER, securityProtocol: adminProtocolOf(values) }];
     const cluster = parseCluster(values);
     const peers = cluster.ok && cluster.value !== null ? peerSecurityOf(this.#config).tls : null;
     for (const { name, securityProtocol } of [...listeners, ...admin, ...peers === null ? [] : [peers]]) {

@@ -7,6 +7,8 @@ export const TOPIC_NAME_LENGTH_MAX = 249;
 export const OFFSETS_TOPIC = "__consumer_offsets";
 /** Internal topic in which transaction coordinators store the states of transactions. */
 export const TRANSACTIONS_TOPIC = "__transaction_state";
+/** Topic of the schema registry. It is not internal, so that backups and mirrors copy it. */
+export const SCHEMAS_TOPIC = "_schemas";
 
 /** Name of the topic and broker setting for the number of in-sync replicas that a write with acks=all needs. */
 export const MIN_IN_SYNC_CONFIG = "min.insync.replicas";

@@ -6,9 +6,11 @@ import { logOf } from "../../telemetry/mod.ts";
 import { VERSION } from "../../version.ts";
 import type { AdminContext } from "../context.ts";
 import { Denied } from "../denial.ts";
-import type { App } from "../forwarding.ts";
+import { type App, REGISTRY_PREFIX } from "../forwarding.ts";
 import type { History } from "../history/history.ts";
 import { problem } from "../problem.ts";
+import { forwardedRegistryApp } from "../registry/app.ts";
+import type { RequestEnv } from "../requests_in_progress.ts";
 import { docsPage } from "./docs_page.ts";
 import { EventStreams } from "./event_streams.ts";
 import { IdempotencyKeys } from "./idempotency.ts";
@@ -137,6 +139,8 @@ export function forwardedApp(history: History, logs: AdminContext["logs"]): App 
   logRoutes(api, { services, logs });
   faultParts(api, history);
   peerSessionRoutes(api.app, services);
+  const registry = forwardedRegistryApp(services);
+  api.app.all(`${REGISTRY_PREFIX}/*`, ({ req, env }) => registry.fetch(req.raw, env as RequestEnv));
   return api.app;
 }
 

@@ -50,7 +50,7 @@ export const jsonBody = (isSecret: boolean): MiddlewareHandler => async ({ req }
  * of `@hono/node-server` are not native ones. That call needs the adapter to replace the global `Request`, which would also affect an
  * application that embeds the broker.
  */
-async function readWithinLimit({ body }: Request): Promise<Uint8Array | null> {
+export async function readWithinLimit({ body }: Request): Promise<Uint8Array | null> {
   if (body === null) return new Uint8Array();
   const reader = body.getReader();
   let bytes = new Uint8Array();

@@ -7,6 +7,7 @@
  * - Errors include the invalid records (KIP-467) and the current leader (KIP-951).
  * - Batches beyond the `ValidationBudget` of a request get NOT_ENOUGH_REPLICAS, which producers retry.
  * - The first batch of a transaction in a partition waits until the partition has been added to the transaction (KIP-890).
+ * - If a topic requires schema ids, a request with an unknown one waits until this node has read the new schemas.
  */
 import { type Deadline, narrow } from "../../io/mod.ts";
 import {
@@ -26,11 +27,13 @@ import type { AcknowledgementWaiter, AppendOptions, AppendResult, Partition, Rec
 import { both, denial, perItem, topicDenial, whole } from "../access/rules.ts";
 import { handler, NO_REPLY, type RequestContext } from "../handler.ts";
 import { currentLeader, leaderEndpoints, type LeaderHint, NO_LEADER } from "../metadata/leader_hints.ts";
+import { type SchemaRefusals, withSchemaCheck } from "../produce/schema_check.ts";
 import { appendInTransaction, hasTransaction, type Joins, NEW_EPOCHS_SINCE } from "../produce/transactional_produce.ts";
 
 type Topic = ProduceRequest["topicData"][number];
 type TopicResponse = ProduceResponse["responses"][number];
 type PartitionResponse = TopicResponse["partitionResponses"][number];
+type Options = AppendOptions & { readonly acks: -1 | 0 | 1; readonly refusals: SchemaRefusals };
 
 /** The response for one partition. The error fields are mutable, because the write can still fail after this object is created. */
 interface Row extends PartitionResponse {
@@ -66,11 +69,15 @@ export const produce = handler<ProduceRequest, ProduceResponse>({
     if (acks !== -1 && acks !== 0 && acks !== 1) {
       return refuseAll(request, "INVALID_REQUIRED_ACKS", `acks is ${acks}, it must be -1, 0 or 1`);
     }
-    if (!hasTransaction(request)) return append(request, acks, context, null);
+    if (!hasTransaction(request)) return withSchemaCheck(request, context, (refusals) => append(request, acks, context, refusals, null));
     if (request.transactionalId === null) {
       return refuseAll(request, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", "The request has transactional records, but no transactional id");
     }
-    return appendInTransaction(request, context, (joins) => append(request, acks, context, joins));
+    return withSchemaCheck(
+      request,
+      context,
+      (refusals) => appendInTransaction(request, context, (joins) => append(request, acks, context, refusals, joins)),
+    );
   },
 
   refuse: (request, error, message) => refuseAll(request, error, message),
@@ -84,12 +91,13 @@ function append(
   request: ProduceRequest,
   acks: -1 | 0 | 1,
   context: RequestContext,
+  refusals: SchemaRefusals,
   joins: Joins | null,
 ): ProduceResponse | typeof NO_REPLY | Promise<ProduceResponse> {
   const pending = new PendingRows();
   const leaders = new Set<number>();
   const until = narrow(context.deadline, "produce.acknowledge", context.services.io.clock.mono(), Math.max(0, request.timeoutMs));
-  const options = { internal: false, acks, produceVersion: context.apiVersion, budget: new ValidationBudget() };
+  const options = { internal: false, acks, produceVersion: context.apiVersion, budget: new ValidationBudget(), refusals };
   const responses = request.topicData.map((topic) => appendTopic(topic, options, until, context, pending, leaders, joins));
   if (acks === 0) {
     // Requests with acks=0 have no response, so an error can only be reported by closing the connection, as in Kafka. The client then
@@ -105,7 +113,7 @@ function append(
 
 function appendTopic(
   topic: Topic,
-  options: AppendOptions & { readonly acks: -1 | 0 | 1 },
+  options: Options,
   until: Deadline,
   context: RequestContext,
   pending: PendingRows,
@@ -172,13 +180,13 @@ function appendRecords(
   partition: Partition | null,
   records: Uint8Array | null,
   bufferRef: RequestContext["bufferRef"],
-  options: AppendOptions,
+  options: Options,
 ): AppendResult {
   if (partition === null) return refused("NOT_LEADER_OR_FOLLOWER", "Cannot append: this node has no replica of the partition");
   if (records === null || records.byteLength === 0) {
     return refused("INVALID_RECORD", "Cannot append: the request has no record batch for the partition");
   }
-  const result = partition.append(records, bufferRef, options);
+  const result = options.refusals.get(records) ?? partition.append(records, bufferRef, options);
   if (!result.ok && kafkaError(result.error).retriable && isOneBatch(records)) {
     // The log accepts any sequence from an unknown producer, so its second batch could overtake the refused first one.
     const header = readBatchHeader(records);
@@ -191,7 +199,7 @@ function appendJoined(
   partition: Partition,
   records: Uint8Array | null,
   bufferRef: RequestContext["bufferRef"],
-  options: AppendOptions,
+  options: Options,
   { joined, refused: errors }: Joins,
 ): AppendResult {
   const error = errors.get(partition);

@@ -6,7 +6,8 @@ import type { KafkaErrorName, ProduceRequest, ProduceResponse } from "../../prot
 import { isTransactional, readBatchHeader, wholeBatchAt, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import type { TransactionJoin } from "../../replication/types.ts";
-import type { ConnectionInfo, NO_REPLY, RequestContext } from "../handler.ts";
+import type { NO_REPLY, RequestContext } from "../handler.ts";
+import { AppendOrder } from "./append_order.ts";
 
 /** First Produce version in which the producer epoch is bumped for every transaction (KIP-890). */
 export const NEW_EPOCHS_SINCE = 12;
@@ -22,11 +23,7 @@ export interface Joins {
 type Response = ProduceResponse | typeof NO_REPLY;
 
 const NO_JOINS: Joins = { joined: new Map(), refused: new Map() };
-/**
- * For each connection, a promise that resolves once its latest transactional Produce request has been appended. The next transactional
- * request waits for this promise, which keeps the records in order.
- */
-const appending = new WeakMap<ConnectionInfo, Promise<void>>();
+const order = new AppendOrder();
 
 export const hasTransaction = (request: ProduceRequest): boolean =>
   request.topicData.some(({ partitionData }) => partitionData.some(({ records }) => isInTransaction(records)));
@@ -40,32 +37,11 @@ export function appendInTransaction(
   context: RequestContext,
   append: (joins: Joins) => Response | Promise<Response>,
 ): Response | Promise<Response> {
-  const earlier = appending.get(context.connection);
-  if (earlier === undefined && producersToJoin(request, context).size === 0) return append(NO_JOINS);
-  return appendLater(request, context, earlier, append);
-}
-
-async function appendLater(
-  request: ProduceRequest,
-  context: RequestContext,
-  earlier: Promise<void> | undefined,
-  append: (joins: Joins) => Response | Promise<Response>,
-): Promise<Response> {
-  const { connection, bufferRef } = context;
-  const { promise: appended, resolve } = Promise.withResolvers<void>();
-  appending.set(connection, appended);
-  bufferRef.retain();
+  if (order.isIdle(context) && producersToJoin(request, context).size === 0) return append(NO_JOINS);
   const joined = new Map<Partition, TransactionJoin>();
-  try {
-    await earlier;
-    const refused = await join(request, context, joined);
-    return append({ joined, refused });
-  } finally {
+  return order.later(context, () => join(request, context, joined), (refused) => append({ joined, refused }), () => {
     for (const [partition, join] of joined) partition.joins.end(join);
-    if (appending.get(connection) === appended) appending.delete(connection);
-    resolve();
-    bufferRef.release();
-  }
+  });
 }
 
 /** Asks the transaction coordinator to add the partitions to the transaction. Returns the partitions that failed, with their errors. */

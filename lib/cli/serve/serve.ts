@@ -212,8 +212,11 @@ function adviceFor({ op, code, target }: IoFailed, { values }: NodeSettings): st
   const isForPeers = listen !== null && target === formatAddress(listen.host, listen.port);
   const admin = parseAddress(values.adminListener);
   const isForAdmin = admin.ok && target.endsWith(`:${admin.value.port}`);
+  const registry = parseAddress(values.schemaRegistryListener);
+  const isForRegistry = values.schemaRegistryEnable && registry.ok && target.endsWith(`:${registry.value.port}`);
   switch (code) {
     case "EADDRINUSE":
+      if (isForRegistry) return ": another program listens there, choose another address with --schema-registry-listen";
       if (isForPeers && !isVoter) return ": another program listens there, choose another address for other nodes with --peer-listen";
       return isForPeers
         ? `: another program listens there. Check whether node ${values.nodeId} is already running. Otherwise choose another port in the list of voters of all nodes`
@@ -256,7 +259,7 @@ const wantsKafkaLines = ({ loaded }: ServeSettings): boolean =>
  */
 function announce(
   host: HostProcess,
-  { services: { nodeId, settings }, listeners, adminAddress }: RunningNode,
+  { services: { nodeId, settings }, listeners, adminAddress, registryAddress }: RunningNode,
   withKafkaLines: boolean,
   instructions: string,
 ): void {
@@ -275,6 +278,9 @@ function announce(
   }
   if (adminAddress) {
     lines.push(`Console and HTTP admin on ${adminScheme(settings)}://${formatAddress(adminAddress.host, adminAddress.port)}`);
+  }
+  if (registryAddress) {
+    lines.push(`Schema registry on ${adminScheme(settings)}://${formatAddress(registryAddress.host, registryAddress.port)}`);
   }
   if (settings.adminFaultsEnable) lines.push(FAULTS_NOTICE);
   if (instructions !== "") lines.push(instructions.slice(0, -1));

@@ -17,6 +17,8 @@ export const SERVE_FLAGS = {
   "advertise-host": { type: "string", value: "HOST", help: "host name that clients connect to, for all wildcard listeners" },
   "data": { type: "string", value: "DIRECTORY", help: "data directory; default ./data", completes: "directory" },
   "admin": { type: "string", value: "ADDRESS", help: 'address of the HTTP admin API, or "none"; default 127.0.0.1:9644' },
+  "schema-registry": { type: "boolean", help: "serve a schema registry with Confluent's REST API" },
+  "schema-registry-listen": { type: "string", value: "ADDRESS", help: "like --schema-registry, at this address; default 127.0.0.1:8081" },
   "node-id": { type: "string", value: "N", help: "id of this node; default 1, or the next free id with --join" },
   "voters": {
     type: "list",
@@ -112,6 +114,7 @@ export function settingFlags(given: FlagValues<typeof SETTING_FLAGS>): SettingFl
     const text = typeof value === "object" ? value?.join(",") || null : value;
     if (text !== null && text !== undefined && text !== false) settings.set(name, String(text));
   }
+  if (given["schema-registry-listen"] !== null) settings.set("schema.registry.enable", "true");
   return { configFile: given.config, settings, installation: assignments("default", given.default, problems), problems };
 }
 

@@ -1,5 +1,5 @@
 /** Finds the listeners that other machines can use without authentication (decision 8). */
-import { ADMIN_LISTENER, formatAddress, isLoopback, listenerProtocolOf, parseAddress, usesSasl } from "../listeners.ts";
+import { ADMIN_LISTENER, formatAddress, httpListenersOf, isLoopback, listenerProtocolOf, parseAddress, usesSasl } from "../listeners.ts";
 import type { NodeSettings } from "../node_settings.ts";
 import { parseCluster } from "../voters.ts";
 import { httpNeedsLogin } from "./http.ts";
@@ -16,7 +16,7 @@ export function openAddresses(config: NodeSettings): readonly string[] {
     const parsed = parseAddress(text);
     return parsed.ok && !authenticates(parsed.value.name);
   });
-  const admin = authenticates(ADMIN_LISTENER) || httpNeedsLogin(config) ? [] : [values.adminListener];
+  const admin = authenticates(ADMIN_LISTENER) || httpNeedsLogin(config) ? [] : httpListenersOf(values).values();
   const cluster = parseCluster(values);
   const listen = cluster.ok && !arePeersAuthenticated(config) ? cluster.value?.listen : undefined;
   return [...kafka, ...admin, ...listen === undefined ? [] : [formatAddress(listen.host, listen.port)]].filter((text) => {

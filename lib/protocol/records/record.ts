@@ -76,7 +76,7 @@ function readBytes(cursor: Cursor, limit: number, record: number): Uint8Array | 
 }
 
 /** Decodes the headers of a record. @throws {CorruptRecords} */
-export function readHeaders(bytes: Uint8Array, record: RecordView): RecordHeader[] {
+export function readHeaders(bytes: Uint8Array, record: Pick<RecordView, "headersAt" | "end">): RecordHeader[] {
   const cursor: Cursor = { bytes, at: record.headersAt, end: record.end };
   const count = readVarint(cursor);
   if (count < 0 || count > (record.end - cursor.at) / 2) throw new CorruptRecords(`Cannot read headers: ${count} do not fit`);

@@ -73,7 +73,14 @@ export type BatchCheck =
     /** Time that the broker set as the timestamp of all records. -1 if the records keep their own timestamps. */
     readonly logAppendTimeMs: number;
   }
-  | { readonly ok: false; readonly error: KafkaErrorName; readonly message: string; readonly recordErrors: readonly BadRecord[] };
+  | BatchRefusal;
+
+export interface BatchRefusal {
+  readonly ok: false;
+  readonly error: KafkaErrorName;
+  readonly message: string;
+  readonly recordErrors: readonly BadRecord[];
+}
 
 /** Upper bound on the decompressed size of a batch, regardless of `max.message.bytes` (HAZARDS N5). */
 const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
@@ -85,12 +92,15 @@ const DECODER_COST_BYTES = 4 * 1024;
 const BAD_RECORD_COST_BYTES = 1024;
 const ZSTD_PRODUCE_VERSION_MIN = 7;
 
-const refuse = (error: KafkaErrorName, message: string, recordErrors: readonly BadRecord[] = []): BatchCheck => ({
+const refuse = (error: KafkaErrorName, message: string, recordErrors: readonly BadRecord[] = []): BatchRefusal => ({
   ok: false,
   error,
   message,
   recordErrors,
 });
+
+/** Producers retry this error on the same leader, as they do if the disk is overloaded. */
+const OVER_BUDGET = refuse("NOT_ENOUGH_REPLICAS", "The earlier batches of the request took too long to validate");
 
 /**
  * Validates the batch of one partition in a produce request. Like Kafka, also updates `maxTimestamp` in the batch header: to the current
@@ -110,8 +120,7 @@ export function validateProduceBatch(bytes: Uint8Array, rules: BatchRules, conte
   if (!control && (codec === "none" || codec !== target || rules.compacted || wantsTimestampsRead(header, rules, context.nowMs))) {
     const asks = recordRules(rules, context.nowMs);
     const { budget = new ValidationBudget() } = context;
-    // Producers retry this error on the same leader, as they do if the disk is overloaded.
-    if (budget.bytesLeft <= 0) return refuse("NOT_ENOUGH_REPLICAS", "The earlier batches of the request took too long to validate");
+    if (budget.bytesLeft <= 0) return OVER_BUDGET;
     try {
       const payload = codec === "none" ? bytes : decompressed(bytes, header, decompressedBytesMax(rules), budget, codec === target);
       const found = inspectRecords(payload, codec === "none" ? BATCH_HEADER_BYTES : 0, header, asks);
@@ -126,10 +135,7 @@ export function validateProduceBatch(bytes: Uint8Array, rules: BatchRules, conte
         if (records.length > rules.maxMessageBytes) return tooLarge(records.length, rules);
       }
     } catch (error) {
-      if (error instanceof CorruptRecords) return refuse("INVALID_RECORD", error.message);
-      if (error instanceof DecompressionLimitExceeded) return refuse("MESSAGE_TOO_LARGE", error.message);
-      if (error instanceof CompressionUnavailable) return refuse("UNSUPPORTED_COMPRESSION_TYPE", error.message);
-      throw error;
+      return unreadable(error);
     }
   }
   const stamps = rules.timestampType === "LogAppendTime";
@@ -141,6 +147,41 @@ export function validateProduceBatch(bytes: Uint8Array, rules: BatchRules, conte
     producerId: header.producerId,
     logAppendTimeMs: stamps ? context.nowMs : -1,
   };
+}
+
+/**
+ * Runs a further check on the uncompressed records of a batch. Accepts a damaged batch, which `validateProduceBatch` refuses afterward.
+ * @param check returns the invalid records.
+ */
+export function checkRecords(
+  bytes: Uint8Array,
+  rules: () => BatchRules,
+  budget: ValidationBudget,
+  check: (payload: Uint8Array) => readonly BadRecord[],
+): BatchRefusal | null {
+  if (!isOneBatch(bytes)) return null;
+  if (budget.bytesLeft <= 0) return OVER_BUDGET;
+  const header = readBatchHeader(bytes);
+  let refusal: BatchRefusal;
+  try {
+    const isPlain = compressionOf(header) === "none";
+    const bad = check(
+      isPlain ? bytes.subarray(BATCH_HEADER_BYTES) : decompressed(bytes, header, decompressedBytesMax(rules()), budget, true),
+    );
+    if (bad.length === 0) return null;
+    budget.bytesLeft -= bad.length * BAD_RECORD_COST_BYTES;
+    refusal = refuse("INVALID_RECORD", bad[0]!.message ?? "", bad);
+  } catch (error) {
+    refusal = unreadable(error);
+  }
+  return hasValidCrc(bytes) ? refusal : null;
+}
+
+function unreadable(error: unknown): BatchRefusal {
+  if (error instanceof CorruptRecords) return refuse("INVALID_RECORD", error.message);
+  if (error instanceof DecompressionLimitExceeded) return refuse("MESSAGE_TOO_LARGE", error.message);
+  if (error instanceof CompressionUnavailable) return refuse("UNSUPPORTED_COMPRESSION_TYPE", error.message);
+  throw error;
 }
 
 /** Decompresses the records of a batch and subtracts the cost from `budget`. A failure costs as much as the largest output. */

@@ -2,6 +2,7 @@
 import type { NodeId } from "../../protocol/mod.ts";
 import { newReplicas } from "../metadata/moves.ts";
 import { bestBroker } from "../metadata/spread.ts";
+import { growsWithCluster } from "../metadata/topic_name.ts";
 import type { Layout, Placed } from "./layout.ts";
 import type { Obstacle, Steps } from "./types.ts";
 
@@ -61,7 +62,7 @@ function takeFrom(layout: Layout, placed: Placed, node: NodeId): Problem | "move
   if (layout.isFull || !disks.has(image.leader as NodeId)) return "wait";
   const reason = image.replicas.some((id) => leaving.has(id)) ? "leaving" : "gone";
   // Internal topics have at most one replica for each broker, so they shrink with the cluster.
-  if (topic.image.internal && leaving.has(node) && replicas.length > brokers.filter(({ id }) => !leaving.has(id)).length) {
+  if (growsWithCluster(topic.image.name) && leaving.has(node) && replicas.length > brokers.filter(({ id }) => !leaving.has(id)).length) {
     if (replicas.length === 1) return "noBroker";
     layout.move(placed, replicas.filter((id) => id !== node), reason);
     return "moved";

@@ -16,6 +16,7 @@ import { targetReplicas } from "./moves.ts";
 import type { MetadataRecord } from "./records.ts";
 import { type MetadataRules, minInSyncOf } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
+import { growsWithCluster } from "./topic_name.ts";
 
 /**
  * Registers a starting broker under a new epoch, so that late requests from its previous process can be rejected.
@@ -46,7 +47,7 @@ export function registerBroker(
     next = electLeader(next, (id) => id === broker.id || isOther(id), minInSync);
     // The nodes may have restarted with a lower `min.insync.replicas`. The leader commits nothing while there are eligible leader replicas.
     if (next.elr.length > 0 && eligibleReplicas(next, next.isr, minInSync).length === 0) next = withInSync(next, next.isr, minInSync);
-    const mayGrow = topic.internal && !state.leaving.has(broker.id);
+    const mayGrow = growsWithCluster(topic.name) && !state.leaving.has(broker.id);
     return mayGrow ? withReplica(next, broker.id, rules.internalReplicationFactor(topic.name)) : next;
   });
   return {

@@ -8,7 +8,7 @@ import { QUORUM_SIZE_CONFIG } from "./decide_voters.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataRules } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
-import { topicNameProblem } from "./topic_name.ts";
+import { schemaRetentionProblem, topicNameProblem } from "./topic_name.ts";
 
 /** Maximum length of a string in the protocol. */
 const VALUE_BYTES_MAX = 32_767;
@@ -104,7 +104,8 @@ function configsAfter(state: MetadataState, request: ConfigsToChange, rules: Met
     if (value.value === null) after.delete(operation.name);
     else after.set(operation.name, value.value);
   }
-  const problem = rules.checkConfigs(request.type, after);
+  const problem = rules.checkConfigs(request.type, after) ??
+    (request.type === "topic" ? schemaRetentionProblem(request.name, after) : null);
   return problem === null ? done(after) : refused("INVALID_CONFIG", problem);
 }
 

@@ -7,6 +7,7 @@ import { originalReplicas, targetReplicas, withTarget } from "./moves.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataRules } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
+import { growsWithCluster } from "./topic_name.ts";
 import { refusalBelowLevel, VERSION_LEVELS } from "./version_level.ts";
 
 type Decided = Decision<MetadataRecord, readonly [Row<null>]>;
@@ -40,11 +41,13 @@ export function cancelRemoval(state: MetadataState, ids: readonly NodeId[], rule
   }
   const kept = [...new Set(ids)].filter((id) => state.leaving.has(id));
   const brokers = kept.filter((id) => state.brokers.has(id));
-  const changed = changePartitions(state, (partition, { name, internal }) => {
+  const changed = changePartitions(state, (partition, { name }) => {
     const original = originalReplicas(partition);
     const isCancelled = partition.removing?.some((id) => kept.includes(id) && original.includes(id));
     const next = isCancelled ? withTarget(partition, original) : partition;
-    return internal ? brokers.reduce((image, id) => withReplica(image, id, rules.internalReplicationFactor(name)), next) : next;
+    return growsWithCluster(name)
+      ? brokers.reduce((image, id) => withReplica(image, id, rules.internalReplicationFactor(name)), next)
+      : next;
   });
   const records = kept.map((id): MetadataRecord => ({ type: "nodeLeaving", id, isLeaving: false }));
   return { records: [...records, ...changed], reply: [done(null)] };
@@ -62,7 +65,9 @@ function tooFewNodes(state: MetadataState, ids: readonly NodeId[], action: strin
   if (!ids.some((id) => state.brokers.has(id))) return null;
   // Internal topics shrink with the cluster.
   const names = [...state.topics.values()]
-    .filter(({ internal, partitions }) => !internal && partitions.some((partition) => targetReplicas(partition).length > brokerCount))
+    .filter(({ name, partitions }) =>
+      !growsWithCluster(name) && partitions.some((partition) => targetReplicas(partition).length > brokerCount)
+    )
     .map(({ name }) => `"${name}"`);
   if (names.length === 0) return null;
   const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more topics` : "";

@@ -1,5 +1,5 @@
 /** Handles CreateTopics, DeleteTopics and CreatePartitions with Kafka's checks. */
-import { type NodeId, nodeId, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
+import { type NodeId, nodeId, SCHEMAS_TOPIC, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Decision } from "../machine.ts";
 import { isActive } from "./decide_brokers.ts";
 import { done, type PartitionsToAdd, refused, type Row, type TopicKey, type TopicToCreate } from "./commands.ts";
@@ -11,7 +11,7 @@ import { targetReplicas } from "./moves.ts";
 import type { MetadataRecord } from "./records.ts";
 import { type MetadataRules, minInSyncOf, PARTITIONS_PER_REQUEST_MAX } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
-import { isInternalTopic, RESERVED_TOPIC, topicNameProblem } from "./topic_name.ts";
+import { growsWithCluster, isInternalTopic, RESERVED_TOPIC, schemaRetentionProblem, topicNameProblem } from "./topic_name.ts";
 
 type Rows = Decision<MetadataRecord, readonly Row<TopicImage>[]>;
 type Placed = Row<readonly PartitionImage[]>;
@@ -176,14 +176,14 @@ const collision = (name: string, other: string): Row<never> =>
 
 function initialConfigs(topic: TopicToCreate, rules: MetadataRules): Row<ReadonlyMap<string, string>> {
   const cannot = `Cannot create "${topic.name}"`;
-  const configs = new Map<string, string>();
+  const configs = new Map<string, string>(topic.name === SCHEMAS_TOPIC ? [["cleanup.policy", "compact"]] : []);
   for (const { name, value } of topic.configs) {
     if (value === null) return refused("INVALID_CONFIG", `${cannot}: setting "${name}" has no value`);
     const problem = rules.checkConfig("topic", name, value);
     if (problem !== null) return refused("INVALID_CONFIG", problem);
     configs.set(name, value);
   }
-  const problem = rules.checkConfigs("topic", configs);
+  const problem = rules.checkConfigs("topic", configs) ?? schemaRetentionProblem(topic.name, configs);
   return problem === null ? done(configs) : refused("INVALID_CONFIG", problem);
 }
 
@@ -201,8 +201,8 @@ function automatic(state: MetadataState, topic: TopicToCreate, rules: MetadataRu
   }
   const wanted = replicationFactor === -1 ? rules.defaultReplicationFactor : replicationFactor;
   // Internal topics are created with as many replicas as there are brokers. The missing ones are added when more brokers register.
-  const factor = isInternalTopic(topic.name) ? Math.min(wanted, Math.max(1, planned.placement.brokers.length)) : wanted;
-  const count = partitions === -1 ? rules.defaultPartitions : partitions;
+  const factor = growsWithCluster(topic.name) ? Math.min(wanted, Math.max(1, planned.placement.brokers.length)) : wanted;
+  const count = partitions !== -1 ? partitions : topic.name === SCHEMAS_TOPIC ? 1 : rules.defaultPartitions;
   const limit = factorRefusal(planned.placement, factor, cannot) ?? limitRefusal(topic.name, count, count, planned, rules);
   if (limit !== null) return limit; // Check this first: the number of partitions may be in the billions.
   const placed = planned.placement.place([], count, factor);
@@ -251,6 +251,7 @@ function assignmentProblem(state: MetadataState, replicas: readonly number[], re
 
 function limitRefusal(topic: string, total: number, added: number, planned: PlannedTopics, rules: MetadataRules): Row<never> | null {
   const cannot = `Cannot create ${added} partition(s) of "${topic}"`;
+  if (topic === SCHEMAS_TOPIC && total > 1) return refused("INVALID_PARTITIONS", `${cannot}: the schema registry needs exactly one`);
   if (planned.added + added > PARTITIONS_PER_REQUEST_MAX) {
     return refused(
       "POLICY_VIOLATION",

@@ -1,5 +1,5 @@
 /** Validates topic names by Kafka's rules. Unlike Kafka, Barnabas never uses topic names as file names. */
-import { OFFSETS_TOPIC, TOPIC_NAME_LENGTH_MAX, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
+import { OFFSETS_TOPIC, SCHEMAS_TOPIC, TOPIC_NAME_LENGTH_MAX, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
 
 const LEGAL = /^[a-zA-Z0-9._-]+$/;
 
@@ -17,6 +17,15 @@ export function topicNameProblem(name: string): string | null {
 /** Topics that brokers create for internal use. Consumers with a wildcard subscription do not receive these topics. */
 const internalTopics: ReadonlySet<string> = new Set([OFFSETS_TOPIC, TRANSACTIONS_TOPIC, "__share_group_state"]);
 export const isInternalTopic = (name: string): boolean => internalTopics.has(name);
+
+/** Returns whether a topic gains and loses replicas with the cluster, while the cluster has fewer brokers than the topic needs. */
+export const growsWithCluster = (name: string): boolean => isInternalTopic(name) || name === SCHEMAS_TOPIC;
+
+/** Returns an error message if retention could delete the records of the schema registry. */
+export function schemaRetentionProblem(name: string, configs: ReadonlyMap<string, string>): string | null {
+  if (name !== SCHEMAS_TOPIC || configs.get("cleanup.policy") === "compact") return null;
+  return `Topic "${name}" needs "cleanup.policy=compact", because it stores the schema registry`;
+}
 
 /** Name of Kafka's metadata log. No topic can have this name. */
 export const RESERVED_TOPIC = "__cluster_metadata";

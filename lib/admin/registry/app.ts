@@ -1,0 +1,127 @@
+/** Confluent's REST API of the schema registry. Each node answers reads, and forwards changes to the leader of `_schemas`. */
+import { type Context, Hono } from "hono";
+import { ANONYMOUS, auditChange, isUnexpected, type Services } from "../../broker/mod.ts";
+import { InvariantBroken, stopIfBroken } from "../../io/mod.ts";
+import { InvalidSchema } from "../../protocol/formats/mod.ts";
+import { RegistryError } from "../../state/registry/mod.ts";
+import { logOf } from "../../telemetry/mod.ts";
+import { HOW_TO_LOG_IN, loginRequired } from "../denial.ts";
+import { type App, forwardHttp, REGISTRY_PREFIX } from "../forwarding.ts";
+import { browserGuard, type Site } from "../guard.ts";
+import { identify } from "../identity.ts";
+import type { Problem } from "../problem.ts";
+import type { RequestEnv } from "../requests_in_progress.ts";
+import { BODY_BYTES_MAX, readWithinLimit } from "../v1/body.ts";
+import { errorResponse, MEDIA_TYPE, textResponse } from "./response.ts";
+import { OnWriter, RegistryRequest, type Route } from "./request.ts";
+import { SCHEMA_ROUTES } from "./schemas.ts";
+import { SETTING_ROUTES } from "./settings.ts";
+import { SUBJECT_ROUTES } from "./subjects.ts";
+
+/** Time limit of a request, including its retries during a failover. */
+const REQUEST_MS = 10_000;
+const RETRY_BACKOFF_MS = 50;
+
+export function registryApp(services: Services, site: Site): App {
+  const app = new Hono({ strict: false }).use(browserGuard(site, () => []), identify(services));
+  addRoutes(app, services);
+  return { fetch: async (request, env) => await inConfluentForm(await app.fetch(request, env)) };
+}
+
+/** Returns the application for the requests that other nodes forward. It also works if this node does not listen for the registry. */
+export function forwardedRegistryApp(services: Services): App {
+  const app = new Hono({ strict: false }).basePath(REGISTRY_PREFIX);
+  addRoutes(app, services);
+  return app;
+}
+
+function addRoutes(app: Hono, services: Services): void {
+  const routes = [...SUBJECT_ROUTES, ...SCHEMA_ROUTES, ...SETTING_ROUTES];
+  for (const route of routes) app.on(route.method, route.path, (context) => serve(services, route, context));
+  for (const { path } of routes) app.all(path, ({ req }) => errorResponse(405, `"${req.path}" does not support the method ${req.method}`));
+  app.all("*", ({ req }) => errorResponse(404, `There is no "${req.path}": start with /subjects, /schemas, /config or /mode`));
+  app.onError((error) => responseFor(services, error));
+}
+
+/** Converts the problems of the middleware that the registry shares with the admin API. */
+async function inConfluentForm(response: Response): Promise<Response> {
+  if (response.headers.get("content-type") !== "application/problem+json" || response.body === null) return response;
+  const { status, detail } = await response.json() as Problem;
+  const headers = new Headers(response.headers);
+  headers.set("content-type", MEDIA_TYPE);
+  return new Response(JSON.stringify({ error_code: status, message: detail }), { status, headers });
+}
+
+async function serve(services: Services, route: Route, { req, env }: Context): Promise<Response> {
+  const { deadlines, clock, timers } = services.io;
+  const { caller, isLate, forwardedUntil, stopping } = env as RequestEnv;
+  if (isLate) throw new RegistryError("unavailable", "The node is stopping and has not executed this request: send it to another node");
+  const deadline = forwardedUntil ?? deadlines.in("registry.request", REQUEST_MS);
+  const bytes = await deadlines.guard(deadline, "the body", readWithinLimit(req.raw));
+  if (bytes === null) return errorResponse(413, `The body is larger than ${BODY_BYTES_MAX} bytes: remove unused types from the schema`);
+  const request = new RegistryRequest(services, req, textOf(bytes), { caller, deadline });
+  const attempt = () => execute(route, request, forwardedUntil !== undefined).catch((error) => responseFor(services, error));
+
+  let response = await attempt();
+  if (forwardedUntil !== undefined) return response;
+  let uncertain: Response | null = null;
+  while (!stopping?.aborted && clock.mono() + 2 * RETRY_BACKOFF_MS < deadline.at) {
+    // All requests except deletions have the same effect if they run twice.
+    if (route.method !== "DELETE" && await isOutcomeUnknown(response)) uncertain = response;
+    else if (response.status !== 503) break;
+    await new Promise<void>((resolve) => timers.after(RETRY_BACKOFF_MS, resolve));
+    response = await attempt();
+  }
+  if (!response.ok) response = uncertain ?? response;
+  const { pathname, search } = new URL(req.url);
+  if (request.isChange) auditChange(caller, "SchemaRegistry", { method: req.method, path: pathname + search, status: response.status });
+  if (response.status !== 403 || caller.principal !== ANONYMOUS) return response;
+  return loginRequired(`This request needs a login: ${HOW_TO_LOG_IN}`);
+}
+
+const outcomeUnknown = (cause: string) => new RegistryError("outcome-unknown", `The change may or may not be stored: ${cause}`);
+
+async function isOutcomeUnknown(response: Response): Promise<boolean> {
+  return response.status === 500 && (await response.clone().json() as { error_code: number }).error_code === outcomeUnknown("").code;
+}
+
+function textOf(bytes: Uint8Array): string {
+  try {
+    return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+  } catch {
+    throw new RegistryError("invalid-request", "Cannot read the body: send JSON in UTF-8");
+  }
+}
+
+async function execute({ access, handle }: Route, request: RegistryRequest, isForwarded: boolean): Promise<Response> {
+  if (access !== "everyone" && access !== "in-handler") request.access.check(access, request.subject);
+  try {
+    const reply = await handle(request);
+    return reply instanceof Response ? reply : textResponse(JSON.stringify(reply));
+  } catch (error) {
+    if (!(error instanceof OnWriter)) throw error;
+    if (isForwarded) throw new RegistryError("unavailable", error.message);
+    return await forward(request, error);
+  }
+}
+
+async function forward({ services, http, body, call }: RegistryRequest, { node }: OnWriter): Promise<Response> {
+  const url = new URL(http.url);
+  url.pathname = REGISTRY_PREFIX + url.pathname;
+  try {
+    return await forwardHttp(services.nodeRequests!, node, { method: http.method, url: url.href, body }, call);
+  } catch (error) {
+    throw error instanceof Error && !(error instanceof InvariantBroken) ? outcomeUnknown(error.message) : error;
+  } finally {
+    services.schemas.expire();
+  }
+}
+
+function responseFor(services: Services, error: Error): Response {
+  stopIfBroken(services.io, error);
+  if (error instanceof RegistryError) return errorResponse(error.code, error.message);
+  if (error instanceof InvalidSchema) return responseFor(services, new RegistryError("invalid-schema", `Invalid schema: ${error.message}`));
+  if (!isUnexpected(error)) return responseFor(services, new RegistryError("unavailable", error.message));
+  logOf("admin")("error", "Cannot handle a request to the schema registry", { error: error.stack ?? error.message });
+  return errorResponse(500, `${error.message}: this is a bug in Barnabas, please report it`);
+}

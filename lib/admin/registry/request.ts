@@ -1,0 +1,90 @@
+/** A request of Confluent's REST API, and the form of a route. Unlike the `/v1` API, this one ignores unknown fields and parameters. */
+import type { HonoRequest } from "hono";
+import { type Call, schemaWriter, type Services, SubjectAccess } from "../../broker/mod.ts";
+import type { Deadline } from "../../io/mod.ts";
+import type { AclOperation, NodeId } from "../../protocol/mod.ts";
+import {
+  type Registry,
+  type RegistryDecision,
+  RegistryError,
+  SCHEMA_ID_MAX,
+  storedName,
+  type VersionName,
+} from "../../state/registry/mod.ts";
+
+export interface Route {
+  readonly method: "GET" | "POST" | "PUT" | "DELETE";
+  readonly path: string;
+  /**
+   * The permission that the caller needs for the subject in the path, or for the cluster if the path has none. With `in-handler`, the
+   * handler filters or checks its result.
+   */
+  readonly access: AclOperation | "in-handler" | "everyone";
+  /** Returns a `Response`, or its JSON body. May run again after a failover. */
+  readonly handle: (request: RegistryRequest) => unknown;
+}
+
+/** The request must run on the leader of `_schemas`. */
+export class OnWriter extends Error {
+  constructor(readonly node: NodeId) {
+    super(`Node ${node} changes the schemas now: retry in a moment`);
+  }
+}
+
+export class RegistryRequest {
+  readonly access: SubjectAccess;
+  readonly deadline: Deadline;
+  /** Whether the handler has tried to change the registry. */
+  isChange = false;
+
+  /** @param body text of the body, or empty. */
+  constructor(readonly services: Services, readonly http: HonoRequest<string>, readonly body: string, readonly call: Call) {
+    this.access = new SubjectAccess(services.authorizer, call.caller);
+    this.deadline = call.deadline;
+  }
+
+  /** The subject or context in the path. Empty if there is none. */
+  get subject(): string {
+    return storedName(this.http.param("subject") ?? "");
+  }
+
+  get version(): VersionName {
+    const text = this.http.param("version")!.trim();
+    if (text === "latest" || text === "-1") return "latest";
+    if (/^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= SCHEMA_ID_MAX) return Number(text);
+    throw new RegistryError("invalid-version", `"${text}" is not a valid version: accepted are 1 to ${SCHEMA_ID_MAX}, and "latest"`);
+  }
+
+  flag(name: string): boolean {
+    const text = this.http.query(name)?.toLowerCase() || "false";
+    if (text !== "true" && text !== "false") throw new RegistryError("invalid-request", `The parameter "${name}" must be true or false`);
+    return text === "true";
+  }
+
+  /** Applies the parameters `offset` and `limit`. A negative limit means all. */
+  page<T>(items: readonly T[]): readonly T[] {
+    const [offset, limit] = [Number(this.http.query("offset") || 0), Number(this.http.query("limit") || -1)];
+    if (Number.isInteger(offset) && offset >= 0 && Number.isInteger(limit)) {
+      return items.slice(offset, limit < 0 ? undefined : offset + limit);
+    }
+    throw new RegistryError("invalid-request", 'The parameters "offset" and "limit" must be whole numbers');
+  }
+
+  /** Applies the parameters `deleted` and `deletedOnly`. */
+  listed<T extends { readonly deleted: boolean }>(items: readonly T[]): readonly T[] {
+    const isDeletedOnly = this.flag("deletedOnly");
+    return !isDeletedOnly && this.flag("deleted") ? items : items.filter(({ deleted }) => deleted === isDeletedOnly);
+  }
+
+  registry(): Promise<Registry> {
+    return this.services.schemas.current(this.deadline);
+  }
+
+  /** @throws {OnWriter} */
+  async change<T>(decide: (registry: Registry) => RegistryDecision<T> | Promise<RegistryDecision<T>>): Promise<T> {
+    this.isChange = true;
+    const writer = await schemaWriter(this.services, this.deadline);
+    if (writer !== this.services.nodeId) throw new OnWriter(writer);
+    return await this.services.schemas.change(this.deadline, decide);
+  }
+}

@@ -1,0 +1,62 @@
+/** The routes below `/config` and `/mode`. Without a subject, they concern the whole registry. */
+import { deleteConfig, deleteMode, RegistryError, setConfig, setMode } from "../../state/registry/mod.ts";
+import { configBody, modeBody } from "./bodies.ts";
+import type { RegistryRequest, Route } from "./request.ts";
+
+export const SETTING_ROUTES: readonly Route[] = [
+  // Every subject shows the global settings anyway.
+  { method: "GET", path: "/config", access: "everyone", handle: getConfig },
+  { method: "GET", path: "/config/:subject", access: "describe", handle: getConfig },
+  { method: "PUT", path: "/config/:subject?", access: "alter-configs", handle: putConfig },
+  {
+    method: "DELETE",
+    path: "/config/:subject?",
+    access: "alter-configs",
+    handle: (request) => request.change((registry) => deleteConfig(registry, request.subject)),
+  },
+  { method: "GET", path: "/mode", access: "everyone", handle: getMode },
+  { method: "GET", path: "/mode/:subject", access: "describe", handle: getMode },
+  { method: "PUT", path: "/mode/:subject?", access: "alter-configs", handle: putMode },
+  {
+    method: "DELETE",
+    path: "/mode/:subject?",
+    access: "alter-configs",
+    handle: async (request) => ({ mode: await request.change((registry) => deleteMode(registry, request.subject)) }),
+  },
+];
+
+const inherits = (request: RegistryRequest): boolean => request.subject === "" || request.flag("defaultToGlobal");
+const ADVICE = "set defaultToGlobal=true for the one in effect";
+
+async function getConfig(request: RegistryRequest) {
+  const { subject } = request;
+  const registry = await request.registry();
+  if (inherits(request) || registry.ownConfig(subject) !== undefined) return registry.config(subject);
+  throw new RegistryError("no-config", `Subject "${subject}" has no compatibility level of its own: ${ADVICE}`);
+}
+
+async function putConfig(request: RegistryRequest) {
+  const body = await request.services.schemaParser.step(request.deadline, () => configBody(request.body));
+  const { compatibility = body.compatibilityLevel, normalize, compatibilityGroup } = body;
+  const others = { ...normalize !== undefined && { normalize }, ...compatibilityGroup !== undefined && { compatibilityGroup } };
+  const changes = { ...compatibility && { compatibilityLevel: compatibility }, ...others };
+  if (Object.keys(changes).length === 0) {
+    throw new RegistryError("invalid-config", 'The body has no setting: pass "compatibility", "normalize" or "compatibilityGroup"');
+  }
+  await request.change((registry) => setConfig(registry, request.subject, changes));
+  return { compatibility, ...others };
+}
+
+async function getMode(request: RegistryRequest) {
+  const { subject } = request;
+  const registry = await request.registry();
+  if (inherits(request) || registry.ownMode(subject) !== undefined) return { mode: registry.mode(subject) };
+  throw new RegistryError("no-mode", `Subject "${subject}" has no mode of its own: ${ADVICE}`);
+}
+
+async function putMode(request: RegistryRequest) {
+  const { mode } = await request.services.schemaParser.step(request.deadline, () => modeBody(request.body));
+  // An import chooses ids, which all subjects share.
+  if (mode === "IMPORT") request.access.check("alter-configs", "");
+  return { mode: await request.change((registry) => setMode(registry, request.subject, mode, request.flag("force"))) };
+}

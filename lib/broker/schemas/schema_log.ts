@@ -1,0 +1,176 @@
+/**
+ * This node's copy of the schema registry. It reads `_schemas` from the leader when a request needs it, and does nothing in between.
+ * Only the leader of `_schemas` writes (docs/decisions/65_schema_registry.md).
+ */
+import { type Deadline, DeadlineExceeded, type Io, narrow, nextTurn, stopIfBroken } from "../../io/mod.ts";
+import { decodeBatch, type DecodedRecord, encodeBatch, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
+import { decodeRegistryRecord, encodeRegistryRecord, Registry, type RegistryDecision, RegistryError } from "../../state/registry/mod.ts";
+import { logOf } from "../../telemetry/mod.ts";
+import { SerialQueue } from "./serial_queue.ts";
+
+/** Access to the partition of `_schemas`. All functions throw `RegistryError` or `DeadlineExceeded`. */
+export interface SchemaTopic {
+  /** Returns null if the topic does not exist. */
+  end(deadline: Deadline): Promise<TopicEnd | null>;
+  startOffset(deadline: Deadline): Promise<number>;
+  /** Returns at least one batch. `bytes` is null for a transaction marker. */
+  read(from: number, deadline: Deadline): Promise<readonly { readonly nextOffset: number; readonly bytes: Uint8Array | null }[]>;
+  /** Appends a batch if this node is the leader and its log ends at `position`. Waits until the batch is committed. */
+  append(position: Position, batch: Uint8Array, deadline: Deadline): Promise<void>;
+}
+
+export interface Position {
+  /** Topic id and leader epoch. Offsets of another generation may mean other records, for example after an unclean election. */
+  readonly generation: string;
+  readonly offset: number;
+}
+
+/** The position after all records that were acknowledged before the request for it. */
+export interface TopicEnd extends Position {
+  readonly deleteRetentionMs: number;
+}
+
+interface Copy extends Position {
+  readonly registry: Registry;
+  offset: number;
+  /** Monotonic time at which the copy was last known to be complete. */
+  completeAt: number;
+}
+
+/** Time limit of each request to the leader. */
+const REQUEST_MS = 5_000;
+/** Age at which a copy in use is updated in the background. It counts as recent for twice as long. */
+const REFRESH_MS = 1_000;
+const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
+const RECORDS_PER_TURN = 500;
+
+const log = logOf("broker");
+const emptyCopy = (generation = "", offset = 0): Copy => ({ registry: new Registry(), generation, offset, completeAt: -Infinity });
+
+export class SchemaLog {
+  readonly #io: Io;
+  readonly #topic: SchemaTopic;
+  readonly #changes: SerialQueue;
+  #copy = emptyCopy();
+  /** The update in progress. Resolves with its error, or null. */
+  #running: Promise<unknown> | null = null;
+  /** The update that starts after `#running`. A request cannot use an update that began before its arrival. */
+  #next: Promise<unknown> | null = null;
+  /** Monotonic time at which an update last ended, or a caller stopped waiting for one. */
+  #triedAt = -Infinity;
+
+  constructor(io: Io, topic: SchemaTopic) {
+    this.#io = io;
+    this.#topic = topic;
+    this.#changes = new SerialQueue(io);
+  }
+
+  /** Returns the registry with all changes that any node has confirmed before this call. @throws {RegistryError} */
+  async current(deadline: Deadline): Promise<Registry> {
+    const failure = await this.#io.deadlines.guard(deadline, SCHEMAS_TOPIC, this.#update()).catch((error) => error);
+    if (failure === null) return this.#copy.registry;
+    this.#triedAt = this.#io.clock.mono();
+    throw failure instanceof DeadlineExceeded ? new RegistryError("unavailable", `Cannot read the schemas: ${failure.message}`) : failure;
+  }
+
+  /** Returns the registry without waiting, or null if there was no attempt to update it in the last two seconds. */
+  recent(): Registry | null {
+    const ageMs = this.#io.clock.mono() - this.#triedAt;
+    if (ageMs >= 2 * REFRESH_MS) return null;
+    // Requests that need the update report its failure.
+    if (ageMs >= REFRESH_MS && this.#running === null) void this.#update();
+    return this.#copy.registry;
+  }
+
+  /**
+   * Looks up something that never changes, such as the schema of an id. Also works while `_schemas` has no leader, if this node has the
+   * answer. Returns undefined only if the current registry does not have it.
+   * @throws {RegistryError}
+   */
+  async find<T>(deadline: Deadline, lookUp: (registry: Registry) => T | undefined): Promise<T | undefined> {
+    const known = lookUp(this.#copy.registry);
+    if (known === undefined) return lookUp(await this.current(deadline));
+    if (this.recent() !== null) return known;
+    try {
+      return lookUp(await this.current(narrow(deadline, "schemas.refresh", this.#io.clock.mono(), REFRESH_MS)));
+    } catch (error) {
+      if (error instanceof RegistryError) return known;
+      throw error;
+    }
+  }
+
+  /**
+   * Decides on a change and stores it. The records directly follow those that `decide` has seen, so two decisions cannot assign the same id.
+   * @throws {RegistryError} also if this node does not lead `_schemas`.
+   */
+  change<T>(deadline: Deadline, decide: (registry: Registry) => RegistryDecision<T> | Promise<RegistryDecision<T>>): Promise<T> {
+    return this.#changes.run(deadline, async () => {
+      await this.current(deadline);
+      const { registry, generation, offset } = this.#copy;
+      const { records, reply } = await decide(registry);
+      if (records.length === 0) return reply;
+      const timestamp = Math.floor(this.#io.clock.wall());
+      const batch = encodeBatch({ records: records.map((record) => ({ ...encodeRegistryRecord(record), timestamp })) });
+      await this.#topic.append({ generation, offset }, batch, deadline);
+      this.expire();
+      return reply;
+    });
+  }
+
+  /** Makes the next lookup wait for an update. Call this after a change. */
+  expire(): void {
+    this.#triedAt = -Infinity;
+  }
+
+  #update(): Promise<unknown> {
+    if (this.#running !== null) {
+      return this.#next ??= this.#running.then(() => {
+        this.#next = null;
+        return this.#running ?? this.#update();
+      });
+    }
+    const ended = (failure: unknown) => {
+      stopIfBroken(this.#io, failure);
+      this.#running = null;
+      this.#triedAt = this.#io.clock.mono();
+      return failure;
+    };
+    return this.#running = this.#readToEnd().then(() => ended(null), ended);
+  }
+
+  async #readToEnd(): Promise<void> {
+    const deadline = () => this.#io.deadlines.in("schemas.read", REQUEST_MS);
+    const startedAt = this.#io.clock.mono();
+    const end = await this.#topic.end(deadline());
+    if (end === null) return void (this.#copy = emptyCopy());
+    let copy = this.#copy;
+    const mayMissTombstones = copy.offset < end.offset && startedAt - copy.completeAt >= end.deleteRetentionMs / 2;
+    if (copy.generation !== end.generation || copy.offset > end.offset || mayMissTombstones) {
+      copy = emptyCopy(end.generation, await this.#topic.startOffset(deadline()));
+    }
+    while (copy.offset < end.offset) {
+      for (const { bytes, nextOffset } of await this.#topic.read(copy.offset, deadline())) {
+        if (bytes !== null) await this.#replay(copy, decodeBatch(bytes, 0, DECOMPRESSED_BYTES_MAX));
+        copy.offset = nextOffset;
+      }
+      if (copy.offset < end.offset) await nextTurn(this.#io);
+    }
+    copy.completeAt = startedAt;
+    this.#copy = copy;
+  }
+
+  async #replay({ registry }: Copy, records: readonly DecodedRecord[]): Promise<void> {
+    const skipped: { readonly offset: number; readonly cause: string }[] = [];
+    for (const [at, { key, value, offset }] of records.entries()) {
+      if (at > 0 && at % RECORDS_PER_TURN === 0) await nextTurn(this.#io);
+      try {
+        const record = decodeRegistryRecord(key, value);
+        if (record !== null && !registry.replay(record)) skipped.push({ offset, cause: "its id belongs to another schema" });
+      } catch (error) {
+        skipped.push({ offset, cause: String(error) });
+      }
+    }
+    if (skipped.length === 0) return;
+    log("warn", `Skipped invalid records that another program has written to "${SCHEMAS_TOPIC}"`, { count: skipped.length, ...skipped[0] });
+  }
+}

@@ -128,6 +128,13 @@ describe("Cluster", () => {
     expect(await Promise.all(cluster.nodes.map(dial))).toEqual(Array(3).fill("ECONNREFUSED"));
   });
 
+  test("node.fillDisk() resolves if the disk is healed before the node notices", async () => {
+    await using cluster = await Cluster.start({ nodes: 1 });
+    const filled = failureOf(cluster.node(1).fillDisk());
+    await cluster.heal();
+    expect(await filled).toBe("no error");
+  });
+
   test("keeps its data in a directory, which only one cluster can use", async () => {
     const storage = await mkdtemp(join(tmpdir(), "cluster-"));
     try {

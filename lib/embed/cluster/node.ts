@@ -169,7 +169,7 @@ export class ClusterNode {
   async fillDisk(options?: WaitOptions): Promise<void> {
     const call = timedCall(this.#plan.nodes, "node.fillDisk", options);
     this.#isDiskFull = true;
-    await this.#applyToDisk("full", call);
+    await this.#applyToDisk(call);
   }
 
   /** Ends `slowDisk` and `fillDisk`. Resolves when a running node has noticed. @throws {WaitTimeoutError} */
@@ -177,7 +177,7 @@ export class ClusterNode {
     const call = timedCall(this.#plan.nodes, "node.healDisk", options);
     this.#isDiskFull = false;
     this.#diskDelayMs = 0;
-    await this.#applyToDisk("ok", call);
+    await this.#applyToDisk(call);
   }
 
   #launch(): Run {
@@ -222,9 +222,11 @@ export class ClusterNode {
     if (node !== null) this.#plan.nodes.setAvailable(node, this.state === "running" && !this.#isIsolated);
   }
 
-  async #applyToDisk(wanted: "full" | "ok", call: TimedCall): Promise<void> {
+  async #applyToDisk(call: TimedCall): Promise<void> {
     this.#apply();
     await this.#plan.nodes.retry(call, () => {
+      // A later call can fill or heal the disk before the node has noticed this one.
+      const wanted = this.#isDiskFull ? "full" : "ok";
       const state = this.state === "running" ? this.#run!.node!.services.storage.health.state : wanted;
       return state === wanted ? null : new Missing(`node ${this.id} reports its disk as "${state}"`);
     });

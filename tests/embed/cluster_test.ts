@@ -183,6 +183,10 @@ describe("useCluster()", () => {
     expect(await start({ nodes: 2, topics: [{ name: "a", replicationFactor: 3 }] })).toContain("SettingsRefused");
     expect(() => cluster.node(2)).toThrow("at most 1");
     expect(() => cluster.node(1).slowDisk("1s" as never)).toThrow("a number of milliseconds");
+    const node = cluster.node(1);
+    for (const [method, given] of [["pause", 500], ["isolate", node], ["kill", "SIGTERM"]] as const) {
+      expect(() => Reflect.apply(node[method], node, [given])).toThrow(`node.${method}(): it takes no arguments`);
+    }
     expect(await failureOf(cluster.leader("order"))).toContain('there are "orders"');
     expect(await failureOf(cluster.leader("orders", 1))).toContain("the last partition of the topic is 0");
     expect(await failureOf(cluster.moveLeader("orders", 0, { to: cluster.leader("orders") as never }))).toContain('"await" missing');

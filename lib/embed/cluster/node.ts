@@ -4,7 +4,7 @@ import type { Address, Io } from "../../io/mod.ts";
 import type { RunningNode } from "../../node/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { argument, timedCall } from "../arguments.ts";
-import { WaitTimeoutError } from "../errors.ts";
+import { RequestRefused, WaitTimeoutError } from "../errors.ts";
 import { Missing, type Nodes, type TimedCall } from "../nodes.ts";
 import type { WaitOptions } from "../wait.ts";
 import { Process } from "./process.ts";
@@ -88,6 +88,7 @@ export class ClusterNode {
    * once, and resolves when the files are closed.
    */
   kill(): Promise<void> {
+    refuseArguments("kill", arguments, "For SIGTERM, call stop()");
     const run = this.#run;
     if (run === null) return this.#filesClosed;
     this.#run = null;
@@ -136,6 +137,7 @@ export class ClusterNode {
 
   /** Freezes the node like SIGSTOP. Its connections stay open, but it responds to nothing. @throws {Error} if the node is stopped. */
   pause(): void {
+    refuseArguments("pause", arguments, "The pause lasts until resume()");
     if (this.#run === null) throw new Error(`Cannot pause node ${this.id}: it is stopped`);
     this.#run.process.setPaused(true);
     if (this.#run.node !== null) this.#withdraw(this.#run.node);
@@ -149,6 +151,7 @@ export class ClusterNode {
 
   /** Drops all data between this node and the other nodes. Clients still reach the node, until it notices and closes their connections. */
   isolate(): void {
+    refuseArguments("isolate", arguments, "It separates the node from all others until reconnect()");
     this.#isIsolated = true;
     this.#apply();
   }
@@ -236,4 +239,9 @@ export class ClusterNode {
     this.#plan.nodes.setAvailable(node, false);
     this.#plan.nodes.interrupt(node);
   }
+}
+
+/** Refuses calls such as `pause(500)`, which would cause another fault than the test expects. @throws {RequestRefused} */
+function refuseArguments(method: string, given: ArrayLike<unknown>, advice: string): void {
+  if (given[0] !== undefined) throw new RequestRefused("INVALID_CONFIG", `Cannot call node.${method}(): it takes no arguments. ${advice}`);
 }

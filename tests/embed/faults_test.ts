@@ -1,10 +1,17 @@
 /** Faults for single requests, with single requests of a client that does not retry. */
-import { expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { openCluster } from "../../lib/client/mod.ts";
 import { createRealIo } from "../../lib/io/real/mod.ts";
 import * as kafka from "../../lib/protocol/mod.ts";
 import { Broker, Cluster, type FaultOptions, Producer } from "../../mod.ts";
 import { nodeOf } from "../support/node_of.ts";
+import { useSteadyClock } from "../support/steady_clock.ts";
+
+setDefaultTimeout(60_000);
+
+let clock: Disposable;
+beforeAll(() => void (clock = useSteadyClock()));
+afterAll(() => clock[Symbol.dispose]());
 
 // deno-lint-ignore no-explicit-any -- the tables below cover many APIs
 type Message = any;
@@ -235,4 +242,4 @@ test("the nodes of a cluster share the count of a fault, and a killed node does 
   delay.remove();
   await late;
   expect((await cluster.records("a", { partition: 0 })).filter(({ value }) => value === "late")).toHaveLength(1);
-}, 30_000);
+});

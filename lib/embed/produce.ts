@@ -7,7 +7,7 @@ import { type KafkaError, murmur2, type OutgoingRecord, partitionOfHash, partsOf
 import { resolveTopicConfig } from "../config/mod.ts";
 import { BATCH_HEADER_BYTES, encodeBatch, type Int64, type NewRecord } from "../protocol/mod.ts";
 import { RequestRefused } from "./errors.ts";
-import type { Nodes, TimedCall } from "./nodes.ts";
+import { Missing, type Nodes, type TimedCall } from "./nodes.ts";
 import { topicOf } from "./topics.ts";
 
 export type Payload = string | Uint8Array | null;
@@ -34,6 +34,8 @@ const BATCH_BYTES_TARGET = 512 * 1024;
 const RECORD_OVERHEAD_BYTES_MAX = 36;
 /** Upper bound on the bytes that encode the two lengths of a header. */
 const HEADER_OVERHEAD_BYTES_MAX = 10;
+/** Errors that end when a cluster has recovered. The batch was not appended, so a retry cannot write it twice. */
+const RETRIED_ERRORS: ReadonlySet<string> = new Set(["LEADER_NOT_AVAILABLE", "NOT_ENOUGH_REPLICAS"]);
 
 /** @internal Writes records to a topic and resolves when they are durable. @throws {RequestRefused} for example if a record is too large. */
 export async function produce(
@@ -65,7 +67,11 @@ export async function produce(
     // One batch at a time, so that no record is written after a refused one.
     for (const batch of batchesOf(own, batchBytesMax)) {
       const encoded = { topic: image, partition, bytes: encodeBatch({ records: batch }), acks: -1 } as const;
-      const written = await nodes.write({ topic, partition }, call, ({ services }) => writeBatch(services, encoded, call));
+      const written = await nodes.retry<Written>(call, async () => {
+        const result = await nodes.write({ topic, partition }, call, ({ services }) => writeBatch(services, encoded, call));
+        if (result.ok || nodes.kind === "broker" || !RETRIED_ERRORS.has(result.error)) return result;
+        return new Missing(result.message ?? result.error);
+      });
       if (!written.ok) throw refusal(`${topic}-${partition}`, written);
       for (const [at, { index }] of batch.entries()) results[index] = { topic, partition, offset: written.baseOffset + at };
     }

@@ -138,6 +138,16 @@ describe("Cluster", () => {
     expect(await filled).toBe("no error");
   });
 
+  test("cluster.produce() waits until enough replicas are in sync", async () => {
+    await using cluster = await Cluster.start({ topics: [{ name: "orders", configs: { "min.insync.replicas": "3" } }] });
+    const former = await cluster.leader("orders");
+    await former.kill();
+    await cluster.leader("orders");
+    const produced = failureOf(cluster.produce("orders", ["a"]));
+    await former.start();
+    expect([await produced, await valuesOf(cluster)]).toEqual(["no error", ["a"]]);
+  });
+
   test("keeps its data in a directory, which only one cluster can use", async () => {
     const storage = await mkdtemp(join(tmpdir(), "cluster-"));
     try {

@@ -147,11 +147,15 @@ function replicationFactorRoute(api: Api, services: Services): void {
 
 /** @throws {Refused} if all changes are rejected. */
 async function reassign({ controller }: Services, changes: readonly Reassignment[], deadline: Deadline) {
-  const rows = changes.length === 0 ? [] : await controller.reassignPartitions(changes, deadline);
+  const all = changes.length === 0 ? [] : await controller.reassignPartitions(changes, deadline);
+  // A move can complete before its cancellation reaches the controller.
+  const rows = all.map((row, at) => ({ ...row, change: changes[at]! })).filter((row) =>
+    row.ok || row.error !== "NO_REASSIGNMENT_IN_PROGRESS"
+  );
   if (rows[0]?.ok === false && rows.every(({ ok }) => !ok)) throw new Refused(rows[0].error, rows[0].message);
-  const results = rows.map((row, at) => ({
-    topic: changes[at]!.topic,
-    partition: changes[at]!.partition,
+  const results = rows.map((row) => ({
+    topic: row.change.topic,
+    partition: row.change.partition,
     replicas: row.ok ? targetReplicas(row.value) : null,
     problem: row.ok ? null : kafkaProblem(row.error, row.message),
   }));

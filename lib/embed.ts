@@ -1,7 +1,7 @@
 /** An embedded broker for tests and applications. It runs in the same process, on a free port, and uses the same code as the executable. */
 import { FaultSet } from "./broker/mod.ts";
 import { input } from "./client/mod.ts";
-import { adminProtocolOf, formatAddress, loadSettings, NodeSettings, usesTls } from "./config/mod.ts";
+import { formatAddress, httpSchemeOf, loadSettings, NodeSettings } from "./config/mod.ts";
 import { BROKER_ADVICE, BROKER_FIELDS } from "./embed/arguments.ts";
 import { EmbeddedKafka } from "./embed/embedded_kafka.ts";
 import { Nodes } from "./embed/nodes.ts";
@@ -125,7 +125,7 @@ export class Broker extends EmbeddedKafka implements AsyncDisposable {
   /** Value for the `schema.registry.url` option of serializers, or null if the registry is off. */
   get schemaRegistryUrl(): string | null {
     const { registryAddress: address, services: { settings } } = this.#node;
-    return address && `${usesTls(adminProtocolOf(settings)) ? "https" : "http"}://${formatAddress(address.host, address.port)}`;
+    return address && `${httpSchemeOf(settings)}://${formatAddress(address.host, address.port)}`;
   }
 
   /** Completes requests in progress, syncs the data and closes the broker. Can be called more than once. */

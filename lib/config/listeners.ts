@@ -136,6 +136,9 @@ export function httpListenersOf(
 export const adminProtocolOf = (settings: Pick<ListenerSettings, "listenerSecurityProtocolMap">): SecurityProtocol =>
   listenerProtocolOf(ADMIN_LISTENER, settings);
 
+export const httpSchemeOf = (settings: Parameters<typeof adminProtocolOf>[0]): string =>
+  usesTls(adminProtocolOf(settings)) ? "https" : "http";
+
 const protocolOf = (name: string, protocols: ReadonlyMap<string, string>): SecurityProtocol =>
   (protocols.get(name) ?? (PROTOCOLS.includes(name) ? name : "PLAINTEXT")) as SecurityProtocol;
 

@@ -12,6 +12,7 @@ export {
   adminProtocolOf,
   formatAddress,
   httpListenersOf,
+  httpSchemeOf,
   isLoopback,
   isWildcard,
   type Listener,

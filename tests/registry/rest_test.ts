@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Admin, Broker } from "../../mod.ts";
+import { Admin, Broker, Cluster } from "../../mod.ts";
 import { ID, NOTE, OPTIONAL_NOTE, record, restClient, startRegistry } from "./support.ts";
 
 const codeOf = async (reply: Promise<{ error_code?: number }>) => (await reply).error_code;
@@ -14,6 +14,13 @@ test("the registry is off by default, and creates no topic for reads", async () 
   await using on = await startRegistry();
   expect([await on.rest("GET /subjects"), await on.rest("GET /config/")]).toEqual([[], { compatibilityLevel: "BACKWARD" }]);
   expect(on.broker.topics).toEqual([]);
+});
+
+test("each node of a cluster in a test serves the registry", async () => {
+  await using cluster = await Cluster.start({ schemaRegistry: true });
+  for (const { id, schemaRegistryUrl } of cluster.nodes) {
+    expect(await restClient(schemaRegistryUrl!)(`POST /subjects/s${id}/versions`, record([], `R${id}`))).toMatchObject({ id });
+  }
 });
 
 test("equal schemas share an id, and are found by id, GUID, version and text", async () => {
@@ -195,9 +202,9 @@ test("_schemas has one compacted partition", async () => {
   await expect(broker.createTopic("_schemas", { configs: { "cleanup.policy": "compact,delete" } })).rejects.toThrow("schema registry");
   await broker.createTopic("_schemas");
   await using admin = await Admin.connect({ bootstrapServers: broker.bootstrapServers });
-  await expect(admin.alterConfigs([{ type: "topic", name: "_schemas", set: { "cleanup.policy": "delete" } }])).rejects.toThrow(
-    "schema registry",
-  );
+  const changes = [{ name: "cleanup.policy", operation: "set", value: "delete" }] as const;
+  const [outcome] = await admin.alterConfigs([{ resource: { type: "topic", name: "_schemas" }, changes }]);
+  expect(outcome).toMatchObject({ ok: false, error: { message: expect.stringContaining("schema registry") } });
 });
 
 test("the registry has the broker's TLS, users and ACLs", async () => {

@@ -1,7 +1,7 @@
 /** An embedded cluster for tests: several real nodes in this process, each with an `Io` that can fail (decision 63). */
 import { FaultSet, type PartitionName } from "../../broker/mod.ts";
 import { input } from "../../client/mod.ts";
-import { loadSettings, NodeSettings } from "../../config/mod.ts";
+import { httpSchemeOf, loadSettings, NodeSettings } from "../../config/mod.ts";
 import { createMemoryIo } from "../../io/memory/mod.ts";
 import { type Address, broken, type Io } from "../../io/mod.ts";
 import { createRealIo } from "../../io/real/mod.ts";
@@ -28,6 +28,8 @@ export interface ClusterOptions extends SecurityOptions {
   readonly settings?: Readonly<Record<string, string>>;
   /** Whether each node serves the web console and the HTTP admin API on a free port. Default: false. */
   readonly admin?: boolean;
+  /** Whether each node serves the schema registry on a free port. Default: false. */
+  readonly schemaRegistry?: boolean;
 }
 
 export interface MoveOptions extends WaitOptions {
@@ -43,7 +45,7 @@ const TUNING = { storage: { spaceCheckMs: 100 } };
 const SECRET_BYTES = 32;
 /** Settings that differ between the nodes, or that describe how they reach each other. */
 const OWN_SETTINGS =
-  /^(?:(?:node|broker)\.id|process\.roles|log\.dirs?|(?:advertised\.)?listeners|admin\.listener|peer\.(?:advertised\.)?listener|controller\.quorum\.(?:voters|bootstrap\.servers))$/;
+  /^(?:(?:node|broker)\.id|process\.roles|log\.dirs?|(?:advertised\.)?listeners|admin\.listener|schema\.registry\.\w+|peer\.(?:advertised\.)?listener|controller\.quorum\.(?:voters|bootstrap\.servers))$/;
 
 const { topics, settings, tls, users, acls, storage } = BROKER_FIELDS;
 const OPTIONS = input.optional(input.object<ClusterOptions>(
@@ -51,6 +53,7 @@ const OPTIONS = input.optional(input.object<ClusterOptions>(
     nodes: input.optional(input.integer(1, NODES_MAX)),
     storage: input.optional(storage),
     admin: input.optional(input.boolean),
+    schemaRegistry: input.optional(input.boolean),
     topics,
     settings,
     tls,
@@ -221,12 +224,17 @@ export class Cluster extends EmbeddedKafka implements AsyncDisposable {
     const adminAddress = options.admin ? await reserve() : null;
     const own = new Map(flags).set("node.id", String(id)).set("listeners", textOf(address));
     if (adminAddress !== null) own.set("admin.listener", textOf(adminAddress));
+    const registry = options.schemaRegistry ? textOf(await reserve()) : null;
+    if (registry !== null) own.set("schema.registry.enable", "true").set("schema.registry.listener", registry);
+    const schemaRegistryUrl = registry && `${httpSchemeOf(nodeSettings(own).values)}://${registry}`;
     const inMemory = (options.storage ?? "memory") === "memory";
     const directory = inMemory ? "memory" : `${options.storage}/${peerHostOf(id)}`;
     const machine = inMemory ? createMemoryIo(WITHOUT_NODE) : createRealIo(WITHOUT_NODE);
     const start = (io: Io) => startNode({ io, config: nodeSettings(own), directory, inMemory, tuning: TUNING, faults: this.#faultSet });
     this.#machines.push(machine);
-    this.#members.push(new ClusterNode({ id, address, adminAddress, machine, nodes: this.#nodes, peerPorts, start } satisfies NodePlan));
+    this.#members.push(
+      new ClusterNode({ id, address, adminAddress, schemaRegistryUrl, machine, nodes: this.#nodes, peerPorts, start } satisfies NodePlan),
+    );
   }
 
   async #waitUntilHealthy(call: TimedCall): Promise<void> {

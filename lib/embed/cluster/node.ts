@@ -17,6 +17,7 @@ export interface NodePlan {
   readonly id: number;
   readonly address: Address;
   readonly adminAddress: Address | null;
+  readonly schemaRegistryUrl: string | null;
   /** The disk and the network, which outlast a restart. */
   readonly machine: Io;
   readonly nodes: Nodes;
@@ -45,6 +46,8 @@ export class ClusterNode {
   readonly address: Address;
   /** Address of the web console and the HTTP admin API, or null without the option `admin`. */
   readonly adminAddress: Address | null;
+  /** Null without the option `schemaRegistry`. */
+  readonly schemaRegistryUrl: string | null;
   readonly #plan: NodePlan;
   /** Null while the node is stopped. */
   #run: Run | null = null;
@@ -60,6 +63,7 @@ export class ClusterNode {
     this.id = this.#plan.id;
     this.address = this.#plan.address;
     this.adminAddress = this.#plan.adminAddress;
+    this.schemaRegistryUrl = this.#plan.schemaRegistryUrl;
   }
 
   get state(): NodeState {

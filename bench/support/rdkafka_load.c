@@ -85,6 +85,7 @@ static int produce(char **argv) {
   rd_kafka_topic_t *rkt = rd_kafka_topic_new(rk, topic, NULL);
   char *payload = malloc(bytes);
   for (long i = 0; i < bytes; i++) payload[i] = (char)(i * 31 + 7);
+  if (bytes >= 5) memcpy(payload, "\0\0\0\0\1", 5); /* schema id 1 */
   latency_max = records;
   latency = malloc(sizeof(float) * records);
   pthread_t poller;

@@ -71,7 +71,8 @@ export const HOSTILE: readonly [name: string, call: () => unknown, error: string
       encode({ allOf: list(99, (i) => ({ pattern: `^${list(400, (j) => String.fromCharCode(300 + 2 * j) + "?").join("")}${i}$` })) }, ""),
     STEPS,
   ],
-  ["a pattern that ignores case", () => encode({ pattern: "(?i)[a-\u{10ffff}]" }, ""), "flag i"],
+  ["a pattern that ignores case", () => encode({ pattern: "(?i)[a-\u{10ffff}]" }, ""), "flags"],
+  ["a pattern with stacked repetitions", () => encode({ pattern: `(a${"?(?s)+(?s)".repeat(190)}){500}` }, ""), "flags"],
   [
     "an exponential comparison",
     () => problems({ type: "null" }, { allOf: list(40, () => ({ anyOf: [{ minimum: 1 }, { maximum: 0 }] })) }),

@@ -30,11 +30,11 @@ export class Patterns {
     const unusable = (advice: string) => new this.budget.Failure(`the pattern "${shortened(source)}" cannot be checked: ${advice}`);
     if (source.length > PATTERN_LENGTH_MAX) throw unusable(`use at most ${PATTERN_LENGTH_MAX} characters`);
     const translated = RE2JS.translateRegExp(source);
-    // Ignoring case takes milliseconds for each wide range. JSON Schema has no such flag.
-    if (/\(\?[a-zA-Z]*i/.test(translated)) throw unusable("remove the flag i, and list both cases");
+    // These extensions of RE2 can make the compiler very slow, and are not part of JSON Schema.
+    if (/\(\?[imsU)-]|\\Q/.test(translated.replace(/\\[^Q]/g, "x"))) throw unusable("remove \\Q and flags such as (?i)");
     const unicodeClasses = translated.match(/\\p/gi)?.length ?? 0;
     // Groups need instructions even if they are empty.
-    const size = expandedLength(translated.replace(/\((?!\?[\w-]*\))/g, "(.."));
+    const size = expandedLength(translated.replaceAll("(", "(.."));
     this.budget.spend(200 + 20 * translated.length + 10 * size + 2_000 * unicodeClasses);
     try {
       // The empty group turns off an optimization of anchored patterns, which can take a second.

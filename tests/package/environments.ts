@@ -18,11 +18,22 @@ const CLIENT_BYTES_MAX = 600_000;
 
 export type Report = (what: string, ended: Ended) => void;
 
+/** Loads the library of each schema format. Needs `broker` and `http`. */
+const REGISTER = `for (const [schemaType, schema] of [["AVRO", '"long"'], ["JSON", "{}"], ["PROTOBUF", 'syntax = "proto3"; message A {}']]) {
+    const url = broker.schemaRegistryUrl + "/subjects/" + schemaType + "/versions";
+    const body = JSON.stringify({ schemaType, schema });
+    const response = await new Promise((resolve) => http.request(url, { method: "POST", agent: false }, resolve).end(body));
+    let text = "";
+    await new Promise((resolve) => response.on("end", resolve).on("data", (part) => text += part));
+    if (response.statusCode !== 200) throw new Error(text);
+  }`;
+
 /** Defines `scenario(barnabas, fake)`, which uses timers, clocks, TLS, HTTP and errors of the runtime. It calls `fake` after the start. */
 const SCENARIO = `
 async function scenario({ Broker, Consumer, Producer }, fake) {
-  const broker = await Broker.start({ storage: "memory", admin: "127.0.0.1:0", topics: ["t"] });
+  const broker = await Broker.start({ storage: "memory", admin: "127.0.0.1:0", topics: ["t"], schemaRegistry: true });
   fake();
+  ${REGISTER}
   const { bootstrapServers } = broker;
   const producer = await Producer.connect({ bootstrapServers, lingerMs: 5, compression: "gzip" });
   await producer.send({ topic: "t", value: Buffer.from("a") });
@@ -136,7 +147,7 @@ const PRODUCE = `async function produce(bootstrapServers, more) {
 const PROGRAMS = {
   "produce.mjs": `import { Producer } from "barnabas/client";\n${PRODUCE}\nproduce(process.argv[2]).then(() => console.log("done"));`,
   "produce.cjs": `const { Producer } = require("barnabas");\n${PRODUCE}\nproduce(process.argv[2]).then(() => console.log("done"));`,
-  "broker.mjs": `import { Broker, Consumer, Producer } from "barnabas";\n${PRODUCE}
+  "broker.mjs": `import http from "node:http";\nimport { Broker, Consumer, Producer } from "barnabas";\n${PRODUCE}
 async function main() {
   const secure = await Broker.start({ storage: "memory", tls: true, users: { a: "b" } });
   await produce(secure.bootstrapServers, { ssl: { ca: secure.ca }, sasl: { mechanism: "SCRAM-SHA-256", username: "a", password: "b" } });
@@ -148,7 +159,8 @@ async function main() {
     const settings = { "ssl.keystore.location": path, "ssl.keystore.password": "secret" };
     await (await Broker.start({ storage: "memory", listen: "SSL://127.0.0.1:0", settings })).close();
   }
-  const broker = await Broker.start({ storage: "memory", admin: "127.0.0.1:0" });
+  const broker = await Broker.start({ storage: "memory", admin: "127.0.0.1:0", schemaRegistry: true });
+  ${REGISTER}
   await broker.produce("t", ["a"]);
   const consumer = await Consumer.connect({ bootstrapServers: broker.bootstrapServers, groupId: "g", autoOffsetReset: "earliest" });
   consumer.subscribe(/^t$/);

@@ -1,5 +1,5 @@
 /** Partitions move between the nodes of a cluster, on request of the command line and of Kafka's API. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { openCluster } from "../../lib/client/mod.ts";
 import { Admin, Producer } from "../../lib/connect.ts";
 import { AlterPartitionReassignments, errorName, ListPartitionReassignments } from "../../lib/protocol/mod.ts";
@@ -88,4 +88,22 @@ test("a throttled move shows its progress, lets writes continue, and can be canc
   await settled(cluster);
   expect(cluster.ids.map((id) => logsOn(cluster, id))).toEqual([[1, 2], [0], [0]]);
   expect((await readAll(cluster))[0]).toHaveLength(21);
+});
+
+test("a cancellation over HTTP leaves out a move that ends meanwhile", async () => {
+  using _clock = useSteadyClock();
+  await using cluster = await TestCluster.start({ settings });
+  await createTopic(cluster, "orders", [[1]]);
+  await cluster.stop(3);
+  expect((await run(cluster, "topic", "move", "orders:0", "--to", "3")).code).toBe(0);
+
+  const { controller } = cluster.node(1).services;
+  const reassign = controller.reassignPartitions.bind(controller);
+  const delayed = spyOn(controller, "reassignPartitions").mockImplementationOnce(async (...args) => {
+    await cluster.start(3);
+    await settled(cluster);
+    return await reassign(...args);
+  });
+  expect(await ask(cluster, 1, "DELETE", "/moves")).toMatchObject({ status: 200, body: { results: [] } });
+  expect(delayed).toHaveBeenCalled();
 });

@@ -147,11 +147,10 @@ function replicationFactorRoute(api: Api, services: Services): void {
 
 /** @throws {Refused} if all changes are rejected. */
 async function reassign({ controller }: Services, changes: readonly Reassignment[], deadline: Deadline) {
-  const all = changes.length === 0 ? [] : await controller.reassignPartitions(changes, deadline);
-  // A move can complete before its cancellation reaches the controller.
-  const rows = all.map((row, at) => ({ ...row, change: changes[at]! })).filter((row) =>
-    row.ok || row.error !== "NO_REASSIGNMENT_IN_PROGRESS"
-  );
+  const outcomes = changes.length === 0 ? [] : await controller.reassignPartitions(changes, deadline);
+  // A move can end before its cancellation reaches the controller. The answer then omits it, like a move that has ended earlier.
+  const rows = outcomes.map((outcome, at) => ({ ...outcome, change: changes[at]! }))
+    .filter((row) => row.ok || row.error !== "NO_REASSIGNMENT_IN_PROGRESS");
   if (rows[0]?.ok === false && rows.every(({ ok }) => !ok)) throw new Refused(rows[0].error, rows[0].message);
   const results = rows.map((row) => ({
     topic: row.change.topic,

@@ -189,3 +189,18 @@ test("variables of the apache/kafka image start isolated controllers with a dyna
   }));
   expect(await check("isolated", { ...controllers, ...brokers })).toEqual({ clusterId: CLUSTER_ID });
 });
+
+test("variables of the apache/kafka image start isolated controllers with a static quorum, and their brokers", async () => {
+  const quorum = { KAFKA_CONTROLLER_QUORUM_VOTERS: listOf((id) => `${id}@controller-${id}:9093`) };
+  const controllers = servicesOf("controller", (id) => ({
+    ports: [],
+    environment: { ...SHARED, ...quorum, KAFKA_NODE_ID: id, KAFKA_PROCESS_ROLES: "controller", KAFKA_LISTENERS: "CONTROLLER://:9093" },
+  }));
+  const brokers = brokersWith((number) => ({
+    ...quorum,
+    KAFKA_NODE_ID: number + 3,
+    KAFKA_PROCESS_ROLES: "broker",
+    KAFKA_LISTENERS: "PLAINTEXT://:19092,PLAINTEXT_HOST://:9092",
+  }));
+  expect(await check("static", { ...controllers, ...brokers })).toEqual({ clusterId: CLUSTER_ID });
+});

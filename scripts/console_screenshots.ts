@@ -22,8 +22,10 @@ const VIEWS = [
   "groups/billing",
   "groups/shipping",
   "transactions",
+  "nodes",
   "security",
   "settings",
+  "backups",
   "log",
 ];
 

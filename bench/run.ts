@@ -5,6 +5,7 @@ for (
     "recovery.ts",
     "beside_kafka.ts",
     "security.ts",
+    "schemas.ts",
     "transactions.ts",
     "client.ts",
     "runtimes.ts",

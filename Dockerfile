@@ -19,7 +19,7 @@ COPY --chmod=755 deploy/docker/run /etc/kafka/docker/run
 USER 10001:10001
 WORKDIR /var/lib/barnabas
 VOLUME /var/lib/barnabas
-EXPOSE 9092 9644
+EXPOSE 9092 9644 8081
 HEALTHCHECK --interval=10s --timeout=5s --start-period=10s CMD ["barnabas", "health"]
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/etc/kafka/docker/run"]

@@ -13,6 +13,10 @@ export const COMMANDS: CommandTable = {
     summary: "print the records of a topic that match a text, pattern or JSON field",
     load: async () => (await import("./records/search.ts")).searchCommand,
   },
+  schema: {
+    summary: "list, show, register, check and delete schemas in a schema registry",
+    load: async () => (await import("./schema/mod.ts")).schemaGroup,
+  },
   group: {
     summary: "list and describe consumer groups, move and delete their offsets",
     load: async () => (await import("./group/mod.ts")).groupGroup,

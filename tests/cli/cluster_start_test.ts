@@ -8,6 +8,7 @@ import { stopAll } from "../../lib/cli/cluster/start.ts";
 import { createRealIo } from "../../lib/io/real/mod.ts";
 import { hostProcess } from "../../lib/io/real/process.ts";
 import { chooseFreePorts } from "../support/free_cluster_ports.ts";
+import { linesUntil } from "../support/lines.ts";
 import { run, start } from "./program.ts";
 
 setDefaultTimeout(60_000);
@@ -69,6 +70,21 @@ test("cluster start names the node that did not start, the cause and what to do"
   expect(code).toBe(1);
   expect(error).toStartWith(`Node 2 did not start (exit code 78):\nInvalid value "many" for "num.partitions"`);
   expect(error).toEndWith(`Correct ${directory}/node-2.properties, then run this command again\n`);
+});
+
+test("cluster start --schema-registry --secure names the registry of each node in the client properties", async () => {
+  const directory = await folder();
+  await chooseFreePorts(io, directory);
+  const cluster = start(["cluster", "start", "--data", directory, "--schema-registry", "--secure"]);
+  try {
+    const urls = /Schema registry on (\S+)/.exec((await linesUntil(cluster.stdout, /Ctrl-C/)).text)![1]!.split(",");
+    const env = { BARNABAS_COMMAND_CONFIG: `${directory}/secrets/client.properties` };
+    expect(await run(["schema", "register", "a", "-", "--type", "avro"], env, '"long"')).toMatchObject({ error: "", code: 0 });
+    expect(await run(["schema", "show", "a", "--registry", urls[2]!], env)).toMatchObject({ out: '"long"\n' });
+  } finally {
+    cluster.kill("SIGINT");
+    await cluster.exited;
+  }
 });
 
 test("cluster start runs three nodes, reports a killed one, and stops all with Ctrl-C", async () => {

@@ -45,6 +45,7 @@ export interface World {
   readonly written?: Map<string, string>;
   /** Answer to a question on the terminal. Absent: there is no terminal. */
   readonly answer?: string;
+  readonly isOutTerminal?: boolean;
   readonly http?: HostProcess["getHttp"];
   /** Number of writes to standard output that succeed. Later ones fail with EPIPE. */
   readonly writesMax?: number;
@@ -66,7 +67,7 @@ export async function runWith(world: World, ...args: readonly string[]): Promise
     env: world.env ?? {},
     isTerminal: world.answer !== undefined,
     isInTerminal: world.answer !== undefined,
-    isOutTerminal: false,
+    isOutTerminal: world.isOutTerminal ?? false,
     columns: () => 100,
     textWidth: (text) => text.length,
     writeOut: (text) => void (out += text),

@@ -44,6 +44,10 @@ describe("deploy/docker/run", () => {
       expect([setting, checked.has(setting)]).toEqual([setting, true]);
     }
   });
+  test("serves the schema registry on all interfaces", async () => {
+    const checked = await entry(["--schema-registry", "--check"], {});
+    expect([checked.code, checked.has("schema.registry.listener=0.0.0.0:8081")]).toEqual([0, true]);
+  });
   test("accepts flags, NAME=value arguments, or another command", async () => {
     expect((await entry(["--advertise", "kafka.example:9092", "KAFKA_NODE_ID=7", "--check"], {})).has("node.id=7")).toBe(true);
     expect((await entry(["--set", "num.partitions=3", "--check"], {})).has("num.partitions=3")).toBe(true);

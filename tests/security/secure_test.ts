@@ -99,7 +99,7 @@ test("CVE-2026-33558: serve --secure admits only the first user, and shows no se
     KAFKA_MISSPELLED_PASWORD: "planted-3",
   };
   const words = ["serve", "--secure", "--data", data, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--log-level", "debug"];
-  const node = start(words, planted);
+  const node = start([...words, "--schema-registry-listen", "127.0.0.1:0"], planted);
   const log = new Response(node.stderr).text();
   const shown: string[] = [];
   try {
@@ -118,6 +118,7 @@ test("CVE-2026-33558: serve --secure admits only the first user, and shows no se
       run(["config", "explain", "--json"], env),
       run([...words, "--check"], planted),
       run(["debug", "bundle", "--data", data, "--admin", url!, "--out", bundle], env),
+      run(["schema", "config"], env),
     ]);
     expect(outputs.map(({ code, error }) => [code, error])).toEqual(outputs.map(() => [0, ""]));
     const password = (await readFile(join(secrets, "admin.password"), "utf8")).trim();

@@ -11,10 +11,10 @@ export const NODES = 3;
 const HOST = "127.0.0.1";
 const LISTEN_MS = 5_000;
 
-const PURPOSES = ["kafka", "http", "peers"] as const;
+const PURPOSES = ["kafka", "http", "peers", "registry"] as const;
 type Ports = Readonly<Record<(typeof PURPOSES)[number], number>>;
 /** Default ports of node 1. Node 2 adds 1 to each port, and node 3 adds 2. */
-const FIRST_PORTS: Ports = { kafka: 9092, http: 9644, peers: 9192 };
+const FIRST_PORTS: Ports = { kafka: 9092, http: 9644, peers: 9192, registry: 8081 };
 
 export interface LocalNode {
   readonly id: number;
@@ -63,7 +63,12 @@ export async function prepareNodes(io: Io, host: HostProcess, directory: string)
 export function plannedProperties(host: HostProcess, directory: string): Promise<readonly string[]> {
   const nodes = Array.from({ length: NODES }, (_, at): LocalNode => ({
     id: at + 1,
-    ports: { kafka: FIRST_PORTS.kafka + at, http: FIRST_PORTS.http + at, peers: FIRST_PORTS.peers + at },
+    ports: {
+      kafka: FIRST_PORTS.kafka + at,
+      http: FIRST_PORTS.http + at,
+      peers: FIRST_PORTS.peers + at,
+      registry: FIRST_PORTS.registry + at,
+    },
     path: `${directory}/node-${at + 1}`,
   }));
   return Promise.all(nodes.map(async (node) => propertiesOf(node, nodes, await storedProperties(host, node.path))));
@@ -86,16 +91,17 @@ export async function runningNodes(io: Io, directory: string): Promise<readonly 
 
 /** The lines that `propertiesOf` writes. All other lines are the user's. */
 const GENERATED_LINES =
-  /^(?:# Node \d+ of a cluster|[ \t]*(?:node\.id|controller\.quorum\.voters|listeners|admin\.listener|log\.dirs)[ \t=:]).*\r?\n?/gm;
+  /^(?:# Node \d+ of a cluster|[ \t]*(?:node\.id|controller\.quorum\.voters|listeners|(?:admin|schema\.registry)\.listener|log\.dirs)[ \t=:]).*\r?\n?/gm;
 
 /** Returns the text of a node's properties file. Keeps the user's lines of the `stored` text. */
 function propertiesOf({ id, ports, path }: LocalNode, nodes: readonly LocalNode[], stored: string): string {
   const voters = nodes.map((node) => `${node.id}@${addressOf(node.ports.peers)}`).join(",");
-  return `# Node ${id} of a cluster on this machine. "barnabas cluster start" writes the next five lines again if a port is in use.
+  return `# Node ${id} of a cluster on this machine. "barnabas cluster start" writes the next six lines again if a port is in use.
 node.id=${id}
 controller.quorum.voters=${voters}
 listeners=PLAINTEXT://${addressOf(ports.kafka)}
 admin.listener=${addressOf(ports.http)}
+schema.registry.listener=${addressOf(ports.registry)}
 log.dirs=${path.replaceAll("\\", "\\\\")}
 ${stored.replace(GENERATED_LINES, "")}`;
 }
@@ -109,7 +115,7 @@ function storedProperties(host: HostProcess, path: string): Promise<string> {
 }
 
 /** Returns the ports in a node's properties file, or null if the file lacks one or was written for a different data directory. */
-function storedPorts(text: string, path: string): Ports | null {
+function storedPorts(text: string, path: string): Partial<Ports> | null {
   const values = new Map(parseProperties(text).lines.map(({ name, value }) => [name, value]));
   if (values.get("log.dirs") !== path) return null;
   const portOf = (address: string | undefined): number | null => {
@@ -120,7 +126,9 @@ function storedPorts(text: string, path: string): Ports | null {
   const http = portOf(values.get("admin.listener"));
   const voter = values.get("controller.quorum.voters")?.split(",").find((voter) => voter.startsWith(`${values.get("node.id")}@`));
   const peers = portOf(voter?.split("@")[1]);
-  return kafka === null || http === null || peers === null ? null : { kafka, http, peers };
+  // The files of earlier releases lack this port.
+  const registry = portOf(values.get("schema.registry.listener"));
+  return kafka === null || http === null || peers === null ? null : { kafka, http, peers, ...registry !== null && { registry } };
 }
 
 /**

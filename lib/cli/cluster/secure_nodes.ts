@@ -10,6 +10,8 @@ import { addressOf, type LocalNode } from "./local_nodes.ts";
 
 export interface LocalSecurity {
   readonly scheme: "http" | "https";
+  /** URL of the schema registry on each node. Empty if it is off. */
+  readonly registryUrls: readonly string[];
   /** Settings for clients. Null if the nodes do not use the secrets in the cluster's directory. */
   readonly instructions: string | null;
 }
@@ -37,9 +39,16 @@ export async function secureNodes(
   const { loaded } = await loadFor(host, { configFile: `${path}.properties`, settings, installation: new Map(), problems: [] });
   const { values } = new NodeSettings(loaded.given);
   const scheme = usesTls(adminProtocolOf(values)) ? "https" : "http";
-  if (values.secretsDir !== secrets || !usesOwnSecrets(loaded)) return { scheme, instructions: null };
+  const registryUrls = values.schemaRegistryEnable ? nodes.map((node) => `${scheme}://${addressOf(node.ports.registry)}`) : [];
+  if (values.secretsDir !== secrets || !usesOwnSecrets(loaded)) return { scheme, registryUrls, instructions: null };
   const bootstrap = nodes.map((node) => addressOf(node.ports.kafka)).join();
-  const target = { directory: secrets, user: values.bootstrapUserName, bootstrap, adminUrl: `${scheme}://${addressOf(ports.http)}` };
+  const target = {
+    directory: secrets,
+    user: values.bootstrapUserName,
+    bootstrap,
+    adminUrl: `${scheme}://${addressOf(ports.http)}`,
+    registryUrl: registryUrls.join() || null,
+  };
   await writeClientFiles(host, target);
-  return { scheme, instructions: clientInstructions(target) };
+  return { scheme, registryUrls, instructions: clientInstructions(target) };
 }

@@ -18,6 +18,7 @@ const RESERVED: ReadonlyMap<string, string> = new Map([
   ["advertised.listeners", OWN_CLUSTER],
   ["listeners", OTHER_PORT],
   ["admin.listener", OTHER_PORT],
+  ["schema.registry.listener", OTHER_PORT],
   ["log.dirs", "Use --data to choose the directory for all nodes"],
 ]);
 

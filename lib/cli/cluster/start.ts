@@ -22,8 +22,8 @@ export const start = command({
   details: `Each node is a process of its own, so that you can kill one and see what happens. Ctrl-C stops all of
 them. The next start uses the same data, ports and settings: DIRECTORY/node-1.properties and so on.
 
---set applies only to this start. To keep a setting, add it to these files. The command itself chooses the node
-ids, voters, listeners and data directories. The listener for Kafka clients has the name PLAINTEXT.
+--set and --schema-registry apply only to this start. To keep a setting, add it to these files. The command itself
+chooses the node ids, voters, listeners and data directories. The listener for Kafka clients has the name PLAINTEXT.
 
 To run the nodes on different machines, start each with \`barnabas serve --voters\`. To add a node, run
 \`barnabas serve --join\` with one of the addresses that these files have in controller.quorum.voters.`,
@@ -37,6 +37,7 @@ To run the nodes on different machines, start each with \`barnabas serve --voter
       completes: "directory",
     },
     "secure": { type: "boolean", help: "require TLS and logins, and enforce ACLs, also at later starts; creates DIRECTORY/secrets" },
+    "schema-registry": SERVE_FLAGS["schema-registry"],
     "faults": SERVE_FLAGS.faults,
     "set": { ...SERVE_FLAGS.set, help: "set a setting on all nodes, by its name" },
   },
@@ -44,11 +45,12 @@ To run the nodes on different machines, start each with \`barnabas serve --voter
   examples: [
     { command: "barnabas cluster start", does: "on 127.0.0.1:9092, 9093 and 9094, or on free ports" },
     { command: "barnabas cluster start --secure", does: "with a private CA and a first user" },
+    { command: "barnabas cluster start --schema-registry", does: "with a schema registry on ports 8081 to 8083" },
     { command: "barnabas cluster start --set forwarding.listeners=PLAINTEXT", does: "clients need to reach only one node" },
   ],
-  run({ host }, { flags: { data, set, secure, faults } }) {
+  run({ host }, { flags: { data, set, secure, faults, "schema-registry": registry } }) {
     if (faults && secure) throw new CommandFailed(faultsRefusal("--secure"), ExitCode.config);
-    return runCluster(host, data, faults ? [...set, FAULTS_ON] : set, secure);
+    return runCluster(host, data, [...set, ...faults ? [FAULTS_ON] : [], ...registry ? ["schema.registry.enable=true"] : []], secure);
   },
 });
 
@@ -194,7 +196,7 @@ export async function stopAll({ timers }: Pick<Io, "timers">, all: readonly Omit
   }
 }
 
-function introduction(out: Output, data: string, all: readonly Running[], { scheme, instructions }: LocalSecurity): string {
+function introduction(out: Output, data: string, all: readonly Running[], { scheme, registryUrls, instructions }: LocalSecurity): string {
   const table = out.table(
     [{ title: "NODE", align: "right" }, { title: "KAFKA CLIENTS" }, { title: "HTTP ADMIN" }, { title: "PROCESS", align: "right" }, {
       title: "LOG",
@@ -210,14 +212,17 @@ function introduction(out: Output, data: string, all: readonly Running[], { sche
   const otherPorts = all.every(({ node }) => hasUsualPorts(node))
     ? ""
     : `\nSome of the usual ports were in use, so the nodes have others. To try the usual ones again, remove ${data}/node-*.properties before the next start.\n`;
+  const registry = registryUrls.join();
   const usage = `
 In another terminal, so that the commands find the cluster while any node is down:
 
   export BARNABAS_BOOTSTRAP=${all.map(({ node }) => addressOf(node.ports.kafka)).join(",")}
-  barnabas cluster brokers
+${registry && `  export BARNABAS_SCHEMA_REGISTRY_URL=${registry}\n`}  barnabas cluster brokers
 
 `;
-  return `${table}${otherPorts}${instructions ?? usage}Kill a node to see what happens: kill -9 ${all.at(-1)!.child.processId}
+  return `${table}${registry && `\nSchema registry on ${registry}\n`}${otherPorts}${
+    instructions ?? usage
+  }Kill a node to see what happens: kill -9 ${all.at(-1)!.child.processId}
 Ctrl-C stops all nodes and keeps their data.
 `;
 }

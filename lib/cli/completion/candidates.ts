@@ -4,9 +4,10 @@
  */
 import { brokerSettings, topicSettings } from "../../config/mod.ts";
 import type { AdminApi } from "../../client/mod.ts";
-import { loadClientConfig } from "../framework/client_config.ts";
-import type { Clients, Context } from "../framework/context.ts";
+import { type ClientConfig, loadClientConfig } from "../framework/client_config.ts";
+import type { Context } from "../framework/context.ts";
 import { type Argument, type Command, type CommandTable, type Completes, type Flags, flagsOf, isGroup } from "../framework/declare.ts";
+import { REGISTRY_FLAG, RegistryClient } from "../schema/registry_client.ts";
 
 export interface Candidates {
   readonly values: readonly (readonly [value: string, meaning: string])[];
@@ -114,6 +115,8 @@ async function ofKind(ask: Ask, kind: Completes, meaning: string, prefix: string
       return named((await asked(ask, (admin) => admin.listGroups())).map(({ groupId }) => groupId).sort());
     case "transaction":
       return named((await asked(ask, (admin) => admin.listTransactions())).map(({ transactionalId }) => transactionalId));
+    case "subject":
+      return named(await subjects(ask));
     case "topic-setting":
       return { values: topicSettings.map(({ name, doc }) => [prefix + name, doc] as const) };
     case "broker-setting":
@@ -123,21 +126,33 @@ async function ofKind(ask: Ask, kind: Completes, meaning: string, prefix: string
   }
 }
 
-/** Runs a query against the cluster. Returns an empty list on failure, because tab completion must not print errors. */
-async function asked<T>({ context, given }: Ask, question: (admin: AdminApi) => Promise<readonly T[]>): Promise<readonly T[]> {
-  let clients: Clients | undefined;
+function subjects(ask: Ask): Promise<readonly string[]> {
+  return quietly(ask, ({ env, options, registryLogin }) => {
+    const address = ask.given.get("registry") ?? (env[REGISTRY_FLAG.env] || REGISTRY_FLAG.default);
+    return new RegistryClient({ ...ask.context, clientOptions: options, registryLogin }, address, CLUSTER_WAIT_MS).subjects();
+  });
+}
+
+/** Runs a query against the cluster. */
+function asked<T>(ask: Ask, question: (admin: AdminApi) => Promise<readonly T[]>): Promise<readonly T[]> {
+  return quietly(ask, async ({ env, options }) => {
+    const bootstrap = ask.given.get("bootstrap") ?? (env["BARNABAS_BOOTSTRAP"] || "127.0.0.1:9092");
+    const clients = ask.context.clientsOf(bootstrap, CLUSTER_WAIT_MS, options);
+    return await clients.admin().then(question).finally(() => clients.close());
+  });
+}
+
+/** Runs a query with the client properties. Returns an empty list on failure, because tab completion must not print errors. */
+async function quietly<T>({ context, given }: Ask, query: (config: ClientConfig) => Promise<readonly T[]>): Promise<readonly T[]> {
   try {
     // Completion must not ask for a password.
-    const { env, options } = await loadClientConfig({ ...context.host, isInTerminal: false }, {
+    const config = await loadClientConfig({ ...context.host, isInTerminal: false }, {
       "command-config": given.get("command-config") ?? null,
       "profile": given.get("profile") ?? null,
     });
-    clients = context.clientsOf(given.get("bootstrap") ?? (env["BARNABAS_BOOTSTRAP"] || "127.0.0.1:9092"), CLUSTER_WAIT_MS, options);
-    return await question(await clients.admin());
+    return await query(config);
   } catch (error) {
     if (error instanceof Error) return [];
     throw error;
-  } finally {
-    await clients?.close();
   }
 }

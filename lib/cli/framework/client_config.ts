@@ -1,14 +1,15 @@
 /** Reads the client properties of a command from a file, a profile and flags: the addresses of the cluster, TLS and the login. */
 import { isLoopback, parseProperties } from "../../config/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
-import { clientOptionsOf, isSecret } from "./client_properties.ts";
+import { clientOptionsOf, isSecret, registryLoginOf } from "./client_properties.ts";
 import type { CommonValues, PropertyOptions } from "./context.ts";
 import { CommandFailed, ExitCode, UsageError } from "./exit.ts";
 import type { Environment } from "./parse.ts";
 
 export interface ClientConfig {
   readonly options: PropertyOptions;
-  /** The environment of the process, with the addresses from the properties in BARNABAS_BOOTSTRAP and BARNABAS_ADMIN_URL. */
+  readonly registryLogin: PropertyOptions["sasl"];
+  /** The environment of the process, with the addresses from the properties in variables such as BARNABAS_BOOTSTRAP. */
   readonly env: Environment;
 }
 
@@ -30,7 +31,7 @@ export async function loadClientConfig(host: HostProcess, flags: ConfigFlags): P
   const options = await clientOptionsOf(properties, given.keys(), { password, readText: host.readText });
   // A flag overrides the environment. Otherwise `--profile production` could send its password to the cluster in an old variable.
   const addresses = ofFlag === null ? [addressesIn(file), env] : [env, addressesIn(file)];
-  return { options, env: Object.assign({}, ...addresses, addressesIn(given)) };
+  return { options, registryLogin: registryLoginOf(properties), env: Object.assign({}, ...addresses, addressesIn(given)) };
 }
 
 /** Returns the path of the properties file, or null if none is chosen. */
@@ -64,6 +65,12 @@ function addressesIn(properties: ReadonlyMap<string, string>): Environment {
   const bootstrap = properties.get("bootstrap.servers") ?? properties.get("metadata.broker.list");
   // The properties of another cluster must not lead to the node on this machine.
   const host = bootstrap?.split(",")[0]?.trim().replace(/:\d+$/, "");
-  const url = properties.get("admin.url") ?? (host && !isLoopback(host.replace(/^\[|\]$/g, "")) ? `${host}:9644` : undefined);
-  return { ...(bootstrap && { BARNABAS_BOOTSTRAP: bootstrap }), ...(url && { BARNABAS_ADMIN_URL: url }) };
+  const onHost = (port: number) => host && !isLoopback(host.replace(/^\[|\]$/g, "")) ? `${host}:${port}` : undefined;
+  const url = properties.get("admin.url") ?? onHost(9644);
+  const registry = properties.get("schema.registry.url") ?? onHost(8081);
+  return {
+    ...(bootstrap && { BARNABAS_BOOTSTRAP: bootstrap }),
+    ...(url && { BARNABAS_ADMIN_URL: url }),
+    ...(registry && { BARNABAS_SCHEMA_REGISTRY_URL: registry }),
+  };
 }

@@ -33,7 +33,7 @@ const NAMES = {
   clientSecret: ["sasl.oauthbearer.client.credentials.client.secret", "sasl.oauthbearer.client.secret"],
   scope: ["sasl.oauthbearer.scope"],
   extensions: ["sasl.oauthbearer.extensions"],
-  addresses: ["bootstrap.servers", "metadata.broker.list", "admin.url"],
+  addresses: ["bootstrap.servers", "metadata.broker.list", "admin.url", "schema.registry.url"],
   // Stores are detected by content, and the other properties show where tokens come from.
   unneeded: ["ssl.keystore.type", "ssl.truststore.type", "sasl.oauthbearer.method"],
   // A broker setting without effect on clients. The client file in Kafka's Docker examples has it.
@@ -49,7 +49,7 @@ export interface Lookups {
   password(user: string): Promise<string | null>;
 }
 
-export const isSecret = (name: string): boolean => /(?:password|secret|\.token|jaas\.config|keystore\.key|key\.pem)$/.test(name);
+export const isSecret = (name: string): boolean => /(?:password|secret|\.token|jaas\.config|keystore\.key|key\.pem|user\.info)$/.test(name);
 
 /**
  * Ignores properties that do not concern security, such as `acks`, because the file may belong to an application.
@@ -76,6 +76,14 @@ export async function clientOptionsOf(
     ssl: protocol.endsWith("SSL") ? sslOf(get) : undefined,
     sasl: protocol.startsWith("SASL") ? await saslOf(get, lookups) : undefined,
   });
+}
+
+/** Returns the login for a schema registry that has its own users. The names are those of Confluent's serializers. */
+export function registryLoginOf(properties: ReadonlyMap<string, string>): SaslOptions | undefined {
+  const text = properties.get("basic.auth.user.info") ?? properties.get("schema.registry.basic.auth.user.info");
+  if (!text) return undefined;
+  const [username = "", password = ""] = text.split(/:(.*)/s);
+  return { mechanism: "PLAIN", username, password };
 }
 
 function sslOf(get: Get): SslOptions {

@@ -40,6 +40,8 @@ export interface Context {
   readonly out: Output;
   readonly common: CommonValues;
   readonly clientOptions: PropertyOptions;
+  /** The login for the schema registry, if it differs from that for the cluster. */
+  readonly registryLogin?: PropertyOptions["sasl"];
   /**
    * Clients for the cluster of this command. Creating a client throws `CommandFailed` with `ExitCode.unreachable` if no broker responds.
    */

@@ -4,7 +4,16 @@
 import type { Context } from "./context.ts";
 
 /** Source of completions for a value: the cluster, the disk, or a fixed list. */
-export type Completes = "topic" | "group" | "transaction" | "file" | "directory" | "topic-setting" | "broker-setting" | readonly string[];
+export type Completes =
+  | "topic"
+  | "group"
+  | "transaction"
+  | "subject"
+  | "file"
+  | "directory"
+  | "topic-setting"
+  | "broker-setting"
+  | readonly string[];
 
 interface FlagBase {
   /** Description without a full stop. */

@@ -24,10 +24,11 @@ export async function runCommand(
     return ExitCode.ok;
   }
   let clientOptions: PropertyOptions = {};
+  let registryLogin: Context["registryLogin"];
   if (command.connects || command.authenticates) {
     const config = await (await import("./client_config.ts")).loadClientConfig(host, values.flags);
     // The client properties may contain the defaults of --bootstrap and --url.
-    [values, clientOptions] = [parseCommand(command, words, config.env), config.options];
+    [values, clientOptions, registryLogin] = [parseCommand(command, words, config.env), config.options, config.registryLogin];
   }
   const common = values.flags as unknown as CommonValues;
   const out = new Output(host, {
@@ -41,7 +42,7 @@ export async function runCommand(
   }
   const openContext = open ?? (await import("./open_context.ts")).openContext;
   const stopped = stopSignals(host, command.endsWhenInterrupted === true);
-  const context = openContext({ host, out, common, clientOptions, interrupted: stopped.signal });
+  const context = { ...openContext({ host, out, common, clientOptions, interrupted: stopped.signal }), registryLogin };
   try {
     await command.run(context, values);
     return stopped.exitCode() ?? ExitCode.ok;

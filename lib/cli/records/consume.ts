@@ -4,12 +4,13 @@
 import { type AdminApi, type ConsumerApi, CorruptBatch, type IncomingRecord, type TopicPartition } from "../../client/mod.ts";
 import type { RecordFilter } from "../../protocol/mod.ts";
 import type { Context } from "../framework/context.ts";
-import { command } from "../framework/declare.ts";
+import { command, type FlagValues } from "../framework/declare.ts";
 import { isKafkaError } from "../framework/errors.ts";
 import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { valueOf } from "../framework/outcomes.ts";
 import { chosenPartitions, offsetsAt } from "../partitions.ts";
 import { Progress } from "../framework/progress.ts";
+import { type Decode, DECODE_FLAGS, decoderOf, hasSchemaId } from "./decoding.ts";
 import { FetchErrors } from "./fetch_errors.ts";
 import { compileFormat, FORMAT_HELP } from "./format.ts";
 import { Printer } from "./printer.ts";
@@ -29,7 +30,8 @@ export const READ_FLAGS = {
     default: "read_uncommitted",
     help: "read_committed omits records of open and aborted transactions",
   },
-  "skip-errors": { type: "boolean", help: "skip unreadable batches with an error message" },
+  "skip-errors": { type: "boolean", help: "skip unreadable batches, and records that cannot be decoded, with an error message" },
+  ...DECODE_FLAGS,
 } as const;
 
 export const consumeCommand = command({
@@ -55,11 +57,12 @@ ${FORMAT_HELP}`,
       does: "records of the last hour, with timestamps and keys",
     },
     { command: "barnabas consume orders --group billing --json | jq .value", does: "as a consumer group, for a program" },
+    { command: "barnabas consume orders --decode", does: "Avro, Protobuf or JSON Schema records as JSON" },
   ],
   run: (context, { flags, args }) => printRecords(context, flags, args.topics, null),
 });
 
-interface ReadFlags {
+interface ReadFlags extends FlagValues<typeof DECODE_FLAGS> {
   readonly "partition": string | null;
   readonly "from": string | null;
   readonly "until": string | null;
@@ -107,6 +110,7 @@ export async function printRecords(
     isolation: flags.isolation,
     printer,
     filter,
+    decode: decoderOf(context, flags, flags["skip-errors"]),
   };
   if (flags.group === null) await alone(context, admin, { ...reading, from: from ?? "earliest" });
   else await asMember(context, admin, { ...reading, group: flags.group, reset: from === "latest" ? "latest" : "earliest" });
@@ -121,6 +125,7 @@ interface Reading {
   readonly isolation: "read_uncommitted" | "read_committed";
   readonly printer: Printer;
   readonly filter: RecordFilter | null;
+  readonly decode: Decode | null;
   readonly errors: FetchErrors;
   /**
    * Partitions ("topic/partition") with records that were received but not printed. The consumer's position in these partitions must not be
@@ -298,7 +303,7 @@ async function read(
   isAssigned: () => Promise<boolean>,
   between: () => Promise<void>,
 ): Promise<void> {
-  const { stops, printer, count, isolation, unprinted = new Set() } = reading;
+  const { stops, printer, count, isolation, decode, unprinted = new Set() } = reading;
   const { clock } = context.io;
   const progress = new Progress(context.host, clock, {
     what: "Consuming",
@@ -307,6 +312,8 @@ async function read(
   });
   let movedAt = clock.mono();
   const furthest = new Map<string, number>();
+  let mayHint = decode === null && context.host.isOutTerminal;
+  const flushAndThrow = (error: unknown) => printer.flush().then(() => Promise.reject(error));
   const reports = stops === null ? reportLasting(context, reading.errors) : null;
   try {
     while (!context.interrupted.aborted) {
@@ -324,12 +331,17 @@ async function read(
           complete.delete(keyOf(record));
           continue;
         }
-        if (reading.filter?.matches(record) === false) continue;
-        printer.print(record);
+        const shown = decode === null ? record : await decode(record).catch(flushAndThrow);
+        if (shown === null || reading.filter?.matches(shown) === false) continue;
+        printer.print(shown);
         progress.step(1, bytesOf(record), 1);
         if (printer.isFull) await printer.flush();
       }
       await printer.flush();
+      if (mayHint && records.some(hasSchemaId)) {
+        mayHint = false;
+        context.out.note("These records seem to have a schema. Add --decode to read them as JSON");
+      }
       for (const key of complete) unprinted.delete(key);
       if (progress.records === count) return;
       await between();

@@ -86,17 +86,25 @@ export async function* fileBytes(host: HostProcess, path: string, onBytes: (byte
   }
 }
 
+const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/** Returns null if the bytes are not UTF-8. */
+export function utf8Text(bytes: Uint8Array): string | null {
+  try {
+    return UTF8.decode(bytes);
+  } catch (error) {
+    if (error instanceof TypeError) return null;
+    throw error;
+  }
+}
+
 type ReadLine = (line: Uint8Array) => Omit<OutgoingRecord, "topic">;
 
 function lineReader({ format, keySeparator, nullValue }: InputOptions): ReadLine {
-  const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
   const text = (bytes: Uint8Array) => {
-    try {
-      return decoder.decode(bytes);
-    } catch (error) {
-      if (!(error instanceof TypeError)) throw error;
-      throw new CommandFailed("The text is not UTF-8: convert it to UTF-8, or send the bytes unchanged with --format lines or raw");
-    }
+    const decoded = utf8Text(bytes);
+    if (decoded !== null) return decoded;
+    throw new CommandFailed("The text is not UTF-8: convert it to UTF-8, or send the bytes unchanged with --format lines or raw");
   };
   if (format === "json") return (line) => recordOfJson(text(line));
   if (format === "kcat") return (line) => recordOfKcat(text(line));
@@ -153,7 +161,7 @@ async function* linesOf(source: AsyncIterable<Uint8Array>, name: string): AsyncI
   if (startedBytes > 0) yield [joined(started)];
 }
 
-async function whole(source: AsyncIterable<Uint8Array>, name: string): Promise<Uint8Array> {
+export async function whole(source: AsyncIterable<Uint8Array>, name: string): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of source) {

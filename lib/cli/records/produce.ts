@@ -8,6 +8,7 @@ import { explained, isKafkaError } from "../framework/errors.ts";
 import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { untilInterrupted } from "../framework/interrupted.ts";
 import { Progress } from "../framework/progress.ts";
+import { type Encode, ENCODE_FLAGS, encoderOf } from "./encoding.ts";
 import { unescaped } from "./format.ts";
 import { fileBytes, INPUT_FORMATS, type InputOptions, type InputRecord, recordsOf, recordsOfArguments } from "./input.ts";
 import { SendWindow } from "./window.ts";
@@ -23,7 +24,9 @@ Formats:
   json     each line is an object: key, value, headers, partition, timestamp; as "consume --json" prints them
   kcat     each line is an object as "kcat -J" prints them
   base64   as lines, each value (and key) in base64; hex likewise
-  raw      the whole input is one value`,
+  raw      the whole input is one value
+
+With a schema, write each key or value as JSON, as "consume --decode" prints it. A string needs its quotes.`,
   connects: true,
   endsWhenInterrupted: true,
   json: "topic, records, bytes, failed, ms, and by partition the first and last offset",
@@ -57,6 +60,7 @@ Formats:
     },
     "idempotent": { type: "boolean", help: "prevent duplicates after retries; default unless --acks is 1 or 0" },
     "linger": { type: "duration", default: "5ms", help: "how long a batch waits for more records" },
+    ...ENCODE_FLAGS,
   },
   arguments: {
     topic: { label: "TOPIC", help: "topic to write to", completes: "topic" },
@@ -76,6 +80,7 @@ Formats:
       does: "a topic into another, with keys and headers",
     },
     { command: "barnabas produce users --key 17 --null-value '' ''", does: "a tombstone" },
+    { command: `barnabas produce orders --encode '{"id":17}'`, does: "with the schema of the subject orders-value" },
   ],
   async run(context, { flags, args }) {
     if (flags.idempotent && flags.acks !== "all") throw new UsageError("--idempotent needs --acks all");
@@ -93,6 +98,7 @@ Formats:
       partition: flags.partition,
       timestamp,
       headers: parsePairs("--header", flags.header).map(([key, value]) => ({ key, value: new TextEncoder().encode(value) })),
+      encode: await encoderOf(context, args.topic, flags),
     };
     const producer = await context.clients.producer({
       compression: flags.compression,
@@ -132,6 +138,7 @@ interface Common extends Pick<OutgoingRecord, "topic"> {
   readonly partition: number | null;
   readonly timestamp: Int64 | null;
   readonly headers: Extract<NonNullable<OutgoingRecord["headers"]>, readonly unknown[]>;
+  readonly encode: Encode;
 }
 
 /** Sends records until the input ends, a record fails, or the user presses Ctrl-C. */
@@ -145,7 +152,7 @@ async function sendAll(
     for (const input of lot) {
       if (window.isFull) await window.waitForSpace();
       if (window.failure !== null) return;
-      window.send(completed(input.record, common), input);
+      window.send(common.encode(completed(input.record, common), input.where), input);
     }
   }
 }

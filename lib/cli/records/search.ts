@@ -29,6 +29,7 @@ A comparison has a path with dots, one of = != < <= > >=, and a value. Integers 
     { command: "barnabas search orders A-1042", does: "records that contain this text" },
     { command: "barnabas search orders --field 'total>=100' --from 1h", does: "large orders of the last hour" },
     { command: "barnabas search orders --regex '(?i)refund' --follow", does: "existing matches, then new ones" },
+    { command: "barnabas search orders --decode --field customer.name=Ada", does: "in records that have a schema" },
   ],
   async run(context, { flags, args }) {
     if (flags.regex && flags.field) throw new UsageError("Choose one of --regex and --field");

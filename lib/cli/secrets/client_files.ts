@@ -11,6 +11,7 @@ export interface ClientTarget {
   /** Addresses for Kafka clients, separated by commas. Null if they are unknown. */
   readonly bootstrap: string | null;
   readonly adminUrl: string | null;
+  readonly registryUrl: string | null;
 }
 
 const MECHANISM = "SCRAM-SHA-512";
@@ -19,7 +20,10 @@ const MECHANISM = "SCRAM-SHA-512";
 export const usesOwnSecrets = ({ configured }: LoadedSettings): boolean =>
   ["ssl.issued.names", "bootstrap.user.password"].every((name) => configured.get(name)?.[0]?.where === "secrets.dir");
 
-export async function writeClientFiles(host: HostProcess, { directory, user, bootstrap, adminUrl }: ClientTarget): Promise<void> {
+export async function writeClientFiles(
+  host: HostProcess,
+  { directory, user, bootstrap, adminUrl, registryUrl }: ClientTarget,
+): Promise<void> {
   const escaped = (text: string) => text.replaceAll("\\", "\\\\").replaceAll("\n", "\\n\\\n  ");
   const write = (name: string, values: Readonly<Record<string, string | null>>, escape: (text: string) => string) => {
     const lines = Object.entries(values).flatMap(([key, value]) => value === null ? [] : [`${key}=${escape(value)}\n`]);
@@ -33,6 +37,7 @@ export async function writeClientFiles(host: HostProcess, { directory, user, boo
     await write("client.properties", {
       ...common,
       "admin.url": adminUrl,
+      "schema.registry.url": registryUrl,
       "sasl.jaas.config": `org.apache.kafka.common.security.scram.ScramLoginModule required ${login};`,
       "ssl.truststore.type": "PEM",
       "ssl.truststore.certificates": (await host.readText(`${directory}/${SECRET_FILES.certificate}`)).trim(),

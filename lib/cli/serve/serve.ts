@@ -131,12 +131,14 @@ async function introduceClients(host: HostProcess, node: RunningNode, { secrets,
   if (secrets === null || listener === undefined || !usesOwnSecrets(loaded)) return "";
   const { advertised, bound } = listener;
   const name = advertised?.host ?? bound.host;
-  const admin = node.adminAddress;
+  const urlOf = (address: RunningNode["adminAddress"]) =>
+    address && `${adminScheme(config.values)}://${formatAddress(isWildcard(address.host) ? name : address.host, address.port)}`;
   const target = {
     directory: secrets.directory,
     user: config.values.bootstrapUserName,
     bootstrap: formatAddress(name, advertised?.port || bound.port),
-    adminUrl: admin && `${adminScheme(config.values)}://${formatAddress(isWildcard(admin.host) ? name : admin.host, admin.port)}`,
+    adminUrl: urlOf(node.adminAddress),
+    registryUrl: urlOf(node.registryAddress),
   };
   // The broker runs already, and is usable without these files.
   return await writeClientFiles(host, target).then(() => clientInstructions(target), (error: Error) => `${error.message}\n`);

@@ -10,7 +10,7 @@ import { CorruptRecords } from "../records/errors.ts";
 export type SchemaId = number | string;
 export type RecordPart = "key" | "value";
 
-const ID_HEADERS = { key: "__key_schema_id", value: "__value_schema_id" } as const;
+export const ID_HEADERS = { key: "__key_schema_id", value: "__value_schema_id" } as const;
 const NUMBER_BYTES = 5;
 const GUID_BYTES = 17;
 

@@ -45,7 +45,7 @@ describe("parseProtobuf()", () => {
   });
 
   test.each([
-    ["", "expected a declaration"],
+    ["", "is empty"],
     ["AAAA", "neither .proto text nor"],
     ['edition = "2023";', "editions are not supported"],
     ["/* a", "end of the comment"],

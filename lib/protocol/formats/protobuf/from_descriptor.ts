@@ -23,6 +23,7 @@ export function isDescriptor(text: string): boolean {
 
 export function readDescriptor(text: string, spend: Spend): wkt.FileDescriptorProto {
   return explained(InvalidSchema, INVALID, () => {
+    spend(2 * text.length);
     const bytes = base64Decode(text);
     new RecordCost(DESCRIPTOR_TYPES, spend).binary(wkt.FileDescriptorProtoSchema, [bytes]);
     return fromBinary(wkt.FileDescriptorProtoSchema, bytes);

@@ -33,6 +33,7 @@ class ProtobufSchema implements ParsedSchema {
     this.#references = source.references;
     this.#checkLength(source.text);
     this.canonical = printFile(readTree(source, schemaBudget()));
+    if (this.canonical === "") throw new InvalidSchema("the schema is empty: declare a message");
     [this.#tree, this.#linked] = this.#load(this.canonical);
   }
 

@@ -40,7 +40,7 @@ export class Parser {
       file.syntax = this.#next().slice(1, -1);
       this.#expect(";");
     }
-    do this.#statement(file.body, 0); while (this.#token !== "");
+    while (this.#token !== "") this.#statement(file.body, 0);
     return file;
   }
 

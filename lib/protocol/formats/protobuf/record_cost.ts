@@ -115,7 +115,7 @@ export class RecordCost {
     const packed = message?.typeName === ANY && typeof url === "string" ? this.#packedType(url) : undefined;
     const type = packed ?? message;
     const entries = Object.entries(value);
-    this.#spend(10 * entries.length + (packed ? 100 + shapeOf(packed).steps : 0));
+    this.#spend(20 * entries.length + (packed ? 100 + shapeOf(packed).steps : 0));
     const slotOf = (key: string): Slot => {
       if (slot.fieldKind === "map") this.#scalar(key, name, slot.mapKey);
       if (slot.fieldKind === "map" || !type) return item;

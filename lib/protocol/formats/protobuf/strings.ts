@@ -17,8 +17,9 @@ function bytesOf(literal: string): Uint8Array {
   );
 }
 
+/** Escapes all bytes of a text with U+FFFD, because `canonicalString` takes this character as a sign of binary content. */
 export function quote(text: string): string {
-  return `"${text.replace(/["'\\]|[^ -~\x80-\uffff]/g, escape)}"`;
+  return `"${text.includes("\ufffd") ? inAscii(new TextEncoder().encode(text)) : text.replace(/["'\\]|[^ -~\x80-\uffff]/g, escape)}"`;
 }
 
 export function unquote(literal: string): string {
@@ -27,7 +28,11 @@ export function unquote(literal: string): string {
 
 /** Returns the content of a literal in ASCII with escapes, as descriptors store default bytes. */
 export function escapedBytes(literal: string): string {
-  return Array.from(bytesOf(literal), (byte) => String.fromCharCode(byte)).join("").replace(/["'\\]|[^ -~]/g, escape);
+  return inAscii(bytesOf(literal));
+}
+
+function inAscii(bytes: Uint8Array): string {
+  return Array.from(bytes, (byte) => String.fromCharCode(byte)).join("").replace(/["'\\]|[^ -~]/g, escape);
 }
 
 /** Returns one literal in double quotes for adjacent literals. */

@@ -93,7 +93,8 @@ export function entryName(fieldName: string): string {
 export function withoutPaths(options: readonly Option[]): Option[] {
   const messages = new Map<string, Option[]>();
   const result: Option[] = [];
-  for (const { path: [first, second, ...rest], value, resolved: name = first! } of options) {
+  for (const { path: [first, second, ...rest], value, resolved } of options) {
+    const name = resolved ?? first!;
     const inner = second === undefined ? value : { entries: [{ path: [second, ...rest].map(inBrackets), value }] };
     if (!isBraces(inner)) result.push({ path: [name], value });
     else if (second !== undefined && messages.has(name)) messages.get(name)!.push(inner.entries[0]!);

@@ -7,7 +7,7 @@ import { readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { testsCluster } from "./support/broker.ts";
-import { franzGoProgram, franzGoTests, javaAvro, javaTools, kcat, node, nodePackage, python } from "./support/install.ts";
+import { franzGoProgram, franzGoTests, goProgram, javaAvro, javaTools, kcat, node, nodePackage, python } from "./support/install.ts";
 import { run } from "./support/process.ts";
 import { keepSeen } from "./support/seen.ts";
 
@@ -26,6 +26,7 @@ const clients: Readonly<Record<string, () => Promise<unknown>>> = {
   cli: javaTools,
   pages: javaTools,
   avro: javaAvro,
+  registry: () => Promise.all([python("registry"), nodePackage("registry"), goProgram("registry"), node("node22")]),
   async logins() {
     for (const client of ["java", "kcat", "kafkajs", "librdkafka", "kafka_python"]) await clients[client]!();
     await node("node22");
@@ -80,8 +81,8 @@ async function runTests(client: string): Promise<void> {
     timeoutMs: 1_200_000,
     env: records ? { COMPAT_SEEN: seen } : {},
   });
-  // The Avro suite sends no requests.
-  if (records && client !== "avro") await keepSeen(client, seen);
+  // These suites do not test the Kafka protocol.
+  if (records && !["avro", "registry"].includes(client)) await keepSeen(client, seen);
   const output = result.stdout + result.stderr;
   console.log(`── ${client}\n${output}`);
   const count = (word: string) => Number(new RegExp(`^\\s*(\\d+) ${word}$`, "m").exec(output)?.[1] ?? 0);

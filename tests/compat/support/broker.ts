@@ -85,11 +85,13 @@ export async function launch(directory: string, flags: readonly string[] = [], l
       stderr: Bun.file(join(directory, "stderr.log")),
     },
   );
-  const { bootstrap, admin } = await addresses(child.stdout, directory);
+  const { bootstrap, admin, registry } = await addresses(child.stdout, directory);
   return {
     bootstrap,
     /** `host:port` of the HTTP API. */
     admin,
+    /** URL of the schema registry, or empty. */
+    registry,
     pid: child.pid,
     exited: child.exited,
     async stop() {
@@ -103,10 +105,10 @@ export async function launch(directory: string, flags: readonly string[] = [], l
 async function addresses(
   stdout: ReadableStream<Uint8Array>,
   directory: string,
-): Promise<{ readonly bootstrap: string; readonly admin: string }> {
+): Promise<{ readonly bootstrap: string; readonly admin: string; readonly registry: string }> {
   const { text, found } = await linesUntil(stdout, /Barnabas is ready/);
   if (!found) throw new Error(`The broker ended before it served:\n${text}\n${await Bun.file(join(directory, "stderr.log")).text()}`);
-  return { bootstrap: /PLAINTEXT:\/\/(\S+)/.exec(text)?.[1] ?? "", admin: /http:\/\/(\S+)/.exec(text)?.[1] ?? "" };
+  return { bootstrap: /PLAINTEXT:\/\/(\S+)/.exec(text)?.[1] ?? "", admin: /http:\/\/(\S+)/.exec(text)?.[1] ?? "", registry: /Schema registry on (\S+)/.exec(text)?.[1] ?? "" };
 }
 
 let counter = 0;

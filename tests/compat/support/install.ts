@@ -52,7 +52,7 @@ export async function strace(): Promise<string> {
 }
 
 /** Installs the npm packages of a scenario from its lock file. Returns the folder with `node_modules`. */
-export async function nodePackage(client: "kafkajs" | "openapi_client" | "platformatic"): Promise<string> {
+export async function nodePackage(client: "kafkajs" | "openapi_client" | "platformatic" | "registry"): Promise<string> {
   const path = await folder(client);
   await unlessInstalled(join(here, client, "package-lock.json"), join(path, "node_modules"), async () => {
     for (const file of ["package.json", "package-lock.json"]) await cp(join(here, client, file), join(path, file));
@@ -79,7 +79,7 @@ export async function node(name: NodeVersion): Promise<string> {
 }
 
 /** Installs the client's requirements.txt in a virtual environment. Returns the path of its python. */
-export async function python(client: "librdkafka" | "kafka_python"): Promise<string> {
+export async function python(client: "librdkafka" | "kafka_python" | "registry"): Promise<string> {
   const path = await folder(client);
   const interpreter = join(path, "venv", "bin", "python");
   if (!existsSync(interpreter)) {
@@ -148,6 +148,15 @@ export async function franzGoProgram(name: string): Promise<string> {
   await cp(join(here, name, "main.go"), join(cwd, "main.go"));
   await mustRun(["go", "build", ...GO_BUILD.flags, "."], { cwd, env: GO_BUILD.env, timeoutMs: 600_000 });
   return join(cwd, name);
+}
+
+/** Compiles a folder in tests/compat that has its own `go.mod`. Returns the path of the program. */
+export async function goProgram(name: string): Promise<string> {
+  if (!(await have("go"))) throw new Error("go is not installed");
+  const program = join(await folder(name), "program");
+  const { flags, env } = GO_BUILD;
+  await mustRun(["go", "build", "-buildvcs=false", ...flags, "-o", program], { cwd: join(here, name), env, timeoutMs: 600_000 });
+  return program;
 }
 
 /** Copies franz-go out of the read-only module cache and returns its folder. */

@@ -11,7 +11,8 @@ import { browserGuard, type Site } from "../guard.ts";
 import { identify } from "../identity.ts";
 import type { Problem } from "../problem.ts";
 import type { RequestEnv } from "../requests_in_progress.ts";
-import { BODY_BYTES_MAX, readWithinLimit } from "../v1/body.ts";
+import { BODY_BYTES_MAX } from "../v1/body.ts";
+import { BodyBudget, type ReadBody } from "./body_budget.ts";
 import { errorResponse, MEDIA_TYPE, textResponse } from "./response.ts";
 import { OnWriter, RegistryRequest, type Route } from "./request.ts";
 import { SCHEMA_ROUTES } from "./schemas.ts";
@@ -37,7 +38,10 @@ export function forwardedRegistryApp(services: Services): App {
 
 function addRoutes(app: Hono, services: Services): void {
   const routes = [...SUBJECT_ROUTES, ...SCHEMA_ROUTES, ...SETTING_ROUTES];
-  for (const route of routes) app.on(route.method, route.path, (context) => serve(services, route, context));
+  const bodies = new BodyBudget();
+  for (const route of routes) {
+    app.on(route.method, route.path, (context) => bodies.run(context.req.raw, (readBody) => serve(services, route, context, readBody)));
+  }
   for (const { path } of routes) app.all(path, ({ req }) => errorResponse(405, `"${req.path}" does not support the method ${req.method}`));
   app.all("*", ({ req }) => errorResponse(404, `There is no "${req.path}": start with /subjects, /schemas, /config or /mode`));
   app.onError((error) => responseFor(services, error));
@@ -52,12 +56,12 @@ async function inConfluentForm(response: Response): Promise<Response> {
   return new Response(JSON.stringify({ error_code: status, message: detail }), { status, headers });
 }
 
-async function serve(services: Services, route: Route, { req, env }: Context): Promise<Response> {
+async function serve(services: Services, route: Route, { req, env }: Context, readBody: ReadBody): Promise<Response> {
   const { deadlines, clock, timers } = services.io;
   const { caller, isLate, forwardedUntil, stopping } = env as RequestEnv;
   if (isLate) throw new RegistryError("unavailable", "The node is stopping and has not executed this request: send it to another node");
   const deadline = forwardedUntil ?? deadlines.in("registry.request", REQUEST_MS);
-  const bytes = await deadlines.guard(deadline, "the body", readWithinLimit(req.raw));
+  const bytes = await deadlines.guard(deadline, "the body", readBody());
   if (bytes === null) return errorResponse(413, `The body is larger than ${BODY_BYTES_MAX} bytes: remove unused types from the schema`);
   const request = new RegistryRequest(services, req, textOf(bytes), { caller, deadline });
   const attempt = () => execute(route, request, forwardedUntil !== undefined).catch((error) => responseFor(services, error));

@@ -12,7 +12,7 @@ import {
 import type { RegistryRequest, Route } from "./request.ts";
 import { textResponse } from "./response.ts";
 
-/** Maximum length of the schemas in one response. A larger one would block the node. */
+/** Maximum length of a list of schemas. A larger one would block the node. */
 const LISTED_LENGTH_MAX = 32 * 1024 * 1024;
 
 const read = (path: string, handle: Route["handle"]): Route => ({ method: "GET", path, access: "in-handler", handle });
@@ -64,11 +64,17 @@ async function listContexts(request: RegistryRequest) {
 async function listSchemas(request: RegistryRequest) {
   const registry = await request.registry();
   const [withDeleted, from] = [request.flag("deleted"), request.flag("latestOnly") ? -1 : 0];
-  const versions = request.page(
-    visibleSubjects(request, registry).flatMap((subject) => registry.versions(subject, withDeleted).slice(from)),
-  );
-  if (versions.reduce((sum, { schema }) => sum + schema.length, 0) <= LISTED_LENGTH_MAX) return versions.map(versionFields);
-  throw new RegistryError("invalid-request", 'The response would be too large: read it in parts, with "offset" and "limit"');
+  return await request.services.schemaParser.step(request.deadline, () => {
+    const versions = visibleSubjects(request, registry).flatMap((subject) => registry.versions(subject, withDeleted).slice(from));
+    let length = 0;
+    const texts = request.page(versions).map((version) => {
+      const text = JSON.stringify(versionFields(version));
+      length += text.length;
+      if (length <= LISTED_LENGTH_MAX) return text;
+      throw new RegistryError("invalid-request", 'The response would be too large: read it in parts, with "offset" and "limit"');
+    });
+    return textResponse(`[${texts.join()}]`);
+  });
 }
 
 async function schemaReply(request: RegistryRequest) {

@@ -102,6 +102,7 @@ async function register(request: RegistryRequest) {
     if (registry.mode(request.subject) !== "IMPORT") await requireCompatibility(candidate, registry);
     return decision;
   });
+  // The header Confluent-Accept-Unknown-Properties cannot select the fields: the Java client 8.0.0 needs the GUID, but sends no such header.
   return { ...versionFields(await formatted(request, registry, found)), subject: undefined };
 }
 

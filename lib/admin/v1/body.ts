@@ -49,8 +49,9 @@ export const jsonBody = (isSecret: boolean): MiddlewareHandler => async ({ req }
  * Hono's `bodyLimit` fails in these runtimes for every chunked body within the limit. It calls `new Request(req.raw, …)`, but the requests
  * of `@hono/node-server` are not native ones. That call needs the adapter to replace the global `Request`, which would also affect an
  * application that embeds the broker.
+ * @param onChunk receives the number of bytes so far. It can throw to end the reading.
  */
-export async function readWithinLimit({ body }: Request): Promise<Uint8Array | null> {
+export async function readWithinLimit({ body }: Request, onChunk?: (length: number) => void): Promise<Uint8Array | null> {
   if (body === null) return new Uint8Array();
   const reader = body.getReader();
   let bytes = new Uint8Array();
@@ -58,6 +59,7 @@ export async function readWithinLimit({ body }: Request): Promise<Uint8Array | n
   for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
     const end = length + chunk.value.length;
     if (end > BODY_BYTES_MAX) return null;
+    onChunk?.(end);
     if (end > bytes.length) {
       const larger = new Uint8Array(Math.max(end, 2 * length));
       larger.set(bytes);

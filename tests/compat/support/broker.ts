@@ -108,7 +108,11 @@ async function addresses(
 ): Promise<{ readonly bootstrap: string; readonly admin: string; readonly registry: string }> {
   const { text, found } = await linesUntil(stdout, /Barnabas is ready/);
   if (!found) throw new Error(`The broker ended before it served:\n${text}\n${await Bun.file(join(directory, "stderr.log")).text()}`);
-  return { bootstrap: /PLAINTEXT:\/\/(\S+)/.exec(text)?.[1] ?? "", admin: /http:\/\/(\S+)/.exec(text)?.[1] ?? "", registry: /Schema registry on (\S+)/.exec(text)?.[1] ?? "" };
+  return {
+    bootstrap: /PLAINTEXT:\/\/(\S+)/.exec(text)?.[1] ?? "",
+    admin: /http:\/\/(\S+)/.exec(text)?.[1] ?? "",
+    registry: /Schema registry on (\S+)/.exec(text)?.[1] ?? "",
+  };
 }
 
 let counter = 0;

@@ -86,7 +86,7 @@ test.each([
     const path = `/subjects/s${at}/versions`;
     for (const earlier of [[ID], [ID, OPTIONAL_NOTE]]) await rest(`POST ${path}`, record(earlier));
     expect(await rest(`POST /compatibility${path}`, record(fields))).toEqual({ is_compatible: expected[at] });
-    expect(await rest(`POST ${path}`, record(fields))).toMatchObject(expected[at] ? { version: 3 } : { error_code: 40901 });
+    expect(await rest(`POST ${path}`, record(fields))).toMatchObject(expected[at] ? { version: 3 } : { error_code: 409 });
   }
 });
 

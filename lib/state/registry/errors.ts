@@ -11,7 +11,8 @@ const CODES = {
   "version-not-deleted": 40407,
   "no-config": 40408,
   "no-mode": 40409,
-  "incompatible": 40901,
+  /** Confluent sends 40901 since version 8.2, but clients such as franz-go recognize only 409. */
+  "incompatible": 409,
   "invalid-schema": 42201,
   "invalid-version": 42202,
   "invalid-config": 42203,

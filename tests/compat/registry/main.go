@@ -166,7 +166,7 @@ func refusal(_ any, err error) string {
 	if !errors.As(err, &response) {
 		panic(fmt.Sprint("expected a refusal, got ", err))
 	}
-	return fmt.Sprint(response.ErrorCode, " ", response.Message)
+	return fmt.Sprint(response.SchemaError().Code, " ", response.Message)
 }
 
 func admin() any {

@@ -118,7 +118,7 @@ test("all clients get the same id for the same schema, also if they send a Proto
 const COMMON_REPLIES = {
   findsFirst: true,
   findsLatest: true,
-  incompatible: expect.stringMatching(/^409(01)? .*at level FULL.*price.*READER_FIELD_MISSING_DEFAULT_VALUE/),
+  incompatible: expect.stringMatching(/^409 .*at level FULL.*price.*READER_FIELD_MISSING_DEFAULT_VALUE/),
 };
 const ALL_REPLIES = {
   ...COMMON_REPLIES,

@@ -105,6 +105,9 @@ async function execute({ access, handle }: Route, request: RegistryRequest, isFo
   } catch (error) {
     if (!(error instanceof OnWriter)) throw error;
     if (isForwarded) throw new RegistryError("unavailable", error.message);
+    if (!request.services.nodeRequests!.canReach(error.node)) {
+      throw new RegistryError("unavailable", `Cannot reach node ${error.node}, which changes the schemas: retry in a moment`);
+    }
     return await forward(request, error);
   }
 }
@@ -113,7 +116,9 @@ async function forward({ services, http, body, call }: RegistryRequest, { node }
   const url = new URL(http.url);
   url.pathname = REGISTRY_PREFIX + url.pathname;
   try {
-    return await forwardHttp(services.nodeRequests!, node, { method: http.method, url: url.href, body }, call);
+    const response = await forwardHttp(services.nodeRequests!, node, { method: http.method, url: url.href, body }, call);
+    if (response.status === 504) throw new Error(`node ${node} has not finished it in time`);
+    return response;
   } catch (error) {
     throw error instanceof Error && !(error instanceof InvariantBroken) ? outcomeUnknown(error.message) : error;
   } finally {

@@ -10,10 +10,10 @@ import { SerialQueue } from "./serial_queue.ts";
 
 /** Access to the partition of `_schemas`. All functions throw `RegistryError` or `DeadlineExceeded`. */
 export interface SchemaTopic {
-  /** Returns null if the topic does not exist. */
-  end(deadline: Deadline): Promise<TopicEnd | null>;
+  /** Returns the position after all records that were acknowledged before this call, or null if the topic does not exist. */
+  end(deadline: Deadline): Promise<Position | null>;
   startOffset(deadline: Deadline): Promise<number>;
-  /** Returns at least one batch. `bytes` is null for a transaction marker. */
+  /** Returns at least one batch: compaction keeps the last one of a log, if only as an empty one. `bytes` is null for a transaction marker. */
   read(from: number, deadline: Deadline): Promise<readonly { readonly nextOffset: number; readonly bytes: Uint8Array | null }[]>;
   /** Appends a batch if this node is the leader and its log ends at `position`. Waits until the batch is committed. */
   append(position: Position, batch: Uint8Array, deadline: Deadline): Promise<void>;
@@ -25,16 +25,9 @@ export interface Position {
   readonly offset: number;
 }
 
-/** The position after all records that were acknowledged before the request for it. */
-export interface TopicEnd extends Position {
-  readonly deleteRetentionMs: number;
-}
-
 interface Copy extends Position {
   readonly registry: Registry;
   offset: number;
-  /** Monotonic time at which the copy was last known to be complete. */
-  completeAt: number;
 }
 
 /** Time limit of each request to the leader. */
@@ -45,7 +38,7 @@ const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
 const RECORDS_PER_TURN = 500;
 
 const log = logOf("broker");
-const emptyCopy = (generation = "", offset = 0): Copy => ({ registry: new Registry(), generation, offset, completeAt: -Infinity });
+const emptyCopy = (generation = "", offset = 0): Copy => ({ registry: new Registry(), generation, offset });
 
 export class SchemaLog {
   readonly #io: Io;
@@ -139,24 +132,36 @@ export class SchemaLog {
   }
 
   async #readToEnd(): Promise<void> {
-    const deadline = () => this.#io.deadlines.in("schemas.read", REQUEST_MS);
-    const startedAt = this.#io.clock.mono();
-    const end = await this.#topic.end(deadline());
-    if (end === null) return void (this.#copy = emptyCopy());
-    let copy = this.#copy;
-    const mayMissTombstones = copy.offset < end.offset && startedAt - copy.completeAt >= end.deleteRetentionMs / 2;
-    if (copy.generation !== end.generation || copy.offset > end.offset || mayMissTombstones) {
-      copy = emptyCopy(end.generation, await this.#topic.startOffset(deadline()));
+    for (let copy: Copy | null = this.#copy;;) {
+      const end = await this.#topic.end(this.#requestDeadline());
+      if (end === null) return void (this.#copy = emptyCopy());
+      if (copy === null || copy.generation !== end.generation || copy.offset > end.offset) {
+        copy = emptyCopy(end.generation, await this.#topic.startOffset(this.#requestDeadline()));
+      }
+      if (await this.#readTo(copy, end.offset)) return void (this.#copy = copy);
+      // A removed record may have a successor after `end`. It may also be a tombstone for something that the copy in use has.
+      if (copy === this.#copy) copy = null;
     }
-    while (copy.offset < end.offset) {
-      for (const { bytes, nextOffset } of await this.#topic.read(copy.offset, deadline())) {
-        if (bytes !== null) await this.#replay(copy, decodeBatch(bytes, 0, DECOMPRESSED_BYTES_MAX));
+  }
+
+  /** Returns false if compaction has removed some of the records. The copy in use stops before them. */
+  async #readTo(copy: Copy, endOffset: number): Promise<boolean> {
+    let isComplete = true;
+    while (copy.offset < endOffset) {
+      for (const { bytes, nextOffset } of await this.#topic.read(copy.offset, this.#requestDeadline())) {
+        const records = bytes && decodeBatch(bytes, 0, DECOMPRESSED_BYTES_MAX);
+        if ((records?.length ?? 1) < nextOffset - copy.offset) isComplete = false;
+        if (!isComplete && copy === this.#copy) return false;
+        await this.#replay(copy, records ?? []);
         copy.offset = nextOffset;
       }
-      if (copy.offset < end.offset) await nextTurn(this.#io);
+      if (copy.offset < endOffset) await nextTurn(this.#io);
     }
-    copy.completeAt = startedAt;
-    this.#copy = copy;
+    return isComplete;
+  }
+
+  #requestDeadline(): Deadline {
+    return this.#io.deadlines.in("schemas.read", REQUEST_MS);
   }
 
   async #replay({ registry }: Copy, records: readonly DecodedRecord[]): Promise<void> {

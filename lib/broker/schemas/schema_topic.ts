@@ -1,5 +1,4 @@
 /** Creates, reads and writes the partition of `_schemas`. Reads use the handlers of Kafka's APIs, and so work on every node. */
-import { resolveTopicConfig } from "../../config/mod.ts";
 import { type Deadline, unpooled } from "../../io/mod.ts";
 import { kafkaError, type KafkaErrorName, type NodeId, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import type { Row } from "../../state/mod.ts";
@@ -10,7 +9,7 @@ import { leaderOf, ledPartition } from "../operations/led_partition.ts";
 import { EARLIEST, LATEST } from "../operations/offset_lookup.ts";
 import { readBatches } from "../operations/read_batches.ts";
 import type { Services } from "../services.ts";
-import type { Position, SchemaTopic, TopicEnd } from "./schema_log.ts";
+import type { Position, SchemaTopic } from "./schema_log.ts";
 
 const PARTITION = { topic: SCHEMAS_TOPIC, partition: 0 };
 const READ_BYTES = 256 * 1024;
@@ -45,8 +44,8 @@ export async function schemaWriter(services: Services, deadline: Deadline): Prom
   return valueOf(leaderOf(services, PARTITION));
 }
 
-async function end(services: Services, deadline: Deadline): Promise<TopicEnd | null> {
-  const { controller, settings } = services;
+async function end(services: Services, deadline: Deadline): Promise<Position | null> {
+  const { controller } = services;
   if (!controller.image.topics.has(SCHEMAS_TOPIC) && !await controller.current(deadline)) {
     throw unavailable("This node has no contact with a controller: ask another node, and check that a majority of the nodes runs");
   }
@@ -56,7 +55,6 @@ async function end(services: Services, deadline: Deadline): Promise<TopicEnd | n
     generation: generationOf(topic.topicId, topic.partitions[0]!.leaderEpoch),
     // ListOffsets fails on a leader that may have been replaced, and on a new one that does not know the high watermark yet.
     offset: await offsetAt(services, LATEST, deadline),
-    deleteRetentionMs: resolveTopicConfig(topic.configs, settings).log.deleteRetentionMs,
   };
 }
 

@@ -1,5 +1,5 @@
 /** Creates a backup of a running cluster. Apart from the users, it needs only Kafka's own APIs. */
-import { OFFSETS_TOPIC } from "../../protocol/mod.ts";
+import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import { AdminContext } from "../admin/context.ts";
 import { openAdmin } from "../admin/mod.ts";
 import { listOffsets } from "../admin/records.ts";
@@ -102,9 +102,14 @@ async function copyCluster(run: Run, names: readonly string[], previous: readonl
     "copying",
     sumOf(ranges, ({ range: { start, end, previous } }) => Math.max(0, end - Math.max(start, previous?.endOffset ?? 0))),
   );
-  const copies = new Map(
-    await work.map(ranges, async ({ view, range }) => [range, await unlessDeleted(run, view, () => copyPartition(run, range))] as const),
-  );
+  const copies = new Map<Range, PartitionBackup | null>();
+  await work.map(ranges.filter(({ view }) => view.name !== SCHEMAS_TOPIC), async ({ view, range }) => {
+    copies.set(range, await unlessDeleted(run, view, () => copyPartition(run, range)));
+  });
+  // The schemas come last, and with a new end offset, so that the backup has the schema of each record.
+  for (const { view, range } of ranges.filter(({ view }) => view.name === SCHEMAS_TOPIC)) {
+    copies.set(range, await unlessDeleted(run, view, async () => copyPartition(run, (await offsetsOf(run, [range]))[0]!)));
+  }
   run.notes.push(...noteAbout("These topics were deleted during the backup", [...deleted]));
   const isSingleNode = new Set(all.flatMap(({ partitions }) => partitions.flatMap(({ replicas }) => replicas))).size <= 1 &&
     (await cluster.nodes(new AdminContext(io, cluster).deadline("find the brokers"))).length === 1;

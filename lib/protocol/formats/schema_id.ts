@@ -61,7 +61,9 @@ export function forEachSchemaId(bytes: Uint8Array, part: RecordPart, visit: (id:
     cursor.at += Math.max(0, keyLength);
     const valueLength = readVarint(cursor);
     const headersAt = cursor.at + Math.max(0, valueLength);
-    if (headersAt >= end || end > bytes.length) throw new CorruptRecords(`Cannot read record ${batchIndex}: its value does not fit`);
+    if (keyLength < -1 || valueLength < -1 || headersAt >= end || end > bytes.length) {
+      throw new CorruptRecords(`Cannot read record ${batchIndex}: its value does not fit`);
+    }
     const length = part === "key" ? keyLength : valueLength;
     if (length >= 0) {
       const header = bytes[headersAt] === 0 ? null : idHeader(part, readHeaders(bytes, { headersAt, end }));

@@ -22,6 +22,7 @@ const REQUIRED: Readonly<Record<TierName, number | null>> = {
   access: null,
   upgrade: null,
   elastic: null,
+  registry: null,
 };
 const WARM_UP_SEED = 1_000_001;
 const seconds = Number(process.argv[2] ?? 20);

@@ -146,7 +146,7 @@ async function listen(
  * simulated time.
  */
 export async function loadAdmin(): Promise<void> {
-  await Promise.all([import("./app.ts"), import("./v1/app.ts")]);
+  await Promise.all([import("./app.ts"), import("./v1/app.ts"), import("./registry/app.ts")]);
 }
 
 /** Answers HTTP requests during startup: `/livez` succeeds, and all other paths return status 503. */

@@ -207,6 +207,46 @@ export interface AccessTried extends Operation {
   readonly isFinal: boolean;
 }
 
+/** A version of a subject in the schema registry. */
+export interface SchemaEntry {
+  readonly subject: string;
+  readonly id: number;
+  readonly schema: string;
+}
+
+/** A client changed a subject. A deletion has an empty `schema`. `id` is -1 except for an acknowledged registration. */
+export interface SubjectChanged extends Operation, SchemaEntry {
+  readonly kind: "subjectChanged";
+  readonly change: "register" | "deleteVersion" | "deleteSubject";
+  readonly isPermanent: boolean;
+  readonly outcome: RequestOutcome;
+}
+
+/** A client read the schema of an id. */
+export interface SchemaRead extends Operation, Omit<SchemaEntry, "subject"> {
+  readonly kind: "schemaRead";
+}
+
+interface SchemaLookup extends Operation {
+  readonly node: string;
+  readonly request: string;
+  /** Whether the request also finds soft-deleted versions. */
+  readonly withDeleted: boolean;
+}
+
+/** A client listed the versions of all subjects. */
+export interface SchemasListed extends SchemaLookup {
+  readonly kind: "schemasListed";
+  readonly entries: readonly SchemaEntry[];
+}
+
+/** A node did not find an id in `subject`, or in any subject. */
+export interface SchemaMissed extends SchemaLookup {
+  readonly kind: "schemaMissed";
+  readonly id: number;
+  readonly subject?: string;
+}
+
 export type HistoryEvent =
   | Produced
   | Read
@@ -222,6 +262,10 @@ export type HistoryEvent =
   | Listed
   | AccessChanged
   | AccessTried
+  | SubjectChanged
+  | SchemaRead
+  | SchemasListed
+  | SchemaMissed
   | FinalRead;
 export type History = readonly HistoryEvent[];
 

@@ -14,7 +14,8 @@ export type TierName =
   | "unclean"
   | "access"
   | "upgrade"
-  | "elastic";
+  | "elastic"
+  | "registry";
 
 export interface Plan {
   readonly tier: TierName;

@@ -87,6 +87,7 @@ const TIER_NAMES: readonly TierName[] = [
   "access",
   "upgrade",
   "elastic",
+  "registry",
 ];
 
 /** The field names of the fault type with the given `Kind`, except `at` and `kind`. Used to type-check the `FAULTS` table. */

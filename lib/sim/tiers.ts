@@ -37,6 +37,12 @@ export const TIERS: Readonly<Partial<Record<TierName, () => Promise<Tier>>>> = {
     await loadBroker();
     return (await import("./cluster/elastic_tier.ts")).elasticTier;
   },
+  registry: async () => {
+    const { loadBroker } = await import("./broker/tier.ts");
+    const { loadFormat } = await import("../protocol/formats/mod.ts");
+    await Promise.all([loadBroker(), loadFormat("AVRO")]);
+    return (await import("./cluster/registry_tier.ts")).registryTier;
+  },
   metadata: async () => (await import("./metadata/tier.ts")).metadataTier,
   peers: async () => (await import("./peers/tier.ts")).peersTier,
   raft: async () => (await import("./raft/tier.ts")).raftTier,

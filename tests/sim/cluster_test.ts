@@ -69,6 +69,15 @@ test("nodes are removed in the tier elastic, which violates no invariant", async
   expect([violation, coverage.has("sim.node_removed")]).toEqual([null, true]);
 }, 60_000);
 
+test("the tier registry compacts the schemas and violates no invariant", async () => {
+  const registry = await TIERS.registry!();
+  for (const seed of [1, 2, 3]) {
+    const { violation, counts, coverage } = registry.run(registry.plan(seed));
+    expect([seed, violation, coverage.has("storage.compaction")]).toEqual([seed, null, true]);
+    expect(counts["register.ok"]).toBeGreaterThan(0);
+  }
+}, 60_000);
+
 test("the tier unclean has unclean elections and violates no invariant", async () => {
   const unclean = await TIERS.unclean!();
   const { violation, counts } = unclean.run(unclean.plan(4));

@@ -78,6 +78,7 @@ Seeds are only valid for the same version; scripts also work with later versions
           "access",
           "upgrade",
           "elastic",
+          "registry",
           "all",
         ],
         default: "broker",

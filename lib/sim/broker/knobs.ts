@@ -12,12 +12,15 @@ import { BALANCER, isBalanced } from "../cluster/load_balancer.ts";
 import type { NetworkOptions } from "../net/options.ts";
 import type { Plan } from "../plan.ts";
 import type { Draws } from "../random.ts";
-import { ADMIN_PORT, LOGIN_PORT, nodeName, PEER_PORT, PORT } from "./names.ts";
+import { ADMIN_PORT, LOGIN_PORT, nodeName, PEER_PORT, PORT, REGISTRY_PORT } from "./names.ts";
 
 type Knobs = Plan["knobs"];
 
 /** The knob that turns on the cluster secret, ACLs and a listener with logins, with the value 1. */
 export const SECURED = "clients.secured";
+
+/** The knob that turns on the schema registry, with the value 1. */
+export const REGISTRY = "clients.registry";
 
 /** The knob that puts each node into a rack of its own, with the value 1. */
 export const RACKS = "clients.racks";
@@ -160,6 +163,9 @@ export function settingsOf(knobs: Knobs, id: number, nodes: number, hasAdminApi:
   if (nodes > 1) addCluster(flags, knobs, id, nodes, start);
   if (isBalanced(knobs)) flags.set("advertised.listeners", `PLAINTEXT://${BALANCER}:${PORT}`).set("forwarding.listeners", "PLAINTEXT");
   if (knobs[RACKS] === 1) flags.set("broker.rack", `rack${id}`);
+  if (knobs[REGISTRY] === 1) {
+    flags.set("schema.registry.enable", "true").set("schema.registry.listener", `${nodeName(id)}:${REGISTRY_PORT}`);
+  }
   if (knobs[SECURED] === 1) addSecurity(flags, id);
   for (const [name, value] of Object.entries(knobs)) if (groupOf(name) === null) flags.set(name, String(value));
   const { given, errors } = loadSettings({ flags });

@@ -27,7 +27,7 @@ import { withUncleanElections } from "../cluster/unclean_elections.ts";
 import { applyVoterFault } from "../cluster/voters.ts";
 import { heldForClients } from "./resource_leak_check.ts";
 import { networkOptionsOf } from "./knobs.ts";
-import { ADMIN_PORT, clientName, nodeName, PORT } from "./names.ts";
+import { clientName, nodeName, PORT } from "./names.ts";
 import { Nodes } from "./nodes.ts";
 
 /** Time limit for pending operations after all faults have ended. Longer than any client timeout. */
@@ -296,7 +296,7 @@ export class BrokerRun {
         return machine;
       },
       bootstrap: Array.from({ length: nodes }, (_, at) => `${isBalanced(knobs) ? BALANCER : nodeName(at + 1)}:${PORT}`),
-      http: (machine, request) => this.#network.http({ owner: machine.process!, host: machine.name }, adminAddressOf(request), request),
+      http: (machine, request) => this.#network.http({ owner: machine.process!, host: machine.name }, addressOf(request), request),
       record: (event) => {
         this.#history.push(event);
         this.#nodes.completed(event);
@@ -338,7 +338,7 @@ export class BrokerRun {
 /** Thrown if operations do not complete in time after all faults have ended. */
 class NotCompleted extends Violation {}
 
-const adminAddressOf = ({ url }: Request) => ({ host: new URL(url).hostname, port: ADMIN_PORT });
+const addressOf = ({ url }: Request) => ({ host: new URL(url).hostname, port: Number(new URL(url).port) });
 
 /**
  * Adds the broker's log messages to the trace, with virtual timestamps.

@@ -21,17 +21,18 @@ import {
   ScramClient,
   ZERO_UUID,
 } from "../../protocol/mod.ts";
-import { LOGIN_PORT, nodeName, PORT } from "../broker/names.ts";
+import { LOGIN_PORT, PORT } from "../broker/names.ts";
 import type { AccessTried, RequestOutcome } from "../history.ts";
 import { namedOracles } from "../oracles/mod.ts";
 import { type Client, NO_RESTARTS, runAlongside, runClient } from "./client.ts";
 import { knob } from "./knobs.ts";
+import { nodesOf, RECORD_AGE_MS, TIMEOUT_MS, withConnection } from "./node_visits.ts";
 import { PRODUCE_BY_NAME_MAX } from "./plain_requests.ts";
 import { readOwnTopic } from "./reading.ts";
 import { type Budget, runClients } from "./run_clients.ts";
 import { createTopic } from "./set_up.ts";
 import type { Workload, WorkloadContext } from "./types.ts";
-import { WireConnection } from "./wire.ts";
+import type { WireConnection } from "./wire.ts";
 
 const KIND = "access";
 const TOPIC = KIND;
@@ -41,11 +42,8 @@ const MECHANISM_CODE = 1;
 const PASSWORDS = ["red", "green"];
 /** The value of a permission that exists. */
 const GRANTED = "granted";
-const TIMEOUT_MS = 5_000;
 const RETRY_MS = 100;
 const RECORDS_PER_LOGIN = 4;
-/** Record timestamps are this far in the past, so that they stay valid if the broker's clock jumps back. */
-const RECORD_AGE_MS = 12 * 3_600_000;
 
 export const access: Workload = {
   kind: KIND,
@@ -77,21 +75,9 @@ export const access: Workload = {
 };
 
 const usersOf = ({ plan }: WorkloadContext): readonly string[] => Array.from({ length: plan.clients }, (_, at) => `user${at}`);
-const nodesOf = ({ bootstrap }: WorkloadContext): readonly string[] => bootstrap.map((_, at) => nodeName(at + 1));
 const passwordOf = (user: string): string => `the password of ${user}`;
 const permissionOf = (user: string): string => `the permission of ${user}`;
 const pause = (client: Client): Promise<void> => client.sleep(client.draws.float() * 2 * knob(client.context, "pauseMs"));
-
-/** Calls `use` with a new connection, and closes that afterwards or after `TIMEOUT_MS`. Returns null if there is no connection. */
-async function withConnection<T>(client: Client, host: string, port: number, use: (open: WireConnection) => Promise<T>): Promise<T | null> {
-  const connection = await WireConnection.open(client, { host, port }, client.name, TIMEOUT_MS);
-  if (connection === null) return null;
-  const timeout = client.io.timers.after(TIMEOUT_MS, () => connection.close());
-  const result = await use(connection);
-  timeout.cancel();
-  connection.close();
-  return result;
-}
 
 async function runAdmin(client: Client, budget: Budget): Promise<void> {
   const { context, draws, world } = client;

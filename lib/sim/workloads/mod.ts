@@ -10,6 +10,7 @@ import { log } from "./log.ts";
 import { minInSync } from "./min_in_sync.ts";
 import { moves } from "./moves.ts";
 import { pipeline } from "./pipeline.ts";
+import { registry } from "./registry.ts";
 import { replicaReads } from "./replica_reads.ts";
 import { retention } from "./retention.ts";
 import { sequences } from "./sequences.ts";
@@ -39,6 +40,7 @@ const OTHERS: readonly Workload[] = [
   httpCluster,
   access,
   imports,
+  registry,
 ];
 
 /** Returns a workload by name. @throws {RangeError} if it does not exist. */

@@ -23,6 +23,7 @@ const LISTS = [
   "unclean",
   "access",
   "upgrade",
+  "registry",
   "balance",
   "nodes",
   "voters",

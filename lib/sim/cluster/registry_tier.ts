@@ -1,0 +1,36 @@
+/** The faults of the cluster tier, with clients of the schema registry. `_schemas` is compacted many times in a run. */
+import { REGISTRY } from "../broker/knobs.ts";
+import { BrokerRun } from "../broker/run.ts";
+import type { Plan, Tier } from "../plan.ts";
+import { Draws } from "../random.ts";
+import { elections } from "../workloads/elections.ts";
+import { atLeastOne } from "../workloads/knobs.ts";
+import { registry } from "../workloads/registry.ts";
+import { clusterTier } from "./tier.ts";
+
+export const registryTier: Tier = {
+  name: "registry",
+
+  plan(seed: number): Plan {
+    const { knobs, workloads, faults, ...rest } = clusterTier.plan(seed);
+    const draws = new Draws(seed, "plan/registry");
+    return {
+      ...rest,
+      tier: "registry",
+      knobs: {
+        ...knobs,
+        [REGISTRY]: 1,
+        "log.segmentBytes": atLeastOne(draws.skewed(500, 4_000)),
+        "log.retention.check.interval.ms": atLeastOne(draws.skewed(100, 1_000)),
+        "log.cleaner.min.cleanable.ratio": 0.01,
+        "log.cleaner.delete.retention.ms": atLeastOne(draws.skewed(200, 4_000)),
+        "log.cleaner.max.compaction.lag.ms": atLeastOne(draws.skewed(100, 10_000)),
+      },
+      workloads: [registry.plan(draws), ...workloads.filter(({ kind }) => kind === elections.kind)],
+      // With drifting clocks, a former leader may rely on an expired lease, and miss a new schema.
+      faults: faults.filter(({ kind }) => kind !== "drift"),
+    };
+  },
+
+  run: (plan, trace = false) => new BrokerRun(plan, trace).run(),
+};

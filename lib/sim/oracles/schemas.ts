@@ -1,0 +1,58 @@
+/** Checks the answers of the schema registry, and of topics that require schema ids, against the changes of subjects. */
+import type { History, Oracle, SchemaEntry, SchemaMissed, SchemasListed, SubjectChanged } from "../history.ts";
+
+/** One id never names two schemas, not even after a permanent deletion. */
+export const schemaIds: Oracle = (history) => {
+  const entries = history.flatMap((event): readonly Omit<SchemaEntry, "subject">[] =>
+    event.kind === "schemasListed" ? event.entries : event.kind === "schemaRead" ? [event] : []
+  );
+  return [...Map.groupBy([...registrationsOf(history), ...entries], ({ id }) => id)].flatMap(([id, named]) => {
+    const schemas = new Set(named.map(({ schema }) => schema));
+    return schemas.size === 1 ? [] : [`id ${id} names ${[...schemas].join(" and ")}`];
+  });
+};
+
+/** Every node knows an acknowledged registration at once, and until its deletion. */
+export const lostSchemas: Oracle = (history) => {
+  const deletions = changesOf(history).filter(({ change }) => change !== "register");
+  const reads = history.filter((event) => event.kind === "schemasListed" || event.kind === "schemaMissed");
+  return registrationsOf(history).flatMap((registered) => {
+    const { subject, id, completedAt } = registered;
+    const lacks = (read: SchemasListed | SchemaMissed) =>
+      read.kind === "schemasListed"
+        ? !read.entries.some((entry) => entry.id === id && entry.subject === subject)
+        : read.id === id && (read.subject ?? subject) === subject;
+    const wrong = reads.find((read) =>
+      read.invokedAt >= completedAt && lacks(read) &&
+      !deletions.some((one) => one.subject === subject && hides(one, read) && mayBeBetween(registered, one, read))
+    );
+    return wrong === undefined ? [] : [`${textOf(wrong)} lacks id ${id} of "${subject}", registered at ${Math.round(completedAt)} ms`];
+  });
+};
+
+/** A list has no schema whose registration was refused, or whose subject was deleted afterwards. */
+export const deletedSchemas: Oracle = (history) => {
+  const changes = Map.groupBy(changesOf(history), ({ subject }) => subject);
+  return history.filter((event) => event.kind === "schemasListed").flatMap((list) =>
+    list.entries.flatMap(({ subject, schema, id }) => {
+      const own = changes.get(subject) ?? [];
+      const deletion = own.findLast((one) =>
+        one.change === "deleteSubject" && one.outcome === "ok" && one.completedAt <= list.invokedAt && hides(one, list)
+      );
+      const isExplained = own.some((one) => one.schema === schema && mayBeBetween(deletion, one, list));
+      return isExplained ? [] : [`${textOf(list)} has id ${id} of "${subject}", which was deleted or never registered`];
+    })
+  );
+};
+
+type Read = SchemasListed | SchemaMissed;
+
+const changesOf = (history: History): readonly SubjectChanged[] =>
+  history.filter((event) => event.kind === "subjectChanged").filter(({ outcome }) => outcome !== "failed");
+const registrationsOf = (history: History) => changesOf(history).filter(({ change, outcome }) => change === "register" && outcome === "ok");
+const hides = ({ isPermanent }: SubjectChanged, { withDeleted }: Read): boolean => isPermanent || !withDeleted;
+const textOf = ({ node, request, completedAt }: Read): string => `The answer of ${node} to ${request} at ${Math.round(completedAt)} ms`;
+
+/** A change with an unknown outcome may take effect at any later time. */
+const mayBeBetween = (earlier: SubjectChanged | undefined, change: SubjectChanged, read: Read): boolean =>
+  change.invokedAt <= read.completedAt && (change.outcome === "unknown" || change.completedAt > (earlier?.invokedAt ?? -Infinity));

@@ -5,6 +5,7 @@ import { Groups } from "./groups/mod.tsx";
 import { Overview } from "./overview/mod.tsx";
 import { Nodes } from "./cluster/nodes.tsx";
 import { Log } from "./log/log.tsx";
+import { Schemas } from "./schemas/mod.tsx";
 import { isSecurityOffered, Security } from "./security/security.tsx";
 import { Settings } from "./settings/settings.tsx";
 import { Topics } from "./topics/topics.tsx";
@@ -25,6 +26,7 @@ export const AREAS: readonly Area[] = [
   { segment: "", label: "Overview", View: Overview, isOffered: () => isGranted("describe", "cluster") },
   { segment: "topics", label: "Topics", View: Topics },
   { segment: "groups", label: "Groups", View: Groups },
+  { segment: "schemas", label: "Schemas", View: Schemas },
   { segment: "transactions", label: "Transactions", View: Transactions },
   { segment: "nodes", label: "Nodes", View: Nodes, isOffered: () => isGranted("describe", "cluster") },
   { segment: "security", label: "Security", View: Security, isOffered: isSecurityOffered },

@@ -5,6 +5,17 @@ export interface Payload {
   readonly data: string;
   readonly sizeBytes: number;
   readonly truncated: boolean;
+  readonly decoded?: Decoded;
+}
+
+/** The content of a key or value that has a schema id. */
+export interface Decoded {
+  readonly schemaId: number | string;
+  readonly subject: string | null;
+  readonly version: number | null;
+  readonly json: string | null;
+  readonly truncated: boolean;
+  readonly problem: string | null;
 }
 
 export interface ShownRecord {

@@ -1,5 +1,6 @@
 /** The dialog that shows one record. */
 import { useMemo, useState } from "preact/hooks";
+import { schemaLink } from "../schemas/model.ts";
 import {
   Await,
   Button,
@@ -10,13 +11,14 @@ import {
   formatTime,
   href,
   may,
+  Name,
   Notice,
   param,
   Section,
   setParams,
   useData,
 } from "../ui/mod.ts";
-import { hexDump, hexOf, looseText, type Payload, prettyJson, readableText, type ShownRecord } from "./bytes.ts";
+import { type Decoded, hexDump, hexOf, looseText, type Payload, prettyJson, readableText, type ShownRecord } from "./bytes.ts";
 import { ProduceDialog } from "./produce.tsx";
 import { loadRecord } from "./reading.ts";
 
@@ -80,12 +82,33 @@ function Details({ record }: { readonly record: ShownRecord }) {
   );
 }
 
+function SchemaNote({ schemaId, subject, version, problem, truncated }: Decoded) {
+  return (
+    <p class="hint">
+      {problem === null ? "Decoded" : "Not decoded"} with schema {schemaId}
+      {subject !== null && (
+        <>
+          {" ("}
+          <a href={schemaLink(subject, version)}>
+            <Name>{subject}</Name>, version {version}
+          </a>)
+        </>
+      )}
+      {problem !== null && `: ${problem}`}
+      {truncated && ". Only the first MiB of the JSON is shown"}
+    </p>
+  );
+}
+
 function Content({ title, payload, ifNull }: { readonly title: string; readonly payload: Payload | null; readonly ifNull: string }) {
   const name = `${title.toLowerCase()}As`;
   const text = useMemo(() => payload && readableText(payload), [payload]);
-  const json = useMemo(() => text !== null && /^\s*[[{]/.test(text) ? prettyJson(text) : null, [text]);
+  const json = useMemo(() => {
+    const decoded = payload?.decoded?.json;
+    return decoded ? prettyJson(decoded) ?? decoded : text !== null && /^\s*[[{]/.test(text) ? prettyJson(text) : null;
+  }, [payload]);
   const views = json === null ? ["Text", "Hex"] : ["JSON", "Text", "Hex"];
-  const view = views.find((one) => one === param(name)) ?? (text === null ? "Hex" : views[0]);
+  const view = views.find((one) => one === param(name)) ?? ((json ?? text) === null ? "Hex" : views[0]);
   const shown = useMemo(() => payload && (view === "Hex" ? hexDump(payload) : view === "JSON" ? json : looseText(payload)), [
     payload,
     view,
@@ -110,6 +133,7 @@ function Content({ title, payload, ifNull }: { readonly title: string; readonly 
   return (
     <Section title={title} actions={actions}>
       <pre class={`record-content ${view === "Hex" ? "hex" : ""}`} tabIndex={0}>{shown || <i class="muted">empty</i>}</pre>
+      {payload.decoded && <SchemaNote {...payload.decoded} />}
     </Section>
   );
 }

@@ -19,7 +19,7 @@ export function jsonLine(topic: string, record: ShownRecord): string {
 export const CSV_HEAD = "partition,offset,timestamp,key,value,headers\r\n";
 
 export function csvLine(record: ShownRecord): string {
-  const text = (payload: Payload | null) => payload && (textOf(payload) ?? `base64:${payload.data}`);
+  const text = (payload: Payload | null) => payload && (payload.decoded?.json ?? textOf(payload) ?? `base64:${payload.data}`);
   // An apostrophe keeps a spreadsheet from running the text as a formula.
   const cells = [text(record.key), text(record.value), JSON.stringify(headersOf(record))]
     .map((cell) => cell === null ? "" : `"${cell.replace(/^(?=\s*[=+\-@]|[\t\r])/, "'").replaceAll('"', '""')}"`);

@@ -11,11 +11,13 @@ export function ExportDialog({ topic, records, onClose }: { topic: string; recor
   const [format, setFormat] = useState<"jsonl" | "csv">("jsonl");
   const closed = useMemo(() => new AbortController(), []);
   useEffect(() => () => closed.abort(), []);
+  const isTruncated = ({ truncated, key, value }: ShownRecord) =>
+    truncated || format === "csv" && (key?.decoded?.truncated || value?.decoded?.truncated);
   const save = async () => {
     const lines = format === "csv" ? [CSV_HEAD] : [];
     for (const listed of records) {
-      const record = listed.truncated ? await loadRecord(topic, listed.partition, listed.offset, closed.signal) : listed;
-      if (record.truncated) {
+      const record = isTruncated(listed) ? await loadRecord(topic, listed.partition, listed.offset, closed.signal) : listed;
+      if (isTruncated(record)) {
         throw new Error(`Offset ${record.offset} of partition ${record.partition} is larger than 1 MiB: use "barnabas search --json"`);
       }
       lines.push(format === "csv" ? csvLine(record) : jsonLine(topic, record));

@@ -1,16 +1,19 @@
 /** The dialog that produces a new record, or sends an existing one again. */
 import { useState } from "preact/hooks";
-import { api, apiList, Button, FormDialog, Select, TextArea, TextField, useData, useForm } from "../ui/mod.ts";
+import { FORMAT_NAMES, type Subject } from "../schemas/model.ts";
+import { api, apiList, Button, FormDialog, Notice, Select, TextArea, TextField, useData, useForm } from "../ui/mod.ts";
 import { hexOf, type Payload, readableText, type ShownRecord } from "./bytes.ts";
 
 const FORMATS = [["text", "Text"], ["hex", "Hex"], ["base64", "Base64"], ["null", "Null"]] as const;
+const WITH_SCHEMA = [["schema", "Schema"], ...FORMATS] as const;
 
 interface Draft {
-  readonly format: typeof FORMATS[number][0];
+  /** Absent until the user chooses one. */
+  readonly format?: typeof WITH_SCHEMA[number][0];
   readonly data: string;
 }
 
-const EMPTY: Draft = { format: "text", data: "" };
+const EMPTY: Draft = { data: "" };
 
 function draftOf(payload: Payload | null): Draft {
   if (payload === null) return { format: "null", data: "" };
@@ -19,7 +22,21 @@ function draftOf(payload: Payload | null): Draft {
   return text === null || text.includes("\r") ? { format: "hex", data: hexOf(payload) } : { format: "text", data: text };
 }
 
-const given = ({ format, data }: Draft) => format === "null" ? null : { format, data: format === "text" ? data : data.replace(/\s/g, "") };
+const formatOf = ({ format }: Draft, subject: Subject | undefined) => format ?? (subject ? "schema" : "text");
+
+function given(draft: Draft, subject?: Subject) {
+  const format = formatOf(draft, subject);
+  return format === "null" ? null : { format, data: format === "hex" || format === "base64" ? draft.data.replace(/\s/g, "") : draft.data };
+}
+
+/** Returns the subjects for the keys and values of a topic. */
+function useSubjects(topic: string) {
+  const load = async (signal: AbortSignal) =>
+    topic === "" ? [] : await apiList<Subject>(["subjects"], "subjects", { query: { topic }, signal });
+  const { data, error } = useData(load, [topic], null);
+  const [key, value] = ["key", "value"].map((part) => data?.find(({ subject }) => subject === `${topic}-${part}`));
+  return { key, value, error };
+}
 
 interface ProduceProps {
   readonly topic: string;
@@ -39,13 +56,14 @@ export function ProduceDialog({ topic, original, onSent, onClose }: ProduceProps
   const [headers, setHeaders] = useState(() => original?.headers.map(({ key, value }) => ({ key, value: draftOf(value) })) ?? []);
   const topics = useData((signal) => apiList<{ name: string }>(["topics"], "topics", { signal }), [], null);
   const names = topics.data?.map(({ name }) => name) ?? [];
-  const addHeader = () => setHeaders([...headers, { key: "", value: EMPTY }]);
+  const subjects = useSubjects(form.topic);
+  const ifEmpty = form.value.format === "null" ? "Tombstone" : "";
   const submit = async () => {
     const isKeyOmitted = form.key.data === "" && original?.key?.sizeBytes !== 0;
     const record = {
       ...form.partition !== "" && { partition: Number(form.partition) },
-      key: isKeyOmitted ? null : given(form.key),
-      value: given(form.value),
+      key: isKeyOmitted ? null : given(form.key, subjects.key),
+      value: given(form.value, subjects.value),
       headers: headers.map(({ key, value }) => ({ key, value: given(value) })),
     };
     type Produced = { results: [{ partition: number; offset: number }] };
@@ -58,16 +76,12 @@ export function ProduceDialog({ topic, original, onSent, onClose }: ProduceProps
   return (
     <FormDialog title={original ? "Send the record again" : "Produce a record"} action="Send" isWide onSubmit={submit} onClose={onClose}>
       <div class="fields">
-        <TextField
-          label="Topic"
-          required
-          suggestions={names}
-          {...bind("topic")}
-        />
+        <TextField label="Topic" required suggestions={names} {...bind("topic")} />
         <TextField label="Partition" type="number" min={0} placeholder="Chosen by the key" {...bind("partition")} />
       </div>
-      <DraftField label="Key" rows={1} placeholder="No key" {...bind("key")} />
-      <DraftField label="Value" rows={8} placeholder={form.value.format === "null" ? "Tombstone" : ""} {...bind("value")} />
+      {subjects.error && <Notice tone="warning">Cannot check whether the topic has a schema. {subjects.error.message}</Notice>}
+      <DraftField label="Key" rows={1} placeholder="No key" subject={subjects.key} original={original?.key} {...bind("key")} />
+      <DraftField label="Value" rows={8} placeholder={ifEmpty} subject={subjects.value} original={original?.value} {...bind("value")} />
       {headers.map((header, at) => (
         <div class="draft" key={at}>
           <TextField
@@ -93,7 +107,12 @@ export function ProduceDialog({ topic, original, onSent, onClose }: ProduceProps
         </div>
       ))}
       <div class="row">
-        <Button onClick={addHeader}>Add header</Button>
+        <Button
+          onClick={() =>
+            setHeaders([...headers, { key: "", value: EMPTY }])}
+        >
+          Add header
+        </Button>
         <span class="hint">A null value is a tombstone. The record gets the current time.</span>
       </div>
     </FormDialog>
@@ -104,16 +123,41 @@ interface DraftProps {
   readonly label: string;
   readonly rows: number;
   readonly placeholder?: string;
+  readonly subject?: Subject | undefined;
+  readonly original?: Payload | null | undefined;
   readonly value: Draft;
   readonly onChange: (value: Draft) => void;
 }
 
-function DraftField({ value, onChange, ...area }: DraftProps) {
-  const isNull = value.format === "null";
+function DraftField({ value, onChange, subject, original, ...area }: DraftProps) {
+  const format = formatOf(value, subject);
+  const isNull = format === "null";
+  const hint = format === "schema" && subject &&
+    `Enter JSON. It is encoded with version ${subject.latest.version} of ${subject.subject} (${FORMAT_NAMES[subject.latest.schemaType]}).`;
+  const choose = (next: typeof format) => {
+    const json = original?.decoded?.json;
+    // An unchanged record switches between its bytes and its decoded JSON.
+    const isUnchanged = json && [json, draftOf(original).data].includes(value.data);
+    onChange({
+      format: next,
+      data: isUnchanged && next === "schema" ? json : isUnchanged && next === "hex" ? hexOf(original) : value.data,
+    });
+  };
   return (
     <div class="draft bytes">
-      <TextArea {...area} disabled={isNull} value={isNull ? "" : value.data} onChange={(data) => onChange({ ...value, data })} />
-      <Select label={`${area.label} format`} options={FORMATS} value={value.format} onChange={(format) => onChange({ ...value, format })} />
+      <TextArea
+        {...area}
+        hint={hint}
+        disabled={isNull}
+        value={isNull ? "" : value.data}
+        onChange={(data) => onChange({ ...value, data })}
+      />
+      <Select
+        label={`${area.label} format`}
+        options={subject || format === "schema" ? WITH_SCHEMA : FORMATS}
+        value={format}
+        onChange={choose}
+      />
     </div>
   );
 }

@@ -151,7 +151,7 @@ const CONTEXT_LENGTH = 24;
 
 /** Shows the start of a key or value, or the place that matches the search. */
 function Preview({ payload }: { readonly payload: Payload }) {
-  const text = useMemo(() => readableText(payload), [payload]);
+  const text = useMemo(() => payload.decoded?.json ?? readableText(payload), [payload]);
   if (text === null) return <span class="mono muted">0x{hexOf({ ...payload, data: payload.data.slice(0, PREVIEW_LENGTH) })}</span>;
   const term = param("mode") === "" ? param("q").trim() : "";
   const at = term === "" ? -1 : text.indexOf(term);

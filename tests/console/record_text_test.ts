@@ -35,3 +35,10 @@ test("jsonLine() loses no byte and no digit", () => {
 test("csvLine() quotes cells and disarms formulas", () => {
   expect(csvLine({ ...record, headers: [] })).toBe(`1,2,9007199254740993,"base64:/w==","'=SUM(""a"")","[]"\r\n`);
 });
+
+test("a record with a schema is exported decoded in CSV, and as its bytes in JSON lines", () => {
+  const decoded = { schemaId: 1, subject: null, version: null, json: "[7]", truncated: false, problem: null };
+  const withSchema = { ...record, value: { ...payload([0xff]), decoded } };
+  expect(csvLine(withSchema)).toContain(',"[7]",');
+  expect(JSON.parse(jsonLine("t", withSchema)).valueBase64).toBe("/w==");
+});

@@ -2,6 +2,7 @@
 import { HTTPException } from "hono/http-exception";
 import { isUnexpected, kafkaErrorOf, type Services } from "../../broker/mod.ts";
 import { DeadlineExceeded, InvariantBroken, type Io, stopIfBroken } from "../../io/mod.ts";
+import { RegistryError } from "../../state/registry/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { VERSION } from "../../version.ts";
 import type { AdminContext } from "../context.ts";
@@ -38,6 +39,7 @@ import { quotaRoutes } from "./routes/quotas.ts";
 import { quorumRoutes } from "./routes/quorum.ts";
 import { recordRoutes } from "./routes/records.ts";
 import { scanRoute, searchRoutes } from "./routes/search.ts";
+import { subjectRoutes } from "./routes/subjects.ts";
 import { topicRoutes } from "./routes/topics.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
 import { upgradeRoutes } from "./routes/upgrade.ts";
@@ -63,6 +65,7 @@ const ABOUT = {
     { name: "cluster", description: "The cluster and its nodes" },
     { name: "topics", description: "Topics and their partitions" },
     { name: "records", description: "Records of the partitions" },
+    { name: "schemas", description: "Subjects and versions of the schema registry" },
     { name: "groups", description: "Consumer groups with their members and offsets" },
     { name: "transactions", description: "Transactions of producers" },
     { name: "configs", description: "Settings of topics and brokers" },
@@ -96,6 +99,7 @@ export function v1App(context: AdminContext): App {
   partitionRoutes(api, context.services);
   recordRoutes(api, context.services);
   searchRoutes(api, context.services);
+  subjectRoutes(api, context.services);
   groupRoutes(api, context.history);
   groupLagRoutes(api, context.history);
   hangingTransactionRoutes(api, context.history);
@@ -161,9 +165,17 @@ function apiOf(services: Services): Api {
   });
 }
 
+/** Converts the errors that a read of the registry can have. */
+function registryProblem({ kind, message }: RegistryError): Response {
+  if (kind === "not-authorized") return problem(kind, message);
+  if (kind === "unavailable") return kafkaProblemReply(kafkaProblem("LEADER_NOT_AVAILABLE", message));
+  return problem("not-found", `${message} Check the list of subjects, or register the schema first`);
+}
+
 function errorResponse(io: Io, error: Error): Response {
   if (error instanceof Denied) return error.response();
   if (error instanceof Refused) return kafkaProblemReply(error.problem);
+  if (error instanceof RegistryError) return registryProblem(error);
   if (error instanceof HTTPException) return problem("invalid-request", error.message);
   if (error instanceof DeadlineExceeded) return problem("timed-out", `${error.message}; check the current state before you retry`);
   if (error instanceof InvariantBroken) {

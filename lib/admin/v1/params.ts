@@ -84,6 +84,8 @@ export const groupId = idText.min(1).openapi({ description: "Id of a consumer gr
 export const transactionalId = idText.min(1).openapi({ description: "`transactional.id` of the producer", example: "billing-1" });
 export const idPrefix = idText.optional().openapi({ description: "Only ids with this prefix", example: "bil" });
 
+export const subjectName = z.string().min(1).max(1_000).openapi({ description: "Name of a subject", example: "orders-value" });
+
 export const partitionParam = integerParam({ min: 0, max: 2 ** 31 - 1, example: 0 }, "Index of a partition, from 0");
 export const brokerParam = integerParam({ min: 0, max: 2 ** 31 - 1, example: 1 }, "Id of a node");
 export const partitionIndex = field(z.int().min(0).max(2 ** 31 - 1), "Index of a partition, from 0", 0);

@@ -3,7 +3,8 @@ import { type Call, readBatches, type Services } from "../../../broker/mod.ts";
 import { forEachRecord, hasLogAppendTime, readBatchHeader, readVarint, type RecordFilter, type RecordView } from "../../../protocol/mod.ts";
 import { Refused } from "../status.ts";
 import { decodeRecord, type PeekedRecord, recordsOf, sizeOf } from "./peek.ts";
-import { recordJson } from "./record_json.ts";
+import { decodedBytesOf, recordJson } from "./record_json.ts";
+import { type DecodedParts, mayHaveSchemaId, type SchemaDecoder, UNKNOWN_ID } from "./schema_decoder.ts";
 import type { FoundRecord, SearchQuery } from "./search_schemas.ts";
 
 /** The first read is small, because most listings need only a few records of each partition. */
@@ -28,6 +29,7 @@ export interface ScanContext {
   readonly topic: string;
   readonly query: SearchQuery;
   readonly filter: RecordFilter;
+  readonly decoder: SchemaDecoder | null;
   /** Limits for the matches of one partition. The first match may exceed `bytesMax`. */
   readonly recordsMax: number;
   readonly bytesMax: number;
@@ -120,7 +122,7 @@ export class PartitionScan {
 
   /** Returns false if it has stopped within the batch. */
   async #examineBatch(bytes: Uint8Array, mustStop: () => boolean): Promise<boolean> {
-    const { services, call, filter, query, pause } = this.#context;
+    const { services, call, filter, decoder, query, pause } = this.#context;
     const header = readBatchHeader(bytes);
     let payload: Uint8Array;
     try {
@@ -130,7 +132,8 @@ export class PartitionScan {
       this.#skip(error.message);
       return true;
     }
-    if (!filter.mayMatch(payload)) {
+    const needsDecoding = decoder !== null && mayHaveSchemaId(payload, header.recordCount);
+    if (!needsDecoding && !filter.mayMatch(payload)) {
       this.rank = rankOf(this.#isForward || hasLogAppendTime(header) ? header.maxTimestamp : header.baseTimestamp, query);
       return true;
     }
@@ -152,7 +155,11 @@ export class PartitionScan {
         if (offset < this.start || offset >= this.end) continue;
         if (readVarint({ bytes: payload, at: view.headersAt, end: view.end }) > HEADERS_MAX) {
           this.#skip(`Offset ${offset} has more than ${HEADERS_MAX} headers`);
-        } else this.#examine(decodeRecord(header, payload, view));
+        } else {
+          const record = decodeRecord(header, payload, view);
+          if (needsDecoding) await this.#examineDecoded(record, await decoder.decode(record));
+          else this.#examine(record);
+        }
         this.#pass(offset, offset + 1);
         if (mustStop()) return false;
         const paused = pause();
@@ -162,21 +169,36 @@ export class PartitionScan {
     return true;
   }
 
-  #examine(record: PeekedRecord): void {
+  async #examineDecoded(record: PeekedRecord, decoded: DecodedParts): Promise<void> {
+    const { query, pause } = this.#context;
+    const searched = { ...record };
+    for (const part of ["key", "value"] as const) {
+      const { json = null, problem = null } = decoded[part] ?? {};
+      const isSearched = (query.contains || query.regex || query.field) && [undefined, "all", part].includes(query.in);
+      if (!isSearched) continue;
+      if (json !== null) searched[part] = Buffer.from(json);
+      else if (problem !== null && problem !== UNKNOWN_ID) this.#skip(`Cannot decode the ${part} at offset ${record.offset}: ${problem}`);
+    }
+    await pause();
+    this.#examine(record, searched, decoded);
+  }
+
+  /** @param searched the record as the filter sees it. */
+  #examine(record: PeekedRecord, searched = record, decoded?: DecodedParts): void {
     const { filter, query } = this.#context;
     this.rank = rankOf(record.timestamp, query);
-    if (filter.cost(record) > COST_MAX) {
+    if (filter.cost(searched) > COST_MAX) {
       return this.#skip(`Offset ${record.offset} is too large for this filter: search for plain text, or use "barnabas search"`);
     }
-    if (!filter.matches(record)) return;
+    if (!filter.matches(searched)) return;
     let headerBytes = 0;
     const headers = record.headers.slice(0, SHOWN_HEADERS)
       .filter(({ key, value }) => (headerBytes += key.length + (value?.length ?? 0)) <= SHOWN_BYTES);
-    const json = recordJson({ ...record, headers }, query, SHOWN_BYTES);
+    const json = recordJson({ ...record, headers }, query, SHOWN_BYTES, decoded);
     const truncated = headers.length < record.headers.length || json.key?.truncated === true || json.value?.truncated === true;
     this.records.push({ partition: this.partition, ...json, truncated });
     // The JSON of a header is much larger than an empty header.
-    this.#bytes += Math.min(sizeOf(record), 3 * SHOWN_BYTES) + 64 * headers.length;
+    this.#bytes += Math.min(sizeOf(record), 3 * SHOWN_BYTES) + 64 * headers.length + decodedBytesOf(json);
   }
 
   #skip(reason: string): void {

@@ -4,7 +4,7 @@
  */
 import { z } from "@hono/zod-openapi";
 import { jsonProblem } from "../../../protocol/mod.ts";
-import { field } from "../params.ts";
+import { field, subjectName } from "../params.ts";
 
 export const FORMATS = ["text", "json", "hex", "base64"] as const;
 export type Format = typeof FORMATS[number];
@@ -12,11 +12,21 @@ export type Format = typeof FORMATS[number];
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const loose = new TextDecoder("utf-8", { ignoreBOM: true });
 
+const Decoded = z.object({
+  schemaId: field(z.union([z.int(), z.string()]), "The id or GUID in the record", 7),
+  subject: field(z.string().nullable(), "A subject that has the schema; null if the caller may see none", "orders-value"),
+  version: field(z.int().nullable(), "Version of the schema in `subject`", 2),
+  json: field(z.string().nullable(), "The content as JSON text, with exact numbers; null if there is a `problem`", '{"id":7}'),
+  truncated: field(z.boolean(), "Whether `json` was truncated", false),
+  problem: field(z.string().nullable(), "The reason why the bytes were not decoded", null),
+}).openapi("Decoded", { description: "Present if the cluster has schemas, and a key or value has a schema id" });
+
 export const Payload = z.object({
   format: field(z.enum(FORMATS), "Encoding of `data`", "json"),
   data: z.unknown().openapi({ description: "The content as text, hex, base64 or a JSON value", examples: [{ id: 7 }] }),
   sizeBytes: field(z.int().min(0), "Size in the record, in bytes", 8),
   truncated: field(z.boolean(), "Whether `data` was truncated", false),
+  decoded: Decoded.optional(),
 }).openapi("Payload");
 
 /**
@@ -64,30 +74,44 @@ const data = "The content, in the given `format`";
 
 const written = <F extends Format>(format: F, how: string) => z.literal(format).openapi({ description: how, examples: [format] });
 
-/** A key or value in a request. */
-export const GivenPayload = z.union([
-  z.string(),
-  z.discriminatedUnion("format", [
-    z.strictObject({ format: written("text", "The bytes are UTF-8"), data: z.string().openapi({ description: data, examples: ["paid"] }) }),
-    z.strictObject({
-      format: written("hex", "The bytes are pairs of hexadecimal digits"),
-      data: z.string().regex(/^([0-9a-fA-F]{2})*$/, "pairs of hexadecimal digits").openapi({ description: data, examples: ["00ff"] }),
+const PLAIN_FORMS = [
+  z.strictObject({ format: written("text", "The bytes are UTF-8"), data: z.string().openapi({ description: data, examples: ["paid"] }) }),
+  z.strictObject({
+    format: written("hex", "The bytes are pairs of hexadecimal digits"),
+    data: z.string().regex(/^([0-9a-fA-F]{2})*$/, "pairs of hexadecimal digits").openapi({ description: data, examples: ["00ff"] }),
+  }),
+  z.strictObject({
+    format: written("base64", "The bytes are base64 with its padding"),
+    data: z.string().refine((text) => fromBase64(text) !== null, "base64 with its padding").openapi({
+      description: data,
+      pattern: "^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/][AQgw]==|[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=)?$",
+      examples: ["cGFpZAo="],
     }),
-    z.strictObject({
-      format: written("base64", "The bytes are base64 with its padding"),
-      data: z.string().refine((text) => fromBase64(text) !== null, "base64 with its padding").openapi({
-        description: data,
-        pattern: "^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/][AQgw]==|[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=)?$",
-        examples: ["cGFpZAo="],
-      }),
-    }),
-    z.strictObject({
-      format: written("json", "The bytes are a JSON text in UTF-8"),
-      data: z.unknown().refine((value) => value !== undefined, "a JSON value").openapi({ description: data, examples: [{ id: 7 }] }),
-    }),
-  ]),
-  z.null(),
-]).openapi("GivenPayload", { description: "Text, null, or an object with an encoding" });
+  }),
+  z.strictObject({
+    format: written("json", "The bytes are a JSON text in UTF-8"),
+    data: z.unknown().refine((value) => value !== undefined, "a JSON value").openapi({ description: data, examples: [{ id: 7 }] }),
+  }),
+] as const;
+
+const SCHEMA_FORM = z.strictObject({
+  format: written("schema", "The bytes are a schema id, and `data` encoded with that schema"),
+  data: field(
+    z.unknown().refine((value) => value !== undefined, "a JSON value"),
+    "A JSON value. A string counts as JSON text, which keeps 64-bit numbers exact",
+    { id: 7 },
+  ),
+  subject: field(subjectName.optional(), "Default: the name of the topic, followed by `-key` or `-value`", "orders-value"),
+  version: field(z.int().min(1).optional(), "Version of the subject. Default: the latest", 2),
+  message: field(z.string().optional(), "Name of a Protobuf message. Default: the first one", "Order"),
+});
+
+/** The value of a header in a request. */
+export const GivenPayload = z.union([z.string(), z.discriminatedUnion("format", PLAIN_FORMS), z.null()])
+  .openapi("GivenPayload", { description: "Text, null, or an object with an encoding" });
+
+export const GivenKeyOrValue = z.union([z.string(), z.discriminatedUnion("format", [...PLAIN_FORMS, SCHEMA_FORM]), z.null()])
+  .openapi("GivenKeyOrValue", { description: "Text, null, or an object with an encoding or a schema" });
 
 export function fromPayload(given: z.output<typeof GivenPayload> | undefined): Uint8Array | null {
   if (given === null || given === undefined) return null;

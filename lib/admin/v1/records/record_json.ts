@@ -4,6 +4,7 @@ import { int64ToJson } from "../../../protocol/mod.ts";
 import { field, int64, offset, orNull, text } from "../params.ts";
 import { FORMATS, Payload, toPayload } from "./payload.ts";
 import type { PeekedRecord } from "./peek.ts";
+import type { DecodedPart, DecodedParts } from "./schema_decoder.ts";
 
 const formatParam = (what: string) =>
   z.enum(["auto", ...FORMATS]).optional().openapi({
@@ -42,18 +43,34 @@ export const RECORD_FIELDS = {
   ),
 };
 
+type Shown = z.output<typeof Payload> | null;
+
+function withDecoded(payload: Shown, part: DecodedPart | undefined, bytesMax: number): Shown {
+  if (payload === null || part === undefined) return payload;
+  const bytes = Buffer.from(part.json ?? "");
+  const truncated = bytes.length > bytesMax;
+  // A stream omits an incomplete last character.
+  const json = truncated ? new TextDecoder().decode(bytes.subarray(0, bytesMax), { stream: true }) : part.json;
+  return { ...payload, decoded: { ...part, json, truncated } };
+}
+
+/** Returns the size of the decoded key and value in a response. */
+export const decodedBytesOf = ({ key, value }: { readonly key: Shown; readonly value: Shown }): number =>
+  Buffer.byteLength(key?.decoded?.json ?? "") + Buffer.byteLength(value?.decoded?.json ?? "");
+
 /** @param bytesMax size at which the key and each value are truncated. */
 export function recordJson(
   { offset, timestamp, isAppendTime, key, value, headers }: PeekedRecord,
   { keyFormat = "auto", valueFormat = "auto" }: z.output<z.ZodObject<typeof READ_PARAMS>>,
   bytesMax: number,
+  decoded: DecodedParts = {},
 ) {
   return {
     offset,
     timestamp: int64ToJson(timestamp),
     timestampType: isAppendTime ? "append" as const : "create" as const,
-    key: toPayload(key, keyFormat, bytesMax),
-    value: toPayload(value, valueFormat, bytesMax),
+    key: withDecoded(toPayload(key, keyFormat, bytesMax), decoded.key, bytesMax),
+    value: withDecoded(toPayload(value, valueFormat, bytesMax), decoded.value, bytesMax),
     headers: headers.map((header) => ({ key: header.key, value: toPayload(header.value, valueFormat, bytesMax) })),
   };
 }

@@ -11,6 +11,7 @@ import { Refused } from "../status.ts";
 import { encodeCursor, type Range } from "./cursor.ts";
 import { PartitionScan, type ScanContext } from "./partition_scan.ts";
 import { readableEnd } from "./peek.ts";
+import { SchemaDecoder } from "./schema_decoder.ts";
 import { type FoundRecord, LIMIT, type SearchQuery } from "./search_schemas.ts";
 
 /** Time after which a leader returns what it has found. */
@@ -169,6 +170,7 @@ export class Scanner {
       topic: topic.name,
       query,
       filter: await filterOf(query),
+      decoder: SchemaDecoder.of(this.#services, topic.name, call),
       recordsMax: Math.min(query.limit ?? LIMIT, Math.ceil(RECORDS_MAX / share)),
       bytesMax: BYTES_MAX / share,
       pause: () => clock.mono() < turnEndsAt ? null : nextTurn(),

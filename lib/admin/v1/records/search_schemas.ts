@@ -56,7 +56,10 @@ const notes = (description: string, example: string) =>
 export const FoundRecords = z.object({
   records: field(z.array(FoundRecord), "Matching records, merged by timestamp. The records of one partition are ordered by offset", []),
   unavailable: notes("Partitions that cannot be read now. They stay in the cursor", "Partition 2 has no leader"),
-  skipped: notes("Records that were too large to examine, at most ten reasons for each partition", "Offset 7 is too large for this filter"),
+  skipped: notes(
+    "Records that were too large to examine or could not be decoded, at most ten reasons for each partition",
+    "Offset 7 is too large for this filter",
+  ),
 }).openapi("FoundRecords");
 export type FoundRecords = z.output<typeof FoundRecords>;
 

@@ -20,10 +20,12 @@ import {
   topicName,
   unsignedInt64,
 } from "../params.ts";
-import { fromPayload, GivenPayload } from "../records/payload.ts";
+import { fromPayload, GivenKeyOrValue, GivenPayload } from "../records/payload.ts";
 import { peek, readableEnd } from "../records/peek.ts";
-import { produceRecords } from "../records/produce.ts";
-import { READ_PARAMS, RECORD_FIELDS, recordJson } from "../records/record_json.ts";
+import { produceRecords, type RecordToProduce } from "../records/produce.ts";
+import { decodedBytesOf, READ_PARAMS, RECORD_FIELDS, recordJson } from "../records/record_json.ts";
+import { SchemaDecoder } from "../records/schema_decoder.ts";
+import { schemaEncoder } from "../records/schema_encoder.ts";
 import { ProblemBody } from "../schemas.ts";
 import { kafkaProblem, Refused, statusOf } from "../status.ts";
 import { topicNamed } from "../topic_schemas.ts";
@@ -43,18 +45,19 @@ const RecordPage = z.object({
   nextOffset: offset("Value of `offset` for the next page", 1062),
 }).openapi("RecordPage");
 
-const payload = (description: string) => GivenPayload.optional().openapi({ description, examples: [{ format: "json", data: { id: 7 } }] });
+const payload = <T extends z.ZodType>(form: T, description: string) =>
+  field(form.optional(), description, { format: "json", data: { id: 7 } });
 
 const Produce = z.strictObject({
   records: z.array(
     z.strictObject({
       partition: partitionIndex.optional(),
-      key: payload("Text, null, or an object with an encoding"),
-      value: payload("Text, null, or an object with an encoding; null is a tombstone"),
+      key: payload(GivenKeyOrValue, "Text, null, or an object with an encoding"),
+      value: payload(GivenKeyOrValue, "Text, null, or an object with an encoding; null is a tombstone"),
       headers: z.array(
         z.strictObject({
           key: z.string().max(1_024).openapi({ description: "Name of the header", examples: ["trace-id"] }),
-          value: payload("Its value"),
+          value: payload(GivenPayload, "Its value"),
         }),
       ).max(100).optional().openapi({ description: "In the given order", examples: [[{ key: "trace-id", value: "5f2a" }]] }),
       timestamp: unsignedInt64("Milliseconds since 1970. Default: now", 1760000000000).optional(),
@@ -103,7 +106,7 @@ function listRecordsRoute(api: Api, services: Services): void {
     summary: "Read records",
     description:
       "Returns records from an offset, from a time, or from the end of the partition (default). Commits no offsets and does not wait for " +
-      "new records. A record that is larger than `maxBytes` is truncated.",
+      "new records. A record that is larger than `maxBytes` is truncated. The same limit applies again to the decoded JSON.",
     params: { topic: topicName, partition: partitionParam },
     query: {
       offset: integerParam({ min: 0, max: OFFSET_MAX, example: 1042 }, "First offset to show").optional(),
@@ -127,14 +130,23 @@ function listRecordsRoute(api: Api, services: Services): void {
     const isCommittedOnly = query.isolation === "read_committed";
     const from = await begin(partition, { ...query, limit, isCommittedOnly }, deadline);
     const { records, nextOffset } = await peek(services, partition, { from, limit, maxBytes, isCommittedOnly }, { caller, deadline });
+    const decoder = SchemaDecoder.of(services, params.topic, { caller, deadline });
+    const shown = [];
+    let decodedBytes = 0;
+    for (const record of records) {
+      const json = recordJson(record, query, maxBytes, await decoder?.decode(record));
+      decodedBytes += decodedBytesOf(json);
+      if (shown.length > 0 && decodedBytes > maxBytes) break;
+      shown.push(json);
+    }
     return {
       status: 200,
       body: {
-        records: records.map((record) => recordJson(record, query, maxBytes)),
+        records: shown,
         startOffset: partition.logStartOffset,
         highWatermark: partition.highWatermark,
         lastStableOffset: partition.lastStableOffset,
-        nextOffset,
+        nextOffset: records[shown.length]?.offset ?? nextOffset,
       },
     };
   });
@@ -161,13 +173,14 @@ function produceRecordsRoute(api: Api, services: Services): void {
     problems: [404, 413, 429, 507],
   }, async ({ params, body, caller, deadline }) => {
     const topic = topicNamed(params.topic, services);
-    const records = body.records.map(({ partition, key, value, headers = [], timestamp }) => ({
-      partition: partition ?? null,
-      key: fromPayload(key),
-      value: fromPayload(value),
-      headers: headers.map((header) => ({ key: header.key, value: fromPayload(header.value) })),
-      timestamp: timestamp ?? null,
-    }));
+    const encode = schemaEncoder(services, topic.name, { caller, deadline });
+    const records: RecordToProduce[] = [];
+    for (const [index, given] of body.records.entries()) {
+      const headers = given.headers?.map(({ key, value }) => ({ key, value: fromPayload(value) })) ?? [];
+      const key = await encode("key", given, headers, index);
+      const value = await encode("value", given, headers, index);
+      records.push({ partition: given.partition ?? null, key, value, headers, timestamp: given.timestamp ?? null });
+    }
     const options = { acks: body.acks === "all" ? -1 : 1, compression: body.compression } as const;
     const rows = await produceRecords(services, topic, records, options, { caller, deadline });
     if (rows.every(({ error }) => error !== null)) {

@@ -24,7 +24,8 @@ export function searchRoutes(api: Api, services: Services): void {
     description:
       "Returns the records of all partitions that match all given filters. A request searches for a fraction of a second, so a page may " +
       "be short or empty: repeat the request with `cursor` until that is null. To cancel, stop asking. A search does not see records " +
-      "that arrive after its first request. Keys, values and headers are truncated at 16 KiB.",
+      "that arrive after its first request. Keys, values and headers are truncated at 16 KiB. The filters see the decoded " +
+      "JSON of keys and values that have a schema.",
     query: SEARCH_PARAMS,
     answer: SearchPage,
     answers: { 200: "The next matches, and the progress" },

@@ -1,0 +1,130 @@
+/** Decodes the keys and values of one request with their schemas. A failure affects only its key or value. */
+import { type Call, type Services, SubjectAccess } from "../../../broker/mod.ts";
+import { type Deadline, narrow } from "../../../io/mod.ts";
+import {
+  InvalidPayload,
+  InvalidSchema,
+  type ParsedSchema,
+  type RecordPart,
+  type SchemaId,
+  splitSchemaId,
+} from "../../../protocol/formats/mod.ts";
+import { forEachRecord, SCHEMAS_TOPIC } from "../../../protocol/mod.ts";
+import { type Registry, RegistryError, type SchemaVersion } from "../../../state/registry/mod.ts";
+import type { PeekedRecord } from "./peek.ts";
+
+/** Time after which the remaining records of a request are not decoded. */
+const REQUEST_MS = 5_000;
+const TURN_MS = 5;
+const PROBLEM_LENGTH_MAX = 300;
+/** Maximum number of records that `mayHaveSchemaId` examines. */
+const CHECKED_RECORDS_MAX = 50_000;
+
+export interface DecodedPart {
+  readonly schemaId: SchemaId;
+  readonly subject: string | null;
+  readonly version: number | null;
+  readonly json: string | null;
+  readonly problem: string | null;
+}
+
+export type DecodedParts = Partial<Record<RecordPart, DecodedPart>>;
+
+/** The problem of an unknown id. Other binary data can also look like an id. */
+export const UNKNOWN_ID = "the registry has no schema with this id, so the bytes may have another format";
+
+interface FoundSchema {
+  /** The versions with the id whose subjects the caller may see. */
+  readonly visible: readonly SchemaVersion[];
+  /** The schema, or the reason why it is missing. */
+  readonly parsed: ParsedSchema | string;
+}
+
+/** Returns false if no record of a decompressed batch has a schema id. */
+export function mayHaveSchemaId(records: Uint8Array, count: number): boolean {
+  if (count > CHECKED_RECORDS_MAX || Buffer.from(records.buffer, records.byteOffset, records.length).includes("_schema_id")) return true;
+  const startsLikeId = (bytes: Uint8Array | null) => bytes?.[0] === 0 || bytes?.[0] === 1;
+  let isFound = false;
+  forEachRecord(records, 0, records.length, count, ({ key, value }) => !(isFound = startsLikeId(key) || startsLikeId(value)));
+  return isFound;
+}
+
+export class SchemaDecoder {
+  readonly #services: Services;
+  readonly #topic: string;
+  readonly #access: SubjectAccess;
+  readonly #deadline: Deadline;
+  readonly #found = new Map<SchemaId, FoundSchema>();
+  /** The registry in which an id was missing, and the problem of such ids. Further ids cause no request to the leader of `_schemas`. */
+  #afterMiss: { readonly registry: Registry; readonly problem: string } | null = null;
+  #turnEndsAt = -Infinity;
+
+  /** Returns null if the cluster has no schemas. Call this after the end of the read is known, so that no record has a newer schema. */
+  static of(services: Services, topic: string, call: Call): SchemaDecoder | null {
+    return services.controller.image.topics.has(SCHEMAS_TOPIC) ? new SchemaDecoder(services, topic, call) : null;
+  }
+
+  private constructor(services: Services, topic: string, { caller, deadline }: Call) {
+    const now = services.io.clock.mono();
+    this.#services = services;
+    this.#topic = topic;
+    this.#access = new SubjectAccess(services.authorizer, caller);
+    this.#deadline = narrow(deadline, "admin.decode", now, Math.min(REQUEST_MS, (deadline.at - now) / 2));
+  }
+
+  /** Returns the parts that have a schema id. */
+  async decode(record: PeekedRecord): Promise<DecodedParts> {
+    const decoded: DecodedParts = {};
+    for (const part of ["key", "value"] as const) {
+      const split = record[part] && splitSchemaId(part, record[part], record.headers);
+      if (split === null) continue;
+      const { id, payload } = split;
+      if (!this.#found.has(id)) this.#found.set(id, await this.#find(id));
+      const { visible, parsed } = this.#found.get(id)!;
+      const own = `${this.#topic}-${part}`;
+      const { subject = null, version = null } = visible.findLast(({ subject }) => subject === own) ?? visible[0] ?? {};
+      decoded[part] = { schemaId: id, subject, version, ...await this.#toJson(parsed, payload) };
+    }
+    return decoded;
+  }
+
+  async #toJson(parsed: ParsedSchema | string, payload: Uint8Array): Promise<Pick<DecodedPart, "json" | "problem">> {
+    if (typeof parsed === "string") return { json: null, problem: parsed };
+    const { io: { clock }, schemaParser } = this.#services;
+    try {
+      // Small records share the turn of one step.
+      const json = clock.mono() < this.#turnEndsAt ? parsed.decode(payload) : await schemaParser.step(this.#deadline, () => {
+        this.#turnEndsAt = clock.mono() + TURN_MS;
+        return parsed.decode(payload);
+      });
+      return { json, problem: null };
+    } catch (error) {
+      return { json: null, problem: problemOf(error) };
+    }
+  }
+
+  async #find(id: SchemaId): Promise<FoundSchema> {
+    const registry = this.#afterMiss?.registry ?? await this.#registryFor(id);
+    const versions = registry.withId(id);
+    const visible = versions.filter(({ subject }) => this.#access.maySee(subject));
+    if (versions.length === 0) return { visible, parsed: this.#afterMiss?.problem ?? UNKNOWN_ID };
+    if (!this.#access.mayRead(registry, versions)) {
+      return { visible, parsed: 'the user may not "describe" any topic whose subject has this schema: ask an administrator for an ACL' };
+    }
+    return { visible, parsed: await this.#services.schemaParser.parsed(registry, versions[0]!, this.#deadline).catch(problemOf) };
+  }
+
+  /** Returns this node's copy of the registry. Tries to update the copy first if it lacks the id. */
+  async #registryFor(id: SchemaId): Promise<Registry> {
+    let registry!: Registry;
+    const problem = await this.#services.schemas.find(this.#deadline, (copy) => (registry = copy).withId(id)[0])
+      .then((found) => found === undefined ? UNKNOWN_ID : null, problemOf);
+    if (problem !== null) this.#afterMiss = { registry, problem };
+    return registry;
+  }
+}
+
+function problemOf(error: unknown): string {
+  if (!(error instanceof InvalidPayload || error instanceof InvalidSchema || error instanceof RegistryError)) throw error;
+  return error.message.slice(0, PROBLEM_LENGTH_MAX);
+}

@@ -1,0 +1,122 @@
+/** Operations that read the schema registry. Changes use Confluent's API, in `admin/registry`. */
+import { z } from "@hono/zod-openapi";
+import { type Services, SubjectAccess, topicOfSubject } from "../../../broker/mod.ts";
+import { SCHEMA_TYPES } from "../../../protocol/formats/mod.ts";
+import {
+  COMPATIBILITY_LEVELS,
+  referencedName,
+  type Registry,
+  REGISTRY_MODES,
+  SCHEMA_ID_MAX,
+  type SchemaVersion,
+  versionOf,
+  versionsOf,
+} from "../../../state/registry/mod.ts";
+import type { Permission } from "../access.ts";
+import type { Api } from "../operation.ts";
+import { nextCursor, pageByNumber, pageByText, pageQuery } from "../paging.ts";
+import { count, field, flag, integerParam, subjectName, text } from "../params.ts";
+
+const VERSION_FIELDS = {
+  version: count("Number of the version", 2),
+  id: count("Id with which records name the schema", 7),
+  schemaType: field(z.enum(SCHEMA_TYPES), "Format of the schema", "AVRO"),
+  deleted: flag("Whether the version is soft-deleted. Its records can still be decoded", false),
+};
+const VersionRow = z.object(VERSION_FIELDS).openapi("SubjectVersionRow", { description: "A version without its schema" });
+
+const SUBJECT_FIELDS = {
+  subject: subjectName,
+  compatibilityLevel: field(z.enum(COMPATIBILITY_LEVELS), "The rule in effect for new versions", "BACKWARD"),
+  mode: field(z.enum(REGISTRY_MODES), "The mode in effect", "READWRITE"),
+  latest: VersionRow,
+};
+
+const SubjectPage = z.object({
+  subjects: field(z.array(z.object(SUBJECT_FIELDS)), "Ordered by name", []),
+  registryEnabled: flag("Whether this node serves the registry to applications (`schema.registry.enable`)"),
+  nextCursor,
+}).openapi("SubjectPage");
+
+const Subject = z.object({ ...SUBJECT_FIELDS, versions: field(z.array(VersionRow), "Oldest first", []), nextCursor }).openapi("Subject");
+
+const SubjectVersion = z.object({
+  ...VERSION_FIELDS,
+  guid: text("GUID of the schema", "095d71cf-1255-6b9d-5e33-0ad575b3df5d"),
+  schema: text("Text of the schema", '"string"'),
+  references: field(
+    z.array(z.object({ name: text("The name in this schema", "Item"), subject: subjectName, version: VERSION_FIELDS.version })),
+    "Schemas that this one uses",
+    [],
+  ),
+}).openapi("SubjectVersion");
+
+const versionRow = ({ version, id, schemaType, deleted }: SchemaVersion) => ({ version, id, schemaType, deleted });
+
+const subjectRow = (registry: Registry, subject: string) => ({
+  subject,
+  compatibilityLevel: registry.config(subject).compatibilityLevel,
+  mode: registry.mode(subject),
+  latest: versionRow(versionOf(registry, subject, "latest", true)),
+});
+
+const describesSubject: Permission<{ readonly params: { readonly subject: string } }> = {
+  operation: "describe",
+  type: "topic",
+  namesIn: ({ params }) => [topicOfSubject(params.subject)],
+};
+const READS_SUBJECT = { method: "get", tag: "schemas", access: [describesSubject], problems: [404] } as const;
+
+export function subjectRoutes(api: Api, services: Services): void {
+  api.add({
+    method: "get",
+    path: "/v1/subjects",
+    id: "listSubjects",
+    tag: "schemas",
+    summary: "List subjects",
+    description: "Returns the subjects that are not deleted. The ACLs of topic `orders` apply to `orders-key` and `orders-value`.",
+    query: { ...pageQuery, topic: subjectName.optional().openapi({ description: "Only the subjects of this topic", example: "orders" }) },
+    access: "filtered",
+    answer: SubjectPage,
+    answers: { 200: "A page of subjects" },
+  }, async ({ query, caller, deadline }) => {
+    const registry = await services.schemas.current(deadline);
+    const access = new SubjectAccess(services.authorizer, caller);
+    const names = (query.topic === undefined ? registry.subjects() : [`${query.topic}-key`, `${query.topic}-value`])
+      .filter((subject) => access.maySee(subject) && registry.versions(subject).length > 0);
+    const { rows, nextCursor } = pageByText(names, (subject) => subject, query);
+    const subjects = rows.map((subject) => subjectRow(registry, subject));
+    return { status: 200, body: { subjects, registryEnabled: services.settings.schemaRegistryEnable, nextCursor } };
+  });
+
+  api.add({
+    ...READS_SUBJECT,
+    path: "/v1/subjects/{subject}",
+    id: "getSubject",
+    summary: "Show a subject",
+    description: "Returns the settings of a subject and a page of its versions, including soft-deleted ones.",
+    params: { subject: subjectName },
+    query: pageQuery,
+    answer: Subject,
+    answers: { 200: "The subject" },
+  }, async ({ params: { subject }, query, deadline }) => {
+    const registry = await services.schemas.current(deadline);
+    const { rows, nextCursor } = pageByNumber(versionsOf(registry, subject, true), ({ version }) => version, query);
+    return { status: 200, body: { ...subjectRow(registry, subject), versions: rows.map(versionRow), nextCursor } };
+  });
+
+  api.add({
+    ...READS_SUBJECT,
+    path: "/v1/subjects/{subject}/versions/{version}",
+    id: "getSubjectVersion",
+    summary: "Show a version of a subject",
+    description: "Returns the schema and its references, also of a soft-deleted version.",
+    params: { subject: subjectName, version: integerParam({ min: 1, max: SCHEMA_ID_MAX, example: 2 }, "Number of the version") },
+    answer: SubjectVersion,
+    answers: { 200: "The version" },
+  }, async ({ params: { subject, version }, deadline }) => {
+    const found = versionOf(await services.schemas.current(deadline), subject, version, true);
+    const references = found.references.map((reference) => ({ ...reference, subject: referencedName(reference.subject, subject) }));
+    return { status: 200, body: { ...versionRow(found), guid: found.guid, schema: found.schema, references } };
+  });
+}

@@ -1,0 +1,54 @@
+/** Subjects, and records with a schema. */
+import { expect, test } from "bun:test";
+import { ID, OPTIONAL_NOTE, record, startRegistry } from "../registry/support.ts";
+import { checkView, click, consoleUrl, open, openConsole, sharedCluster, submit } from "./support.ts";
+
+test("a user produces Avro, edits the record, and follows its link to the changes of the schema", async () => {
+  await using started = await startRegistry({ admin: "127.0.0.1:0", topics: ["orders"] });
+  const { broker, rest } = started;
+  const references = [{ name: "Item", subject: "item", version: 1 }];
+  await rest("POST /subjects/item/versions", record([ID], "Item"));
+  for (const fields of [[{ ...ID, type: "int" }], [ID, OPTIONAL_NOTE]]) {
+    await rest("POST /subjects/orders-value/versions", { ...record([{ name: "item", type: "Item" }, ...fields]), references });
+  }
+  await using page = await openConsole(`http://127.0.0.1:${broker.adminAddress!.port}/#/topics/orders/records`);
+  const value = page.getByRole("textbox", { name: "Value", exact: true });
+  const json = '{"item":{"id":1},"id":9007199254740993,"note":"first"}';
+  await click(page, "Produce");
+  await page.getByText("encoded with version 2 of orders-value").waitFor();
+  await value.fill('{"id": 1}');
+  await click(page, "Send");
+  await page.getByRole("alert").getByText("Cannot encode the value").waitFor();
+  await checkView(page, "schema-produce");
+  await value.fill(json);
+  await submit(page, "Send");
+
+  await page.getByText(json).click();
+  await page.getByText('"id": 9007199254740993').waitFor();
+  await checkView(page, "schema-record");
+  await click(page, "Send again");
+  expect(await value.inputValue()).toStartWith("000000000302");
+  await page.getByLabel("Value format").selectOption("Schema");
+  await page.getByText("Enter JSON").waitFor();
+  await value.fill((await value.inputValue()).replace("first", "second"));
+  await submit(page, "Send");
+  await page.getByText(json.replace("first", "second")).click();
+
+  await page.getByRole("link", { name: "orders-value" }).click();
+  await page.getByLabel("Compare with").selectOption("Version 1");
+  expect(await page.locator("del").textContent()).toMatch(/^- +"type": "int"\n$/);
+  expect(await page.locator("ins").textContent()).toContain('"name": "note"');
+  await checkView(page, "subject");
+  await page.getByRole("link", { name: "item" }).click();
+  await page.getByRole("heading", { name: "Avro, id 1" }).waitFor();
+  await page.getByRole("main").getByRole("link", { name: "Schemas" }).click();
+  await page.getByRole("row", { name: "orders-value Avro BACKWARD 2 3" }).waitFor();
+  await checkView(page, "subjects");
+});
+
+test("the console says how to turn the registry on", async () => {
+  await using page = await openConsole(consoleUrl(await sharedCluster()));
+  await open(page, "Schemas");
+  await page.getByText("barnabas serve --schema-registry").waitFor();
+  await checkView(page, "schemas-off");
+});

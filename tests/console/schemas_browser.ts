@@ -1,9 +1,11 @@
 /** Subjects, and records with a schema. */
 import { expect, test } from "bun:test";
 import { ID, OPTIONAL_NOTE, record, startRegistry } from "../registry/support.ts";
+import { useSteadyClock } from "../support/steady_clock.ts";
 import { checkView, click, consoleUrl, open, openConsole, sharedCluster, submit } from "./support.ts";
 
 test("a user produces Avro, edits the record, and follows its link to the changes of the schema", async () => {
+  using _clock = useSteadyClock();
   await using started = await startRegistry({ admin: "127.0.0.1:0", topics: ["orders"] });
   const { broker, rest } = started;
   const references = [{ name: "Item", subject: "item", version: 1 }];

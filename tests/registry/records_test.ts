@@ -5,10 +5,12 @@ import { RegistryError } from "../../lib/state/registry/mod.ts";
 import { Broker } from "../../mod.ts";
 import { basic, send } from "../security/http_client.ts";
 import { eventsOf } from "../support/events.ts";
+import { useSteadyClock } from "../support/steady_clock.ts";
 import { ID, NOTE, OPTIONAL_NOTE, record, restClient } from "./support.ts";
 
 setDefaultTimeout(60_000);
 
+const clock = useSteadyClock();
 const broker = await Broker.start({
   storage: "memory",
   admin: "127.0.0.1:0",
@@ -17,7 +19,7 @@ const broker = await Broker.start({
   settings: { "super.users": "User:root" },
   acls: [{ principal: "User:shop", operation: "all", resourceType: "topic", resourceName: "shop" }],
 });
-afterAll(() => broker.close());
+afterAll(() => broker.close().finally(() => clock[Symbol.dispose]()));
 const { port } = broker.adminAddress!;
 const { schemas } = (broker.node as RunningNode).services;
 const rest = restClient(broker.schemaRegistryUrl!, basic("root"));

@@ -72,7 +72,7 @@ function parsed(text: string): { readonly json: unknown } | undefined {
 
 const data = "The content, in the given `format`";
 
-const written = <F extends Format>(format: F, how: string) => z.literal(format).openapi({ description: how, examples: [format] });
+const written = <F extends string>(format: F, how: string) => z.literal(format).openapi({ description: how, examples: [format] });
 
 const PLAIN_FORMS = [
   z.strictObject({ format: written("text", "The bytes are UTF-8"), data: z.string().openapi({ description: data, examples: ["paid"] }) }),

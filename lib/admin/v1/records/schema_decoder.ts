@@ -116,8 +116,12 @@ export class SchemaDecoder {
 
   /** Returns this node's copy of the registry. Tries to update the copy first if it lacks the id. */
   async #registryFor(id: SchemaId): Promise<Registry> {
+    const { io, schemas } = this.#services;
+    const now = io.clock.mono();
+    // A silent leader must leave time for the schemas that this node has.
+    const deadline = narrow(this.#deadline, "admin.schemas", now, (this.#deadline.at - now) / 2);
     let registry!: Registry;
-    const problem = await this.#services.schemas.find(this.#deadline, (copy) => (registry = copy).withId(id)[0])
+    const problem = await schemas.find(deadline, (copy) => (registry = copy).withId(id)[0])
       .then((found) => found === undefined ? UNKNOWN_ID : null, problemOf);
     if (problem !== null) this.#afterMiss = { registry, problem };
     return registry;

@@ -19,7 +19,8 @@ const CLIENT_BYTES_MAX = 600_000;
 export type Report = (what: string, ended: Ended) => void;
 
 /** Loads the library of each schema format. Needs `broker` and `http`. */
-const REGISTER = `for (const [schemaType, schema] of [["AVRO", '"long"'], ["JSON", "{}"], ["PROTOBUF", 'syntax = "proto3"; message A {}']]) {
+const REGISTER =
+  `for (const [schemaType, schema] of [["AVRO", '"long"'], ["JSON", "{}"], ["PROTOBUF", 'syntax = "proto3"; message A {}']]) {
     const url = broker.schemaRegistryUrl + "/subjects/" + schemaType + "/versions";
     const body = JSON.stringify({ schemaType, schema });
     const response = await new Promise((resolve) => http.request(url, { method: "POST", agent: false }, resolve).end(body));

@@ -1,14 +1,12 @@
 /** `barnabas serve`: loads the settings, starts a broker, and stops it at a signal. */
 import {
-  adminProtocolOf,
-  type BrokerSettings,
   formatAddress,
+  httpSchemeOf,
   isWildcard,
   type NodeSettings,
   parseAddress,
   parseCluster,
   parseListeners,
-  usesTls,
 } from "../../config/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
 import { createRealIo, realClock } from "../../io/real/mod.ts";
@@ -132,7 +130,7 @@ async function introduceClients(host: HostProcess, node: RunningNode, { secrets,
   const { advertised, bound } = listener;
   const name = advertised?.host ?? bound.host;
   const urlOf = (address: RunningNode["adminAddress"]) =>
-    address && `${adminScheme(config.values)}://${formatAddress(isWildcard(address.host) ? name : address.host, address.port)}`;
+    address && `${httpSchemeOf(config.values)}://${formatAddress(isWildcard(address.host) ? name : address.host, address.port)}`;
   const target = {
     directory: secrets.directory,
     user: config.values.bootstrapUserName,
@@ -143,8 +141,6 @@ async function introduceClients(host: HostProcess, node: RunningNode, { secrets,
   // The broker runs already, and is usable without these files.
   return await writeClientFiles(host, target).then(() => clientInstructions(target), (error: Error) => `${error.message}\n`);
 }
-
-const adminScheme = (values: BrokerSettings): string => usesTls(adminProtocolOf(values)) ? "https" : "http";
 
 /** Loads the key stores and trust stores, and returns the reason why a start would refuse them. */
 async function storeProblems(config: NodeSettings): Promise<readonly string[]> {
@@ -279,10 +275,10 @@ function announce(
     lines.push(`This is node ${nodeId}. More nodes can join with --join ${formatAddress(host, port)}`);
   }
   if (adminAddress) {
-    lines.push(`Console and HTTP admin on ${adminScheme(settings)}://${formatAddress(adminAddress.host, adminAddress.port)}`);
+    lines.push(`Console and HTTP admin on ${httpSchemeOf(settings)}://${formatAddress(adminAddress.host, adminAddress.port)}`);
   }
   if (registryAddress) {
-    lines.push(`Schema registry on ${adminScheme(settings)}://${formatAddress(registryAddress.host, registryAddress.port)}`);
+    lines.push(`Schema registry on ${httpSchemeOf(settings)}://${formatAddress(registryAddress.host, registryAddress.port)}`);
   }
   if (settings.adminFaultsEnable) lines.push(FAULTS_NOTICE);
   if (instructions !== "") lines.push(instructions.slice(0, -1));

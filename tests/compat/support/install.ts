@@ -51,6 +51,19 @@ export async function strace(): Promise<string> {
   return "strace";
 }
 
+/** Installs Helm from conda-forge, unless the machine has it. Returns the command. */
+export async function helm(): Promise<string> {
+  if (await have("helm")) return "helm";
+  const version = "4.2.0";
+  const prefix = join(await folder("helm"), version);
+  const program = join(prefix, "bin/helm");
+  if (!existsSync(program)) {
+    if (!(await have("micromamba"))) throw new Error("helm is not installed and there is no micromamba to install it");
+    await mustRun(["micromamba", "create", "-y", "-p", prefix, "-c", "conda-forge", `kubernetes-helm=${version}`], { timeoutMs: 180_000 });
+  }
+  return program;
+}
+
 /** Installs the npm packages of a scenario from its lock file. Returns the folder with `node_modules`. */
 export async function nodePackage(client: "kafkajs" | "openapi_client" | "platformatic" | "registry"): Promise<string> {
   const path = await folder(client);
@@ -79,7 +92,7 @@ export async function node(name: NodeVersion): Promise<string> {
 }
 
 /** Installs the client's requirements.txt in a virtual environment. Returns the path of its python. */
-export async function python(client: "librdkafka" | "kafka_python" | "registry"): Promise<string> {
+export async function python(client: "librdkafka" | "kafka_python" | "registry" | "helm"): Promise<string> {
   const path = await folder(client);
   const interpreter = join(path, "venv", "bin", "python");
   if (!existsSync(interpreter)) {

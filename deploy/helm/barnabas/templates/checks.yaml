@@ -1,0 +1,33 @@
+{{- /* Refuses unsafe values and changes. Renders nothing. */}}
+{{- $name := include "barnabas.name" . }}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" $name) }}
+  {{- fail (printf "Cannot use the name %q: it must start with a letter, and have no dots and at most 52 characters. Choose another release name" $name) }}
+{{- end }}
+{{- if eq (int .Values.replicas) 2 }}
+  {{- fail "Cannot use replicas=2: only one of two nodes votes, so the cluster would stop with it. Use 1, or 3 and more" }}
+{{- end }}
+{{- if and (not .Values.security.enabled) (or .Values.security.existingSecret .Values.security.hostNames) }}
+  {{- fail "Cannot use security.existingSecret or security.hostNames with security.enabled=false. Remove them, or turn security on" }}
+{{- end }}
+
+{{- $settings := keys (.Values.settings | default dict) }}
+{{- range .Values.extraEnv }}
+  {{- $settings = append $settings .name }}
+{{- end }}
+{{- $own := "^(barnabas.|kafka.(cfg.)?)?(replicas|(node|broker).id|process.roles|log.dirs?|(advertised.)?listeners|(admin|peer|peer.advertised).listener|controller.quorum.(voters|bootstrap.servers)|secrets.(dir|host.names)|schema.registry.(enable|listener))$" }}
+{{- range $settings }}
+  {{- if regexMatch $own (lower .) }}
+    {{- fail (printf "Cannot set %q: the chart sets it. Remove it from settings and extraEnv" .) }}
+  {{- end }}
+{{- end }}
+
+{{- with lookup "v1" "ConfigMap" .Release.Namespace $name }}
+  {{- $installed := .data }}
+  {{- range $key, $new := include "barnabas.fixed" $ | fromYaml }}
+    {{- $old := get $installed $key }}
+    {{- if ne $old $new }}
+      {{- $why := hasPrefix "storage" $key | ternary "Kubernetes cannot change the volumes of a StatefulSet" "restarted nodes could not talk to the others" }}
+      {{- fail (printf "Cannot change %s from %q to %q: %s. Keep the value, for example with --reuse-values. See docs/helm.md" $key $old $new $why) }}
+    {{- end }}
+  {{- end }}
+{{- end }}

@@ -1,0 +1,31 @@
+{{- $name := include "barnabas.name" . }}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-scale-down
+  labels: {{ include "barnabas.labels" . }}
+  annotations:
+    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  backoffLimit: 1
+  template:
+    metadata:
+      # Not the labels of the nodes, which the services select.
+      labels: { app.kubernetes.io/name: barnabas-scale-down, app.kubernetes.io/instance: {{ quote .Release.Name }} }
+    spec:
+      restartPolicy: Never
+      {{- include "barnabas.pod" . | nindent 6 }}
+      containers:
+        - name: scale-down
+          {{- include "barnabas.container" . | nindent 10 }}
+          {{- include "barnabas.command" (.Files.Get "scripts/scale_down.sh") | nindent 10 }}
+          env:
+            {{- include "barnabas.env" . | nindent 12 }}
+            - name: REPLICAS
+              value: {{ quote .Values.replicas }}
+            - name: CURRENT_REPLICAS
+              value: {{ lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | quote }}
+          resources:
+            requests: { cpu: 50m, memory: 64Mi }
+            limits: { memory: 256Mi }

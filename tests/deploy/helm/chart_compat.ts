@@ -1,0 +1,69 @@
+/** Checks the Helm chart with `helm lint` and the schemas of Kubernetes, and its errors. Installs tools, so it runs only by name. */
+import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import * as install from "../../compat/support/install.ts";
+import { mustRun } from "../../compat/support/process.ts";
+import { CHART, containerOf, find, orSkip, render } from "./release.ts";
+
+setDefaultTimeout(120_000);
+
+const [helm, python] = await Promise.all([orSkip(install.helm()), orSkip(install.python("helm"))]);
+const VARIANTS = [
+  "",
+  "replicas=1,security.enabled=false",
+  "replicas=5,schemaRegistry.enabled=true,security.existingSecret=own,security.hostNames={a.example},storage.className=fast," +
+  "settings.num\\.partitions=3,extraEnv[0].name=TZ,extraEnv[0].value=UTC,imagePullSecrets[0].name=pull,tolerations[0].operator=Exists",
+];
+
+describe.skipIf(helm === null)("the Helm chart", () => {
+  test.each(VARIANTS)("passes helm lint with values %#", async (values) => {
+    await mustRun([helm!, "lint", "--strict", CHART, "--set", values]);
+  });
+
+  test.skipIf(python === null)("matches the schemas of Kubernetes 1.28 and 1.37", async () => {
+    const objects = (await Promise.all(VARIANTS.map((values) => render(helm!, values)))).flat();
+    const folder = await mkdtemp(join(tmpdir(), "barnabas-chart-"));
+    const validate = async (version: string, text: string) => {
+      await Bun.write(join(folder, "all.yaml"), text);
+      return await mustRun([join(python!, "../kubernetes-validate"), "--strict", "-k", version, "all.yaml"], { cwd: folder });
+    };
+    try {
+      const texts = [...new Set(objects.map((object) => JSON.stringify(object)))];
+      for (const version of ["1.28", "1.37"]) {
+        expect((await validate(version, texts.join("\n---\n"))).stdout.match(/passed for/g)).toHaveLength(texts.length);
+      }
+      const misspelled = JSON.stringify(find(objects, "StatefulSet")).replace("preStop", "preStopp");
+      await expect(validate("1.37", misspelled)).rejects.toThrow("preStopp");
+    } finally {
+      await rm(folder, { recursive: true });
+    }
+  });
+
+  test("keeps its secrets and its pods when the cluster grows", async () => {
+    const before = await render(helm!, "");
+    const after = await render(helm!, "replicas=5", before);
+    expect(find(after, "Secret")!.data).toEqual(find(before, "Secret")!.data);
+    expect(find(after, "StatefulSet")!.spec).toEqual({ ...find(before, "StatefulSet")!.spec!, replicas: 5 });
+    expect(containerOf(after, "StatefulSet").image).toStartWith("barnabas:");
+  });
+
+  test.each([
+    ["replicas=0", /replicas.*(minimum|greater)/],
+    ["replica=5", /replica.* not allowed/],
+    ["replicas=2", "Use 1, or 3 and more"],
+    ["settings.log\\.dirs=/tmp", 'Cannot set "log.dirs"'],
+    ["extraEnv[0].name=KAFKA_NODE_ID", 'Cannot set "KAFKA_NODE_ID"'],
+    ["security.enabled=false", 'Cannot change security.enabled from "true" to "false"'],
+    ["security.existingSecret=own", "Cannot change security.existingSecret"],
+    ["storage.size=1Gi", 'Cannot change storage.size from "10Gi" to "1Gi"'],
+  ])("refuses an upgrade with %s", async (values, message) => {
+    await expect(render(helm!, values, await render(helm!, ""))).rejects.toThrow(message);
+  });
+
+  test("refuses new secrets for old volumes", async () => {
+    const volume = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "data-barnabas-0" } };
+    await expect(render(helm!, "", [volume])).rejects.toThrow('restore the Secret "barnabas"');
+  });
+});

@@ -3,39 +3,22 @@
  * `tls` compares Barnabas with Apache Kafka 4.3.1, both with TLS 1.3 and the same cipher suite. `acls` compares Barnabas with and without ACLs.
  * `--tiny` only checks that the benchmark runs.
  */
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ACL_OPERATIONS, CreateAcls, PATTERN_TYPES, PERMISSIONS, RESOURCE_TYPES } from "../lib/protocol/mod.ts";
-import { mustRun } from "../tests/compat/support/process.ts";
-import { TestAuthority } from "../tests/security/certificates.ts";
-import { freePort } from "../tests/support/free_ports.ts";
-import { type Rival, startBarnabas, startKafkaWith } from "./support/brokers.ts";
+import { type Rival, startBarnabas } from "./support/brokers.ts";
 import { loadGenerator } from "./support/librdkafka.ts";
 import { fillPageCache } from "./support/page_cache.ts";
 import { BULK, compare, isTiny, SINGLE, WIDE } from "./support/side_by_side.ts";
 import { printTable } from "./support/table.ts";
+import { startTlsPair } from "./support/tls_pair.ts";
 import { ask } from "./support/wire.ts";
 
 const scenarios: Record<string, (started: Rival[], folder: string) => Promise<void>> = {
   async tls(started, folder) {
-    const authority = new TestAuthority();
-    const { key, certificate } = authority.issue("broker");
-    const [trusted, identity] = [join(folder, "ca.pem"), join(folder, "broker.pem")];
-    await writeFile(trusted, authority.certificate);
-    await writeFile(identity, key + certificate);
-    const settings = ["ssl.keystore.type=PEM", `ssl.keystore.location=${identity}`, "ssl.enabled.protocols=TLSv1.3"];
-    const [ourAddress, theirAddress, plainPort] = [`127.0.0.1:${freePort()}`, `127.0.0.1:${freePort()}`, freePort()];
-    started.push(await startBarnabas(["--listen", `SSL://${ourAddress}`, ...settings.flatMap((setting) => ["--set", setting])]));
-    // librdkafka offers the default suites of OpenSSL, like this command.
-    const { stderr } = await mustRun(["openssl", "s_client", "-brief", "-connect", ourAddress]);
-    const suite = /Ciphersuite: (\w+)/.exec(stderr)![1]!;
-    const listeners = `listeners=PLAINTEXT://127.0.0.1:${plainPort},SSL://${theirAddress}`;
-    const protocols = "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL";
-    const ofKafka = [...settings, listeners, `advertised.${listeners}`, protocols, `ssl.cipher.suites=${suite}`];
-    started.push(await startKafkaWith(plainPort, ofKafka, "1g", "0"));
+    const { sides, trusted, suite } = await startTlsPair(started, folder);
     const load = await loadGenerator("1", trusted);
-    const sides = [[started[0]!, ourAddress], [started[1]!, theirAddress]] as const;
     printTable(`Barnabas (durable) and Apache Kafka 4.3.1 (as shipped), with ${suite}`, [
       ...await compare(load, sides, "1 KiB in bulk, 1 partition", BULK, 1.3),
       ...await compare(load, sides, "1 KiB in bulk, 100 partitions", WIDE, 1.3),

@@ -23,7 +23,7 @@ export class KafkaCluster implements Cluster {
     this.bootstrap = nodes.map(({ address }) => address).join();
   }
 
-  static async prepare(directory: string): Promise<KafkaCluster> {
+  static async prepare(directory: string, heap = "512m"): Promise<KafkaCluster> {
     const ports = freePorts(6);
     const controllers = NODES.map((id) => ({ id, port: ports[2 + id]! }));
     const nodes: Node[] = [];
@@ -31,7 +31,7 @@ export class KafkaCluster implements Cluster {
       const own = join(directory, String(id));
       mkdirSync(own, { recursive: true });
       const port = ports[id - 1]!;
-      const command = await prepareKafka({ id, directory: own, port, controllers, heap: "512m" });
+      const command = await prepareKafka({ id, directory: own, port, controllers, heap });
       nodes.push({ directory: own, address: `127.0.0.1:${port}`, command });
     }
     return new KafkaCluster(nodes);
@@ -49,6 +49,10 @@ export class KafkaCluster implements Cluster {
     this.#processes.set(node, child);
     const { text, found } = await linesUntil(child.stdout, READY, 120_000);
     if (!found) throw new Error(`Node ${node} ended before it served clients: see stderr.log in ${directory}\n${text}`);
+  }
+
+  pid(node: number): number {
+    return this.#processes.get(node)!.pid;
   }
 
   signal(node: number, signal: NodeJS.Signals): void {

@@ -15,6 +15,7 @@ export interface ProduceLoad {
   readonly inFlight: number;
   /** Records per second, or 0 for no limit. */
   readonly rate: number;
+  readonly compression?: "zstd";
 }
 
 export interface Produced {
@@ -27,6 +28,8 @@ export interface Produced {
 }
 
 export interface LoadGenerator {
+  /** Returns the version of librdkafka. */
+  version(): Promise<string>;
   produce(load: ProduceLoad): Promise<Produced>;
   consume(bootstrap: string, topic: string, partitions: number, records: number): Promise<{ readonly bytes: number; readonly ms: number }>;
 }
@@ -45,7 +48,9 @@ export async function loadGenerator(cores = "1", authority?: string): Promise<Lo
   const load = async (args: readonly (string | number)[]) =>
     JSON.parse((await mustRun(["taskset", "-c", cores, binary, ...args.map(String)], { env, timeoutMs: 300_000 })).stdout);
   return {
-    produce: (l) => load(["produce", l.bootstrap, l.topic, l.partitions, l.records, l.bytes, l.batch, l.inFlight, l.rate]),
+    version: () => load(["version"]),
+    produce: (l) =>
+      load(["produce", l.bootstrap, l.topic, l.partitions, l.records, l.bytes, l.batch, l.inFlight, l.rate, l.compression ?? "none"]),
     consume: (bootstrap, topic, partitions, records) => load(["consume", bootstrap, topic, partitions, records]),
   };
 }

@@ -14,6 +14,13 @@ const QUIET_MS = 3_000;
 const WAIT_MS_MAX = 120_000;
 
 export async function quietDisk(): Promise<void> {
+  if (!await becomesQuiet(QUIET_MS, WAIT_MS_MAX)) {
+    throw new Error(`After ${WAIT_MS_MAX / 1000} s, some syncs still take more than ${QUIET_SYNC_MS} ms`);
+  }
+}
+
+/** Writes all cached data, and waits until syncs were fast for `quietMs`. Returns false if this wait exceeds `waitMsMax`. */
+export async function becomesQuiet(quietMs: number, waitMsMax: number): Promise<boolean> {
   await mustRun(["sync"], { timeoutMs: WAIT_MS_MAX });
   const path = join(tmpdir(), `bench-sync-${process.pid}`);
   const file = openSync(path, "w");
@@ -21,15 +28,16 @@ export async function quietDisk(): Promise<void> {
   const began = performance.now();
   let quietSince = began;
   try {
-    while (performance.now() - quietSince < QUIET_MS) {
+    while (performance.now() - quietSince < quietMs) {
       const start = performance.now();
       writeSync(file, block, 0, block.length, 0);
       fdatasyncSync(file);
       const end = performance.now();
       if (end - start > QUIET_SYNC_MS) quietSince = end;
-      if (end - began > WAIT_MS_MAX) throw new Error(`After ${WAIT_MS_MAX / 1000} s, some syncs still take more than ${QUIET_SYNC_MS} ms`);
+      if (end - began > waitMsMax) return false;
       await Bun.sleep(2);
     }
+    return true;
   } finally {
     closeSync(file);
     rmSync(path, { force: true });

@@ -1,7 +1,8 @@
 /*
  * Load generator with librdkafka, used for both brokers. Prints one JSON line.
- *   rdkafka_load produce BOOTSTRAP TOPIC PARTITIONS RECORDS BYTES BATCH IN_FLIGHT RATE
+ *   rdkafka_load produce BOOTSTRAP TOPIC PARTITIONS RECORDS BYTES BATCH IN_FLIGHT RATE [COMPRESSION]
  *   rdkafka_load consume BOOTSTRAP TOPIC PARTITIONS RECORDS
+ *   rdkafka_load version
  * BATCH is batch.num.messages (1 = one record per request), RATE is records per second (0 = as fast as possible).
  * With the environment variable TLS_AUTHORITY, it uses TLS and trusts this PEM file.
  */
@@ -21,13 +22,13 @@ static double now_ms(void) {
 
 static long acknowledged, failed;
 static float *latency;
-static long latency_count, latency_max;
+static long latency_count, latency_max, latency_skipped;
 
 static void delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque) {
   (void)rk, (void)opaque;
   if (m->err) failed++;
   else acknowledged++;
-  if (latency && latency_count < latency_max) latency[latency_count++] = rd_kafka_message_latency(m) / 1e3f;
+  if (acknowledged > latency_skipped && latency_count < latency_max) latency[latency_count++] = rd_kafka_message_latency(m) / 1e3f;
 }
 
 static void set(rd_kafka_conf_t *conf, const char *name, const char *value) {
@@ -69,11 +70,12 @@ static void sleep_until(double ms) {
 }
 
 static int produce(char **argv) {
-  const char *topic = argv[3];
+  const char *topic = argv[3], *compression = argv[10] ? argv[10] : "none";
   long partitions = atol(argv[4]), records = atol(argv[5]), bytes = atol(argv[6]), rate = atol(argv[9]);
   char error[512];
   rd_kafka_conf_t *conf = conf_for(argv[2]);
   set(conf, "acks", "all");
+  set(conf, "compression.type", compression);
   set(conf, "batch.num.messages", argv[7]);
   set(conf, "max.in.flight", argv[8]);
   set(conf, "linger.ms", atol(argv[7]) == 1 || rate ? "0" : "5");
@@ -83,9 +85,12 @@ static int produce(char **argv) {
   rd_kafka_t *rk = rd_kafka_new(RD_KAFKA_PRODUCER, conf, error, sizeof error);
   if (!rk) return fprintf(stderr, "%s\n", error), 1;
   rd_kafka_topic_t *rkt = rd_kafka_topic_new(rk, topic, NULL);
-  char *payload = malloc(bytes);
-  for (long i = 0; i < bytes; i++) payload[i] = (char)(i * 31 + 7);
+  /* Equal records would compress to almost nothing. Random digits compress to about half. */
+  long variants = strcmp(compression, "none") ? 4096 : 1;
+  char *payload = malloc(bytes * variants);
+  for (long i = 0; i < bytes * variants; i++) payload[i] = (char)(variants > 1 ? '0' + rand() % 10 : i * 31 + 7);
   if (bytes >= 5) memcpy(payload, "\0\0\0\0\1", 5); /* schema id 1 */
+  latency_skipped = rate / 5; /* The first records wait for the connection. */
   latency_max = records;
   latency = malloc(sizeof(float) * records);
   pthread_t poller;
@@ -96,7 +101,8 @@ static int produce(char **argv) {
   double start = now_ms();
   for (long i = 0; i < records; i++) {
     if (rate) sleep_until(start + i * 1e3 / rate);
-    while (rd_kafka_produce(rkt, (int32_t)(i % partitions), RD_KAFKA_MSG_F_COPY, payload, bytes, NULL, 0, NULL) == -1) rd_kafka_poll(rk, 1);
+    char *value = payload + i % variants * bytes;
+    while (rd_kafka_produce(rkt, (int32_t)(i % partitions), RD_KAFKA_MSG_F_COPY, value, bytes, NULL, 0, NULL) == -1) rd_kafka_poll(rk, 1);
     if (!rate && (i & 255) == 0) rd_kafka_poll(rk, 0);
   }
   if (rate) {
@@ -142,7 +148,8 @@ static int consume(char **argv) {
 }
 
 int main(int argc, char **argv) {
-  if (argc == 10 && !strcmp(argv[1], "produce")) return produce(argv);
+  if (argc == 2 && !strcmp(argv[1], "version")) return printf("\"%s\"\n", rd_kafka_version_str()), 0;
+  if ((argc == 10 || argc == 11) && !strcmp(argv[1], "produce")) return produce(argv);
   if (argc == 6 && !strcmp(argv[1], "consume")) return consume(argv);
   fprintf(stderr, "usage: see the head of the source\n");
   return 64;

@@ -9,7 +9,7 @@ import { createTopics } from "./wire.ts";
 export const isTiny = process.argv.includes("--tiny");
 const ROUNDS = isTiny ? 1 : 5;
 
-type Shape = Omit<ProduceLoad, "bootstrap" | "topic">;
+export type Shape = Omit<ProduceLoad, "bootstrap" | "topic">;
 export const BULK: Shape = { partitions: 1, records: 250_000, bytes: 1024, batch: 10_000, inFlight: 5, rate: 0 };
 export const WIDE: Shape = { ...BULK, partitions: 100, records: 150_000 };
 export const SINGLE: Shape = { ...BULK, records: 100_000, bytes: 100, batch: 1, inFlight: 1_000_000 };

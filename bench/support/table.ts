@@ -10,7 +10,10 @@ export interface Figure {
   readonly target: number | null;
 }
 
-export const median = (values: readonly number[]): number => [...values].sort((a, b) => a - b)[values.length >> 1]!;
+export function median(values: readonly number[]): number {
+  const sorted = values.toSorted((a, b) => a - b);
+  return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2;
+}
 
 export function printTable(title: string, figures: readonly Figure[]): void {
   console.log(`\n${title}`);

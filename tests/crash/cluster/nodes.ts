@@ -99,6 +99,10 @@ export class BarnabasCluster implements Cluster {
     if (!found) throw new Error(`Node ${node} ended before it served clients: see stderr.log in ${own}\n${text}`);
   }
 
+  pid(node: number): number {
+    return this.#processes.get(node)!.pid;
+  }
+
   signal(node: number, signal: NodeJS.Signals): void {
     this.#processes.get(node)!.kill(signal);
   }

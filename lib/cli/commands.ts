@@ -44,6 +44,10 @@ export const COMMANDS: CommandTable = {
     load: async () => (await import("./backup/mod.ts")).backupCommand,
   },
   restore: { summary: "restore a backup into a cluster", load: async () => (await import("./backup/mod.ts")).restoreCommand },
+  mirror: {
+    summary: "copy another Kafka cluster into this one, and keep following it",
+    load: async () => (await import("./mirror.ts")).mirrorCommand,
+  },
   secrets: { summary: "create the secrets of a secure cluster", load: async () => (await import("./secrets/mod.ts")).secretsGroup },
   doctor: {
     summary: "list what is wrong with a node or cluster, and how to fix it",

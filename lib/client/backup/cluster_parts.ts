@@ -1,11 +1,11 @@
 /** Reads and restores the parts of a backup that belong to the whole cluster: settings, users, ACLs and quotas. */
 import type { Io } from "../../io/mod.ts";
-import { ExportUsers, ImportUsers } from "../../protocol/mod.ts";
+import { ExportUsers, ImportRecords, ImportUsers } from "../../protocol/mod.ts";
 import { AdminContext } from "../admin/context.ts";
 import type { AdminApi, ConfigEntry, ConfigResource } from "../admin_types.ts";
 import { expectNoError, KafkaError } from "../errors.ts";
 import type { Cluster } from "../types.ts";
-import type { ClusterBackup, Settings } from "./types.ts";
+import { BackupFailed, type ClusterBackup, type Settings } from "./types.ts";
 import { noteAbout, valueOf, type Work } from "./work.ts";
 
 /** The clients and the state of a running backup or restore. */
@@ -73,12 +73,21 @@ function exportUsers({ io, cluster }: Session): Promise<ClusterBackup["credentia
   });
 }
 
-/** Stores credentials. Without any, checks that the cluster and the caller's permissions allow a restore. */
-export function importUsers({ io, cluster }: Session, credentials: ClusterBackup["credentials"]): Promise<void> {
+/** Checks that the cluster and the caller's permissions allow imports. @throws {BackupFailed} @throws {KafkaError} */
+export async function checkImports(session: Session, verb: string): Promise<void> {
+  const { io, cluster } = session;
+  const deadline = new AdminContext(io, cluster).deadline("check the cluster");
+  if (await cluster.retry(deadline, () => cluster.versionOf("any", ImportRecords, deadline)) === null) {
+    throw new BackupFailed(`Cannot ${verb} into this cluster: it is not Barnabas, or its version is too old`);
+  }
+  await importUsers(session, []);
+}
+
+function importUsers({ io, cluster }: Session, credentials: ClusterBackup["credentials"]): Promise<void> {
   const deadline = new AdminContext(io, cluster).deadline("import users");
   return cluster.retry(deadline, async () => {
     const { errorCode, errorMessage } = await cluster.call("any", ImportUsers, { credentials }, { deadline });
-    expectNoError(errorCode, "restore a backup", errorMessage);
+    expectNoError(errorCode, "import into this cluster", errorMessage);
   });
 }
 

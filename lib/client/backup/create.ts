@@ -116,13 +116,17 @@ async function copyCluster(run: Run, names: readonly string[], previous: readonl
   const topics = plans.filter(({ view }) => !deleted.has(view.name)).map(({ view, settings, ranges }): TopicBackup => ({
     name: view.name,
     topicId: view.topicId,
-    // A partition has more replicas while it moves.
-    replicationFactor: isSingleNode ? null : view.partitions.reduce((least, { replicas }) => Math.min(least, replicas.length), Infinity),
+    replicationFactor: isSingleNode ? null : replicationFactorOf(view),
     settings,
     partitions: ranges.map((range) => copies.get(range)!),
   }));
-  return { topics, groups: withinRecords(groups, topics), cluster: parts };
+  const byName = new Map(topics.map(({ name, partitions }) => [name, partitions]));
+  return { topics, groups: withinRecords(groups, ({ topic, partition }) => byName.get(topic)?.[partition]?.endOffset), cluster: parts };
 }
+
+/** Returns the lowest number of replicas, because a partition has more while it moves. */
+export const replicationFactorOf = ({ partitions }: TopicView): number =>
+  partitions.reduce((least, { replicas }) => Math.min(least, replicas.length), Infinity);
 
 /** Runs a step for a topic. Returns null if the topic no longer exists. */
 async function unlessDeleted<T>({ admin, deleted }: Run, { name, topicId }: TopicView, step: () => Promise<T>): Promise<T | null> {
@@ -198,9 +202,13 @@ async function continueCopy({ io, cluster, directory, number, work }: Run, range
   return isComplete ? { startOffset: range.start, endOffset, leaderEpoch, files } : null;
 }
 
-async function readGroups({ admin, work }: Run, hasSettings: boolean): Promise<readonly GroupBackup[]> {
+export async function readGroups({ admin, work }: Session, hasSettings: boolean): Promise<readonly GroupBackup[]> {
   // One list can miss a group whose coordinator changes at that moment.
-  const ids = new Set([...await admin.listGroups(), ...await admin.listGroups()].map(({ groupId }) => groupId));
+  const ids = new Set(
+    [...await admin.listGroups(), ...await admin.listGroups()].filter(({ type }) => type.toLowerCase() !== "share").map(({ groupId }) =>
+      groupId
+    ),
+  );
   return await work.map([...ids], async (groupId) => {
     const [described] = hasSettings ? await admin.describeConfigs([{ type: "group", name: groupId }]) : [];
     // Groups have no settings before Apache Kafka 4.
@@ -214,13 +222,15 @@ async function readGroups({ admin, work }: Run, hasSettings: boolean): Promise<r
 }
 
 /** Keeps the offsets of the copied partitions. A consumer that reads open transactions may be past the end of a copy. */
-function withinRecords(groups: readonly GroupBackup[], topics: readonly TopicBackup[]): readonly GroupBackup[] {
-  const partitions = new Map(topics.map(({ name, partitions }) => [name, partitions]));
+export function withinRecords(
+  groups: readonly GroupBackup[],
+  endOf: (partition: TopicPartition) => number | undefined,
+): readonly GroupBackup[] {
   return groups.map((group) => ({
     ...group,
     offsets: group.offsets.flatMap((row) => {
-      const copy = partitions.get(row.topic)?.[row.partition];
-      return copy === undefined ? [] : [{ ...row, offset: Math.min(row.offset, copy.endOffset) }];
+      const end = endOf(row);
+      return end === undefined ? [] : [{ ...row, offset: Math.min(row.offset, end) }];
     }),
   })).filter(({ offsets, settings }) => offsets.length + Object.keys(settings).length > 0);
 }

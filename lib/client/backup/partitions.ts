@@ -30,12 +30,12 @@ import type { Cluster, TopicPartition } from "../types.ts";
 import { BackupFailed } from "./types.ts";
 import { valueOf } from "./work.ts";
 
-const FETCH_BYTES = 2 * 1024 * 1024;
+export const FETCH_BYTES = 2 * 1024 * 1024;
 /** Time for a request with all its retries, in request timeouts. One timeout can pass at a leader that has lost power. */
 const TIMEOUTS_MAX = 4;
 /** Maximum number of attempts that find the log end in an unexpected place, without progress between them. */
 const RESUMES_MAX = 10;
-const READ_COMMITTED = 1;
+export const READ_COMMITTED = 1;
 
 export type Place = TopicPartition & { readonly topicId: string };
 
@@ -74,7 +74,7 @@ export async function* exportPartition(
   return true;
 }
 
-function converted({ topic, partition }: Place, ...args: Parameters<typeof convertToCopy>): ConvertedBatches {
+export function converted({ topic, partition }: Place, ...args: Parameters<typeof convertToCopy>): ConvertedBatches {
   try {
     return convertToCopy(...args);
   } catch (error) {
@@ -86,9 +86,16 @@ function converted({ topic, partition }: Place, ...args: Parameters<typeof conve
  * Returns at least one batch from `fetchOffset` on, or null if the log does not have this offset after `lastFetchedEpoch` (KIP-595).
  * @param isolationLevel null to check the offset only.
  */
-function fetchAt(admin: AdminContext, place: Place, fetchOffset: number, lastFetchedEpoch: number, isolationLevel: number | null) {
+export function fetchAt(
+  admin: AdminContext,
+  place: Place,
+  fetchOffset: number,
+  lastFetchedEpoch: number,
+  isolationLevel: number | null,
+  maxBytes = FETCH_BYTES,
+) {
   const { topic, topicId, partition } = place;
-  const partitions = [{ partition, fetchOffset, lastFetchedEpoch, partitionMaxBytes: isolationLevel === null ? 1 : FETCH_BYTES }];
+  const partitions = [{ partition, fetchOffset, lastFetchedEpoch, partitionMaxBytes: isolationLevel === null ? 1 : maxBytes }];
   const request = {
     maxWaitMs: 0,
     minBytes: 1,
@@ -183,11 +190,7 @@ export async function importPartition(
 ): Promise<void> {
   const admin = new AdminContext(io, cluster);
   const send = (offset: number, records: Uint8Array) =>
-    atLeader(admin, place, "restore", async (node, deadline) => {
-      const request = { ...place, offset, records, logStartOffset: source.startOffset, timeoutMs: admin.brokerTimeoutMs(deadline) };
-      const { errorCode, errorMessage } = await cluster.call(node, ImportRecords, request, { deadline });
-      expectNoError(errorCode, `restore "${place.topic}-${place.partition}"`, errorMessage);
-    });
+    appendAt(admin, place, "restore", { offset, records, logStartOffset: source.startOffset });
   for (let offset = from, resumes = 0;;) {
     try {
       for await (const { records, endOffset } of appendsOf(source, offset)) {
@@ -207,8 +210,25 @@ export async function importPartition(
   }
 }
 
+/** Sends one ImportRecords request. @throws {KafkaError} `OFFSET_OUT_OF_RANGE` if the log does not end at `offset`. */
+export function appendAt(
+  admin: AdminContext,
+  place: Place,
+  action: string,
+  part: { offset: number; records: Uint8Array; logStartOffset: number },
+): Promise<void> {
+  return atLeader(admin, place, action, async (node, deadline) => {
+    const request = { ...place, ...part, timeoutMs: admin.brokerTimeoutMs(deadline) };
+    const { errorCode, errorMessage } = await admin.cluster.call(node, ImportRecords, request, { deadline });
+    expectNoError(errorCode, `${action} "${place.topic}-${place.partition}"`, errorMessage);
+  });
+}
+
 /** Yields the batches of a copy in parts that fit one append, from the batch that contains `offset`. Gaps stand for the offsets before it. */
-async function* appendsOf(source: CopySource, offset: number): AsyncIterable<{ readonly records: Uint8Array; readonly endOffset: number }> {
+export async function* appendsOf(
+  source: CopySource,
+  offset: number,
+): AsyncIterable<{ readonly records: Uint8Array; readonly endOffset: number }> {
   for (const records of gapBatches(offset, source.baseOffset)) yield { records, endOffset: lastOffsetOf(records) + 1 };
   if (offset >= source.endOffset) return;
   for await (const chunk of source.chunksFrom(offset)) {

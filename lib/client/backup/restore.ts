@@ -2,12 +2,12 @@
  * Checks a backup, and restores it into a cluster. A restore only adds: it refuses partitions with other records, and keeps existing users,
  * settings and quotas. So it can run again after an interruption.
  */
-import { forEachBatch, ImportRecords, isControl, readBatchHeader } from "../../protocol/mod.ts";
+import { forEachBatch, isControl, readBatchHeader } from "../../protocol/mod.ts";
 import { partitionKey } from "../admin/at_leaders.ts";
 import { openAdmin } from "../admin/mod.ts";
 import type { NewTopic } from "../admin_types.ts";
 import type { Cluster, TopicView } from "../types.ts";
-import { importUsers, NO_CLUSTER_PARTS, ownSettings, restoreAccess, restoreSettings, type Session } from "./cluster_parts.ts";
+import { checkImports, NO_CLUSTER_PARTS, ownSettings, restoreAccess, restoreSettings, type Session } from "./cluster_parts.ts";
 import { BackupDirectory } from "./directory.ts";
 import { type CopySource, importedRange, importPartition } from "./partitions.ts";
 import {
@@ -72,11 +72,7 @@ export async function restoreBackup(task: BackupTask, cluster: Cluster, options:
   };
 
   work.begin("preparing");
-  const deadline = io.deadlines.in("check the cluster", cluster.options.requestTimeoutMs);
-  if (await cluster.retry(deadline, () => cluster.versionOf("any", ImportRecords, deadline)) === null) {
-    throw new BackupFailed("Cannot restore into this cluster: it is not Barnabas, or its version is too old");
-  }
-  await importUsers(session, []);
+  await checkImports(session, "restore");
   const views = new Map((await admin.listTopics()).map((view) => [view.name, view]));
   const ends = await checkExisting(session, directory, topics, views);
   await checkGroups(session, groups);
@@ -160,8 +156,13 @@ async function checkExisting(
   return new Map(copies.map(({ place }, at) => [partitionKey(place), ranges[at]!.end]));
 }
 
-async function checkGroups({ admin }: Session, groups: readonly GroupBackup[]): Promise<void> {
-  const active = new Set((await admin.listGroups()).filter(({ state }) => !/^(Empty|Dead)$/.test(state)).map(({ groupId }) => groupId));
+/** Returns the ids of the groups that have members. */
+export async function activeGroups({ admin }: Session): Promise<ReadonlySet<string>> {
+  return new Set((await admin.listGroups()).filter(({ state }) => !/^(Empty|Dead)$/.test(state)).map(({ groupId }) => groupId));
+}
+
+async function checkGroups(session: Session, groups: readonly GroupBackup[]): Promise<void> {
+  const active = await activeGroups(session);
   const ids = groups.filter(({ groupId, offsets }) => offsets.length > 0 && active.has(groupId)).map(({ groupId }) => groupId);
   const [problem] = noteAbout("Cannot restore the offsets of groups with members. Stop their consumers", ids);
   if (problem !== undefined) throw new BackupFailed(problem);
@@ -189,7 +190,7 @@ async function planTopics(session: Session, topics: readonly TopicBackup[], chos
 }
 
 /** Returns the highest factor up to `wanted` that the cluster accepts. Counting brokers is not enough: a forwarding listener shows one. */
-async function possibleFactor({ admin }: Session, name: string, wanted: number): Promise<number> {
+export async function possibleFactor({ admin }: Session, name: string, wanted: number): Promise<number> {
   for (let replicationFactor = wanted; replicationFactor > 1; replicationFactor--) {
     const outcome = (await admin.createTopics([{ name, partitions: 1, replicationFactor }], { validateOnly: true })).get(name)!;
     if (outcome.ok) return replicationFactor;
@@ -198,11 +199,12 @@ async function possibleFactor({ admin }: Session, name: string, wanted: number):
   return 1;
 }
 
-/** Commits the offsets of a group, unless the group is further already. */
-async function restoreOffsets({ admin }: Session, { groupId, offsets }: GroupBackup): Promise<void> {
+/** Commits the offsets of a group, unless the group is further already. Returns whether it is further in any partition. */
+export async function restoreOffsets({ admin }: Session, { groupId, offsets }: GroupBackup): Promise<boolean> {
   const committed = new Map((await admin.listGroupOffsets(groupId)).map((row) => [partitionKey(row), row.offset]));
   const later = offsets.filter((row) => row.offset > (committed.get(partitionKey(row)) ?? -1));
   for (const outcome of await admin.alterGroupOffsets(groupId, later)) valueOf<void>(outcome);
+  return offsets.some((row) => row.offset < (committed.get(partitionKey(row)) ?? -1));
 }
 
 /** Records keep their timestamps, so retention soon deletes all records of a backup that is older than `retention.ms`. */

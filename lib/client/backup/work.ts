@@ -5,16 +5,16 @@ import type { BackupProgress, BackupTask } from "./types.ts";
 /** Number of partitions, files or groups that a task handles at the same time. */
 const CONCURRENCY = 8;
 /** Maximum number of topics, groups, users or ACLs in one request. */
-const REQUEST_ITEMS_MAX = 200;
+export const REQUEST_ITEMS_MAX = 200;
 const NAMES_LISTED_MAX = 10;
 
 export class Work {
-  readonly #task: BackupTask;
+  readonly #task: Pick<BackupTask, "signal" | "onProgress">;
   #progress: BackupProgress = { phase: "preparing", done: 0, total: 0, recordCount: 0, bytes: 0 };
   /** The first error of a step. It also ends the other steps. */
   #failure: { readonly error: unknown } | null = null;
 
-  constructor(task: BackupTask) {
+  constructor(task: Pick<BackupTask, "signal" | "onProgress">) {
     this.#task = task;
   }
 

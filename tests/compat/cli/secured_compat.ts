@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { type Rival, startKafkaWith } from "../../../bench/support/brokers.ts";
 import { openCluster } from "../../../lib/client/mod.ts";
 import { Metadata } from "../../../lib/protocol/mod.ts";
-import { Admin, type ClientOptions } from "../../../mod.ts";
+import { Admin, Broker, type ClientOptions, Producer } from "../../../mod.ts";
 import { io } from "../../client/setup.ts";
 import { TestAuthority } from "../../security/certificates.ts";
 import { freePort } from "../../support/free_ports.ts";
@@ -60,6 +60,7 @@ beforeAll(async () => {
     jaas("oauthbearer", "oauthbearer.OAuthBearer", 'unsecuredLoginStringClaim_sub="broker"'),
     `connections.max.reauth.ms=${SESSION_MS}`,
     "offsets.topic.num.partitions=1",
+    "transaction.state.log.num.partitions=1",
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users=User:ANONYMOUS;User:admin;User:CN=admin",
   ]);
@@ -125,6 +126,29 @@ test("a new user logs in with both SCRAM mechanisms, and may do only what the AC
   expect(await cli(asAdmin, "user", "delete", "alice", "--yes")).toMatchObject({ code: 0 });
   await eventually(json([]), asAdmin, "user", "list", "--json");
   expect(await cli(with512, "topic", "list")).toMatchObject(denied("SASL_AUTHENTICATION_FAILED"));
+}, TEST_MS);
+
+test("mirror: a group continues in Barnabas with the committed records that it has not read", async () => {
+  const source = { bootstrapServers: address("PLAINTEXT") };
+  await using old = await Admin.connect(source);
+  await old.createTopics([{ name: "moved", partitions: 1, configs: { "retention.ms": "-1" } }]);
+  await using producer = await Producer.connect({ ...source, transactionalId: "mover", compression: "gzip" });
+  const write = (value: string) =>
+    producer.transaction(async (open) => {
+      await open.send({ topic: "moved", value });
+      if (value === "aborted") throw new Error(value);
+    });
+  await using broker = await Broker.start({ storage: "memory", settings: { "offsets.topic.num.partitions": "1" } });
+  const target = file("target.properties", `bootstrap.servers=${broker.bootstrapServers}`);
+  const mirror = () => eventually({ code: 0 }, target, "mirror", "--from-config", asAdmin, "--topic", "moved", "--once");
+  await write("read");
+  await mirror();
+  await expect(write("aborted")).rejects.toThrow("aborted");
+  await write("unread");
+  expect(await old.alterGroupOffsets("movers", [{ topic: "moved", partition: 0, offset: 1 }])).toMatchObject([{ ok: true }]);
+  await mirror();
+  expect(await cli(target, "consume", "moved", "--group", "movers")).toMatchObject({ code: 0, out: "unread\n" });
+  expect((await cli(target, "topic", "describe", "moved")).out).toMatch(/retention\.ms\W+-1/);
 }, TEST_MS);
 
 test("quota: set, list and unset", async () => {

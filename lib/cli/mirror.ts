@@ -44,7 +44,9 @@ where they were. Only reads the source. After an interruption, run it again. See
     const ofSource = context.clientsOf(bootstrap, clients.timeoutMs, options);
     try {
       const source = await ofSource.cluster().catch((error: Error) => {
-        error.message = `Source: ${error.message.replaceAll("--bootstrap", "--from").replaceAll("--command-config", "--from-config")}`;
+        error.message = `Source: ${
+          error.message.replace(/--bootstrap( or \w+)?/, "--from").replaceAll("--command-config", "--from-config")
+        }`;
         throw error;
       });
       const chosen = { topics: flags.topic, excluded: flags.exclude, replicationFactor: flags["replication-factor"] };

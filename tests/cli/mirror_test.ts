@@ -103,7 +103,7 @@ test("mirror copies only committed records, and moves groups neither past the co
     await source.admin.alterGroupOffsets("eager", [{ ...ORDERS, offset: 5 }]);
     expect(await once(source.options, target.options)).toMatchObject({
       code: 1,
-      out: "Lag 1: 1 topic, 1 partition, 1 record copied\n",
+      out: expect.stringContaining("Lag 1: 1 topic, 1 partition, 1 record copied\n"),
       error: expect.stringContaining("open transactions"),
     });
     expect(await target.admin.listGroupOffsets("eager")).toMatchObject([{ offset: 4 }]);

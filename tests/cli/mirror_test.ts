@@ -55,7 +55,7 @@ const once = (source: ClientOptions, target: ClientOptions, ...args: string[]) =
 
 function mirrorOf(source: { cluster: Cluster }, target: { cluster: Cluster }) {
   const mirror = new Mirror(io, source.cluster, target.cluster, { topics: [], excluded: [], replicationFactor: null });
-  return () => mirror.round(true, Infinity);
+  return (isFull = true) => mirror.round(isFull, Infinity);
 }
 
 /** Calls `change` with each response of an API, before the mirror gets it. */
@@ -213,7 +213,8 @@ test("mirror follows new leaders on both sides, and lowers the replication facto
   expect((await rounds[1]()).notes).toEqual([expect.stringContaining("factor to 1"), expect.stringContaining("min.insync.replicas")]);
   await middle.server.stop((await middle.admin.listTopics())[0]!.partitions[0]!.leader);
   await first.write("b");
-  for (const round of rounds) while (!(await round()).isCaughtUp);
+  // A list of the groups would wait until the stopped node is fenced.
+  for (const round of rounds) while (!(await round(false)).isCaughtUp);
   expect(await last.read()).toBe("0a 1b");
 });
 

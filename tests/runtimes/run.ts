@@ -31,6 +31,7 @@ const FILES = [
 const REPEATED = /^tests\/(?:broker\/handlers|client\/consumer)\//;
 /** Test files that check Bun itself or start processes with it, with the reason. */
 const ONLY_BUN: Readonly<Record<string, string>> = {
+  "tests/io/full_sync_test.ts": "only Bun needs its own F_FULLFSYNC",
   "tests/io/garbage_test.ts": "only Bun needs early garbage collection",
   "tests/io/tcp_bun_test.ts": "Node.js and Deno use other sockets",
   "tests/io/lock_test.ts": "starts Bun; tests/package tests locks in the other runtimes",

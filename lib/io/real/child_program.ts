@@ -1,7 +1,7 @@
 /** Starts this program again as a child process, for example as another node of a cluster. */
 import { spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
-import { deno, isBun } from "./runtime.ts";
+import { deno, isBun, isWindows } from "./runtime.ts";
 
 export interface ChildProgram {
   readonly processId: number;
@@ -35,7 +35,7 @@ export function startAgain(args: readonly string[], logFile: string): ChildProgr
   const [program, ...own] = ownProgram();
   // Start the child in its own process group. Otherwise Ctrl-C on the terminal would also stop the child directly, and the parent could not
   // stop its children in the right order.
-  const child = spawn(program, [...own, ...args], { detached: true, stdio: ["ignore", "pipe", log] });
+  const child = spawn(program, [...own, ...args], { detached: true, windowsHide: true, stdio: ["ignore", "pipe", log] });
   closeSync(log);
   const ended = new Promise<number | string>((resolve) => {
     child.on("exit", (code, signal) => resolve(code ?? signal ?? ""));
@@ -57,7 +57,7 @@ export function startAgain(args: readonly string[], logFile: string): ChildProgr
     },
     stop() {
       child.kill("SIGTERM");
-      if (process.platform !== "win32") child.kill("SIGCONT");
+      if (!isWindows) child.kill("SIGCONT");
     },
     kill: () => void child.kill("SIGKILL"),
   };

@@ -13,11 +13,17 @@ import type { Disk, DiskFile, OpenOptions, WriteOptions } from "../io.ts";
 import { SyncGate } from "../sync_gate.ts";
 import { BLOCK_BYTES, DirectBuffers } from "./direct_buffers.ts";
 import { lockFile } from "./lock.ts";
+import { isBun, isWindows } from "./runtime.ts";
 
 /** Maximum number of chunks per system call (IOV_MAX on Linux). */
 const CHUNKS_PER_CALL = 1024;
 /** Minimum size of a write that uses direct I/O. Direct I/O costs four extra system calls, which is too much for smaller writes. */
 const DIRECT_BYTES_MIN = 128 * 1024;
+/** Windows has no O_DSYNC, and on macOS it leaves the data in the cache of the drive. There, a sync follows each durable write. */
+const HAS_DURABLE_WRITES = process.platform === "linux";
+const NEEDS_FULL_SYNC = isBun && process.platform === "darwin";
+/** Waits before the retries of a rename on Windows. */
+const RENAME_BACKOFF_MS = [10, 20, 50, 100, 200, 500, 1000, 2000];
 
 const { O_RDONLY, O_RDWR, O_CREAT, O_EXCL, O_DSYNC, O_DIRECT } = fs.constants;
 const FLAGS = { read: O_RDONLY, write: O_RDWR, create: O_RDWR | O_CREAT, exclusive: O_RDWR | O_CREAT | O_EXCL } as const;
@@ -48,16 +54,14 @@ export function createRealDisk(deadlines: Deadlines, relief: MemoryRelief | null
     },
     makeDirectory: (path, deadline) =>
       call("make directory", path, deadline, (done) => fs.mkdir(path, { recursive: true, mode: 0o700 }, (error) => done(error, undefined))),
-    rename: (from, to, deadline) => call("rename", from, deadline, (done) => fs.rename(from, to, (error) => done(error, undefined))),
+    rename: (from, to, deadline) => call("rename", from, deadline, (done) => rename(from, to, deadlines, done)),
     removeFile: (path, deadline) => call("remove", path, deadline, (done) => fs.unlink(path, (error) => done(error, undefined))),
     removeDirectory: (path, deadline) =>
       call("remove directory", path, deadline, (done) => fs.rm(path, { recursive: true, force: true }, (error) => done(error, undefined))),
     async syncDirectory(path, deadline) {
-      const fd = await call<number>("open", path, deadline, (done) => fs.open(path, O_RDONLY, done));
-      const syncing = syncs.run(
-        deadline,
-        () => promised<void>("sync directory", path, (done) => fs.fsync(fd, (error) => done(error, undefined))),
-      );
+      // Windows syncs only handles with write access.
+      const fd = await call<number>("open", path, deadline, (done) => fs.open(path, isWindows ? O_RDWR : O_RDONLY, done));
+      const syncing = syncs.run(deadline, () => sync("sync directory", path, fd));
       try {
         await deadlines.guard(deadline, { path }, syncing);
       } finally {
@@ -106,7 +110,7 @@ class RealFile implements DiskFile {
 
   write(chunks: readonly Uint8Array[], offset: number, deadline: Deadline, options?: WriteOptions): Promise<void> {
     const work = this.#durableWrites
-      ? this.#syncs.run(deadline, () => this.#writeAll(chunks, offset))
+      ? this.#syncs.run(deadline, () => this.#writeDurably(chunks, offset))
       : options?.bypassCache === true
       ? this.#writeUncached(chunks, offset)
       : this.#writeAll(chunks, offset);
@@ -114,10 +118,7 @@ class RealFile implements DiskFile {
   }
 
   sync(deadline: Deadline): Promise<void> {
-    const work = this.#syncs.run(
-      deadline,
-      () => promised<void>("sync", this.path, (done) => fs.fdatasync(this.#fd, (error) => done(error, undefined))),
-    );
+    const work = this.#syncs.run(deadline, () => sync("sync", this.path, this.#fd));
     return this.#deadlines.guard(deadline, this, work);
   }
 
@@ -144,6 +145,11 @@ class RealFile implements DiskFile {
     this.#isClosed = true;
     const work = promised<void>("close", this.path, (done) => fs.close(this.#fd, (error) => done(error ?? null, undefined)));
     return this.#deadlines.guard(deadline, this, work);
+  }
+
+  #writeDurably(chunks: readonly Uint8Array[], offset: number): Promise<void> {
+    const written = this.#writeAll(chunks, offset);
+    return HAS_DURABLE_WRITES ? written : written.then(() => sync("sync", this.path, this.#fd));
   }
 
   /** Writes the block-aligned middle of the data with direct I/O. The unaligned start and end go through the page cache. */
@@ -212,12 +218,34 @@ function promised<T>(op: string, path: string, start: (done: Done<T>) => void): 
   });
 }
 
+function sync(op: "sync" | "sync directory", path: string, fd: number): Promise<void> {
+  const synced = promised<void>(op, path, (done) => (op === "sync" ? fs.fdatasync : fs.fsync)(fd, done));
+  if (!NEEDS_FULL_SYNC) return synced;
+  return synced.then(() => import("./full_sync.ts")).then(({ fullSync }) => promised<void>(op, path, (done) => fullSync(fd, done)));
+}
+
+/**
+ * Renames a file or directory. Windows cannot replace an open file, or rename a directory with open files. The retries give readers and
+ * virus scanners time to close them.
+ */
+function rename(from: string, to: string, deadlines: Deadlines, done: Done<void>, attempt = 0): void {
+  fs.rename(from, to, (error) => {
+    const backoffMs = RENAME_BACKOFF_MS[attempt];
+    if (!isWindows || (error?.code !== "EPERM" && error?.code !== "EBUSY") || backoffMs === undefined) return done(error);
+    fs.stat(to, (missing, target) => {
+      // Windows reports an existing directory with the same code.
+      if (!missing && target.isDirectory()) return done(Object.assign(error, { code: "EEXIST" }));
+      deadlines.wake(deadlines.in("rename again", backoffMs), () => rename(from, to, deadlines, done, attempt + 1));
+    });
+  });
+}
+
 function failed(op: string, path: string, error: NodeJS.ErrnoException): IoFailed {
   return new IoFailed(op, path, error.code ?? error.name, { cause: error });
 }
 
 function flagsOf({ mode, durableWrites }: OpenOptions): number {
-  return FLAGS[mode] | (durableWrites === true ? O_DSYNC : 0);
+  return FLAGS[mode] | (durableWrites === true && HAS_DURABLE_WRITES ? O_DSYNC : 0);
 }
 
 /** Fills `target` with the first bytes of `chunks`, and returns it. */

@@ -3,22 +3,25 @@
  * process dies.
  *
  * Bun calls flock through libc, and Deno through its file API. Node.js uses the `flock` command on Linux and an open(2) flag on macOS.
+ * Windows has no flock. There, Bun and Node.js open the file without sharing it.
  */
 import { spawnSync } from "node:child_process";
-import { closeSync, openSync } from "node:fs";
+import { closeSync, constants, openSync } from "node:fs";
+import { toNamespacedPath } from "node:path";
 import { IoFailed } from "../errors.ts";
 import { flock } from "./libc.ts";
-import { deno, isBun } from "./runtime.ts";
+import { bunFfi, deno, isBun, isWindows } from "./runtime.ts";
 
-/** Flags for open(2) on macOS, where the call can also take an exclusive file lock without blocking. */
-const [O_EXLOCK, O_NONBLOCK, O_RDWR, O_CREAT] = [0x20, 0x4, 0x2, 0x200];
+/** Flags that lock a file while opening it: UV_FS_O_EXLOCK on Windows, O_EXLOCK and O_NONBLOCK on macOS. */
+const OPEN_LOCKED = isWindows ? 0x1000_0000 : 0x20 | 0x4;
+const [GENERIC_WRITE, FILE_SHARE_READ, FILE_SHARE_DELETE, OPEN_ALWAYS] = [0x4000_0000, 1, 4, 4];
 
 /**
  * Locks a file without waiting.
  * @throws {IoFailed} with code `EWOULDBLOCK` if the lock is taken, `ENOTSUP` if this system cannot lock files.
  */
 export function lockFile(path: string): { release(): void } {
-  const close = isBun ? lockWithLibc(path) : deno !== undefined ? lockWithDeno(path) : lockWithNode(path);
+  const close = isBun ? (isWindows ? lockWithKernel32 : lockWithLibc)(path) : deno !== undefined ? lockWithDeno(path) : lockWithNode(path);
   let held = true;
   return {
     release() {
@@ -34,6 +37,20 @@ function lockWithLibc(path: string): () => void {
   return locked(path, opened(path, () => openSync(path, "a+", 0o600)), (fd) => flock(fd, path));
 }
 
+/** Calls Windows directly, because Bun ignores UV_FS_O_EXLOCK. */
+function lockWithKernel32(path: string): () => void {
+  // Reports errors with their usual codes. Afterwards, only another process that opens the file can make the call below fail.
+  closeSync(opened(path, () => openSync(path, "a+")));
+  const { CreateFileW, CloseHandle } = bunFfi().dlopen("kernel32.dll", {
+    CreateFileW: { args: ["ptr", "u32", "u32", "ptr", "u32", "u32", "ptr"], returns: "i64" },
+    CloseHandle: { args: ["i64"], returns: "i32" },
+  }).symbols;
+  const name = Buffer.from(`${toNamespacedPath(path)}\0`, "utf16le");
+  const handle = CreateFileW(name, GENERIC_WRITE, FILE_SHARE_READ | FILE_SHARE_DELETE, null, OPEN_ALWAYS, 0, null);
+  if (handle < 0) throw taken(path);
+  return () => void CloseHandle(handle);
+}
+
 function lockWithDeno(path: string): () => void {
   const file = opened(path, () => deno!.openSync(path, { read: true, write: true, create: true, mode: 0o600 }));
   if (file.tryLockSync(true)) return () => file.close();
@@ -42,8 +59,8 @@ function lockWithDeno(path: string): () => void {
 }
 
 function lockWithNode(path: string): () => void {
-  if (process.platform === "darwin") {
-    const fd = opened(path, () => openSync(path, O_RDWR | O_CREAT | O_EXLOCK | O_NONBLOCK, 0o600));
+  if (process.platform === "darwin" || isWindows) {
+    const fd = opened(path, () => openSync(path, constants.O_RDWR | constants.O_CREAT | OPEN_LOCKED, 0o600));
     return () => closeSync(fd);
   }
   // The `flock` command locks descriptor 3, which it shares with this process. The lock therefore stays when the command ends.
@@ -72,8 +89,8 @@ function opened<File>(path: string, open: () => File): File {
     return open();
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code ?? "EIO";
-    // With O_EXLOCK, macOS reports a taken lock as EAGAIN.
-    if (code === "EAGAIN") throw taken(path);
+    // A taken lock is EAGAIN on macOS, and EBUSY on Windows.
+    if (code === "EAGAIN" || code === "EBUSY") throw taken(path);
     throw new IoFailed("open", path, code, { cause: error });
   }
 }

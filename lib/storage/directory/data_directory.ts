@@ -178,15 +178,16 @@ async function lockDirectory(io: Io, directory: string, deadline: Deadline): Pro
 }
 
 /**
- * Syncs the parent directory, so that a new data directory survives a power loss. Ignores EACCES: if this process cannot read the parent,
+ * Syncs the parent directory, so that a new data directory survives a power loss. If this process may not open the parent,
  * the data directory is assumed to have existed before.
  */
 async function syncParent(io: Io, directory: string, deadline: Deadline): Promise<void> {
-  const parent = directory.replace(/\/+$/, "").replace(/[^/]*$/, "");
+  // A backslash separates names only on Windows. ".." is right on all systems.
+  const parent = directory.includes("\\") ? `${directory}/..` : directory.replace(/\/+$/, "").replace(/[^/]*$/, "");
   try {
     await io.disk.syncDirectory(parent === "" ? "." : parent, deadline);
   } catch (error) {
-    if (!(error instanceof IoFailed && error.code === "EACCES")) throw error;
+    if (!(error instanceof IoFailed && (error.code === "EACCES" || error.code === "EPERM"))) throw error;
   }
 }
 

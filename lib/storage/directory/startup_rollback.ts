@@ -36,7 +36,13 @@ export async function startupRollback(io: Io, directory: string, deadline: Deadl
 /** Renames the directory before removing it, so that another node can safely start on the same path during the removal. */
 async function removeWhole(io: Io, directory: string, deadline: Deadline): Promise<void> {
   const aside = `${directory.replace(/\/+$/, "")}.removed`;
-  await io.disk.rename(directory, aside, deadline);
+  try {
+    await io.disk.rename(directory, aside, deadline);
+  } catch (error) {
+    // Windows cannot rename the directory, because its lock file is open.
+    if (error instanceof IoFailed && error.code === "EPERM") return await empty(io, directory, deadline);
+    throw error;
+  }
   await io.disk.removeDirectory(aside, deadline);
 }
 

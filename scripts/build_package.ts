@@ -13,6 +13,7 @@ interface Manifest {
   readonly version: string;
   readonly description: string;
   readonly license: string;
+  readonly repository: object;
   readonly engines: Readonly<Record<string, string>>;
   readonly dependencies: Readonly<Record<string, string>>;
 }
@@ -37,12 +38,13 @@ const entryPoint = (name: string) => ({
   require: { types: `./cjs/types/${name}.d.ts`, module: `./${name}.js`, default: `./cjs/${name}.js` },
 });
 
-function published({ name, version, description, license, engines, dependencies }: Manifest) {
+function published({ name, version, description, license, repository, engines, dependencies }: Manifest) {
   return {
     name,
     version,
     description,
     license,
+    repository,
     keywords: ["kafka", "kafkajs", "kafka-client", "broker", "embedded", "testing", "message-queue"],
     type: "module",
     main: "./cjs/mod.js",

@@ -1,9 +1,11 @@
 /** Writes the JavaScript of the npm package, in a form that works in test runners and in the bundles of users (decision 62). */
 import type { BunPlugin } from "bun";
-import { readdir, readFile, writeFile } from "node:fs/promises";
-import { join, resolve } from "node:path";
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { ANY_REALM } from "./any_realm.ts";
 import { bundledConsole } from "./build_console.ts";
+import { licences } from "./licences.ts";
+import { withoutUnusedParts } from "./unused_parts.ts";
 
 const root = join(import.meta.dir, "..");
 const quoted = (path: string) => JSON.stringify(join(root, path));
@@ -17,9 +19,6 @@ export const COPIED_PACKAGES: Readonly<Record<string, string>> = {
   "re2js": "is loaded with a `require` that bundlers do not see",
 };
 
-/** The parts of node-forge that `lib/io/tls` uses. */
-const FORGE = `module.exports = require("./forge"); require("./md.all"); require("./pki");`;
-
 const REAL_TIMERS = `import { realTimers } from ${quoted("lib/io/real/clock.ts")};
 const setTimeout = (fire, delayMs = 0) => realTimers.after(delayMs, fire, delayMs === 0);
 const clearTimeout = (timer) => timer?.cancel();
@@ -32,7 +31,7 @@ export async function bundlePackage(directory: string, externals: readonly strin
   const options = {
     target: "node",
     external: externals.flatMap((name) => [name, `${name}/*`]),
-    plugins: [await bundledConsole(), await adaptedSources()],
+    plugins: [await bundledConsole(), withoutUnusedParts, await adaptedSources()],
   } satisfies Partial<Bun.BuildConfig>;
   const entrypoints = ["mod.ts", "client.ts", "main.ts"].map((name) => join(root, name));
   const { outputs, metafile } = await Bun.build({ ...options, entrypoints, outdir: directory, splitting: true, metafile: true });
@@ -62,7 +61,6 @@ async function adaptedSources(): Promise<BunPlugin> {
     setup(build) {
       // Outside of this project, `@std/cli/parse-args` is `deno-std/cli/parse_args.js`.
       build.onResolve({ filter: /^@std\// }, ({ path }) => ({ path: paths[path]!.replace(/^npm:(deno-std)@[^/]+/, "$1"), external: true }));
-      build.onLoad({ filter: /\/node-forge\/lib\/index\.js$/ }, () => ({ loader: "js", contents: FORGE }));
       build.onLoad({ filter: /\/@hono\/node-server\/dist\/index\.mjs$/ }, async ({ path }) => ({
         loader: "js",
         contents: `${REAL_TIMERS}\n${await readFile(path, "utf8")}`,
@@ -92,17 +90,4 @@ function withHiddenRequire(code: string): string {
       `import ${name}Module from "node:module";`,
       `function ${name}(url) { return Reflect.get(${name}Module, "createRequire")(url ?? process.argv[1] ?? process.execPath); }`,
     ].join("\n"));
-}
-
-/** Returns the licences of the packages to which the bundled files belong. */
-async function licences(files: readonly string[]): Promise<string> {
-  const folders = new Set(files.flatMap((file) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(resolve(file)) ?? []));
-  let text = "This package contains code of the following packages.\n";
-  for (const folder of [...folders].sort()) {
-    const { name, version } = JSON.parse(await readFile(join(folder, "package.json"), "utf8"));
-    const licence = (await readdir(folder)).find((file) => /^licen[cs]e/i.test(file));
-    if (licence === undefined) throw new Error(`Cannot copy "${name}" into the package: it has no licence file`);
-    text += `\n── ${name} ${version}\n\n${await readFile(join(folder, licence), "utf8")}`;
-  }
-  return text;
 }

@@ -13,7 +13,8 @@ export async function buildExecutable(output: Bun.CompileBuildOptions, jit: bool
   // The executable must not read `.env` or `bunfig.toml` from the directory in which it is started.
   const executable = { ...output, autoloadDotenv: false, autoloadBunfig: false };
   // Keeps every check of an array index, also those that the compiler believes to be unnecessary.
-  const aheadOfTime = { compile: { ...executable, aot: true, aotHarden: "bounds-checks" } };
+  // Leaves out the source text of functions, which only their `toString()` needs.
+  const aheadOfTime = { compile: { ...executable, aot: true, aotHarden: "bounds-checks", functionSource: false } };
   const justInTime = { compile: executable, bytecode: true, minify: { syntax: true, whitespace: true } };
   const plugins = [await bundledConsole(), withoutUnusedParts, ...jit ? [] : [precompiledCodecs], ...more];
   const { metafile } = await Bun.build({ entrypoints: ["main.ts"], plugins, metafile: true, ...jit ? justInTime : aheadOfTime });

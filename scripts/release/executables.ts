@@ -1,6 +1,6 @@
 /** Builds the executables of a release. Bun's runtime and the native checksum for another system come from their npm packages. */
 import { $, type BunPlugin } from "bun";
-import { mkdtemp } from "node:fs/promises";
+import { mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buildExecutable } from "../build.ts";
 
@@ -27,7 +27,25 @@ export async function buildTarget(target: Target, folder: string, scratch: strin
     name: "checksum of the target",
     setup: (build) => void build.onLoad({ filter: /\/@node-rs\/crc32\/index\.js$/ }, () => ({ loader: "js", contents })),
   };
-  return await buildExecutable({ outfile, executablePath, target: `bun-${target}` }, true, [checksum]);
+  const sources = await buildExecutable({ outfile, executablePath, target: `bun-${target}` }, true, [checksum]);
+  if (target === "darwin-x64") await removeSignature(outfile);
+  return sources;
+}
+
+/**
+ * Removes the last load command of a Mach-O file, which points to its signature. Bun signs again only for Arm, and leaves an invalid
+ * signature for Intel. macOS on Intel runs unsigned programs, but may kill those with an invalid signature.
+ */
+async function removeSignature(path: string): Promise<void> {
+  const [COUNT_AT, SIZE_AT, HEADER_BYTES, COMMAND_BYTES, LC_CODE_SIGNATURE] = [16, 20, 32, 16, 0x1d];
+  const bytes = await readFile(path);
+  const start = HEADER_BYTES + bytes.readUInt32LE(SIZE_AT) - COMMAND_BYTES;
+  if (bytes.readUInt32LE(start) !== LC_CODE_SIGNATURE) {
+    throw new Error(`Cannot remove the signature of ${path}: it is not the last command`);
+  }
+  bytes.writeUInt32LE(bytes.readUInt32LE(COUNT_AT) - 1, COUNT_AT);
+  bytes.writeUInt32LE(start - HEADER_BYTES, SIZE_AT);
+  await writeFile(path, bytes.fill(0, start, start + COMMAND_BYTES));
 }
 
 /** Unpacks a package in the version of package-lock.json, and returns its directory. */

@@ -12,9 +12,19 @@ RUN npm run build
 
 FROM debian:bookworm-slim
 RUN useradd --system --uid 10001 --home-dir /var/lib/barnabas --no-create-home --shell /usr/sbin/nologin barnabas \
- && install -d -o barnabas -g barnabas -m 0700 /var/lib/barnabas /var/lib/kafka/data
+ && install -d -o barnabas -g barnabas -m 0700 /var/lib/barnabas /var/lib/kafka /var/lib/kafka/data \
+    /var/lib/redpanda /var/lib/redpanda/data /bitnami /bitnami/kafka /bitnami/kafka/data /kafka /tmp/kafka-logs
+# The tools that health checks for other images call.
+RUN for directory in /usr/bin /opt/kafka/bin /opt/bitnami/kafka/bin; do \
+      mkdir -p $directory; \
+      for tool in kafka-topics kafka-topics.sh kafka-broker-api-versions kafka-broker-api-versions.sh rpk nc; do \
+        ln -s /etc/kafka/docker/probe $directory/$tool || exit; \
+      done; \
+    done
 COPY --from=build /src/dist/barnabas /usr/local/bin/barnabas
 COPY --chmod=755 deploy/docker/run /etc/kafka/docker/run
+COPY --chmod=755 deploy/docker/redpanda /etc/kafka/docker/redpanda
+COPY --chmod=755 deploy/docker/probe /etc/kafka/docker/probe
 # A number, because Kubernetes cannot verify that a user name is not root.
 USER 10001:10001
 WORKDIR /var/lib/barnabas

@@ -23,14 +23,14 @@ ${PRECEDENCE}. Settings marked as live can also be changed on a running broker. 
 
 - **Flags**: those of \`barnabas serve --help\`, and \`--set NAME=VALUE\` for every setting.
 - **Environment**: \`BARNABAS_\` or \`KAFKA_\` and the name in capitals, as the image of Apache Kafka has it: a dot is \`_\`, an underscore \`__\`, a
-  dash \`___\`. \`BARNABAS_\` has precedence. \`CLUSTER_ID\` is \`cluster.id\`. Empty variables are ignored.
+  dash \`___\`. \`BARNABAS_\` has precedence, then Bitnami's \`KAFKA_CFG_\`. \`CLUSTER_ID\` is \`cluster.id\`. Empty variables are ignored.
 - **File**: \`--config FILE\`, a \`server.properties\` with Java's syntax.
 - **Installation**: \`--default NAME=VALUE\`, for images and packages.
 
 Passwords and keys are refused in flags. They can [come from files](security.md#secrets).
 
 The broker validates every value before it starts, including overridden ones, and reports all problems together. It refuses unknown flags, and logs
-unknown names from other sources as ignored.
+unknown names from other sources as ignored. It refuses those that look as if they define a cluster, a listener or security.
 `;
 
 const KAFKA_HEAD = `## Unsupported settings of Apache Kafka

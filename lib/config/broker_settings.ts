@@ -23,6 +23,7 @@ import { secretsSettings } from "./security/secure_settings.ts";
 import { tlsSettings } from "./security/tls_settings.ts";
 import { quotaSettings } from "./security/quota_settings.ts";
 import type { Setting } from "./setting.ts";
+import { tuningSettings } from "./tuning_settings.ts";
 
 const HOUR = 3_600_000;
 const RACK_AWARE = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
@@ -44,10 +45,7 @@ const identity = [
     {
       ...own,
       flag: "cluster-id",
-      form: {
-        matches: /^(?!A{21}[A-P])(?:[A-Za-z0-9_\-+/]{22}(?:==)?)?$/,
-        accepted: "a UUID as 22 letters of URL-safe base64, such as kafka-storage random-uuid prints, or nothing",
-      },
+      form: { accepted: "a UUID as 22 letters of base64, or any other text, from which the broker derives the UUID that clients see" },
     },
   ),
   list(
@@ -328,14 +326,12 @@ const logs = [
   long("log.roll.jitter.ms", 0, "Default of segment.jitter.ms", { ...NO_JITTER, ...live }),
   int("log.roll.jitter.hours", 0, "Default of segment.jitter.ms in hours, if log.roll.jitter.ms is not set", { ...NO_JITTER, min: 0 }),
   flag("unclean.leader.election.enable", false, "Default of unclean.leader.election.enable", { ...CLEAN_ELECTION, ...live }),
+  durationMs("log.retention.check.interval.ms", 300_000, "Time between two checks for segments to delete by retention", { min: 1 }),
   durationMs(
-    "log.retention.check.interval.ms",
-    300_000,
-    "Time between two checks for segments to delete by retention and for partitions to compact",
-    {
-      min: 1,
-      kafka: "only deletes segments at this interval: log cleaner threads look for work every 15 seconds (log.cleaner.backoff.ms)",
-    },
+    "log.cleaner.backoff.ms",
+    15_000,
+    "Longest pause between two checks for partitions to compact. Values below 100 count as 100",
+    live,
   ),
   long("log.cleaner.dedupe.buffer.size", 33_554_432, "Largest amount of memory for the keys of one compaction", {
     min: 1_048_576,
@@ -519,6 +515,7 @@ export const brokerSettings = [
   ...aclSettings,
   ...quotaSettings,
   ...peerSettings,
+  ...tuningSettings,
 ] as const;
 
 /** All broker settings, grouped by chapter of the reference page. */
@@ -540,6 +537,7 @@ export const brokerChapters: readonly { readonly title: string; readonly setting
   { title: "ACLs", settings: aclSettings },
   { title: "Quotas", settings: quotaSettings },
   { title: "Security between nodes", settings: peerSettings },
+  { title: "Tuning of Apache Kafka", settings: tuningSettings },
 ];
 
 export type BrokerValues = Values<typeof brokerSettings>;

@@ -1,15 +1,18 @@
 /** Validates changes of settings. Error messages name the setting, the given value and the accepted values. */
 import { parseInt64, suggestion } from "../protocol/mod.ts";
 import type { ConfigResourceType } from "../state/metadata/image.ts";
-import { settingsOf } from "./names.ts";
+import { brokerSettingOf, settingsOf } from "./names.ts";
 import { formatValue, parseValue } from "./setting.ts";
+import { unsupportedRule } from "./unsupported_settings.ts";
 
 /** Validates a new value for a setting. Returns an error message, or null if the change is allowed. */
 export function checkConfig(type: ConfigResourceType, name: string, value: string): string | null {
   const known = settingsOf(type);
-  const setting = known.get(name);
+  const setting = type === "broker" ? brokerSettingOf(name) : known.get(name);
+  const rule = type === "broker" && !setting && !name.endsWith(".file") ? unsupportedRule(name) : null;
+  if (rule) return `Cannot change "${name}": ${rule.why}`;
   if (!setting) return `Unknown ${type} setting "${name}"${suggestion(name, known.keys())}`;
-  if (type === "broker" && !setting.live) {
+  if (type === "broker" && (!setting.live || setting.name !== name)) {
     return `Cannot change "${name}" on a running broker: set it in the flags, the environment or the properties file, and restart`;
   }
   const parsed = parseValue(setting, value);

@@ -4,7 +4,7 @@
  */
 import { unsupportedRule } from "./unsupported_settings.ts";
 import { suggestion } from "../protocol/mod.ts";
-import { brokerSettingByName, brokerSettingOf, topicSettingByName } from "./names.ts";
+import { brokerSettingByName, brokerSettingOf, similarNames, topicSettingByName } from "./names.ts";
 import { NodeSettings } from "./node_settings.ts";
 import { settingProblems, settingWarnings } from "./relations.ts";
 import { isSecret } from "./security/secrets.ts";
@@ -48,6 +48,17 @@ export interface LoadedSettings {
   /** Paths of the files that values refer to. */
   readonly paths: readonly string[];
 }
+
+/** Words in the names of settings that define a cluster, a listener or security. */
+const CRITICAL = new RegExp(
+  `(?:^|[._-])(?:${
+    [
+      "quorum|voter|controller|role|seed|peer|(?:node|broker|cluster).?id",
+      "listener|advertised?",
+      "ssl|tls|sasl|jaas|security|secure|auth|authentication|authorizer|acl|super|keystore|truststore|certificate|cluster.secret",
+    ].join("|")
+  })s?(?:$|[._-])`,
+);
 
 type ReadText = (path: string) => Promise<string>;
 
@@ -98,6 +109,9 @@ export function loadSettings(texts: SettingTexts): LoadedSettings {
     } else if (all.some(({ source }) => source === "flags")) {
       // Refuse to start: the user has just typed this flag, so its name is probably misspelled.
       errors.push(`Unknown setting "${counts!.written}" in ${where}${hint(name) || ': "barnabas config explain" lists all settings'}`);
+    } else if ([name, ...similarNames(name)].some((one) => CRITICAL.test(one))) {
+      const advice = hint(name) || ': remove it, or find its name with "barnabas config explain"';
+      errors.push(`Cannot ignore the unknown setting "${name}" in ${where}, which may define a cluster, a listener or security${advice}`);
     } else ignored.push({ name: withoutKeyLine(counts!.written), where, group: "unknown", why: `no such setting${hint(name)}` });
   }
   if (given.get("secrets.dir") && texts.secure === undefined) errors.push('Cannot use "secrets.dir": only "barnabas serve" reads it');

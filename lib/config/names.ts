@@ -35,7 +35,10 @@ export const settingsOf = (type: ConfigResourceType): ReadonlyMap<string, Settin
 /** Largest edit distance of a misspelled name. Kafka's other settings differ more than this from all supported ones. */
 const MISSPELLED_DISTANCE_MAX = 3;
 
+/** Returns the names of supported broker settings that differ from `name` in at most `distance` letters. */
+export const similarNames = (name: string, distance = 2): readonly string[] =>
+  [...brokerSettingByName.keys()].filter((known) => editDistance(name, known, distance) <= distance);
+
 /** Returns whether `name` is almost the name of a supported broker setting. */
 export const isMisspelled = (name: string): boolean =>
-  !brokerSettingByName.has(name) &&
-  brokerSettings.some((setting) => editDistance(name, setting.name, MISSPELLED_DISTANCE_MAX) <= MISSPELLED_DISTANCE_MAX);
+  !brokerSettingByName.has(name) && similarNames(name, MISSPELLED_DISTANCE_MAX).length > 0;

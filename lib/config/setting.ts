@@ -108,7 +108,7 @@ export function parseValue(setting: Setting, text: string): Parsed<SettingValue>
 export function normalizeValue(setting: Setting, text: string): string {
   const parsed = parseValue(setting, text);
   if (!parsed.ok) return text;
-  if (setting.type === "double") return Number.isInteger(parsed.value) ? `${parsed.value}.0` : String(parsed.value);
+  if (setting.type === "double") return formatValue(parsed.value).replace(/^-?\d+$/, "$&.0");
   return typeof parsed.value === "number" ? String(BigInt(text.trim().replace("+", ""))) : formatValue(parsed.value);
 }
 
@@ -140,6 +140,7 @@ const within = (setting: Setting, value: Int64): boolean => value >= (setting.mi
 
 /** Formats a value as Kafka does in DescribeConfigs. */
 export function formatValue(value: SettingValue): string {
+  if (typeof value === "number") return String(value).replace("e+", "E");
   return typeof value === "object" ? value.join(",") : String(value);
 }
 

@@ -1,6 +1,6 @@
 /**
  * Reads settings from flags, environment variables, a properties file and the defaults of the installation. Finds the setting for each
- * name, but does not validate values. Environment variables are named as in the apache/kafka image.
+ * name, but does not validate values. Environment variables are named as in the images of Apache and Bitnami.
  */
 import { brokerSettings } from "./broker_settings.ts";
 import { parseProperties } from "./properties.ts";
@@ -58,6 +58,8 @@ const CANONICAL: ReadonlyMap<string, string> = new Map(
 );
 const canonical = (name: string): string => CANONICAL.get(name) ?? name;
 
+const BITNAMI = "KAFKA_CFG_";
+
 const JAVA = { group: "Java", why: "Barnabas does not use Java; memory is limited by queued.max.request.bytes and wal.queue.bytes.max" };
 const LOG4J = { group: "logging", why: "set logging.level instead; the log goes to standard error" };
 
@@ -68,6 +70,8 @@ const LOG4J = { group: "logging", why: "set logging.level instead; the log goes 
 const VARIABLES: readonly (readonly [RegExp, { readonly group: string; readonly why: string } | null])[] = [
   [/^KAFKA_(?:HEAP_OPTS|OPTS|JVM_PERFORMANCE_OPTS|GC_LOG_OPTS|JMX_OPTS|JMX_PORT|JMX_HOSTNAME)$/, JAVA],
   [/^KAFKA_(?:LOG4J_OPTS|LOG4J_LOGGERS|TOOLS_LOG4J_LOGLEVEL)$/, LOG4J],
+  // Bitnami's switch for running without ZooKeeper.
+  [/^KAFKA_ENABLE_KRAFT$/, null],
   // Version and directory of an installed Kafka.
   [/^KAFKA_(?:VERSION|HOME)$/, null],
   // Only the other `barnabas` commands use these variables, not `serve`.
@@ -94,6 +98,7 @@ export function readSources({ flags, env = {}, properties = "", installation, fi
     listed(installation, "installation", "the installation"),
     file.lines.map(({ name, value, line }) => configuredValue(name, value, "file", `line ${line} of the properties file`)),
     variables(env, "KAFKA_", others),
+    variables(env, BITNAMI, others),
     variables(env, "BARNABAS_", others),
     listed(flags, "flags", "the flags"),
     listed(secure, "flags", "secrets.dir"),
@@ -122,8 +127,11 @@ function variables(env: Readonly<Record<string, string | undefined>>, prefix: st
   for (const [variable, value = ""] of Object.entries(env)) {
     // Only for this setting, Kafka's compose files use an empty value on purpose.
     if (value === "" && !variable.endsWith("_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM")) continue;
-    if (prefix === "KAFKA_" && variable === "CLUSTER_ID") found.push(configuredValue("cluster.id", value, "environment", variable));
-    if (!variable.startsWith(prefix)) continue;
+    if (prefix === "KAFKA_" && /^(?:KAFKA_KRAFT_)?CLUSTER_ID$/.test(variable)) {
+      found.push(configuredValue("cluster.id", value, "environment", variable));
+      continue;
+    }
+    if (!variable.startsWith(prefix) || prefix !== BITNAMI && variable.startsWith(BITNAMI)) continue;
     const known = VARIABLES.find(([pattern]) => pattern.test(variable));
     const jaasFile = variable === "KAFKA_OPTS" ? JAAS_OPTION.exec(value)?.[1] : undefined;
     if (jaasFile !== undefined) found.push(configuredValue("sasl.jaas.sections", contentOf(jaasFile), "environment", variable));

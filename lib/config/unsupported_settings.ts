@@ -42,6 +42,14 @@ const refusedWhenTrue = (why: string) => (value: string, name: string): SettingS
 const POLICY =
   "Barnabas cannot load Java classes, so it would accept requests that this policy forbids. Remove the setting if that is acceptable";
 
+const ZOOKEEPER = "the id or a replication factor suggests several brokers, and without ZooKeeper each would run alone. " +
+  'For a cluster, set "controller.quorum.voters" on all brokers, such as 1@a:9093,2@b:9093,3@c:9093. For one broker, remove the setting';
+
+/** Returns whether the broker seems to be one of several, and has no other way to find them. */
+const needsZooKeeper = (given: Given): boolean =>
+  !["controller.quorum.voters", "controller.quorum.bootstrap.servers", "peer.listener"].some(given) &&
+  ["node.id", "default.replication.factor", "offsets.topic.replication.factor"].some((name) => Number(given(name)) > 1);
+
 export const unsupportedSettings: readonly UnsupportedSetting[] = [
   // ── nodes ──
   {
@@ -56,7 +64,12 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
     why: "nodes connect to each other at the addresses in controller.quorum.voters",
     judge: always,
   },
-  { names: /^zookeeper\./, group: "nodes", why: "there is no ZooKeeper: the nodes keep the metadata themselves" },
+  {
+    names: /^zookeeper\./,
+    group: "nodes",
+    why: "there is no ZooKeeper: brokers form a cluster only with controller.quorum.voters or --join",
+    judge: (value, name, given) => name === "zookeeper.connect" && needsZooKeeper(given) ? refused(name, value, ZOOKEEPER) : ignored,
+  },
   {
     names:
       /^(?:replica\.|num\.replica\.|replication\.quota\.|alter\.log\.dirs\.|leader\.imbalance\.|auto\.leader\.rebalance\.|controlled\.shutdown\.)/,
@@ -64,7 +77,8 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
     why: "replication adapts to the load, and preferred leaders always take over again",
   },
   {
-    names: /^(?:controller\.|broker\.(?:heartbeat|session|id\.generation)\.|initial\.broker\.|reserved\.broker\.)/,
+    names:
+      /^(?:controller\.(?!user|password|listener)|broker\.(?:heartbeat|session|id\.generation)\.|initial\.broker\.|reserved\.broker\.)/,
     group: "nodes",
     why: "the timeouts between nodes are fixed: a silent broker is fenced after one second",
   },
@@ -78,6 +92,14 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
       name.endsWith(".key") && value.trim() !== ""
         ? refused(name, "…", "Barnabas has no delegation tokens. Remove the setting, and give each client a user or an OAUTHBEARER token")
         : ignored,
+  },
+  {
+    // Variables of Bitnami's image.
+    names: /^(?:client|broker|inter\.broker|controller)\.(?:user|password)s?$/,
+    group: "security",
+    why: 'users come from sasl.jaas.config or "barnabas user", and nodes authenticate with cluster.secret',
+    judge: (_, name) =>
+      refused(name, "…", 'declare users in "sasl.jaas.config" instead, and give the nodes of a cluster a "cluster.secret"'),
   },
   { names: /^sasl\.kerberos\./, group: "security", why: "Barnabas has no Kerberos" },
   {
@@ -104,7 +126,7 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
     judge: always,
   },
   {
-    names: /^remote\.|^rsm\.config\.|^rlmm\.config\.|^follower\.fetch\.last\.tiered/,
+    names: /^remote\.|^rsm\.config\.|^rlmm\.config\./,
     group: "tiered storage",
     why: "there is no remote storage",
     judge: (value, name) =>
@@ -121,14 +143,13 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
         ? refused(name, value, "compaction cannot be turned off: set log.cleanup.policy, or cleanup.policy of a topic, instead")
         : met,
   },
-  { names: /^log\.cleaner\./, group: "compaction", why: "one log at a time is compacted, with log.cleaner.dedupe.buffer.size of memory" },
   {
     names: /^(?:metadata\.|internal\.metadata\.)/,
     group: "metadata log",
     why: "metadata is in the write-ahead log of the data directory, with everything else",
   },
   {
-    names: /^(?:log\.dir\.failure\.timeout\.ms|cordoned\.log\.dirs|num\.recovery\.threads\.per\.data\.dir)$/,
+    names: /^(?:log\.dir\.failure\.timeout\.ms|cordoned\.log\.dirs)$/,
     group: "files",
     why: "there is one data directory",
   },
@@ -140,7 +161,7 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
 
   // ── threads and memory ──
   {
-    names: /^(?:num\.(?:network|io)\.threads|background\.threads|queued\.max\.requests)$|\.purgatory\./,
+    names: /^queued\.max\.requests$|\.purgatory\./,
     group: "threads",
     why: "one event loop serves all clients; queued.max.request.bytes and connection.requests.max limit its work",
   },
@@ -149,7 +170,6 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
     group: "sockets",
     why: "the operating system chooses the sizes of buffers and backlog",
   },
-  { names: /^max\.connections\.per\.ip\.overrides$/, group: "sockets", why: "max.connections.per.ip is the same for all addresses" },
   { names: /^listener\.name\./, group: "listeners", why: "settings are the same for all listeners" },
   { names: /^client\.quota\./, group: "quotas", why: "Java classes cannot be loaded. Set quotas with barnabas quota" },
   {
@@ -164,7 +184,7 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
     why: "Barnabas has no feature that this setting could change",
   },
   {
-    names: /^(?:metric\.reporters|metrics\.|kafka\.metrics\.|telemetry\.|auto\.include\.jmx|client\.metrics)/,
+    names: /^(?:metrics\.|kafka\.metrics\.|telemetry\.|auto\.include\.jmx|client\.metrics)/,
     group: "metrics",
     why: "metrics are for Prometheus, at /metrics of the admin listener",
   },
@@ -207,5 +227,7 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
 export function unsupportedRule(name: string): UnsupportedSetting | null {
   // Many rules match a prefix that supported settings have too.
   if (isMisspelled(name)) return null;
+  const ofListener = /^listener\.name\..+\.((?:ssl|sasl)\..+)$/.exec(name)?.[1];
+  if (ofListener !== undefined && isMisspelled(ofListener)) return null;
   return unsupportedSettings.find((rule) => rule.names.test(name)) ?? null;
 }

@@ -32,6 +32,11 @@ export function storageSettings(settings: BrokerSettings, inMemory: boolean): St
   };
 }
 
+export const compactionPause = (config: NodeSettings): StorageSettings["compactionPause"] => ({
+  ms: () => toNumberOrInfinity(config.values.logCleanerBackoffMs),
+  subscribe: (changed) => config.subscribe(changed),
+});
+
 /** Overrides for the Raft settings that users cannot change. */
 export type RaftTuning = Partial<RaftDriverSettings>;
 

@@ -76,7 +76,15 @@ import { nodeListOf, type Seat } from "./roster.ts";
 import { SettingsRefused, START_MS, StartAttempt } from "./start_attempt.ts";
 import { type BoundListener, type NodeParts, stopNode } from "./stop.ts";
 import { NodeTls } from "./tls.ts";
-import { CLUSTER_LIMITS, controllerSettings, kafkaLimits, levelSettings, type RaftTuning, storageSettings } from "./settings.ts";
+import {
+  CLUSTER_LIMITS,
+  compactionPause,
+  controllerSettings,
+  kafkaLimits,
+  levelSettings,
+  type RaftTuning,
+  storageSettings,
+} from "./settings.ts";
 import { type MetadataRules, topicNameProblem } from "../state/mod.ts";
 import {
   DataDirectoryRefused,
@@ -330,6 +338,7 @@ async function openDataDirectory(context: StartContext, repair: DirectoryRepair 
     ...storageSettings(settings, inMemory),
     voters: seat?.founders ?? [nodeId],
     isInCluster: seat !== null,
+    compactionPause: compactionPause(context.config),
     ...tuning?.storage,
   };
   const topicNames = new TopicNameLog(options.log);

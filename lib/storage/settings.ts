@@ -101,6 +101,8 @@ export interface StorageSettings {
 
   /** Interval of retention and compaction. 0 disables the timer: tests call `maintain` instead. */
   readonly retentionCheckMs: number;
+  /** Pause between further checks for logs to compact, which can change at any time. Null disables these checks. */
+  readonly compactionPause: { ms(): number; subscribe(changed: () => void): { cancel(): void } } | null;
   /**
    * Maximum memory for a compaction's map from keys to offsets. Once the map is full, the rest of the log waits for the next compaction.
    */
@@ -154,6 +156,7 @@ export const DEFAULT_STORAGE_SETTINGS: Omit<StorageSettings, "nodeId"> = {
   producerIdExpirationMs: 86_400_000,
   producersPerLogMax: 10_000,
   retentionCheckMs: 300_000,
+  compactionPause: null,
   compactionBufferBytes: 32 * MIB,
   decompressedBytesMax: 128 * MIB,
   scrubBytesPerSecond: 8 * MIB,

@@ -76,7 +76,7 @@ describe("serveSettings()", () => {
 describe("settingsReport()", () => {
   test("lists each setting with its source, and ignored settings by group", async () => {
     const env = { KAFKA_NODE_ID: "3", KAFKA_PROCESS_ROLES: "broker,controller", KAFKA_HEAP_OPTS: "-Xmx1g" };
-    const file = "num.io.threads=8\nnum.partition=2\nnum.network.threads=3\noffsets.topic.replication.factor=3";
+    const file = "queued.max.requests=8\nnum.partition=2\nfetch.purgatory.purge=3\noffsets.topic.replication.factor=3";
     const report = settingsReport(await settings(["--config", "x", "--data", "/d"], env, file));
     expect(report.split("\n")).toEqual([
       "Understood (4):",
@@ -86,8 +86,8 @@ describe("settingsReport()", () => {
       "  log.dirs=/d                         the flags",
       "Ignored (4):",
       "  KAFKA_HEAP_OPTS                     the environment: Java: Barnabas does not use Java; memory is limited by queued.max.request.bytes and wal.queue.bytes.max",
-      "  num.io.threads                      line 1 of the properties file: threads: one event loop serves all clients; queued.max.request.bytes and connection.requests.max limit its work",
-      "  num.network.threads                 line 3 of the properties file: threads: one event loop serves all clients; queued.max.request.bytes and connection.requests.max limit its work",
+      "  queued.max.requests                 line 1 of the properties file: threads: one event loop serves all clients; queued.max.request.bytes and connection.requests.max limit its work",
+      "  fetch.purgatory.purge               line 3 of the properties file: threads: one event loop serves all clients; queued.max.request.bytes and connection.requests.max limit its work",
       '  num.partition                       line 2 of the properties file: unknown: no such setting: did you mean "num.partitions"?',
       "Warnings (1):",
       '  "offsets.topic.replication.factor" is 3 and there is one node: it has no effect, because each partition has only one replica',

@@ -55,7 +55,7 @@ describe("explainSettings()", () => {
 
 describe("explainUnknown()", () => {
   test("distinguishes Kafka's settings from misspelled ones", () => {
-    expect(explainUnknown("num.io.threads")).toMatchObject({ isKafkas: true, text: expect.stringContaining("one event loop") });
+    expect(explainUnknown("queued.max.requests")).toMatchObject({ isKafkas: true, text: expect.stringContaining("one event loop") });
     expect(explainUnknown("consumer.session.timeout.ms")).toMatchObject({
       isKafkas: true,
       text: expect.stringContaining("You can set it for a single group"),

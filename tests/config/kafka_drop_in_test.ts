@@ -1,6 +1,6 @@
 /** Checks that common Kafka configurations work unchanged: `server.properties`, compose files and the environment that Testcontainers sets. */
 import { describe, expect, test } from "bun:test";
-import { loadSettings, NodeSettings, parseCluster, parseListeners, type SettingTexts } from "../../lib/config/mod.ts";
+import { checkConfig, loadSettings, NodeSettings, parseCluster, parseListeners, type SettingTexts } from "../../lib/config/mod.ts";
 
 /** The `server.properties` file that Apache Kafka 4.3.1 contains for a combined broker and controller. */
 const SERVER_PROPERTIES = `
@@ -251,4 +251,40 @@ describe("what Apache Kafka is started with", () => {
     const loaded = load({ properties: "ssl.keystore.password=hunter2\nsasl.jaas.config=hunter2" });
     expect(JSON.stringify([loaded.understood, loaded.ignored, loaded.errors, loaded.warnings])).not.toContain("hunter2");
   });
+});
+
+describe("the variables of other images", () => {
+  test("Bitnami's names define a cluster", () => {
+    const voters = "0@a:9093,1@b:9093,2@c:9093";
+    const env = { KAFKA_CFG_NODE_ID: "0", KAFKA_BROKER_ID: "5", KAFKA_CFG_CONTROLLER_QUORUM_VOTERS: voters, KAFKA_KRAFT_CLUSTER_ID: "x" };
+    const { given, ignored } = loadSettings({ env });
+    expect([Object.fromEntries(given), ignored]).toEqual([{ "node.id": "0", "controller.quorum.voters": voters, "cluster.id": "x" }, []]);
+  });
+  test.each([
+    "KAFKA_CONTROLLER_QUORUM_VOTER",
+    "KAFKA_CONF_NODE_ID",
+    "KAFKA_LISTNERS",
+    "KAFKA_TLS_CLIENT_AUTH",
+    "KAFKA_CLIENT_PASSWORDS",
+    "KAFKA_CONTROLLER_USER",
+    "KAFKA_LISTENER_NAME_A_SSL_CLIENT_AUHT",
+  ])("%s is refused without showing its value", (name) => {
+    const { errors } = loadSettings({ env: { [name]: "hunter2" } });
+    expect(errors.join()).toContain(name);
+    expect(errors.join()).not.toContain("hunter2");
+  });
+  test("brokers that need ZooKeeper to find each other are refused", () => {
+    const errors = (env: object) => loadSettings({ env: { KAFKA_ZOOKEEPER_CONNECT: "z:2181", ...env } }).errors.join();
+    expect(errors({ KAFKA_BROKER_ID: "1" })).toBe("");
+    expect(errors({ KAFKA_BROKER_ID: "2" })).toContain("each would run alone");
+    expect(errors({ KAFKA_DEFAULT_REPLICATION_FACTOR: "3" })).toContain("each would run alone");
+    expect(errors({ KAFKA_BROKER_ID: "2", KAFKA_CONTROLLER_QUORUM_VOTERS: "1@a:1,2@b:1,3@c:1" })).toBe("");
+  });
+});
+
+test("checkConfig() accepts dynamic settings without effect, and explains why it refuses Kafka's other settings", () => {
+  expect(checkConfig("broker", "background.threads", "12")).toBeNull();
+  expect(checkConfig("broker", "background.threads", "0")).toStartWith("Invalid value");
+  expect(checkConfig("broker", "sasl.kerberos.service.name", "a")).toEndWith("Barnabas has no Kerberos");
+  expect(checkConfig("broker", "listener.name.a.ssl.keystore.location", "a")).toEndWith("and restart");
 });

@@ -57,7 +57,6 @@ describe("loadSettings()", () => {
   });
 
   test.each([
-    ["controller.quorum.voter", "controller.quorum.voters"],
     ["log.cleaner.min.compaction.lag", "log.cleaner.min.compaction.lag.ms"],
     ["transaction.state.log.min.irs", "transaction.state.log.min.isr"],
   ])("reports %s as misspelled, although unsupported settings begin in the same way", (name, meant) => {
@@ -181,8 +180,6 @@ describe("relations of settings", () => {
       "group.consumer.session.timeout.ms": "5000",
     }, 'must be below "group.consumer.session.timeout.ms=5000"'],
     ["a stall after the end", { "wal.sync.stall.ms": "20000" }, 'it is above "wal.sync.exit.ms=10000"'],
-    ["an invalid cluster id", { "cluster.id": "mine" }, "22 letters of URL-safe base64"],
-    ["the cluster id that is all zeros", { "cluster.id": "AAAAAAAAAAAAAAAAAAAAAA" }, "22 letters of URL-safe base64"],
   ];
   for (const [what, flags, message] of refused) {
     test(`refuse ${what}`, () => expect(errors({ flags: new Map(Object.entries(flags)) }).join()).toContain(message));
@@ -219,7 +216,12 @@ describe("clusterIdOf()", () => {
     expect(clusterIdOf("4L6g3nShT-eMCtK--X86sw") as string).toBe("4L6g3nShT-eMCtK--X86sw");
     expect(clusterIdOf("MkU3OEVBNTcwNTJENDM2Qk") as string).toBe("MkU3OEVBNTcwNTJENDM2Qg");
     expect(clusterIdOf("ciWo7IWazngRchmPES6q5A==") as string).toBe("ciWo7IWazngRchmPES6q5A");
-    expect(["", "mine", "4L6g3nShT-eMCtK--X86s!"].map(clusterIdOf)).toEqual([null, null, null]);
+    expect(clusterIdOf("")).toBeNull();
+  });
+  test("derives a UUID from any other text, which must never change", () => {
+    expect(errors({ env: { CLUSTER_ID: "my-test-cluster" } })).toEqual([]);
+    expect(clusterIdOf("mine") as string).toBe("P9MFQv4_YbFL1KSy3Atvsw");
+    expect(clusterIdOf("A".repeat(22)) as string).not.toBe("A".repeat(22));
   });
   test("returns a valid UUID for random input", () => {
     const letters = fc.string({ unit: fc.constantFrom(..."ABCDwxyz0189+/-_"), minLength: 22, maxLength: 22 });

@@ -1,6 +1,6 @@
 /** Checks the files in `deploy/` and the Dockerfile against the flags of `serve` and the API of the node. */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
-import { chmod, mkdtemp, readFile, rm, stat, writeFile } from "node:fs/promises";
+import { chmod, mkdir, mkdtemp, readFile, rm, stat, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { SECRET_FILES } from "../../lib/config/mod.ts";
@@ -20,6 +20,10 @@ beforeAll(async () => {
   const path = join(folder, "barnabas");
   await writeFile(path, `#!/bin/sh\nexec "${process.execPath}" "${join(root, "main.ts")}" "$@"\n`);
   await chmod(path, 0o755);
+  await writeFile(join(folder, "mountpoint"), '#!/bin/sh\n[ "$2" = "$MOUNTED" ]\n', { mode: 0o755 });
+  for (const tool of ["kafka-topics.sh", "rpk", "nc"]) await symlink(join(root, "deploy/docker/probe"), join(folder, tool));
+  await mkdir(join(folder, "echo"));
+  await writeFile(join(folder, "echo/barnabas"), '#!/bin/sh\necho "$@" ""\n', { mode: 0o755 });
   expect((await entry(["barnabas", "secrets", "init", "secrets"], {})).code).toBe(0);
 });
 afterAll(() => rm(folder, { recursive: true, force: true }));
@@ -81,14 +85,64 @@ describe("deploy/docker/run", () => {
   });
 });
 
+describe("deploy/docker/run with the configuration of other images", () => {
+  /** Prints the arguments of `barnabas` instead of running it. */
+  const echoed = (words: readonly string[], env = {}) => entry(words, { ...env, PATH: `${folder}/echo:${folder}:${process.env["PATH"]}` });
+
+  test.each([
+    ["/bitnami", "/bitnami/kafka/data"],
+    ["/bitnami/kafka", "/bitnami/kafka/data"],
+    ["/var/lib/kafka/data", "/var/lib/kafka/data"],
+    ["/var/lib/redpanda", "/var/lib/redpanda/data"],
+    ["/kafka", "/kafka"],
+  ])("stores the data in a volume at %s", async (MOUNTED, directory) => {
+    expect((await echoed([], { MOUNTED })).out).toContain(` log.dirs=${directory} `);
+  });
+  test("advertises the name of the container for an address without a host", async () => {
+    const checked = await entry(["--check"], { HOSTNAME: "box", KAFKA_CFG_ADVERTISED_LISTENERS: "PLAINTEXT://:9092" });
+    expect([checked.code, checked.has("advertised.listeners=PLAINTEXT://box:9092")]).toEqual([0, true]);
+  });
+  test("understands wurstmeister's topics and ports", async () => {
+    const { out } = await echoed([], { KAFKA_CREATE_TOPICS: "a:2:1,b:1:1:compact", KAFKA_ADVERTISED_PORT: "7" });
+    expect(out).toContain("advertised.listeners=PLAINTEXT://localhost:7 --topic a:2 --topic b:1:cleanup.policy=compact ");
+  });
+  test("translates Redpanda's command line, and lets all nodes but the first seed join", async () => {
+    const start = ["redpanda", "start", "--overprovisioned", "--kafka-addr in://0.0.0.0:1", "--seeds=a:3,b:3", "--advertise-rpc-addr"];
+    expect((await echoed([...start, "a:3"])).out).not.toContain("bootstrap.servers");
+    const checked = await entry(["barnabas", ...(await echoed([...start, "b:3"])).out.trim().split(" "), "--check"], {});
+    const expected = ["listeners=IN://0.0.0.0:1", "controller.quorum.bootstrap.servers=a:3,b:3", "peer.advertised.listener=b:3"];
+    expect([checked.code, expected.filter(checked.has)]).toEqual([0, expected]);
+  });
+  test.each([
+    ["redpanda.enable_sasl", ["redpanda", "start", "--set", "redpanda.enable_sasl=true"], {}],
+    ["--config", ["redpanda", "start", "--config=x.yaml"], {}],
+    ["HOSTNAME_COMMAND", [], { HOSTNAME_COMMAND: "hostname" }],
+  ])("refuses %s", async (name, words, env) => {
+    expect(await echoed(words, env)).toMatchObject({ code: 78, out: "", error: expect.stringContaining(name) });
+  });
+  test("answers their health checks, and refuses other uses of their tools", async () => {
+    await using broker = await Broker.start({ storage: "memory", admin: "127.0.0.1:0", topics: [{ name: "orders" }] });
+    const { port } = broker.adminAddress!;
+    const run = (line: string, admin = port) => entry(line.split(" "), { BARNABAS_ADMIN_URL: `127.0.0.1:${admin}` });
+    expect((await run(`kafka-topics.sh --list --bootstrap-server=${broker.bootstrapServers}`)).out).toContain("orders");
+    expect(await run("rpk cluster health")).toMatchObject({ code: 0, out: "Healthy: true\n" });
+    expect(await run("rpk cluster health", 1)).toMatchObject({ code: 1, out: "" });
+    const others = [`nc -z -w 2 127.0.0.1 ${port}`, "nc -z 127.0.0.1 1", "kafka-topics.sh --create --topic a"];
+    expect(await Promise.all(others.map(async (line) => (await run(line)).code))).toEqual([0, 1, 64]);
+  });
+});
+
 describe("the Dockerfile", () => {
-  test("builds an image with only the executable and its entry script, a non-root user and a health check", async () => {
+  test("builds an image with only the executable and its scripts, a non-root user and a health check", async () => {
     const stage = (await text("Dockerfile")).split(/^FROM /m).at(-1)!.replaceAll(/\\\n\s*/g, "");
     const lines = stage.split("\n").filter((line) => /^[A-Z]+ /.test(line)).map((line) =>
       [line.split(" ")[0]!, line.slice(line.indexOf(" ") + 1)] as const
     );
     const all = (word: string) => lines.filter(([name]) => name === word).map(([, rest]) => rest);
-    expect(all("COPY").map((rest) => rest.split(" ").at(-1))).toEqual(["/usr/local/bin/barnabas", "/etc/kafka/docker/run"]);
+    expect(all("COPY").map((rest) => rest.split(" ").at(-1))).toEqual([
+      "/usr/local/bin/barnabas",
+      ...["run", "redpanda", "probe"].map((name) => `/etc/kafka/docker/${name}`),
+    ]);
     expect(all("USER")).toEqual(["10001:10001"]);
     expect(all("VOLUME")).toEqual(["/var/lib/barnabas"]);
     expect(all("ENTRYPOINT")).toEqual(['["/etc/kafka/docker/run"]']);

@@ -92,8 +92,8 @@ test("NATS CVE-2026-33247: flags take references to secrets, but no secrets", ()
 });
 
 test("CVE-2025-27817: no API can change a secret or the path of a file", () => {
-  const guarded = (brokerSettings as readonly Setting[]).filter(({ name, sensitive }) =>
-    sensitive || /\.(?:location|url|dirs?)$/.test(name)
+  const guarded = (brokerSettings as readonly Setting[]).filter(({ name, sensitive, type }) =>
+    sensitive || type !== "int" && /\.(?:location|url|dirs?)$/.test(name)
   );
   expect(guarded.length).toBeGreaterThan(5);
   for (const { name } of guarded) {

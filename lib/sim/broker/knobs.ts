@@ -200,7 +200,8 @@ function addSecurity(flags: Map<string, string>, id: number): void {
 
 export function tuningOf(knobs: Knobs): NodeTuning {
   return {
-    storage: group(knobs, "storage"),
+    // The knob for the retention interval also decides when compactions start.
+    storage: { compactionPause: null, ...group(knobs, "storage") },
     log: group(knobs, "log"),
     // Requests take no virtual time, so they cannot make a turn of the event loop too long.
     limits: { turnMsMax: Infinity, ...group(knobs, "limits") },

@@ -16,6 +16,8 @@ const JUMP_MS = 60_000;
  * This limits the data lost to a wrong clock before an operator corrects it.
  */
 const CAREFUL_RUNS = 12;
+/** Kafka accepts a pause of 0, which would keep an idle broker busy. */
+const COMPACTION_PAUSE_MS_MIN = 100;
 
 export interface MaintenanceDependencies {
   readonly io: Io;
@@ -31,6 +33,8 @@ export interface MaintenanceDependencies {
 export class Maintenance {
   readonly #dependencies: MaintenanceDependencies;
   #timer: Timer | null = null;
+  #compactionTimer: Timer | null = null;
+  #subscription: { cancel(): void } | null = null;
   #retaining: Promise<void> | null = null;
   #compacting: Promise<void> | null = null;
   #stopped = false;
@@ -45,13 +49,33 @@ export class Maintenance {
   }
 
   start(): void {
+    this.#scheduleRetention();
+    const pause = this.#dependencies.settings.compactionPause;
+    if (pause === null || this.#stopped) return;
+    let pauseMs = 0;
+    const schedule = () => {
+      this.#compactionTimer?.cancel();
+      pauseMs = pause.ms();
+      if (this.#stopped || pauseMs >= this.#dependencies.settings.retentionCheckMs) return;
+      this.#compactionTimer = this.#dependencies.io.timers.after(Math.max(pauseMs, COMPACTION_PAUSE_MS_MIN), () => {
+        // A running retention starts a compaction when it ends.
+        void (this.#retaining ?? this.#compactAll()).finally(schedule);
+      }, false);
+    };
+    schedule();
+    this.#subscription = pause.subscribe(() => {
+      if (pause.ms() !== pauseMs) schedule();
+    });
+  }
+
+  #scheduleRetention(): void {
     const { io, settings: { retentionCheckMs } } = this.#dependencies;
     if (retentionCheckMs <= 0 || this.#stopped) return;
     this.#timer = io.timers.after(retentionCheckMs, () => {
       // Retention continues while a compaction runs, which can take minutes. Otherwise the disk could fill meanwhile.
       void this.#retainAll().finally(() => {
         void this.#compactAll();
-        this.start();
+        this.#scheduleRetention();
       });
     }, false);
   }
@@ -59,6 +83,8 @@ export class Maintenance {
   stop(): void {
     this.#stopped = true;
     this.#timer?.cancel();
+    this.#compactionTimer?.cancel();
+    this.#subscription?.cancel();
   }
 
   /** Waits until the running retention and compaction have ended. */

@@ -113,6 +113,10 @@ export async function configs(peer: Peer): Promise<void> {
   await describe("topic after that", [resource(TOPIC, "tuned", ["retention.ms", "cleanup.policy"])], { includeSynonyms: true });
   await set("broker, live, delete", BROKER, "1", [["log.retention.ms", DELETE!, null]]);
   await set("all brokers, live, delete", BROKER, "", [["log.retention.ms", DELETE!, null]]);
+  await set("broker, no effect", BROKER, "1", [["background.threads", SET!, "11"]]);
+  await applied(peer, BROKER, "1", "background.threads", OF_BROKER, "11");
+  await set("broker, no effect, invalid", BROKER, "1", [["background.threads", SET!, "0"]]);
+  await set("broker, no effect, delete", BROKER, "1", [["background.threads", DELETE!, null]]);
   await set("broker, nonsense", BROKER, "1", [["log.retention.ms", SET!, "soon"]]);
   await set("broker, null", BROKER, "1", [["log.retention.ms", SET!, null]]);
   await set("broker, unknown", BROKER, "1", [["no.such.setting", SET!, "1"]]);

@@ -47,7 +47,7 @@ const valuesOf = ({ type }: Setting): readonly string[] =>
 const topicNameFor = (value: string): string => `v${value.replace(/[^\w.-]/g, (character) => `_${character.charCodeAt(0)}_`)}`;
 
 async function settingValues(peer: Peer): Promise<void> {
-  for (const setting of topicSettings as readonly Setting[]) {
+  for (const setting of (topicSettings as readonly Setting[]).filter(({ own }) => !own)) {
     // Version 4: the reply has error codes only. Later versions repeat the values as they were written.
     await peer.ask(setting.name, CreateTopics, 4, {
       topics: valuesOf(setting).map((value) => newTopic(topicNameFor(value), 1, [[setting.name, value]])),

@@ -86,6 +86,14 @@ async function copyToEnd(context: Context, mirror: Mirror): Promise<void> {
     await report(status, isLast || status.isCutShort);
     if (isLast) {
       if (status.failures.length + status.problems.length > 0) throw new CommandFailed("The copy is incomplete: see the errors above");
+      if (status.topicCount === 0) {
+        throw new CommandFailed('Found no topic to copy. Check "--from", "--exclude" and the permissions in the source');
+      }
+      if (status.hasBlockedGroups) {
+        throw new CommandFailed(
+          "The copy is incomplete: groups with members in the target lack offsets. Stop their consumers, and run this again",
+        );
+      }
       if (status.isCaughtUp) return;
       throw new CommandFailed(
         "The copy is incomplete: the source has new records or open transactions. Stop its producers, and run this again",

@@ -108,7 +108,9 @@ test("mirror copies only committed records, and moves groups neither past the co
     });
     expect(await target.admin.listGroupOffsets("eager")).toMatchObject([{ offset: 4 }]);
   });
-  for (const group of ["moved", "active"]) await source.admin.alterGroupOffsets(group, [{ ...ORDERS, offset: 1 }]);
+  for (const [group, offset] of [["moved", 1], ["active", 5]] as const) {
+    await source.admin.alterGroupOffsets(group, [{ ...ORDERS, offset }]);
+  }
   await target.admin.alterGroupOffsets("moved", [{ ...ORDERS, offset: 3 }]);
   await using member = await Consumer.connect({ ...target.options, groupId: "active", autoOffsetReset: "earliest" });
   await member.subscribe(["orders"]);
@@ -230,4 +232,53 @@ test("mirror --once brings the schema registry along, and refuses wrong input", 
   expect((await once(old.broker, old.broker)).error).toContain("the same cluster");
   expect((await once(old.broker, moved.broker, "--topic", "typo")).error).toContain("this user: typo");
   expect((await cli(moved.broker, "mirror")).error).toContain("Name the source");
+});
+
+test("mirror --once fails if the target has deleted offsets of the source, unless their retention has ended", async () => {
+  await using source = await start(1);
+  await using target = await start(1);
+  await using producer = await Producer.connect(source.options);
+  await producer.send({ ...ORDERS, value: "a", timestamp: 1 });
+  await source.write("bc");
+  const afterPurge = async (offset: number) => {
+    await target.admin.deleteRecords([{ ...ORDERS, offset }]);
+    return await once(source.options, target.options);
+  };
+  await target.write("x");
+  expect(await afterPurge(1)).toMatchObject({ code: 0 });
+  expect(await afterPurge(2)).toMatchObject({ code: 1, error: expect.stringContaining('lacks the offsets 1 to 1 of "orders-0"') });
+  await source.admin.alterConfigs([{ resource: RESOURCE, changes: [{ name: "retention.ms", operation: "set", value: "-1" }] }]);
+  expect((await mirrorOf(source, target)()).problems).toEqual([expect.stringContaining("offsets 0 to 1")]);
+});
+
+test("mirror --once fails if members in the target block offsets, or if there is no topic", async () => {
+  await using source = await start(1);
+  await using target = await start(1);
+  await source.write("ab");
+  await source.admin.alterGroupOffsets("early", [{ ...ORDERS, offset: 1 }]);
+  await mirrorOf(source, target)();
+  await using member = await Consumer.connect({ ...target.options, groupId: "early" });
+  await member.subscribe(["orders"]);
+  await member[Symbol.asyncIterator]().next();
+  const run = (...args: string[]) => once(source.options, target.options, ...args);
+  expect(await run()).toMatchObject({ code: 0 });
+  await source.write("c");
+  await source.admin.alterGroupOffsets("early", [{ ...ORDERS, offset: 3 }]);
+  expect(await run()).toMatchObject({ code: 1, error: expect.stringContaining("Stop their consumers") });
+  expect(await run("--exclude", "*")).toMatchObject({ code: 1, error: expect.stringContaining("no topic") });
+});
+
+test("mirror does not wait for a silent broker once for each partition", async () => {
+  await using source = await start(24);
+  await using target = await start();
+  for (let partition = 0; partition < 24; partition++) await source.write("a", partition);
+  await mirrorOf(source, target)();
+  let [fetches, isSilent] = [0, true];
+  const timeout = new KafkaError("REQUEST_TIMED_OUT", "silent", { retriable: false });
+  onResponse(source.cluster, Fetch, () => isSilent && ++fetches && Promise.reject(timeout));
+  const round = mirrorOf(source, target);
+  expect(await round()).toMatchObject({ isCaughtUp: false, problems: ["silent"] });
+  expect(fetches).toBeLessThan(24);
+  isSilent = false;
+  expect(await round()).toMatchObject({ isCaughtUp: true });
 });

@@ -1,6 +1,7 @@
 /** Copies any Kafka cluster into Barnabas in rounds, with the same offsets (decision 66). Loaded on first use. */
 import type { Io } from "../../io/mod.ts";
 import { SCHEMAS_TOPIC } from "../../protocol/mod.ts";
+import { partitionKey } from "../admin/at_leaders.ts";
 import { openAdmin } from "../admin/mod.ts";
 import { checkImports, type Session } from "../backup/cluster_parts.ts";
 import { readGroups, withinRecords } from "../backup/create.ts";
@@ -10,7 +11,7 @@ import { noteAbout, Work } from "../backup/work.ts";
 import type { Cluster } from "../types.ts";
 import { locate } from "./positions.ts";
 import { copyRecords } from "./records.ts";
-import { attempt, type Copy, type MirroredTopic, note, type Round, stop } from "./round.ts";
+import { attempt, attemptEach, type Copy, type MirroredTopic, note, type Round, stop } from "./round.ts";
 import { alignTopics, createMissing } from "./topics.ts";
 
 export interface MirrorOptions {
@@ -33,13 +34,15 @@ export interface MirrorStatus {
   readonly isCutShort: boolean;
   /** Whether the round has found nothing to copy and no problem. Stopped partitions do not count. */
   readonly isCaughtUp: boolean;
+  /** Whether a group lacks offsets because it has members in the target. */
+  readonly hasBlockedGroups: boolean;
   /** One sentence for each stopped partition. */
   readonly failures: readonly string[];
   readonly problems: readonly string[];
   readonly notes: readonly string[];
 }
 
-const UNREAD = { position: null, leaderEpoch: -1, start: 0, stableEnd: 0, end: 0, servedAt: 0, failure: null };
+const UNREAD = { position: null, targetStart: 0, leaderEpoch: -1, start: 0, stableEnd: 0, end: 0, servedAt: 0, failure: null };
 
 const matches = (pattern: string, name: string) => pattern.endsWith("*") ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
 const lagOf = ({ start, end, position }: Copy) => Math.max(0, end - Math.max(start, position ?? 0));
@@ -78,7 +81,7 @@ export class Mirror {
   /** Copies new records for about `budgetMs`. @param isFull whether to copy topics, settings and group offsets too. */
   async round(isFull: boolean, budgetMs: number): Promise<MirrorStatus> {
     const round = this.#newRound();
-    let [isCaughtUp, isCutShort] = [false, false];
+    let [isCaughtUp, isCutShort, hasBlockedGroups] = [false, false, false];
     await attempt(round, async () => {
       if (isFull) await this.#findTopics(round);
       const located = await locate(round, this.#topics);
@@ -93,7 +96,7 @@ export class Mirror {
       await copyRecords(round, ready.filter(({ topic }) => topic === SCHEMAS_TOPIC), Infinity);
       await copyRecords(round, ready, until);
       isCutShort = this.#io.clock.mono() >= until && round.recordCount > 0;
-      if (isFull) await this.#copyOffsets(round);
+      if (isFull) hasBlockedGroups = await this.#copyOffsets(round);
     });
     const copies = this.#topics.flatMap(({ copies }) => copies);
     return {
@@ -102,6 +105,7 @@ export class Mirror {
       recordCount: round.recordCount,
       lag: sumOf(copies, lagOf),
       isCutShort,
+      hasBlockedGroups,
       isCaughtUp: isCaughtUp && round.problems.size === 0,
       failures: copies.flatMap(({ failure }) => failure ?? []),
       problems: [...round.problems],
@@ -148,19 +152,26 @@ export class Mirror {
     });
   }
 
-  async #copyOffsets(round: Round): Promise<void> {
+  /** Returns `hasBlockedGroups` of the status. */
+  async #copyOffsets(round: Round): Promise<boolean> {
     const { source, target } = round;
     const groups = withinRecords(await readGroups(source, false), ({ topic, partition }) => {
       const copy = this.#known.get(topic)?.copies[partition];
       return copy?.failure === null ? copy.position ?? undefined : undefined;
     });
     const active = await activeGroups(target);
-    await target.work.map(groups, (group) =>
-      attempt(round, async () => {
-        if (active.has(group.groupId)) note(round, "Did not copy the offsets of groups with members in the target", group.groupId);
-        else if (await restoreOffsets(target, group)) {
-          note(round, "Kept offsets that are further in the target than in the source", group.groupId);
-        }
-      }));
+    let hasBlockedGroups = false;
+    await attemptEach(round, groups, async (group) => {
+      const { groupId, offsets } = group;
+      if (active.has(groupId)) {
+        const committed = new Map((await target.admin.listGroupOffsets(groupId)).map((row) => [partitionKey(row), row.offset]));
+        if (offsets.every((row) => row.offset <= (committed.get(partitionKey(row)) ?? -1))) return;
+        hasBlockedGroups = true;
+        note(round, "Did not copy the offsets of groups with members in the target", groupId);
+      } else if (await restoreOffsets(target, group)) {
+        note(round, "Kept offsets that are further in the target than in the source", groupId);
+      }
+    });
+    return hasBlockedGroups;
   }
 }

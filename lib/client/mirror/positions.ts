@@ -5,7 +5,7 @@ import { listOffsets } from "../admin/records.ts";
 import type { Session } from "../backup/cluster_parts.ts";
 import { converted, fetchAt, type Place } from "../backup/partitions.ts";
 import { failureOf } from "../errors.ts";
-import { attempt, type Copy, type MirroredTopic, nameOf, note, type Round, stop } from "./round.ts";
+import { attemptEach, type Copy, type MirroredTopic, nameOf, note, type Round, stop } from "./round.ts";
 
 /** Maximum number of gaps at the end of a log that the search for its last records passes. */
 const GAPS_MAX = 100;
@@ -26,25 +26,24 @@ export async function locate(round: Round, topics: readonly MirroredTopic[]): Pr
   };
   // The target comes first, so that a true copy never seems to be ahead of the source.
   const columns = [
-    await offsets(target, "latest"),
+    ...await Promise.all([offsets(target, "earliest"), offsets(target, "latest")]),
     ...await Promise.all([offsets(source, "earliest"), offsets(source, "latest", "read_committed"), offsets(source, "latest")]),
   ];
   const located: Copy[] = [];
-  await target.work.map([...copies.entries()], ([at, copy]) =>
-    attempt(round, async () => {
-      const row = columns.map((column) => column[at]);
-      if (row.includes(null)) return;
-      const [position, start, stableEnd, end] = row as [number, number, number, number];
-      Object.assign(copy, { start, stableEnd: Math.max(start, stableEnd), end });
-      if (position > end) return stop(copy, DIFFERENT);
-      if (position !== copy.position) {
-        copy.position = null;
-        const last = await lastRecords(target, { ...copy, topicId: targetIds.get(copy.topic)! }, position);
-        if (last !== null && !await isFromSource(round, copy, last)) return stop(copy, DIFFERENT);
-        [copy.position, copy.leaderEpoch] = [position, -1];
-      }
-      located.push(copy);
-    }));
+  await attemptEach(round, [...copies.entries()], async ([at, copy]) => {
+    const row = columns.map((column) => column[at]);
+    if (row.includes(null)) return;
+    const [targetStart, position, start, stableEnd, end] = row as [number, number, number, number, number];
+    Object.assign(copy, { targetStart, start, stableEnd: Math.max(start, stableEnd), end });
+    if (position > end) return stop(copy, DIFFERENT);
+    if (position !== copy.position) {
+      copy.position = null;
+      const last = await lastRecords(target, { ...copy, topicId: targetIds.get(copy.topic)! }, position);
+      if (last !== null && !await isFromSource(round, copy, last)) return stop(copy, DIFFERENT);
+      [copy.position, copy.leaderEpoch] = [position, -1];
+    }
+    located.push(copy);
+  });
   return located;
 }
 

@@ -4,10 +4,14 @@ import type { Place } from "../backup/partitions.ts";
 import { KafkaError } from "../errors.ts";
 import type { TopicView } from "../types.ts";
 
+const TIMEOUTS_MAX = 8;
+
 /** A partition of the source, and the progress of its copy. */
 export interface Copy extends Place {
   /** The target's log end. Null until the target has been compared with the source. */
   position: number | null;
+  /** The target's log start. */
+  targetStart: number;
   /** The source's leader epoch of the last copied batch, or -1. */
   leaderEpoch: number;
   /** The source's log start, last stable offset and high watermark. */
@@ -59,6 +63,19 @@ export async function attempt<T>({ problems }: Round, step: () => T | Promise<T>
     problems.add(error.message);
     return null;
   }
+}
+
+/** Attempts a step for each item. After several timeouts, leaves the rest to the next round, because each could take as long. */
+export async function attemptEach<Item>(round: Round, items: readonly Item[], step: (item: Item) => Promise<void>): Promise<void> {
+  let timeouts = 0;
+  const count = (error: unknown) => {
+    // A retriable error arrives here only after its retries have used up their time.
+    if (error instanceof KafkaError && (error.retriable || error.error === "REQUEST_TIMED_OUT")) timeouts++;
+    throw error;
+  };
+  await round.target.work.map(items, async (item) => {
+    if (timeouts < TIMEOUTS_MAX) await attempt(round, () => step(item).catch(count));
+  });
 }
 
 export const slicesOf = <Item>(items: readonly Item[], size: number): Item[][] =>

@@ -5,7 +5,7 @@ import { replicationFactorOf } from "../backup/create.ts";
 import { possibleFactor } from "../backup/restore.ts";
 import { REQUEST_ITEMS_MAX, valueOf } from "../backup/work.ts";
 import type { TopicView } from "../types.ts";
-import { attempt, type MirroredTopic, note, type Round, slicesOf } from "./round.ts";
+import { attempt, attemptEach, type MirroredTopic, nameOf, note, type Round, slicesOf } from "./round.ts";
 
 /** Settings that decide which records a topic accepts and keeps. They are also copied if the topic inherits them from its brokers. */
 const INHERITED =
@@ -42,18 +42,40 @@ export async function alignTopics(round: Round, topics: readonly MirroredTopic[]
   for (const part of slicesOf(compared, REQUEST_ITEMS_MAX)) {
     const resources = part.map(({ source: { name } }) => ({ type: "topic" as const, name }));
     const [wanted, found] = [await source.admin.describeConfigs(resources), await target.admin.describeConfigs(resources)];
-    await target.work.map([...part.entries()], ([at, topic]) =>
-      attempt(round, async () => {
-        const { name, partitions: { length } } = topic.source;
-        if (topic.copies.every(({ failure }) => failure === null)) {
-          await applyChanges(round, topic, changesOf(round, topic, valueOf(wanted[at]!), valueOf(found[at]!)));
-          if (length > topic.target.partitions.length) valueOf((await target.admin.createPartitions({ [name]: length })).get(name)!);
-        }
-        if (length < topic.target.partitions.length) {
-          note(round, "The target has more partitions, so producers will place keys differently", name);
-        }
-        topic.isReady = true;
-      }));
+    await attemptEach(round, [...part.entries()], async ([at, topic]) => {
+      const { name, partitions: { length } } = topic.source;
+      if (topic.copies.every(({ failure }) => failure === null)) {
+        await applyChanges(round, topic, changesOf(round, topic, valueOf(wanted[at]!), valueOf(found[at]!)));
+        if (length > topic.target.partitions.length) valueOf((await target.admin.createPartitions({ [name]: length })).get(name)!);
+      }
+      if (length < topic.target.partitions.length) {
+        note(round, "The target has more partitions, so producers will place keys differently", name);
+      }
+      topic.isReady = true;
+      await checkStarts(round, topic, valueOf(wanted[at]!));
+    });
+  }
+}
+
+/** Reports offsets of the source that lie before the target's log start. Retention may act sooner there, because the segments differ. */
+async function checkStarts(round: Round, { copies }: MirroredTopic, settings: readonly ConfigEntry[]): Promise<void> {
+  const shorter = copies.filter(({ failure, start, targetStart }) => failure === null && targetStart > start);
+  if (shorter.length === 0) return;
+  const setting = (name: string) => settings.find((entry) => entry.name === name)?.value;
+  const limit = (name: string) => setting("cleanup.policy")?.includes("delete") ? Number(setting(name) ?? -1) : -1;
+  const { io, admin } = round.source;
+  const retentionMs = limit("retention.ms");
+  const position = retentionMs < 0 ? "earliest" : { timestamp: Math.max(0, Math.ceil(io.clock.wall()) - retentionMs) };
+  const rows = await admin.listOffsets(shorter.map(({ topic, partition }) => ({ topic, partition, position })));
+  for (const [at, copy] of shorter.entries()) {
+    const first = valueOf<number | null>(rows[at]!) ?? Infinity;
+    if (first >= copy.targetStart) continue;
+    if (limit("retention.bytes") >= 0) {
+      note(round, 'The target begins later than the source, perhaps because of "retention.bytes"', nameOf(copy));
+    } else {
+      const what = `the offsets ${first} to ${copy.targetStart - 1} of "${nameOf(copy)}"`;
+      round.problems.add(`The target lacks ${what}, which were deleted there. To copy the topic again, delete it in the target`);
+    }
   }
 }
 

@@ -83,13 +83,20 @@ function tableRow(row: Row): string {
   return `| ${[row.what, ...cells, row.values.Barnabas.length, verdict].join(" | ")} |`;
 }
 
+const onlyMedians = (row: Row): Row => ({
+  ...row,
+  values: { "Barnabas": [median(row.values.Barnabas)], "Apache Kafka": [median(row.values["Apache Kafka"])] },
+});
+
 function summary(rows: readonly Row[]): string {
   const wonBy = (broker?: Broker) => rows.filter((row) => winnerOf(row)?.broker === broker);
-  const lost = wonBy("Apache Kafka").map((row) => `\n- ${SECTIONS[row.metric].title}: ${row.what} (${shown(winnerOf(row)!.factor, 2)} ×)`);
-  return `Of ${rows.length} comparisons in one run, Barnabas wins ${
-    wonBy("Barnabas").length
-  }. The winner is unclear in ${wonBy().length}. ` +
-    `Apache Kafka wins ${lost.length}${lost.length > 0 ? `:\n${lost.join("")}` : "."}`;
+  const listed = (lost: readonly Row[]) =>
+    lost.map((row) => `\n- ${SECTIONS[row.metric].title}: ${row.what} (${shown(winnerOf(row)!.factor, 2)} ×)`).join("");
+  const lost = wonBy("Apache Kafka");
+  const behind = wonBy().map(onlyMedians).filter((row) => winnerOf(row)?.broker === "Apache Kafka");
+  const counts = `Barnabas wins ${wonBy("Barnabas").length}. The winner is unclear in ${wonBy().length}. Apache Kafka wins ${lost.length}`;
+  return `Of ${rows.length} comparisons in one run, ${counts}${lost.length > 0 ? `:\n${listed(lost)}` : "."}` +
+    (behind.length > 0 ? `\n\nKafka also has the better median in these unclear ones:\n${listed(behind)}` : "");
 }
 
 /** Returns the text of each file by its path below docs. */

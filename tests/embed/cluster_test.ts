@@ -115,7 +115,7 @@ describe("Cluster", () => {
     expect([status, node.state, await dial(node)]).toEqual([0, "paused", "connected"]);
     node.resume();
     // After a long pause, the node is not ready until it has reached the controller again.
-    expect(await asked).toBeOneOf([200, 503]);
+    expect([200, 503]).toContain(await asked);
     await cluster.waitUntilHealthy();
 
     const leader = await cluster.leader("orders");

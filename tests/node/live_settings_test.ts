@@ -1,6 +1,7 @@
 /** Checks for each dynamic setting that a running broker behaves differently after the change, without a restart. */
 import { describe, expect, test } from "bun:test";
 import { brokerSettings, type Setting } from "../../lib/config/mod.ts";
+import { nextTurn } from "../../lib/io/mod.ts";
 import { compressionOf, IncrementalAlterConfigs, readBatchHeader } from "../../lib/protocol/mod.ts";
 import type { LocalPartition } from "../../lib/replication/partition/partition.ts";
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
@@ -24,10 +25,11 @@ class Running implements AsyncDisposable {
     this.#client = client;
   }
 
-  static async start(topics: Readonly<Record<string, Readonly<Record<string, string>>>> = {}): Promise<Running> {
+  static async start(topics: Readonly<Record<string, Readonly<Record<string, string>>>> = {}, settings = {}): Promise<Running> {
     const broker = await Broker.start({
       storage: "memory",
       admin: "127.0.0.1:0",
+      settings,
       topics: Object.entries(topics).map(([name, configs]) => ({ name, configs })),
     });
     return new Running(broker, await TestClient.connect(broker));
@@ -135,6 +137,17 @@ const BEHAVIOURS: Readonly<Record<string, () => Promise<void>>> = {
     expect(await node.error(node.produce("orders", "no key"))).toBeNull();
     await node.set("log.cleanup.policy", "compact");
     expect(await node.error(node.produce("orders", "no key"))).toBe("INVALID_RECORD");
+  },
+  async "log.cleaner.backoff.ms"() {
+    await using node = await Running.start({ prices: compacted }, { "log.cleaner.backoff.ms": `${HOUR}` });
+    await node.fill("prices", 6, () => "same");
+    const before = node.partition("prices").sizeBytes;
+    await node.set("log.cleaner.backoff.ms", "0");
+    // The end of a compaction has no event.
+    const { io } = nodeOf(node.broker).services;
+    const deadline = io.deadlines.in("test", 30_000);
+    while (node.partition("prices").sizeBytes === before && io.clock.mono() < deadline.at) await nextTurn(io);
+    expect(await node.count("prices")).toBeLessThan(6);
   },
   async "compression.type"() {
     await using node = await Running.start({ orders: {} });

@@ -5,7 +5,7 @@ import { CreateTopics, errorName } from "../../lib/protocol/mod.ts";
 import { ownFolder, removeFolder } from "../support/own_folder.ts";
 import { checkTopic } from "./cluster/check.ts";
 import { librdkafkaProducer } from "./cluster/clients.ts";
-import { allInSync, createTopic, partitionsOf } from "./cluster/metadata.ts";
+import { allInSync, createTopic, eventually, partitionsOf } from "./cluster/metadata.ts";
 import { BarnabasCluster, type BarnabasOptions, NODES } from "./cluster/nodes.ts";
 
 const TIMEOUT_MS = 120_000;
@@ -69,6 +69,11 @@ test("when all disks stall for longer than wal.sync.exit.ms, no node exits", asy
   const flags = ["--set", "wal.sync.exit.ms=2000"];
   const { cluster, progress, readBack } = await start(3, { withDisks: true, flags });
   for (const node of NODES) cluster.disk(node).arm("stallAll", 0);
+  // The shim cannot stall a commit that has only Raft entries, because that is a single buffer. Records must stall the disks first.
+  await eventually("a majority of stalled disks", async () => {
+    const hits = await Promise.all(NODES.map((node) => cluster.disk(node).hits()));
+    return hits.filter((count) => count > 0).length >= 2 || null;
+  });
   const topics = [{ name: "meanwhile", numPartitions: 1, replicationFactor: 3, assignments: [], configs: [] }];
   const request = { topics, timeoutMs: 3_500, validateOnly: false };
   const reply = await ask<{ topics: { errorCode: number }[] }>(cluster.address(1), CreateTopics, 7, request);

@@ -13,7 +13,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   peers: [],
   access: [],
   upgrade: [],
-  elastic: [],
+  elastic: [1798525070508],
   registry: [],
   failover: [1798274987121, 1798318801380, 5271],
   unclean: [53, 82, 1798352134290, 1161, 1857, 2612],

@@ -139,7 +139,8 @@ export class VoterChanges {
   #unsafe(change: ChangeVoter): Refusal | null {
     const nodes = this.#nodes(this.#options.proposals.speculative!, this.#options.io.clock.mono());
     const down = nodes.filter(({ id, isVoter, isLive }) => !isLive && (id === change.id ? change.isVoter : isVoter)).map(({ id }) => id);
-    if (down.includes(change.id)) {
+    // A node whose join is not committed yet is missing in `nodes`. As a voter, it could block the commit of its own join.
+    if (change.isVoter && !nodes.some(({ id, isLive }) => id === change.id && isLive)) {
       return refused("REQUEST_TIMED_OUT", `Cannot add voter ${change.id}: it is down, or has not caught up with the metadata yet`);
     }
     if (keepsLiveMajority(nodes, change)) return null;

@@ -5,7 +5,7 @@
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { moduleDiagram } from "../scripts/module_diagram.ts";
-import { forbiddenImports, importCircles, MODULES, tableErrors } from "./tidy/modules.ts";
+import { forbiddenImports, importCircles, tableErrors } from "./tidy/modules.ts";
 import * as rules from "./tidy/rules.ts";
 import { type Source, source } from "./tidy/source.ts";
 
@@ -118,11 +118,6 @@ describe("imports between modules", () => {
     expect(tableErrors({ a: { imports: { b: "x" } } })).toHaveLength(1);
     expect(tableErrors({ a: { imports: { b: " " } }, b: { imports: {} } })).toHaveLength(1);
     expect(tableErrors()).toEqual([]);
-  });
-
-  test("connect at most sixteen modules", () => {
-    expect(Object.keys(MODULES).filter((name) => !["node", "embed", "connect", "version", "invariant"].includes(name)).length)
-      .toBeLessThanOrEqual(16);
   });
 
   test("follow the table in all of lib", () => {

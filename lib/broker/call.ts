@@ -1,7 +1,7 @@
 /** The caller and the time limit of a request. Both stay with the request when it is forwarded (docs/decisions/41_one_set_of_operations.md). */
 import type { Address, Deadline } from "../io/mod.ts";
 import type { Api, NodeId } from "../protocol/mod.ts";
-import type { SaslSession } from "./login/types.ts";
+import type { SaslSession } from "./security/login/types.ts";
 
 export interface Caller {
   /** Identity of the caller. Only the principals of clients start with `User:`. */

@@ -5,7 +5,7 @@ import { apiFamilyOf, kafkaErrorOf } from "./error_mapping.ts";
 import { OWN_CONNECTION_ID } from "./forwarding/messages.ts";
 import type { AnyHandler, RequestContext } from "./handler.ts";
 import { UnansweredAppends } from "./produce/unanswered_appends.ts";
-import { Throttle } from "./quotas/throttle.ts";
+import { Throttle } from "./security/quotas/throttle.ts";
 import type { Services } from "./services.ts";
 
 const CONNECTION = {

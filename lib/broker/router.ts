@@ -21,7 +21,7 @@ import { FaultInjector } from "./faults/injector.ts";
 import { type AnyHandler, type ConnectionInfo, NO_REPLY, type RequestContext } from "./handler.ts";
 import type { PeerEvent, PeerLog } from "./connections/client_log.ts";
 import type { ReplySlot, ReplyWriter } from "./connections/reply_writer.ts";
-import type { Throttle } from "./quotas/throttle.ts";
+import type { Throttle } from "./security/quotas/throttle.ts";
 import type { Services } from "./services.ts";
 import type { UnansweredAppends } from "./produce/unanswered_appends.ts";
 import { type WaitingProducer, WaitingProducers } from "./connections/waiting_producers.ts";

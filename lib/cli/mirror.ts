@@ -1,6 +1,6 @@
 /** `barnabas mirror` copies another Kafka cluster into this one. Ctrl-C may end the process at any point. */
-import { BackupFailed } from "../client/backup/mod.ts";
-import { Mirror, type MirrorStatus } from "../client/mirror/mod.ts";
+import { BackupFailed } from "../transfer/backup/mod.ts";
+import { Mirror, type MirrorStatus } from "../transfer/mirror/mod.ts";
 import { loadClientConfig } from "./framework/client_config.ts";
 import type { Context } from "./framework/context.ts";
 import { command } from "./framework/declare.ts";

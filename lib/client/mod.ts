@@ -1,6 +1,10 @@
 /** Entry point of `client`: a Kafka client for applications, the command line and other brokers. */
+export { atLeaders, byTopic, partitionKey } from "./admin/at_leaders.ts";
+export { AdminContext } from "./admin/context.ts";
 export { openAdmin } from "./admin/mod.ts";
-export { CorruptBatch, KafkaError } from "./errors.ts";
+export { outcomeOf, succeeded } from "./admin/outcomes.ts";
+export { listOffsets } from "./admin/records.ts";
+export { CorruptBatch, expectNoError, failureOf, KafkaError } from "./errors.ts";
 export { openConsumer } from "./consumer/mod.ts";
 export { defaultGroupProtocol } from "./consumer/group/protocol_choice.ts";
 export { type BrokerIdentity, identifyBroker } from "./identify.ts";

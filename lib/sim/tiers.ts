@@ -39,7 +39,7 @@ export const TIERS: Readonly<Partial<Record<TierName, () => Promise<Tier>>>> = {
   },
   registry: async () => {
     const { loadBroker } = await import("./broker/tier.ts");
-    const { loadFormat } = await import("../protocol/formats/mod.ts");
+    const { loadFormat } = await import("../formats/mod.ts");
     await Promise.all([loadBroker(), loadFormat("AVRO")]);
     return (await import("./cluster/registry_tier.ts")).registryTier;
   },

@@ -8,7 +8,7 @@ import { encodeRequest, Produce, Writer } from "../../lib/protocol/mod.ts";
 import { EchoDesk, echoReplies, echoRequest } from "./echo.ts";
 import { type FakePort, fakePort, type FakeSocket } from "./fake_socket.ts";
 import { join } from "./harness.ts";
-import { anyone } from "../../lib/broker/access/rules.ts";
+import { anyone } from "../../lib/broker/security/access/rules.ts";
 
 function port(limits: Parameters<typeof fakePort>[1] = {}) {
   const desk = new EchoDesk();

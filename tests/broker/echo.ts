@@ -17,7 +17,7 @@ import {
 } from "../../lib/protocol/mod.ts";
 import { InvariantBroken } from "../../lib/io/mod.ts";
 import { join } from "./harness.ts";
-import { anyone } from "../../lib/broker/access/rules.ts";
+import { anyone } from "../../lib/broker/security/access/rules.ts";
 
 function echoApi(name: string, apiKey: number) {
   const shape = { apiKey, versions: [1, 2], flexible: 2 } as const;

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { createBackup, restoreBackup } from "../../lib/client/backup/mod.ts";
+import { createBackup, restoreBackup } from "../../lib/transfer/backup/mod.ts";
 import { openCluster } from "../../lib/client/mod.ts";
 import { Fetch } from "../../lib/protocol/mod.ts";
 import { io } from "../client/setup.ts";

@@ -1,5 +1,5 @@
 /** A `TestCluster` with the registry. */
-import { withSchemaId } from "../../lib/protocol/formats/mod.ts";
+import { withSchemaId } from "../../lib/formats/mod.ts";
 import { encodeBatch, errorName, type NewBatch, Produce, ZERO_UUID } from "../../lib/protocol/mod.ts";
 import { Admin } from "../../mod.ts";
 import type { TestClient } from "../node/client.ts";

@@ -1,7 +1,7 @@
 /** Tests ACLs in a cluster that forwards requests. `tests/compat/differential/acls_compat.ts` compares each API with Apache Kafka. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { isAudited } from "../../lib/broker/access/changes.ts";
-import type { Asking } from "../../lib/broker/access/rules.ts";
+import { isAudited } from "../../lib/broker/security/access/changes.ts";
+import type { Asking } from "../../lib/broker/security/access/rules.ts";
 import { errorCounterOf } from "../../lib/broker/connections/reply_errors.ts";
 import { ANONYMOUS, type Caller, HANDLERS } from "../../lib/broker/mod.ts";
 import { STANDARD_AUTHORIZER } from "../../lib/config/security/acl_settings.ts";

@@ -1,6 +1,6 @@
 /** Client quotas: precedence and buckets, pauses of connections under a manual clock, and the APIs of a running broker. */
 import { describe, expect, test } from "bun:test";
-import { anyone } from "../../lib/broker/access/rules.ts";
+import { anyone } from "../../lib/broker/security/access/rules.ts";
 import { handler } from "../../lib/broker/handler.ts";
 import {
   AlterClientQuotas,

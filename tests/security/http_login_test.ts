@@ -4,7 +4,7 @@ import { exportJWK, generateKeyPair, SignJWT, UnsecuredJWT } from "jose";
 import { FactCollector, openAdmin } from "../../lib/admin/mod.ts";
 import { publicPart } from "../../lib/admin/diagnosis/mod.ts";
 import { FINDING_IDS } from "../../lib/admin/diagnosis/finding.ts";
-import { SESSION_MS } from "../../lib/broker/login/sessions.ts";
+import { SESSION_MS } from "../../lib/broker/security/login/sessions.ts";
 import { httpNeedsLogin, loadSettings, NodeSettings } from "../../lib/config/mod.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import { Broker, type BrokerOptions } from "../../mod.ts";

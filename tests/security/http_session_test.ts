@@ -1,6 +1,6 @@
 /** Sessions of browsers, the caller's permissions, and the read-only mode. */
 import { expect, test } from "bun:test";
-import { SESSION_MS, Sessions, SESSIONS_PER_USER_MAX } from "../../lib/broker/login/sessions.ts";
+import { SESSION_MS, Sessions, SESSIONS_PER_USER_MAX } from "../../lib/broker/security/login/sessions.ts";
 import { passwordChanges } from "../../lib/broker/mod.ts";
 import { Broker, type BrokerOptions } from "../../mod.ts";
 import { TestCluster } from "../support/cluster.ts";

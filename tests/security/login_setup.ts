@@ -1,5 +1,5 @@
 /** A listener with SASL on simulated sockets and a manual clock, and a client that sends each message by hand. */
-import { anyone } from "../../lib/broker/access/rules.ts";
+import { anyone } from "../../lib/broker/security/access/rules.ts";
 import { apiVersions } from "../../lib/broker/handlers/api_versions.ts";
 import { saslAuthenticate } from "../../lib/broker/handlers/sasl_authenticate.ts";
 import { saslHandshake } from "../../lib/broker/handlers/sasl_handshake.ts";

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import { createHash, createHmac, pbkdf2Sync } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
-import { HashQueue } from "../../lib/broker/login/hash_queue.ts";
+import { HashQueue } from "../../lib/broker/security/login/hash_queue.ts";
 import { DeadlineExceeded, Overloaded } from "../../lib/io/mod.ts";
 import { APIS, ApiVersions, encodePlain, isSameSecret, SaslAuthenticate, ScramClient } from "../../lib/protocol/mod.ts";
 import { configureLog } from "../../lib/telemetry/mod.ts";
@@ -155,7 +155,7 @@ test("CVE-2021-38153: logins compare secrets only with isSameSecret(), which use
   const secret = String.raw`[\w.#]*(?:password|(?:stored|server|client)Key|digest|proof|signature|expected)\b`;
   const comparison = new RegExp(String.raw`${secret} [!=]== (?!null|undefined|"")|[!=]== ${secret}`, "i");
   expect("one.password === given").toMatch(comparison);
-  for (const folder of ["broker/login", "protocol/sasl"].map((name) => `${import.meta.dir}/../../lib/${name}`)) {
+  for (const folder of ["broker/security/login", "protocol/sasl"].map((name) => `${import.meta.dir}/../../lib/${name}`)) {
     for (const file of readdirSync(folder)) expect(readFileSync(`${folder}/${file}`, "utf8").match(comparison)?.[0]).toBeUndefined();
   }
 });

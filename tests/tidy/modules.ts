@@ -22,12 +22,20 @@ export const MODULES: Readonly<Record<string, Module>> = {
   protocol: {
     imports: {},
     packages: {
-      "@cfworker/json-schema": "validates JSON schemas and records",
       "@node-rs/crc32": "fast CRC-32C",
       "re2js": "regular expressions in searches for records",
       "snappyjs": "snappy compression",
       "node:zlib": "gzip and zstd with a limit on their output",
-      "node:crypto": "the hashes of SCRAM, and the GUIDs of schemas",
+      "node:crypto": "the hashes of SCRAM",
+      "node:module": "loads the packages above on first use",
+    },
+  },
+  formats: {
+    imports: { protocol: "headers and varints of records" },
+    packages: {
+      "@cfworker/json-schema": "validates JSON schemas and records",
+      "re2js": "patterns of JSON schemas",
+      "node:crypto": "the GUIDs of schemas",
       "node:buffer": "avsc reads and writes only Buffers",
       "avsc*": "Avro schemas and records",
       "lossless-json": "JSON with 64-bit numbers",
@@ -45,7 +53,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
     packages: { "re2js": "matches the subjects of certificates with mapping rules" },
   },
   raft: { imports: { protocol: "node ids", invariant: "checks its rules" } },
-  state: { imports: { protocol: "records, ids and error names", invariant: "checks its decisions" } },
+  state: { imports: { formats: "fingerprints of schemas", protocol: "records, ids and error names", invariant: "checks its decisions" } },
   // ── infrastructure: only `io` uses the machine ──
   io: {
     imports: { invariant: "checks its rules, and exports the assertions to the modules above it" },
@@ -125,6 +133,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       io: "net, deadlines, buffers",
       telemetry: "logs and metrics",
       protocol: "messages",
+      formats: "schemas of records",
       config: "describes and changes configs",
       state: "the metadata image",
       storage: "error_mapping.ts converts its errors to Kafka's",
@@ -135,10 +144,16 @@ export const MODULES: Readonly<Record<string, Module>> = {
     types: { raft: "status for DescribeQuorum", peers: "connections for forwarded requests" },
     packages: { "re2js": "regular expressions of clients", "jose": "verifies the tokens of OAUTHBEARER" },
   },
+  // ── features ──
+  transfer: {
+    imports: { client: "reads and writes clusters", io: "the files of backups, deadlines", protocol: "record batches and messages" },
+  },
   // ── entry points ──
   admin: {
     imports: {
-      client: "chooses the partition for a key, probes advertised addresses, and runs backups",
+      client: "chooses the partition for a key, and probes advertised addresses",
+      transfer: "runs backups",
+      formats: "decodes and encodes records",
       broker: "the services that it shows and controls",
       config: "settings and addresses",
       io: "the HTTP listener",
@@ -168,6 +183,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
       telemetry: "configures logging",
       version: "shows the version",
       client: "commands for any Kafka cluster",
+      transfer: "`backup`, `restore` and `mirror`",
+      formats: "decodes and encodes records",
       protocol: "names of APIs, calculations with offsets",
       sim: "`sim` runs the simulator",
     },
@@ -178,6 +195,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
       node: "runs whole brokers",
       admin: "preloads the HTTP API, which brokers load on first use",
       client: "workloads use the real client",
+      transfer: "runs backups, restores and mirrors",
+      formats: "workloads write records with schemas",
       config: "tuning knobs are settings",
       controller: "runs the metadata quorum with several voters",
       peers: "runs the connections between voters",

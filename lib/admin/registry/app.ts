@@ -2,7 +2,7 @@
 import { type Context, Hono } from "hono";
 import { ANONYMOUS, auditChange, isUnexpected, type Services } from "../../broker/mod.ts";
 import { InvariantBroken, stopIfBroken } from "../../io/mod.ts";
-import { InvalidSchema } from "../../protocol/formats/mod.ts";
+import { InvalidSchema } from "../../formats/mod.ts";
 import { RegistryError } from "../../state/registry/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { HOW_TO_LOG_IN, loginRequired } from "../denial.ts";

@@ -1,5 +1,5 @@
 /** The routes below `/schemas`, and those that describe the whole registry. */
-import { SCHEMA_TYPES } from "../../protocol/formats/mod.ts";
+import { SCHEMA_TYPES } from "../../formats/mod.ts";
 import {
   contextOf,
   type Registry,

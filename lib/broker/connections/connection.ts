@@ -18,9 +18,9 @@ import {
 import { FrameError, Produce, REQUEST_BYTES_MIN } from "../../protocol/mod.ts";
 import { apiKeyAt, FrameMemoryExceeded, FrameReader, type FrameSink } from "./frame_reader.ts";
 import { ANONYMOUS, type ConnectionInfo } from "../call.ts";
-import { ConnectionLogin, type EarlyMemory } from "../login/connection_login.ts";
+import { ConnectionLogin, type EarlyMemory } from "../security/login/connection_login.ts";
 import type { PeerEvent } from "./client_log.ts";
-import { Throttle } from "../quotas/throttle.ts";
+import { Throttle } from "../security/quotas/throttle.ts";
 import { ReplyWriter, type UnsentTotal } from "./reply_writer.ts";
 import type { Origin, Router } from "../router.ts";
 import { UnansweredAppends } from "../produce/unanswered_appends.ts";

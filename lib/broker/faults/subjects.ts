@@ -12,7 +12,7 @@ import {
   readBatchHeader,
   ZERO_UUID,
 } from "../../protocol/mod.ts";
-import { andThen } from "../access/rules.ts";
+import { andThen } from "../security/access/rules.ts";
 import { type AnyMessage, keyOf, mergeTopics } from "../forwarding/split.ts";
 import { type AnyHandler, NO_REPLY, type RequestContext } from "../handler.ts";
 import { errorTopics } from "../handlers/fetch.ts";

@@ -21,8 +21,8 @@ import {
   matchesFilter,
 } from "../../protocol/mod.ts";
 import { refused, type Row } from "../../state/mod.ts";
-import { aclFieldsOf, codedAcl } from "../access/acl_codes.ts";
-import { onCluster } from "../access/rules.ts";
+import { aclFieldsOf, codedAcl } from "../security/access/acl_codes.ts";
+import { onCluster } from "../security/access/rules.ts";
 import { type AnyHandler, handler, type RequestContext } from "../handler.ts";
 
 const NO_AUTHORIZER = "No Authorizer is configured.";

@@ -6,7 +6,7 @@ import {
   errorCode,
   OFFSETS_TOPIC,
 } from "../../protocol/mod.ts";
-import { both, onGroup, onTransaction } from "../access/rules.ts";
+import { both, onGroup, onTransaction } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 import { fencedError } from "../error_mapping.ts";
 

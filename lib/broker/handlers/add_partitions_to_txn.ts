@@ -12,7 +12,7 @@ import {
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
 import type { TransactionPartitions } from "../../state/transactions/mod.ts";
-import { denial, topicDenial } from "../access/rules.ts";
+import { denial, topicDenial } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { fencedError } from "../error_mapping.ts";
 

@@ -6,7 +6,7 @@
  */
 import { AlterConfigs, type AlterConfigsRequest, type AlterConfigsResponse } from "../../protocol/mod.ts";
 import { changeConfigs, refusedConfigs } from "../operations/change_configs.ts";
-import { configDenial, perItem } from "../access/rules.ts";
+import { configDenial, perItem } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 export const alterConfigs = handler<AlterConfigsRequest, AlterConfigsResponse>({

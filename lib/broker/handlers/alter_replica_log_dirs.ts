@@ -9,7 +9,7 @@ import {
   errorCode,
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
-import { onCluster } from "../access/rules.ts";
+import { onCluster } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 import { missingPartition } from "../operations/led_partition.ts";
 

@@ -17,7 +17,7 @@ import {
   VERSION_LEVELS,
   versionLevel,
 } from "../../state/mod.ts";
-import { anyone } from "../access/rules.ts";
+import { anyone } from "../security/access/rules.ts";
 import { type AnyHandler, type Handler, handler } from "../handler.ts";
 
 /** Valid software names and versions: letters and digits, with dots and hyphens between them (KIP-511). */

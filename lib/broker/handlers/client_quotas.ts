@@ -12,7 +12,7 @@ import {
 } from "../../protocol/mod.ts";
 import { type AccessRecord, QUOTA_KEYS, type QuotaEntity, refused, type Row } from "../../state/mod.ts";
 import { duplicates } from "../duplicates.ts";
-import { onCluster } from "../access/rules.ts";
+import { onCluster } from "../security/access/rules.ts";
 import { type AnyHandler, handler } from "../handler.ts";
 
 type Component = DescribeClientQuotasRequest["components"][number];

@@ -13,9 +13,9 @@ import {
 } from "../../protocol/mod.ts";
 import type { DescribedConsumerGroup } from "../../state/groups/mod.ts";
 import type { MetadataImage } from "../../state/mod.ts";
-import { authorizedOperations } from "../access/authorized_operations.ts";
+import { authorizedOperations } from "../security/access/authorized_operations.ts";
 import { fewRepeats } from "../duplicates.ts";
-import { denial, perItem, topicDenial } from "../access/rules.ts";
+import { denial, perItem, topicDenial } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 type GroupRow = ConsumerGroupDescribeResponse["groups"][number];

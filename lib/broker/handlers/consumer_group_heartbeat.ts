@@ -14,7 +14,7 @@ import {
 } from "../../protocol/mod.ts";
 import { featureLevel } from "../../state/mod.ts";
 import { ASSIGNOR_NAMES, type ConsumerHeartbeatReply, isAssignorName, LEAVE, LEAVE_TEMPORARILY } from "../../state/groups/mod.ts";
-import { both, maySee, onGroup, topicDenial, whole } from "../access/rules.ts";
+import { both, maySee, onGroup, topicDenial, whole } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 /** First version of this API in which the client generates its own member id (KIP-1082). */

@@ -4,9 +4,9 @@
  * - Responds when the new partitions are usable.
  */
 import { CreatePartitions, type CreatePartitionsRequest, type CreatePartitionsResponse, errorCode } from "../../protocol/mod.ts";
-import { perTopic } from "../access/rules.ts";
+import { perTopic } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
-import { topicChanges } from "../quotas/topic_changes.ts";
+import { topicChanges } from "../operations/topics.ts";
 import { duplicates } from "../duplicates.ts";
 
 export const createPartitions = handler<CreatePartitionsRequest, CreatePartitionsResponse>({

@@ -14,9 +14,9 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import type { TopicImage } from "../../state/mod.ts";
-import { both, creationDenial, filtered, perItem } from "../access/rules.ts";
+import { both, creationDenial, filtered, perItem } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
-import { topicChanges } from "../quotas/topic_changes.ts";
+import { topicChanges } from "../operations/topics.ts";
 import { duplicates } from "../duplicates.ts";
 
 type RequestedTopic = CreateTopicsRequest["topics"][number];

@@ -9,7 +9,7 @@ import {
   ExpireDelegationToken,
   RenewDelegationToken,
 } from "../../protocol/mod.ts";
-import { anyone } from "../access/rules.ts";
+import { anyone } from "../security/access/rules.ts";
 import { ANONYMOUS } from "../call.ts";
 import { type AnyHandler, refusingHandler, type RequestContext } from "../handler.ts";
 

@@ -5,7 +5,7 @@
  */
 import { DeleteGroups, type DeleteGroupsRequest, type DeleteGroupsResponse, errorCode } from "../../protocol/mod.ts";
 import { groupWriteError } from "../error_mapping.ts";
-import { denial, perItem } from "../access/rules.ts";
+import { denial, perItem } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 export const deleteGroups = handler<DeleteGroupsRequest, DeleteGroupsResponse>({

@@ -16,7 +16,7 @@ import {
 } from "../../protocol/mod.ts";
 import { mapBounded } from "../bounded.ts";
 import { deleteRecordsBefore } from "../operations/delete_records.ts";
-import { perTopic } from "../access/rules.ts";
+import { perTopic } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 const CONCURRENT_DELETIONS_MAX = 8;

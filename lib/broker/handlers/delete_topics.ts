@@ -12,9 +12,9 @@ import {
   type Uuid,
   ZERO_UUID,
 } from "../../protocol/mod.ts";
-import { hasOnCluster, perItem, topicDenial } from "../access/rules.ts";
+import { hasOnCluster, perItem, topicDenial } from "../security/access/rules.ts";
 import { type Access, handler } from "../handler.ts";
-import { topicChanges } from "../quotas/topic_changes.ts";
+import { topicChanges } from "../operations/topics.ts";
 
 type RequestedTopic = DeleteTopicsRequest["topics"][number];
 type ResponseRow = DeleteTopicsResponse["responses"][number];

@@ -4,9 +4,9 @@
  * - Fenced brokers are included only on request (KIP-1073).
  */
 import { DescribeCluster, type DescribeClusterRequest, type DescribeClusterResponse, errorCode } from "../../protocol/mod.ts";
-import { clusterOperations, NOT_REQUESTED } from "../access/authorized_operations.ts";
+import { clusterOperations, NOT_REQUESTED } from "../security/access/authorized_operations.ts";
 import { controllerIdOf, reachableBrokers } from "../metadata/endpoints.ts";
-import { anyone } from "../access/rules.ts";
+import { anyone } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 const BROKERS = 1;

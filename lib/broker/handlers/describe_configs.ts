@@ -16,7 +16,7 @@ import {
 } from "../../protocol/mod.ts";
 import { refused, type Row } from "../../state/mod.ts";
 import { resourceCode, resourceType } from "../config_resources.ts";
-import { configDenial, perItem } from "../access/rules.ts";
+import { configDenial, perItem } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { settingsOf } from "../operations/settings_of.ts";
 

@@ -11,9 +11,9 @@ import {
   errorCode,
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
-import { authorizedOperations } from "../access/authorized_operations.ts";
+import { authorizedOperations } from "../security/access/authorized_operations.ts";
 import { fewRepeats } from "../duplicates.ts";
-import { denial, perItem } from "../access/rules.ts";
+import { denial, perItem } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 const NOT_FOUND_SINCE = 6;

@@ -4,7 +4,7 @@
  */
 import { DescribeLogDirs, type DescribeLogDirsRequest, type DescribeLogDirsResponse, errorCode } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
-import { onCluster } from "../access/rules.ts";
+import { onCluster } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 type TopicResponse = DescribeLogDirsResponse["results"][number]["topics"][number];

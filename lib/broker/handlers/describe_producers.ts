@@ -8,7 +8,7 @@ import {
 } from "../../protocol/mod.ts";
 import { topicNameProblem } from "../../state/mod.ts";
 import { fewRepeats } from "../duplicates.ts";
-import { perTopic } from "../access/rules.ts";
+import { perTopic } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { ledPartition } from "../operations/led_partition.ts";
 

@@ -8,7 +8,7 @@
 import { DescribeQuorum, type DescribeQuorumRequest, type DescribeQuorumResponse, errorCode, kafkaError } from "../../protocol/mod.ts";
 import type { QuorumReplica, QuorumStatus } from "../../controller/types.ts";
 import { directoryIdOf, type MetadataImage } from "../../state/mod.ts";
-import { onCluster } from "../access/rules.ts";
+import { onCluster } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 type PartitionRow = DescribeQuorumResponse["topics"][number]["partitions"][number];

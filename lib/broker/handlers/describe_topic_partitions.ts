@@ -15,9 +15,9 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import { isInternalTopic, type MetadataImage, type PartitionImage, topicNameProblem } from "../../state/mod.ts";
-import { authorizedOperations } from "../access/authorized_operations.ts";
+import { authorizedOperations } from "../security/access/authorized_operations.ts";
 import { type Viewpoint, visibleLeader } from "../metadata/endpoints.ts";
-import { checkedByHandler, maySee, topicDenial } from "../access/rules.ts";
+import { checkedByHandler, maySee, topicDenial } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { offlineReplica } from "../metadata/offline_replica.ts";
 

@@ -6,7 +6,7 @@
  */
 import { ElectLeaders, type ElectLeadersRequest, type ElectLeadersResponse, errorCode } from "../../protocol/mod.ts";
 import type { Election, PartitionImage } from "../../state/mod.ts";
-import { onCluster } from "../access/rules.ts";
+import { onCluster } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 const PREFERRED = 0;

@@ -4,7 +4,7 @@
  * - Since v5, the producer gets a new epoch for its next transaction (KIP-890). A repeated request gets the same response.
  */
 import { EndTxn, type EndTxnRequest, type EndTxnResponse, errorCode } from "../../protocol/mod.ts";
-import { onTransaction } from "../access/rules.ts";
+import { onTransaction } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 import { fencedError } from "../error_mapping.ts";
 

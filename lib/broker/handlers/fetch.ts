@@ -38,7 +38,7 @@ import {
 } from "../fetch/fetch_read.ts";
 import type { FetchTarget, SessionRequest } from "../fetch/fetch_session.ts";
 import { RackReads } from "../fetch/rack_reads.ts";
-import { checkedByHandler, topicDenial } from "../access/rules.ts";
+import { checkedByHandler, topicDenial } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { confirmLeadership } from "../operations/leadership.ts";
 import { currentLeader, leaderEndpoints, type LeaderHint, NO_LEADER } from "../metadata/leader_hints.ts";

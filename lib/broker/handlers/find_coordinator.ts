@@ -14,7 +14,7 @@ import {
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
 import { reachableBroker } from "../metadata/endpoints.ts";
-import { denial, perItem, whole } from "../access/rules.ts";
+import { denial, perItem, whole } from "../security/access/rules.ts";
 import { type Access, handler, type RequestContext } from "../handler.ts";
 
 const MANY_KEYS_SINCE = 4;

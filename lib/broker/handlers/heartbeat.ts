@@ -5,7 +5,7 @@
  */
 import { errorCode, Heartbeat, type HeartbeatRequest, type HeartbeatResponse } from "../../protocol/mod.ts";
 import type { HeartbeatReply } from "../../state/groups/mod.ts";
-import { maySee, onGroup } from "../access/rules.ts";
+import { maySee, onGroup } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 export const heartbeat = handler<HeartbeatRequest, HeartbeatResponse>({

@@ -7,7 +7,7 @@
 import { IncrementalAlterConfigs, type IncrementalAlterConfigsRequest, type IncrementalAlterConfigsResponse } from "../../protocol/mod.ts";
 import { type ConfigOperation, refused, type Row } from "../../state/mod.ts";
 import { changeConfigs, refusedConfigs } from "../operations/change_configs.ts";
-import { configDenial, perItem } from "../access/rules.ts";
+import { configDenial, perItem } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 type RequestedChanges = IncrementalAlterConfigsRequest["resources"][number]["configs"];

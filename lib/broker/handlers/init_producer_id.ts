@@ -13,7 +13,7 @@ import {
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
 import { fencedError, producerIdError } from "../error_mapping.ts";
-import { denial, whole } from "../access/rules.ts";
+import { denial, whole } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 const FENCED_SINCE = 4;

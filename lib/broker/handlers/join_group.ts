@@ -7,7 +7,7 @@
  */
 import type { JoinReply } from "../../state/groups/mod.ts";
 import { errorCode, JoinGroup, type JoinGroupRequest, type JoinGroupResponse, type KafkaErrorName } from "../../protocol/mod.ts";
-import { maySee, onGroup } from "../access/rules.ts";
+import { maySee, onGroup } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 const KNOWN_MEMBER_ID_SINCE = 4;

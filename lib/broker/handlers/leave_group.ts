@@ -4,7 +4,7 @@
  * - The reason (v5) is ignored.
  */
 import { errorCode, LeaveGroup, type LeaveGroupRequest, type LeaveGroupResponse } from "../../protocol/mod.ts";
-import { onGroup } from "../access/rules.ts";
+import { onGroup } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 const BATCHED_SINCE = 3;

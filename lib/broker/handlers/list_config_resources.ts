@@ -7,7 +7,7 @@
 import { errorCode, ListConfigResources, type ListConfigResourcesRequest, type ListConfigResourcesResponse } from "../../protocol/mod.ts";
 import type { ConfigResourceType, MetadataImage } from "../../state/mod.ts";
 import { resourceCode, resourceType } from "../config_resources.ts";
-import { onCluster } from "../access/rules.ts";
+import { onCluster } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 const SUPPORTED: readonly ConfigResourceType[] = ["topic", "broker", "client-metrics", "group"];

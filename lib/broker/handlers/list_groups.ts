@@ -5,7 +5,7 @@
  * - The error is COORDINATOR_NOT_AVAILABLE if a load has failed, or if this node may have missed its election as a coordinator.
  */
 import { errorCode, ListGroups, type ListGroupsRequest, type ListGroupsResponse } from "../../protocol/mod.ts";
-import { filtered, hasOnCluster, maySee } from "../access/rules.ts";
+import { filtered, hasOnCluster, maySee } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 export const listGroups = handler<ListGroupsRequest, ListGroupsResponse>({

@@ -19,7 +19,7 @@ import {
 } from "../../protocol/mod.ts";
 import { mapBounded } from "../bounded.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
-import { perTopic } from "../access/rules.ts";
+import { perTopic } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { confirmLeadership, leadershipOf } from "../operations/leadership.ts";
 import { missingPartition } from "../operations/led_partition.ts";

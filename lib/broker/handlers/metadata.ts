@@ -21,10 +21,10 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import { isInternalTopic, type MetadataImage, type PartitionImage, type TopicImage, topicNameProblem } from "../../state/mod.ts";
-import { authorizedOperations, clusterOperations, NOT_REQUESTED } from "../access/authorized_operations.ts";
+import { authorizedOperations, clusterOperations, NOT_REQUESTED } from "../security/access/authorized_operations.ts";
 import { autoCreate } from "../metadata/auto_create.ts";
 import { controllerIdOf, reachableBrokers } from "../metadata/endpoints.ts";
-import { checkedByHandler, maySee, topicDenial } from "../access/rules.ts";
+import { checkedByHandler, maySee, topicDenial } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { offlineReplica } from "../metadata/offline_replica.ts";
 

@@ -14,7 +14,7 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import { refused } from "../../state/mod.ts";
-import { denial, onGroup, perItem, topicDenial } from "../access/rules.ts";
+import { denial, onGroup, perItem, topicDenial } from "../security/access/rules.ts";
 import { type AnyHandler, handler, refusingHandler, type RequestContext } from "../handler.ts";
 
 export const newerGroups: readonly AnyHandler[] = [

@@ -13,7 +13,7 @@ import {
   type Uuid,
 } from "../../protocol/mod.ts";
 import { groupWriteError } from "../error_mapping.ts";
-import { both, onGroup, perTopic } from "../access/rules.ts";
+import { both, onGroup, perTopic } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 const GROUP_ID_NOT_FOUND_SINCE = 9;

@@ -6,7 +6,7 @@
  */
 import { errorCode, type KafkaErrorName, OffsetDelete, type OffsetDeleteRequest, type OffsetDeleteResponse } from "../../protocol/mod.ts";
 import { groupWriteError } from "../error_mapping.ts";
-import { both, onGroup, topicDenial } from "../access/rules.ts";
+import { both, onGroup, topicDenial } from "../security/access/rules.ts";
 import { handler, NO_REPLY } from "../handler.ts";
 
 export const offsetDelete = handler<OffsetDeleteRequest, OffsetDeleteResponse>({

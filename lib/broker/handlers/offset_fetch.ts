@@ -18,7 +18,7 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import { fewRepeats } from "../duplicates.ts";
-import { denial, maySee, perItem, topicDenial } from "../access/rules.ts";
+import { denial, maySee, perItem, topicDenial } from "../security/access/rules.ts";
 import { type Access, handler, type RequestContext } from "../handler.ts";
 import { confirmLeadership, leadershipOf } from "../operations/leadership.ts";
 

@@ -12,7 +12,7 @@ import {
   type OffsetForLeaderEpochRequest,
   type OffsetForLeaderEpochResponse,
 } from "../../protocol/mod.ts";
-import { hasOnCluster, perItem, topicDenial } from "../access/rules.ts";
+import { hasOnCluster, perItem, topicDenial } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { confirmLeadership, type Leadership, leadershipOf } from "../operations/leadership.ts";
 import { missingPartition } from "../operations/led_partition.ts";

@@ -5,7 +5,7 @@
  */
 import { AlterPartitionReassignments, errorCode, ListPartitionReassignments } from "../../protocol/mod.ts";
 import { isMoving, newReplicas } from "../../state/mod.ts";
-import { onCluster } from "../access/rules.ts";
+import { onCluster } from "../security/access/rules.ts";
 import { type AnyHandler, handler } from "../handler.ts";
 
 export const partitionReassignments: readonly AnyHandler[] = [

@@ -24,7 +24,7 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import type { AcknowledgementWaiter, AppendOptions, AppendResult, Partition, RecordError } from "../../replication/types.ts";
-import { both, denial, perItem, topicDenial, whole } from "../access/rules.ts";
+import { both, denial, perItem, topicDenial, whole } from "../security/access/rules.ts";
 import { handler, NO_REPLY, type RequestContext } from "../handler.ts";
 import { currentLeader, leaderEndpoints, type LeaderHint, NO_LEADER } from "../metadata/leader_hints.ts";
 import { type SchemaRefusals, withSchemaCheck } from "../produce/schema_check.ts";

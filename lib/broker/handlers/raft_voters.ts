@@ -18,7 +18,7 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import { directoryIdOf, type MetadataImage, type Refusal, refused } from "../../state/mod.ts";
-import { onCluster } from "../access/rules.ts";
+import { onCluster } from "../security/access/rules.ts";
 import { type AnyHandler, handler, type RequestContext } from "../handler.ts";
 
 const refuse = (_request: unknown, error: KafkaErrorName, errorMessage: string | null) => ({ errorCode: errorCode(error), errorMessage });

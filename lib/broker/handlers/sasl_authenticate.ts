@@ -3,7 +3,7 @@
  * ILLEGAL_SASL_STATE, and the connection stays usable. Source: KIP-152, KIP-368, and the response of Apache Kafka 4.3.1.
  */
 import { errorCode, SaslAuthenticate } from "../../protocol/mod.ts";
-import { anyone } from "../access/rules.ts";
+import { anyone } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 const NOTHING = new Uint8Array(0);

@@ -3,7 +3,7 @@
  * ILLEGAL_SASL_STATE. Source: KIP-43, and the response of Apache Kafka 4.3.1 on a PLAINTEXT listener.
  */
 import { errorCode, SaslHandshake } from "../../protocol/mod.ts";
-import { anyone } from "../access/rules.ts";
+import { anyone } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 export const saslHandshake = handler({

@@ -16,7 +16,7 @@ import {
 } from "../../protocol/mod.ts";
 import type { AccessImage, AccessRecord } from "../../state/mod.ts";
 import { duplicates } from "../duplicates.ts";
-import { onCluster } from "../access/rules.ts";
+import { onCluster } from "../security/access/rules.ts";
 import { type AnyHandler, handler } from "../handler.ts";
 
 /** Maximum number of changes in a request. Each costs three hashes before the controller sees it. */

@@ -4,7 +4,7 @@
  * - Since v5, the request's protocol type and name must match those of the group (KIP-559).
  */
 import { errorCode, SyncGroup, type SyncGroupRequest, type SyncGroupResponse } from "../../protocol/mod.ts";
-import { onGroup } from "../access/rules.ts";
+import { onGroup } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 const PROTOCOL_MANDATORY_SINCE = 5;

@@ -6,7 +6,7 @@ import { DescribeTransactions, errorCode, type KafkaErrorName, ListTransactions,
 import { type StoredTransaction, type TransactionStateName } from "../../state/transactions/mod.ts";
 import { fewRepeats } from "../duplicates.ts";
 import { listTransactionsError } from "../error_mapping.ts";
-import { both, denial, filtered, maySee, perItem } from "../access/rules.ts";
+import { both, denial, filtered, maySee, perItem } from "../security/access/rules.ts";
 import { type AnyHandler, handler } from "../handler.ts";
 import { patternOf } from "../patterns.ts";
 

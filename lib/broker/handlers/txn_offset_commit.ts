@@ -15,7 +15,7 @@ import {
 } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import { fencedError, groupWriteError } from "../error_mapping.ts";
-import { both, onGroup, onTransaction, perTopic } from "../access/rules.ts";
+import { both, onGroup, onTransaction, perTopic } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 const NEW_EPOCHS_SINCE = 5;

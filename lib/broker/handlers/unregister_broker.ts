@@ -3,7 +3,7 @@
  * does, and answers when it is gone. If its replicas take longer to move, the request times out and the removal continues.
  */
 import { errorCode, nodeId, UnregisterBroker, type UnregisterBrokerRequest, type UnregisterBrokerResponse } from "../../protocol/mod.ts";
-import { onCluster } from "../access/rules.ts";
+import { onCluster } from "../security/access/rules.ts";
 import { type Handler, handler, type RequestContext } from "../handler.ts";
 
 type Refuse = Handler<UnregisterBrokerRequest, UnregisterBrokerResponse>["refuse"];

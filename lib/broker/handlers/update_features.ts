@@ -4,7 +4,7 @@
  */
 import { errorCode, UpdateFeatures, type UpdateFeaturesRequest, type UpdateFeaturesResponse } from "../../protocol/mod.ts";
 import { FEATURE_LEVELS, featureLevels, type Row, VERSION_FEATURE } from "../../state/mod.ts";
-import { onCluster } from "../access/rules.ts";
+import { onCluster } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 const UPGRADE = 1;

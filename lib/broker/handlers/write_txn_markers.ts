@@ -9,7 +9,7 @@ import {
   type WriteTxnMarkersRequest,
   type WriteTxnMarkersResponse,
 } from "../../protocol/mod.ts";
-import { denial, hasOnCluster, whole } from "../access/rules.ts";
+import { denial, hasOnCluster, whole } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
 type Marker = WriteTxnMarkersRequest["markers"][number];

@@ -5,11 +5,11 @@
 import type { KafkaErrorName } from "../../protocol/mod.ts";
 import { isInternalTopic } from "../../state/mod.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
-import { auditChange } from "../access/audit.ts";
-import { isAudited } from "../access/changes.ts";
-import { creationDenial } from "../access/rules.ts";
+import { auditChange } from "../security/access/audit.ts";
+import { isAudited } from "../security/access/changes.ts";
+import { creationDenial } from "../security/access/rules.ts";
 import type { RequestContext } from "../handler.ts";
-import { topicChanges } from "../quotas/topic_changes.ts";
+import { topicChanges } from "../operations/topics.ts";
 
 /**
  * Creates the missing topics in one metadata change, with the default numbers of partitions and replicas.

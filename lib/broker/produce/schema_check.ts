@@ -4,7 +4,7 @@
  */
 import { resolveTopicConfig } from "../../config/mod.ts";
 import { narrow } from "../../io/mod.ts";
-import { forEachSchemaId, type RecordPart, type SchemaId } from "../../protocol/formats/mod.ts";
+import { forEachSchemaId, type RecordPart, type SchemaId } from "../../formats/mod.ts";
 import { type BatchRefusal, checkRecords, type ProduceRequest, ValidationBudget } from "../../protocol/mod.ts";
 import type { RecordError } from "../../replication/types.ts";
 import type { TopicImage } from "../../state/mod.ts";

@@ -4,7 +4,7 @@
  */
 import type { AclOperation } from "../../protocol/mod.ts";
 import { contextOf, isContext, type Registry, RegistryError, type SchemaVersion } from "../../state/registry/mod.ts";
-import type { Authorizer } from "../access/authorizer.ts";
+import type { Authorizer } from "../security/access/authorizer.ts";
 import type { Caller } from "../call.ts";
 
 export const topicOfSubject = (subject: string): string => subject.slice(contextOf(subject).length).replace(/(?<=.)-(?:key|value)$/, "");

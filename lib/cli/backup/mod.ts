@@ -8,7 +8,7 @@ import {
   KEEP_DEFAULT,
   restoreBackup,
   verifyBackup,
-} from "../../client/backup/mod.ts";
+} from "../../transfer/backup/mod.ts";
 import { IoFailed } from "../../io/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";

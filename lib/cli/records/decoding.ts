@@ -1,13 +1,6 @@
 /** Converts the keys and values that have a schema id to JSON, for `consume --decode` and `search --decode`. */
 import type { IncomingRecord } from "../../client/mod.ts";
-import {
-  InvalidPayload,
-  InvalidSchema,
-  type ParsedSchema,
-  type RecordPart,
-  type SchemaId,
-  splitSchemaId,
-} from "../../protocol/formats/mod.ts";
+import { InvalidPayload, InvalidSchema, type ParsedSchema, type RecordPart, type SchemaId, splitSchemaId } from "../../formats/mod.ts";
 import type { Context } from "../framework/context.ts";
 import type { FlagValues } from "../framework/declare.ts";
 import { CommandFailed } from "../framework/exit.ts";

@@ -1,6 +1,6 @@
 /** Converts keys and values from JSON to the format of their schema, for `produce --encode`. */
 import type { OutgoingRecord } from "../../client/mod.ts";
-import { ID_HEADERS, InvalidPayload, InvalidSchema, type RecordPart, withSchemaId } from "../../protocol/formats/mod.ts";
+import { ID_HEADERS, InvalidPayload, InvalidSchema, type RecordPart, withSchemaId } from "../../formats/mod.ts";
 import type { RecordHeader } from "../../protocol/mod.ts";
 import type { Context } from "../framework/context.ts";
 import type { FlagValues } from "../framework/declare.ts";

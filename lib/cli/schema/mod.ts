@@ -1,5 +1,5 @@
 /** `barnabas schema`: the subjects, versions and settings of a schema registry. */
-import type { Schema, SchemaType } from "../../protocol/formats/mod.ts";
+import type { Schema, SchemaType } from "../../formats/mod.ts";
 import { confirm } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
 import { command, type CommandGroup, type FlagValues } from "../framework/declare.ts";

@@ -9,7 +9,7 @@ import {
   type SchemaId,
   type SchemaReference,
   sourceOf,
-} from "../../protocol/formats/mod.ts";
+} from "../../formats/mod.ts";
 import { type AdminChange, getAdmin, givenUrl, LOGIN_ADVICE } from "../admin_url.ts";
 import type { Context } from "../framework/context.ts";
 import { causeOf } from "../framework/errors.ts";

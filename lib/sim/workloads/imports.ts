@@ -2,7 +2,7 @@
  * A workload that imports a copy of a partition, as a restore does. In the end, the partition must have exactly the records of the copy, at
  * their offsets.
  */
-import { type CopySource, exportPartition, importPartition } from "../../client/backup/mod.ts";
+import { type CopySource, exportPartition, importPartition } from "../../transfer/backup/mod.ts";
 import { KafkaError, openAdmin, openCluster } from "../../client/mod.ts";
 import { decodeBatch, encodeBatch, forEachBatch, gapBatches, isControl, lastOffsetOf, readBatchHeader } from "../../protocol/mod.ts";
 import { Draws } from "../random.ts";

@@ -1,6 +1,6 @@
 /** Clients register, delete and read schemas through random nodes, and produce to a topic that requires schema ids. */
 import { IoFailed } from "../../io/mod.ts";
-import { withSchemaId } from "../../protocol/formats/mod.ts";
+import { withSchemaId } from "../../formats/mod.ts";
 import { encodeBatch, errorName, Produce, ZERO_UUID } from "../../protocol/mod.ts";
 import { PORT, REGISTRY_PORT } from "../broker/names.ts";
 import type { SchemaEntry, SubjectChanged } from "../history.ts";

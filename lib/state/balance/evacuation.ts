@@ -1,7 +1,7 @@
 /** Plans the moves that take all replicas from leaving and gone brokers, and explains those that are not possible. */
 import type { NodeId } from "../../protocol/mod.ts";
-import { newReplicas } from "../metadata/moves.ts";
-import { bestBroker } from "../metadata/spread.ts";
+import { newReplicas } from "../metadata/partitions/moves.ts";
+import { bestBroker } from "../metadata/partitions/spread.ts";
 import { growsWithCluster } from "../metadata/topic_name.ts";
 import type { Layout, Placed } from "./layout.ts";
 import type { Obstacle, Steps } from "./types.ts";

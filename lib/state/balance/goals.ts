@@ -4,7 +4,7 @@
  */
 import type { NodeId } from "../../protocol/mod.ts";
 import type { BrokerImage } from "../metadata/image.ts";
-import { bestBroker, least, rackMates, type Tally } from "../metadata/spread.ts";
+import { bestBroker, least, rackMates, type Tally } from "../metadata/partitions/spread.ts";
 import type { Layout, Placed, TopicLayout } from "./layout.ts";
 import type { MoveReason, Steps } from "./types.ts";
 

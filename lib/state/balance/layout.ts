@@ -2,8 +2,8 @@
 import { invariant } from "../../invariant.ts";
 import type { NodeId } from "../../protocol/mod.ts";
 import type { BrokerImage, PartitionImage, TopicImage } from "../metadata/image.ts";
-import { isMoving, newReplicas, targetReplicas } from "../metadata/moves.ts";
-import { Spread, type Spreads, Tally } from "../metadata/spread.ts";
+import { isMoving, newReplicas, targetReplicas } from "../metadata/partitions/moves.ts";
+import { Spread, type Spreads, Tally } from "../metadata/partitions/spread.ts";
 import type { BalanceInput, MoveReason, PlannedMove, Steps } from "./types.ts";
 
 /** Number of partitions or brokers that one step looks at. */

@@ -1,10 +1,10 @@
 /** Handles AlterConfigs and IncrementalAlterConfigs (KIP-339). All changes to a resource succeed or fail together. */
 import { MIN_IN_SYNC_CONFIG } from "../../protocol/mod.ts";
 import type { Decision } from "../machine.ts";
-import { withoutEligible } from "./decide_brokers.ts";
+import { withoutEligible } from "./nodes/decide_brokers.ts";
 import { type ConfigOperation, type ConfigsToChange, done, refused, type Row } from "./commands.ts";
 import { ConfigBudget, configBytesOf } from "./config_budget.ts";
-import { QUORUM_SIZE_CONFIG } from "./decide_voters.ts";
+import { QUORUM_SIZE_CONFIG } from "./nodes/decide_voters.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataRules } from "./rules.ts";
 import type { MetadataState } from "./state.ts";

@@ -1,13 +1,13 @@
 /** Handles CreateTopics, DeleteTopics and CreatePartitions with Kafka's checks. */
 import { type NodeId, nodeId, SCHEMAS_TOPIC, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Decision } from "../machine.ts";
-import { isActive } from "./decide_brokers.ts";
+import { isActive } from "./nodes/decide_brokers.ts";
 import { done, type PartitionsToAdd, refused, type Row, type TopicKey, type TopicToCreate } from "./commands.ts";
 import { ConfigBudget, configBytesOf } from "./config_budget.ts";
 import type { PartitionImage, TopicImage } from "./image.ts";
-import { pinRecords } from "./pins.ts";
-import { newPartition, Placement, withEligibleReplicas } from "./placement.ts";
-import { targetReplicas } from "./moves.ts";
+import { pinRecords } from "./partitions/pins.ts";
+import { newPartition, Placement, withEligibleReplicas } from "./partitions/placement.ts";
+import { targetReplicas } from "./partitions/moves.ts";
 import type { MetadataRecord } from "./records.ts";
 import { type MetadataRules, minInSyncOf, PARTITIONS_PER_REQUEST_MAX } from "./rules.ts";
 import type { MetadataState } from "./state.ts";

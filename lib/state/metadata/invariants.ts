@@ -4,8 +4,8 @@
  */
 import { broken, invariant } from "../../invariant.ts";
 import type { NodeId } from "../../protocol/ids.ts";
-import { isActive } from "./decide_brokers.ts";
-import { topicWithReplicaOn } from "./decide_nodes.ts";
+import { isActive } from "./nodes/decide_brokers.ts";
+import { topicWithReplicaOn } from "./nodes/decide_nodes.ts";
 import type { PartitionImage, TopicImage } from "./image.ts";
 import { levelOfRecord, type MetadataRecord } from "./records.ts";
 import type { MetadataState } from "./state.ts";

@@ -3,20 +3,28 @@ export * from "./commands.ts";
 export { decodeCommand, decodeReply, encodeCommand, encodeReply } from "./command_codec.ts";
 
 export { deltaBetween } from "./delta.ts";
-export { hasPartitionsToHandOver, worksWithout } from "./full_disk.ts";
+export { hasPartitionsToHandOver, worksWithout } from "./partitions/full_disk.ts";
 export { FEATURE_LEVELS, featureLevel, featureLevels } from "./features.ts";
 export type * from "./image.ts";
 export { MetadataMachine } from "./machine.ts";
 export { decodeRecords, encodeRecords, levelOfRecord, type MetadataRecord, UnreadableMetadata } from "./records.ts";
-export { isMoving, isUnderReplicated, mayEndMove, moveObstacle, newReplicas, originalReplicas, targetReplicas } from "./moves.ts";
+export {
+  isMoving,
+  isUnderReplicated,
+  mayEndMove,
+  moveObstacle,
+  newReplicas,
+  originalReplicas,
+  targetReplicas,
+} from "./partitions/moves.ts";
 export { type MetadataRules, PARTITIONS_PER_REQUEST_MAX } from "./rules.ts";
-export { movesForReplicationFactor } from "./replication_factor.ts";
-export { rescueRecords } from "./rescue.ts";
-export { directoryIdOf, QUORUM_SIZE_CONFIG, refusalOfVoterChange } from "./decide_voters.ts";
+export { movesForReplicationFactor } from "./partitions/replication_factor.ts";
+export { rescueRecords } from "./nodes/rescue.ts";
+export { directoryIdOf, QUORUM_SIZE_CONFIG, refusalOfVoterChange } from "./nodes/decide_voters.ts";
 export { stateChecksum } from "./checksum.ts";
 export { decodeSnapshot, encodeSnapshot, snapshotHash, stateHash } from "./snapshot.ts";
 export { MetadataState } from "./state.ts";
 export * from "./version_level.ts";
 export { isInternalTopic, topicNameProblem } from "./topic_name.ts";
-export { Spread } from "./spread.ts";
-export { topicWithReplicaOn } from "./decide_nodes.ts";
+export { Spread } from "./partitions/spread.ts";
+export { topicWithReplicaOn } from "./nodes/decide_nodes.ts";

@@ -1,5 +1,5 @@
 /** Turns changes of the registry into records. All functions throw `RegistryError` to refuse a change. The caller checks compatibility. */
-import { fingerprintOf, guidOf } from "../../protocol/formats/mod.ts";
+import { fingerprintOf, guidOf } from "../../formats/mod.ts";
 import type { Decision } from "../machine.ts";
 import { RegistryError } from "./errors.ts";
 import { type VersionName, versionOf, versionsOf } from "./lookup.ts";

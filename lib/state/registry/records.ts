@@ -1,5 +1,5 @@
 /** The records of the topic `_schemas`, in Confluent's JSON format. Compaction compares keys as bytes, so the order of their fields is fixed. */
-import { fingerprintOf, guidOf, type Schema, SCHEMA_TYPES } from "../../protocol/formats/mod.ts";
+import { fingerprintOf, guidOf, type Schema, SCHEMA_TYPES } from "../../formats/mod.ts";
 import { contextOf, storedName } from "./subject_name.ts";
 
 export const COMPATIBILITY_LEVELS = [

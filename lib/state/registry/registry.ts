@@ -1,5 +1,5 @@
 /** The subjects, schemas and settings of the registry, with their indexes. Only `replay` changes them. */
-import type { SchemaId, SchemaReference } from "../../protocol/formats/mod.ts";
+import type { SchemaId, SchemaReference } from "../../formats/mod.ts";
 import {
   type RegistryMode,
   type RegistryRecord,

@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import fc from "fast-check";
 import { join } from "node:path";
-import { parseAvro } from "../../../lib/protocol/formats/avro/mod.ts";
-import { InvalidSchema } from "../../../lib/protocol/formats/format.ts";
+import { parseAvro } from "../../../lib/formats/avro/mod.ts";
+import { InvalidSchema } from "../../../lib/formats/format.ts";
 import { ownFolder, removeFolder } from "../../support/own_folder.ts";
 import { compileJava, javaAvro } from "../support/install.ts";
 import { mustRun } from "../support/process.ts";

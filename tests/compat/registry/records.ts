@@ -1,5 +1,5 @@
 /** The records that the clients exchange: an order in each format, with a reference to the schema of its customer. */
-import type { SchemaType } from "../../../lib/protocol/formats/mod.ts";
+import type { SchemaType } from "../../../lib/formats/mod.ts";
 
 export const PROTO_FILES = {
   "customer.proto": 'syntax = "proto3"; package shop; message Customer { string name = 1; }',

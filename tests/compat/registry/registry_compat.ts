@@ -10,7 +10,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cp, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { loadFormat, type SchemaId, splitSchemaId, withSchemaId } from "../../../lib/protocol/formats/mod.ts";
+import { loadFormat, type SchemaId, splitSchemaId, withSchemaId } from "../../../lib/formats/mod.ts";
 import { Consumer, Producer } from "../../../mod.ts";
 import { ID, NOTE, OPTIONAL_NOTE, restClient } from "../../registry/support.ts";
 import { launch } from "../support/broker.ts";

@@ -46,14 +46,14 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a broker without all committed records becomes leader",
     tier,
-    file: "lib/state/metadata/leadership.ts",
+    file: "lib/state/metadata/partitions/leadership.ts",
     line: "?? replicas.find((id) => elr.includes(id) && isActive(id));",
     wrong: "?? replicas.find((id) => isActive(id));",
   },
   {
     name: "a broker that has restarted continues to lead in the same epoch",
     tier,
-    file: "lib/state/metadata/decide_brokers.ts",
+    file: "lib/state/metadata/nodes/decide_brokers.ts",
     line: "    else if (next.replicas.length > 1 && next.leader === broker.id) next = electLeader(next, isOther, minInSync);\n",
     wrong: "",
   },
@@ -74,7 +74,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a fenced broker stays in sync",
     tier,
-    file: "lib/state/metadata/decide_brokers.ts",
+    file: "lib/state/metadata/nodes/decide_brokers.ts",
     line: "    return electLeader(shrinkInSync(partition, (id) => fenced.has(id), minInSync), isLeft, minInSync);",
     wrong: "    return electLeader(partition, isLeft, minInSync);",
   },
@@ -103,7 +103,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a broker that has lost its disk stays in sync",
     tier,
-    file: "lib/state/metadata/decide_brokers.ts",
+    file: "lib/state/metadata/nodes/decide_brokers.ts",
     line: "const hasLostData = before !== ZERO_UUID && before !== directoryId;",
     wrong: "const hasLostData = before === directoryId && before !== directoryId;",
     seedsMax: 1_300,
@@ -126,7 +126,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "every change of min.insync.replicas clears the eligible replicas",
     tier,
-    file: "lib/state/metadata/decide_brokers.ts",
+    file: "lib/state/metadata/nodes/decide_brokers.ts",
     line: "partition.isr.length < effectiveMinInSync(minInSync(topic), partition)",
     wrong: "partition.isr.length === 0 || effectiveMinInSync(minInSync(topic), partition) === Infinity",
     script: "tests/sim/scripts/cluster/min_in_sync_changes_before_a_lost_disk.json",
@@ -196,7 +196,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a repeated import appends its records again",
     tier: "elastic",
-    file: "lib/broker/imports/records.ts",
+    file: "lib/broker/transfer/records.ts",
     line: "endBefore === offset && records.length > 0",
     wrong: "endBefore >= offset && records.length > 0",
   },

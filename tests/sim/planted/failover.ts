@@ -23,7 +23,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a broker with a full disk keeps all partitions if one of them needs it",
     tier,
-    file: "lib/state/metadata/full_disk.ts",
+    file: "lib/state/metadata/partitions/full_disk.ts",
     line: "image.topics.values().some(",
     wrong: "image.topics.values().every(",
     seedsMax: 100,

@@ -7,10 +7,10 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a move ends before its new replicas are in sync",
     tier,
-    file: "lib/state/metadata/moves.ts",
+    file: "lib/state/metadata/partitions/moves.ts",
     line: "!isMoving(partition) || !newReplicas(partition).every((id) => isr.includes(id))",
     wrong: "!isMoving(partition)",
-    also: [{ file: "lib/state/metadata/moves.ts", line: "Math.max(inSyncBefore, ", wrong: "Math.max(1, " }],
+    also: [{ file: "lib/state/metadata/partitions/moves.ts", line: "Math.max(inSyncBefore, ", wrong: "Math.max(1, " }],
     seedsMax: 100,
   },
   {

@@ -5,7 +5,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a node gets the id of the node that has joined before it",
     tier: "elastic",
-    file: "lib/state/metadata/decide_nodes.ts",
+    file: "lib/state/metadata/nodes/decide_nodes.ts",
     line: "nodeId(state.highestNodeId + 1)",
     wrong: "nodeId(Math.max(state.highestNodeId, 4))",
     seedsMax: 20,

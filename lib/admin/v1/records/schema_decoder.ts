@@ -1,14 +1,7 @@
 /** Decodes the keys and values of one request with their schemas. A failure affects only its key or value. */
 import { type Call, type Services, SubjectAccess } from "../../../broker/mod.ts";
 import { type Deadline, narrow } from "../../../io/mod.ts";
-import {
-  InvalidPayload,
-  InvalidSchema,
-  type ParsedSchema,
-  type RecordPart,
-  type SchemaId,
-  splitSchemaId,
-} from "../../../protocol/formats/mod.ts";
+import { InvalidPayload, InvalidSchema, type ParsedSchema, type RecordPart, type SchemaId, splitSchemaId } from "../../../formats/mod.ts";
 import { forEachRecord, SCHEMAS_TOPIC } from "../../../protocol/mod.ts";
 import { type Registry, RegistryError, type SchemaVersion } from "../../../state/registry/mod.ts";
 import type { PeekedRecord } from "./peek.ts";

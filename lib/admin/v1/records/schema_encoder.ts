@@ -1,7 +1,7 @@
 /** Converts the keys and values of one request to bytes, with a schema if they have the format `schema`. */
 import type { z } from "@hono/zod-openapi";
 import { type Call, type Services, SubjectAccess } from "../../../broker/mod.ts";
-import { InvalidPayload, InvalidSchema, type RecordPart, splitSchemaId, withSchemaId } from "../../../protocol/formats/mod.ts";
+import { InvalidPayload, InvalidSchema, type RecordPart, splitSchemaId, withSchemaId } from "../../../formats/mod.ts";
 import type { RecordHeader } from "../../../protocol/mod.ts";
 import { type Registry, storedName, versionOf } from "../../../state/registry/mod.ts";
 import { Refused } from "../status.ts";

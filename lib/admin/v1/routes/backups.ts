@@ -15,7 +15,7 @@ import {
   restoreBackup,
   summaryOf,
   verifyBackup,
-} from "../../../client/backup/mod.ts";
+} from "../../../transfer/backup/mod.ts";
 import { IoFailed, stopIfBroken } from "../../../io/mod.ts";
 import { logOf } from "../../../telemetry/mod.ts";
 import { localCluster } from "../../backup/local_cluster.ts";

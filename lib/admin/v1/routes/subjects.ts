@@ -1,7 +1,7 @@
 /** Operations that read the schema registry. Changes use Confluent's API, in `admin/registry`. */
 import { z } from "@hono/zod-openapi";
 import { type Services, SubjectAccess, topicOfSubject } from "../../../broker/mod.ts";
-import { SCHEMA_TYPES } from "../../../protocol/formats/mod.ts";
+import { SCHEMA_TYPES } from "../../../formats/mod.ts";
 import {
   COMPATIBILITY_LEVELS,
   referencedName,

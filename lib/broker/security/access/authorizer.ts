@@ -1,0 +1,107 @@
+/** The one authorizer of Kafka requests, forwarded requests and the HTTP API. The rules themselves are in `state/access/authorize.ts`. */
+import type { BrokerSettings } from "../../../config/mod.ts";
+import type { Controller } from "../../../controller/types.ts";
+import type { Clock } from "../../../io/mod.ts";
+import { type AclOperation, CLUSTER_RESOURCE, type ResourceType } from "../../../protocol/mod.ts";
+import {
+  type AccessDecision,
+  type AccessImage,
+  type AccessRequest,
+  type AccessRules,
+  authorize,
+  authorizeAny,
+} from "../../../state/mod.ts";
+import { type Caller, EMBEDDING_CALLER, NODE_CALLER } from "../../call.ts";
+import { DenialLog } from "./denial_log.ts";
+
+/** Maximum number of cached decisions. A full cache is emptied. */
+const DECISIONS_MAX = 20_000;
+/** Decisions for longer resource names are not cached. */
+const NAME_CHARACTERS_MAX = 256;
+
+interface Decided {
+  readonly operation: AclOperation;
+  readonly resourceType: ResourceType;
+  readonly isAllowed: boolean;
+}
+
+export class Authorizer {
+  /** False if `authorizer.class.name` is empty. Every caller may then do everything. */
+  readonly isOn: boolean;
+  readonly #controller: Pick<Controller, "image">;
+  readonly #settings: BrokerSettings;
+  readonly #rules: AccessRules;
+  readonly #denials: DenialLog;
+  /** Decisions for `#image` at `#revision`, by principal, host and resource name. A combined key would take several times as long. */
+  readonly #decisions = new Map<string, Map<string, Map<string | null, readonly Decided[]>>>();
+  #count = 0;
+  #image: AccessImage | null = null;
+  #revision = 0;
+
+  constructor(clock: Clock, controller: Pick<Controller, "image">, settings: BrokerSettings) {
+    this.isOn = settings.authorizerClassName !== "";
+    this.#controller = controller;
+    this.#settings = settings;
+    this.#denials = new DenialLog(clock);
+    const superUsers = settings.superUsers.split(";").map((name) => name.trim());
+    this.#rules = {
+      superUsers: new Set([...superUsers.filter((name) => name !== ""), NODE_CALLER.principal, EMBEDDING_CALLER.principal]),
+      allowsWithoutAcls: settings.allowEveryoneIfNoAclFound,
+    };
+  }
+
+  /** Returns whether the caller may perform an operation that it has requested. Logs a denial with the missing ACL. */
+  allows(caller: Caller, operation: AclOperation, resourceType: ResourceType, resourceName = CLUSTER_RESOURCE): boolean {
+    if (this.grants(caller, operation, resourceType, resourceName)) return true;
+    const { authorizerLogOnly } = this.#settings;
+    const request = { principal: caller.principal, host: caller.remote.host, operation, resourceType, resourceName };
+    this.#denials.log(caller, authorizerLogOnly ? "Would deny" : "Denied", request, () => this.decide(request));
+    return authorizerLogOnly;
+  }
+
+  /** Like `allows`, but logs nothing. For filtering lists. */
+  allowsQuietly(caller: Caller, operation: AclOperation, resourceType: ResourceType, resourceName = CLUSTER_RESOURCE): boolean {
+    return this.grants(caller, operation, resourceType, resourceName) || this.#settings.authorizerLogOnly;
+  }
+
+  /**
+   * Like `allowsQuietly`, but ignores `authorizer.log.only`. For the first of two permissions of which one is enough, so that the check of
+   * the second one logs the denial.
+   */
+  grants(caller: Caller, operation: AclOperation, resourceType: ResourceType, resourceName = CLUSTER_RESOURCE): boolean {
+    return !this.isOn || this.#cached(caller, operation, resourceType, resourceName);
+  }
+
+  /** Like `grants`, for at least one resource of a type. */
+  allowsAny(caller: Caller, operation: AclOperation, resourceType: ResourceType): boolean {
+    return !this.isOn || this.#cached(caller, operation, resourceType, null);
+  }
+
+  /** Returns the decision of the ACLs with its reason, also if they are not enforced. */
+  decide(request: AccessRequest): AccessDecision {
+    return authorize(this.#controller.image.access, this.#rules, request);
+  }
+
+  /** @param resourceName null for any resource. */
+  #cached({ principal, remote: { host } }: Caller, operation: AclOperation, resourceType: ResourceType, resourceName: string | null) {
+    const { access } = this.#controller.image;
+    if (access !== this.#image || access.revision !== this.#revision || this.#count >= DECISIONS_MAX) {
+      this.#decisions.clear();
+      this.#count = 0;
+      this.#image = access;
+      this.#revision = access.revision;
+    }
+    const known = this.#decisions.get(principal)?.get(host)?.get(resourceName) ?? [];
+    for (const one of known) if (one.operation === operation && one.resourceType === resourceType) return one.isAllowed;
+    const request = { principal, host, operation, resourceType };
+    const isAllowed = resourceName === null
+      ? authorizeAny(access, this.#rules, request)
+      : this.decide({ ...request, resourceName }).isAllowed;
+    if (resourceName !== null && resourceName.length > NAME_CHARACTERS_MAX) return isAllowed;
+    const byHost = this.#decisions.get(principal) ?? this.#decisions.set(principal, new Map()).get(principal)!;
+    const byName = byHost.get(host) ?? byHost.set(host, new Map()).get(host)!;
+    byName.set(resourceName, [...known, { operation, resourceType, isAllowed }]);
+    this.#count++;
+    return isAllowed;
+  }
+}

@@ -1,0 +1,50 @@
+/**
+ * ExportUsers and ImportUsers, version 0: copy the stored SCRAM keys of users to another cluster (decision 61). Kafka's own APIs neither
+ * return these keys nor accept them. Both need the permission to alter the cluster, with which a caller can set every password anyway.
+ */
+import { ExportUsers, ImportUsers, type Infer, SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN, SCRAM_MECHANISMS } from "../../protocol/mod.ts";
+import { type AccessRecord, refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
+import { onCluster } from "../security/access/rules.ts";
+import { handler } from "../handler.ts";
+import { outcome } from "./records.ts";
+
+/** Up to 1,026 bytes in base64. */
+const BASE64 = /^(?=.)(?:[A-Za-z\d+/]{4}){0,341}(?:[A-Za-z\d+/]{2}(?:==|[A-Za-z\d+/][A-Za-z\d+/=]))?$/;
+/** Size of the keys of each mechanism. */
+const KEY_BYTES = [32, 64];
+
+export const exportUsers = handler({
+  api: ExportUsers,
+  access: onCluster("alter"),
+  async handle(_request, { services: { controller }, deadline }) {
+    await controller.current(deadline);
+    const credentials = [...controller.image.access.users].flatMap(([user, stored]) =>
+      SCRAM_MECHANISMS.flatMap((name, at) => stored[name] === undefined ? [] : [{ user, mechanism: at + 1, ...stored[name] }])
+    );
+    return { ...outcome("NONE", null), credentials };
+  },
+  refuse: (_request, error, errorMessage) => ({ ...outcome(error, errorMessage), credentials: [] }),
+});
+
+export const importUsers = handler({
+  api: ImportUsers,
+  access: onCluster("alter"),
+  async handle(request, { services: { controller }, deadline }) {
+    const invalid = request.credentials.find((credential) => !isValid(credential));
+    if (invalid !== undefined) return outcome("UNACCEPTABLE_CREDENTIAL", `The keys of user "${invalid.user}" are invalid`);
+    const records = request.credentials.map(({ user, mechanism, ...credential }): AccessRecord => (
+      { type: "credentialChanged", user, mechanism: SCRAM_MECHANISMS[mechanism - 1]!, credential }
+    ));
+    await controller.current(deadline);
+    const row = refusalBelowLevel(controller.image, VERSION_LEVELS.elastic, "restore a backup") ??
+      (records.length === 0 ? null : await controller.changeAccess(records, deadline));
+    return row === null || row.ok ? outcome("NONE", null) : outcome(row.error, row.message);
+  },
+  refuse: (_request, error, errorMessage) => outcome(error, errorMessage),
+});
+
+function isValid({ user, mechanism, salt, iterations, storedKey, serverKey }: Infer<typeof ImportUsers.request>["credentials"][number]) {
+  const isKey = (key: string) => BASE64.test(key) && Uint8Array.fromBase64(key).length === KEY_BYTES[mechanism - 1];
+  return user !== "" && iterations >= SCRAM_ITERATIONS_MIN && iterations <= SCRAM_ITERATIONS_MAX && BASE64.test(salt) &&
+    isKey(storedKey) && isKey(serverKey);
+}

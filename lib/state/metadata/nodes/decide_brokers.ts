@@ -1,0 +1,164 @@
+/** Registers, fences and unfences brokers, and moves partition leadership accordingly (KIP-500, KIP-966). */
+import {
+  type ConfiguredMinInSync,
+  defaultMinInSync,
+  effectiveMinInSync,
+  MIN_IN_SYNC_CONFIG,
+  type NodeId,
+  TRANSACTIONS_TOPIC,
+  ZERO_UUID,
+} from "../../../protocol/mod.ts";
+import type { Decision } from "../../machine.ts";
+import type { BrokerInstance, BrokerToRegister } from "../commands.ts";
+import { LOST_BROKER_EPOCH, type PartitionImage, type TopicImage } from "../image.ts";
+import { electLeader, eligibleReplicas, forgetReplica, shrinkInSync, withInSync } from "../partitions/leadership.ts";
+import { targetReplicas } from "../partitions/moves.ts";
+import type { MetadataRecord } from "../records.ts";
+import { type MetadataRules, minInSyncOf } from "../rules.ts";
+import type { MetadataState } from "../state.ts";
+import { growsWithCluster } from "../topic_name.ts";
+
+/**
+ * Registers a starting broker under a new epoch, so that late requests from its previous process can be rejected.
+ *
+ * The broker gives up leadership of its partitions where possible, because the restart may have lost unsynced records. It stays in the
+ * ISRs, because committed records are always synced. However, a broker with a new data directory has lost all its data, and is removed from
+ * the ISRs. So is a broker that may have forgotten records which another replica has.
+ */
+export function registerBroker(
+  state: MetadataState,
+  { directoryId = ZERO_UUID, shorterLogs = [], ...broker }: BrokerToRegister,
+  rules: MetadataRules,
+): Decision<MetadataRecord, number> {
+  // The node was removed during its start. It exits when it learns that.
+  if (state.nodes.size > 0 && !state.nodes.has(broker.id)) return { records: [], reply: LOST_BROKER_EPOCH };
+  const brokerEpoch = state.brokerEpoch + 1;
+  const before = state.brokers.get(broker.id)?.directoryId ?? ZERO_UUID;
+  const hasLostData = before !== ZERO_UUID && before !== directoryId;
+  const isOther = (id: NodeId) => id !== broker.id && isActive(state, id);
+  const longerOn = new Map(shorterLogs.map((log) => [`${log.topicId}/${log.partition}`, log.longerOn]));
+  const changed = changePartitions(state, (partition, topic) => {
+    const minInSync = minInSyncOf(state, topic.configs, rules);
+    const longer = longerOn.size === 0 ? undefined : longerOn.get(`${topic.topicId}/${partition.partition}`);
+    const lacksRecords = hasLostData || longer !== undefined && mayLead(partition, longer);
+    let next = partition;
+    if (lacksRecords) next = electLeader(forgetReplica(next, broker.id, minInSync), isOther, minInSync);
+    else if (next.replicas.length > 1 && next.leader === broker.id) next = electLeader(next, isOther, minInSync);
+    next = electLeader(next, (id) => id === broker.id || isOther(id), minInSync);
+    // The nodes may have restarted with a lower `min.insync.replicas`. The leader commits nothing while there are eligible leader replicas.
+    if (next.elr.length > 0 && eligibleReplicas(next, next.isr, minInSync).length === 0) next = withInSync(next, next.isr, minInSync);
+    const mayGrow = growsWithCluster(topic.name) && !state.leaving.has(broker.id);
+    return mayGrow ? withReplica(next, broker.id, rules.internalReplicationFactor(topic.name)) : next;
+  });
+  return {
+    records: [
+      { type: "brokerRegistered", broker: { ...broker, directoryId, brokerEpoch, fenced: false } },
+      ...changed,
+      ...withSafeTransactions(state, changed, rules),
+    ],
+    reply: brokerEpoch,
+  };
+}
+
+/** Fences brokers: removes them from all ISRs and elects new leaders. Ignores brokers that have restarted or are already fenced. */
+export function fenceBrokers(
+  state: MetadataState,
+  brokers: readonly BrokerInstance[],
+  rules: MetadataRules,
+): Decision<MetadataRecord, null> {
+  const leaving = brokers.filter((broker) => isCurrent(state, broker) && isActive(state, broker.id));
+  const fenced = new Set(leaving.map(({ id }) => id));
+  if (fenced.size === 0) return { records: [], reply: null };
+  const records = [...fenced].map((id): MetadataRecord => ({ type: "brokerFenced", id, fenced: true }));
+  const isLeft = (id: NodeId) => !fenced.has(id) && isActive(state, id);
+  const changed = changePartitions(state, (partition, { configs }) => {
+    const minInSync = minInSyncOf(state, configs, rules);
+    return electLeader(shrinkInSync(partition, (id) => fenced.has(id), minInSync), isLeft, minInSync);
+  });
+  return { records: [...records, ...changed], reply: null };
+}
+
+/** Unfences a broker, and elects it as the leader of each leaderless partition for which it has all committed records. */
+export function unfenceBroker(state: MetadataState, broker: BrokerInstance, rules: MetadataRules): Decision<MetadataRecord, null> {
+  if (!isCurrent(state, broker) || isActive(state, broker.id)) return { records: [], reply: null };
+  const isAvailable = (id: NodeId) => id === broker.id || isActive(state, id);
+  const changed = changePartitions(
+    state,
+    (partition, { configs }) => electLeader(partition, isAvailable, minInSyncOf(state, configs, rules)),
+  );
+  return { records: [{ type: "brokerFenced", id: broker.id, fenced: false }, ...changed], reply: null };
+}
+
+const mayLead = ({ isr, elr }: PartitionImage, id: NodeId): boolean => isr.includes(id) || elr.includes(id);
+
+const NAMES_MAX = 10;
+
+/** Names the partitions of which only the broker `id` has all committed records. Returns null if there are none. */
+export function onlyCopies(state: MetadataState, id: NodeId): string | null {
+  const isOnlyCopy = (partition: PartitionImage) => mayLead(partition, id) && partition.isr.length + partition.elr.length === 1;
+  const names = [...state.topics.values()].flatMap(({ name, partitions }) =>
+    partitions.filter(isOnlyCopy).map(({ partition }) => `${name}-${partition}`)
+  );
+  if (names.length === 0) return null;
+  return names.slice(0, NAMES_MAX).join(", ") + (names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more partitions` : "");
+}
+
+export const isCurrent = (state: MetadataState, { id, brokerEpoch }: BrokerInstance): boolean =>
+  state.brokers.get(id)?.brokerEpoch === brokerEpoch;
+
+export const isActive = (state: MetadataState, id: NodeId): boolean => state.brokers.get(id)?.fenced === false;
+
+/**
+ * Calls `change` for every partition, and returns metadata records for the partitions that changed.
+ * @param change returns the updated partition, or the same object to leave the partition unchanged.
+ */
+export function changePartitions(
+  state: MetadataState,
+  change: (partition: PartitionImage, topic: TopicImage) => PartitionImage,
+): MetadataRecord[] {
+  const records: MetadataRecord[] = [];
+  for (const topic of state.topics.values()) {
+    const partitions: PartitionImage[] = [];
+    for (const partition of topic.partitions) {
+      const next = change(partition, topic);
+      if (next !== partition) partitions.push(next);
+    }
+    if (partitions.length > 0) records.push({ type: "partitionsChanged", topicId: topic.topicId, partitions });
+  }
+  return records;
+}
+
+/**
+ * Returns records that clear the eligible leader replicas (ELR) of the partitions whose ISR meets a new `min.insync.replicas`. Their
+ * leaders may then commit records that the ELR replicas do not have.
+ *
+ * All other partitions still commit nothing and keep their ELR. They need it if the last in-sync replica loses its disk.
+ * @param minInSync returns the new setting of a topic.
+ */
+export function withoutEligible(state: MetadataState, minInSync: (topic: TopicImage) => ConfiguredMinInSync): MetadataRecord[] {
+  return changePartitions(state, (partition, topic) => {
+    if (partition.elr.length === 0 || partition.isr.length < effectiveMinInSync(minInSync(topic), partition)) return partition;
+    return { ...partition, elr: [], partitionEpoch: partition.partitionEpoch + 1 };
+  });
+}
+
+/** Adds a replica on this broker to a partition of an internal topic, if the partition has too few replicas. Writes do not wait for it. */
+export function withReplica(partition: PartitionImage, id: NodeId, replicationFactor: number): PartitionImage {
+  const { replicas, removing = [], neverInSync = [], partitionEpoch } = partition;
+  const target = targetReplicas(partition);
+  if (target.length >= replicationFactor || replicas.includes(id)) return partition;
+  return { ...partition, replicas: [...target, id, ...removing], neverInSync: [...neverInSync, id], partitionEpoch: partitionEpoch + 1 };
+}
+
+/** Raises the minimum of in-sync replicas that `__transaction_state` got in a smaller cluster, if `changed` gives it a third replica. */
+function withSafeTransactions(state: MetadataState, changed: readonly MetadataRecord[], rules: MetadataRules): readonly MetadataRecord[] {
+  const topic = state.topics.get(TRANSACTIONS_TOPIC);
+  if (topic?.configs.get(MIN_IN_SYNC_CONFIG) !== "1" || !rules.hasDefaultTransactionMinInSync) return [];
+  const minimumOf = (partition: PartitionImage) => defaultMinInSync(targetReplicas(partition).length);
+  const partitions = changed.flatMap((record) =>
+    record.type === "partitionsChanged" && record.topicId === topic.topicId ? record.partitions : []
+  );
+  const grown = partitions.find((next) => minimumOf(next) > minimumOf(topic.partitions[next.partition]!));
+  if (grown === undefined) return [];
+  return [{ type: "configsChanged", resource: "topic", name: topic.name, changes: [[MIN_IN_SYNC_CONFIG, String(minimumOf(grown))]] }];
+}

@@ -1,0 +1,175 @@
+/** Copies any Kafka cluster into Barnabas in rounds, with the same offsets (decision 66). Loaded on first use. */
+import type { Io } from "../../io/mod.ts";
+import { SCHEMAS_TOPIC } from "../../protocol/mod.ts";
+import { type Cluster, openAdmin, partitionKey } from "../../client/mod.ts";
+import { checkImports, type Session } from "../backup/cluster_parts.ts";
+import { readGroups, withinRecords } from "../backup/create.ts";
+import { activeGroups, restoreOffsets } from "../backup/restore.ts";
+import { BackupFailed, sumOf } from "../backup/types.ts";
+import { noteAbout, Work } from "../backup/work.ts";
+import { locate } from "./positions.ts";
+import { copyRecords } from "./records.ts";
+import { attempt, attemptEach, type Copy, type MirroredTopic, note, type Round, stop } from "./round.ts";
+import { alignTopics, createMissing } from "./topics.ts";
+
+export interface MirrorOptions {
+  /** Names of topics, or prefixes that end with `*`. Empty for all topics. */
+  readonly topics: readonly string[];
+  readonly excluded: readonly string[];
+  /** Replication factor of new topics. Null for that of the source, as far as the target has enough brokers. */
+  readonly replicationFactor: number | null;
+}
+
+/** The result of a round. */
+export interface MirrorStatus {
+  readonly topicCount: number;
+  readonly partitionCount: number;
+  /** Number of records that this round has copied. */
+  readonly recordCount: number;
+  /** Number of offsets that the source had at the start of the round, and that the target still lacks. */
+  readonly lag: number;
+  /** Whether the round has ended because its time was over. */
+  readonly isCutShort: boolean;
+  /** Whether the round has found nothing to copy and no problem. Stopped partitions do not count. */
+  readonly isCaughtUp: boolean;
+  /** Whether a group lacks offsets because it has members in the target. */
+  readonly hasBlockedGroups: boolean;
+  /** One sentence for each stopped partition. */
+  readonly failures: readonly string[];
+  readonly problems: readonly string[];
+  readonly notes: readonly string[];
+}
+
+const UNREAD = { position: null, targetStart: 0, leaderEpoch: -1, start: 0, stableEnd: 0, end: 0, servedAt: 0, failure: null };
+
+const matches = (pattern: string, name: string) => pattern.endsWith("*") ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
+const lagOf = ({ start, end, position }: Copy) => Math.max(0, end - Math.max(start, position ?? 0));
+
+export class Mirror {
+  readonly #io: Io;
+  readonly #clusters: readonly [Cluster, Cluster];
+  readonly #options: MirrorOptions;
+  /** The copied topics that the target has, including those that the source has deleted. */
+  readonly #known = new Map<string, MirroredTopic>();
+  #topics: readonly MirroredTopic[] = [];
+
+  constructor(io: Io, source: Cluster, target: Cluster, options: MirrorOptions) {
+    this.#io = io;
+    this.#clusters = [source, target];
+    this.#options = options;
+  }
+
+  /** Checks the clusters and the options. Changes nothing. @throws {BackupFailed} @throws {KafkaError} */
+  async check(): Promise<void> {
+    const { source, target } = this.#newRound();
+    await checkImports(target, "mirror");
+    const topics = await source.admin.listTopics();
+    // Cluster ids prove nothing, because many clusters have the id from the same example. Topic ids are random.
+    const ids = new Set((await target.admin.listTopics()).map(({ topicId }) => topicId));
+    const addresses = async ({ admin }: Session) => (await admin.describeCluster()).nodes.map(({ host, port }) => `${host}:${port}`);
+    const own = await addresses(target);
+    if (topics.some(({ topicId }) => ids.has(topicId)) || (await addresses(source)).some((address) => own.includes(address))) {
+      throw new BackupFailed("Cannot mirror: source and target are the same cluster, or advertise the same address. Check both addresses");
+    }
+    const unmatched = this.#options.topics.filter((pattern) => !topics.some(({ name }) => matches(pattern, name)));
+    const [unknown] = noteAbout("Cannot mirror topics that the source lacks, or hides from this user", unmatched);
+    if (unknown !== undefined) throw new BackupFailed(unknown);
+  }
+
+  /** Copies new records for about `budgetMs`. @param isFull whether to copy topics, settings and group offsets too. */
+  async round(isFull: boolean, budgetMs: number): Promise<MirrorStatus> {
+    const round = this.#newRound();
+    let [isCaughtUp, isCutShort, hasBlockedGroups] = [false, false, false];
+    await attempt(round, async () => {
+      if (isFull) await this.#findTopics(round);
+      const located = await locate(round, this.#topics);
+      isCaughtUp = this.#topics.every(({ copies, source }) =>
+        copies.every(({ position, end, failure }) => failure !== null || position === end) &&
+        (copies.length === source.partitions.length || copies.some(({ failure }) => failure !== null))
+      );
+      if (isFull) await alignTopics(round, this.#topics);
+      const ready = located.filter(({ topic }) => this.#known.get(topic)!.isReady);
+      const until = this.#io.clock.mono() + budgetMs;
+      // Schemas come first, so that consumers of the target can decode the records.
+      await copyRecords(round, ready.filter(({ topic }) => topic === SCHEMAS_TOPIC), Infinity);
+      await copyRecords(round, ready, until);
+      isCutShort = this.#io.clock.mono() >= until && round.recordCount > 0;
+      if (isFull) hasBlockedGroups = await this.#copyOffsets(round);
+    });
+    const copies = this.#topics.flatMap(({ copies }) => copies);
+    return {
+      topicCount: this.#topics.length,
+      partitionCount: copies.length,
+      recordCount: round.recordCount,
+      lag: sumOf(copies, lagOf),
+      isCutShort,
+      hasBlockedGroups,
+      isCaughtUp: isCaughtUp && round.problems.size === 0,
+      failures: copies.flatMap(({ failure }) => failure ?? []),
+      problems: [...round.problems],
+      notes: [...round.notes].flatMap(([text, names]) => noteAbout(text, names.sort())),
+    };
+  }
+
+  #newRound(): Round {
+    const io = this.#io;
+    const sessionOf = (cluster: Cluster): Session => {
+      const work = new Work({ signal: new AbortController().signal, onProgress() {} });
+      return { io, cluster, admin: openAdmin(io, cluster.options, cluster), work, notes: [] };
+    };
+    return {
+      source: sessionOf(this.#clusters[0]),
+      target: sessionOf(this.#clusters[1]),
+      problems: new Set(),
+      notes: new Map(),
+      recordCount: 0,
+    };
+  }
+
+  async #findTopics(round: Round): Promise<void> {
+    const { topics, excluded, replicationFactor } = this.#options;
+    const wanted = (await round.source.admin.listTopics()).filter(({ name }) =>
+      (topics.length === 0 || topics.some((one) => matches(one, name))) && !excluded.some((one) => matches(one, name))
+    );
+    const targets = await createMissing(round, wanted, replicationFactor);
+    const names = new Set(wanted.map(({ name }) => name));
+    for (const [name, { target }] of this.#known) {
+      if (targets.get(name)?.topicId !== target.topicId) this.#known.delete(name);
+      else if (!names.has(name)) note(round, "The target keeps these topics, which the source no longer lists", name);
+    }
+    this.#topics = wanted.filter(({ name }) => targets.has(name)).map((source) => {
+      const { name, topicId } = source;
+      const target = targets.get(name)!;
+      const topic: MirroredTopic = { copies: [], isReady: false, refused: new Set(), ...this.#known.get(name), source, target };
+      for (const copy of topic.copies) if (copy.topicId !== topicId) stop(copy, "the source's topic was deleted and created again");
+      for (const { partition } of source.partitions.slice(topic.copies.length, target.partitions.length)) {
+        topic.copies.push({ topic: name, topicId, partition, ...UNREAD });
+      }
+      this.#known.set(name, topic);
+      return topic;
+    });
+  }
+
+  /** Returns `hasBlockedGroups` of the status. */
+  async #copyOffsets(round: Round): Promise<boolean> {
+    const { source, target } = round;
+    const groups = withinRecords(await readGroups(source, false), ({ topic, partition }) => {
+      const copy = this.#known.get(topic)?.copies[partition];
+      return copy?.failure === null ? copy.position ?? undefined : undefined;
+    });
+    const active = await activeGroups(target);
+    let hasBlockedGroups = false;
+    await attemptEach(round, groups, async (group) => {
+      const { groupId, offsets } = group;
+      if (active.has(groupId)) {
+        const committed = new Map((await target.admin.listGroupOffsets(groupId)).map((row) => [partitionKey(row), row.offset]));
+        if (offsets.every((row) => row.offset <= (committed.get(partitionKey(row)) ?? -1))) return;
+        hasBlockedGroups = true;
+        note(round, "Did not copy the offsets of groups with members in the target", groupId);
+      } else if (await restoreOffsets(target, group)) {
+        note(round, "Kept offsets that are further in the target than in the source", groupId);
+      }
+    });
+    return hasBlockedGroups;
+  }
+}

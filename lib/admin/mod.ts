@@ -17,6 +17,7 @@ import { type RequestEnv, RequestsInProgress } from "./requests_in_progress.ts";
 
 export { FactCollector } from "./diagnosis/fact_collector.ts";
 export type { CertificateFacts } from "./diagnosis/facts.ts";
+export type * as Responses from "./v1/responses.ts";
 export { History, type ProcessMeter };
 
 const CONNECTIONS_MAX = 1_000;

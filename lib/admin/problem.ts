@@ -55,6 +55,11 @@ export const HTTP_PROBLEMS = {
     title: "Method not allowed",
     meaning: "The path does not support this method; `Allow` lists the supported ones",
   },
+  "confirmation-required": {
+    status: 409,
+    title: "Confirmation required: repeat the request with confirm=true",
+    meaning: "The request would lose the data that `detail` names, and has changed nothing",
+  },
   "key-in-use": { status: 409, title: "Idempotency key in use", meaning: "The first request with this key is still in progress" },
   "job-running": { status: 409, title: "Job running", meaning: "The node runs only one backup job at a time" },
   "body-too-large": { status: 413, title: "Body too large", meaning: "The body is larger than 1 MiB" },

@@ -1,7 +1,7 @@
 /**
  * Defines each HTTP operation in one place: its path, request schemas, documentation and handler. Requests are validated before the handler
  * runs, and so are the caller's permissions. Each handler has a caller and a deadline.
- * A handler that throws `OnOtherNode` runs again on that node.
+ * A request that would lose data runs only with `confirm=true` (decision 68). A handler that throws `OnOtherNode` runs again on that node.
  */
 import { createRoute, OpenAPIHono, type RouteConfig, z } from "@hono/zod-openapi";
 import type { Context } from "hono";
@@ -10,13 +10,13 @@ import { type Deadline, DeadlineExceeded, type Deadlines, InvariantBroken } from
 import type { Properties } from "../../telemetry/mod.ts";
 import { Denied } from "../denial.ts";
 import { forwardHttp, type ValidRequest } from "../forwarding.ts";
-import { problem } from "../problem.ts";
+import { problem, problemOf } from "../problem.ts";
 import type { Proof, RequestEnv } from "../requests_in_progress.ts";
 import { type Access, accessText, checkAccess } from "./access.ts";
 import { jsonBody, noBody } from "./body.ts";
 import type { EventSource, EventStreams } from "./event_streams.ts";
 import type { IdempotencyKeys } from "./idempotency.ts";
-import { integerParam } from "./params.ts";
+import { booleanParam, integerParam } from "./params.ts";
 import { ProblemBody } from "./schemas.ts";
 import { OnOtherNode, Refused } from "./status.ts";
 import { fieldErrors, invalidRequest } from "./validation.ts";
@@ -39,6 +39,11 @@ export interface Operation<P extends Shape, Q extends Shape, B extends z.ZodType
   readonly access: NoInfer<Access<OperationRequest<P, Q, B>>>;
   /** Returns details for the audit line of a change, which already has the URL. Null means no line. Must not return secrets. */
   readonly audited?: NoInfer<(request: OperationRequest<P, Q, B>) => Properties | null>;
+  /**
+   * Describes in whole sentences the data that the request would lose, or returns null if it loses nothing. Runs before the handler,
+   * unless the request has `confirm=true` or is a preview. May throw like the handler.
+   */
+  readonly loses?: NoInfer<(request: OperationRequest<P, Q, B>) => string | null | Promise<string | null>>;
   /** Whether the body contains a password, so that errors must not quote the body. */
   readonly hasSecretBody?: true;
   /** Whether the handler returns an `EventSource`. `answer` then describes the data of its events. */
@@ -60,6 +65,8 @@ export interface OperationRequest<P extends Shape, Q extends Shape, B extends z.
   readonly body: z.output<B>;
   readonly headers: Headers;
   readonly proof: Proof | undefined;
+  /** Whether the query has `confirm=true`. */
+  readonly isConfirmed: boolean;
 }
 
 export interface Reply<A extends z.ZodType> {
@@ -79,7 +86,7 @@ const PROBLEM_TEXTS: Readonly<Record<number, string>> = {
   401: "The request needs a login, or its credentials are wrong",
   403: "The caller lacks a permission, the host or origin is not allowed, or the API is read-only",
   404: "The path names something that does not exist",
-  409: "Conflicts with the current state, or the idempotency key is in use",
+  409: "Conflicts with the current state, needs `confirm=true`, or the idempotency key is in use",
   413: "The body or a record is too large",
   415: "The body is not application/json",
   422: "The idempotency key was used with a different request before",
@@ -139,8 +146,11 @@ export class Api {
       const request = { method: method.toUpperCase(), url: req.url, body: operation.body === undefined ? "" : await req.text() };
       const run = async (): Promise<Response> => {
         if (isLate) return stopping();
-        const outcome = await this.#execute(request, asked, async () => await handle(asked), context.env as RequestEnv)
-          .catch((error: Error) => error);
+        const handleIfConfirmed = async () => {
+          if (operation.loses && !asked.isConfirmed && isChange(operation, asked.body)) refuseLoss(await operation.loses(asked));
+          return await handle(asked);
+        };
+        const outcome = await this.#execute(request, asked, handleIfConfirmed, context.env as RequestEnv).catch((error: Error) => error);
         const response = outcome instanceof Error ? errorResponse(outcome) : outcome;
         // Hono drops the body without closing it, so the stream would count as open.
         if (operation.isEventStream && req.method === "HEAD") await response.body?.cancel();
@@ -165,7 +175,7 @@ export class Api {
   #validated(id: string, { req, env }: Context): OperationRequest<Shape, Shape, z.ZodType> {
     const { deadlines, defaultTimeoutMs } = this.#options;
     const { caller, proof, forwardedUntil } = env as RequestEnv;
-    const { timeoutMs, ...query } = req.valid("query" as never) as { timeoutMs?: number };
+    const { timeoutMs, confirm = false, ...query } = req.valid("query" as never) as { timeoutMs?: number; confirm?: boolean };
     const op = `admin.${id}`;
     const deadline = forwardedUntil === undefined
       ? deadlines.in(op, timeoutMs ?? Math.min(defaultTimeoutMs(), TIMEOUT_MS_MAX))
@@ -176,6 +186,7 @@ export class Api {
       body: req.valid("json" as never),
       headers: req.raw.headers,
       proof,
+      isConfirmed: confirm,
       caller,
       deadline,
     };
@@ -217,6 +228,7 @@ export class Api {
     const { method, path, id, tag, summary, description, params = {}, query = {}, body, answer, answers, problems = [] } = operation;
     const takesKey = acceptsKey(method);
     const statuses = [...ALWAYS, ...problems, ...(body === undefined ? [] : [413, 415]), ...(takesKey ? [409, 422] : [])];
+    if (operation.loses) statuses.push(409);
     const responses: Record<string, RouteConfig["responses"][string]> = {};
     for (const [status, description] of Object.entries(answers)) {
       responses[status] = {
@@ -237,7 +249,7 @@ export class Api {
       middleware: [body === undefined ? noBody : jsonBody(operation.hasSecretBody ?? false)],
       request: {
         params: z.strictObject(params),
-        query: z.strictObject({ ...query, timeoutMs }),
+        query: z.strictObject({ ...query, ...(operation.loses && { confirm }), timeoutMs }),
         ...(takesKey && { headers: z.looseObject({ "idempotency-key": idempotencyKey }) }),
         ...(body !== undefined && { body: { required: true, content: { "application/json": { schema: body } } } }),
       },
@@ -254,6 +266,10 @@ function isChange({ method, worksReadOnly }: { readonly method: string; readonly
   return method !== "get" && !worksReadOnly && !validateOnly && !dryRun;
 }
 
+function refuseLoss(loss: string | null): void {
+  if (loss !== null) throw new Refused(problemOf("confirmation-required", loss));
+}
+
 const readOnly = (): Response =>
   problem("read-only", 'The HTTP API of this node is read-only ("admin.read.only"): use the command line or a Kafka client');
 
@@ -267,6 +283,11 @@ const timeoutMs = integerParam(
   "Time limit in milliseconds, after which the status is 504. Default: `request.timeout.ms`",
 )
   .optional();
+
+const confirm = booleanParam(
+  false,
+  "Accepts the loss of data. Without it, a request that would lose data gets status 409, which names the loss",
+);
 
 const idempotencyKey = z.string().regex(/^[\x21-\x7e]{1,200}$/, KEY_FORM).optional().openapi({
   description: `A new key for each request, of ${KEY_FORM}. If the same caller repeats the request with the same key ` +

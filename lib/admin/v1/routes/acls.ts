@@ -37,7 +37,7 @@ const fields = {
   permission: z.enum(["allow", "deny"]).openapi({ description: "`deny` wins over `allow`", example: "allow" }),
 };
 
-const Acl = z.object(fields).openapi("Acl");
+export const Acl = z.object(fields).openapi("Acl");
 const NewAcl = z.strictObject({
   ...fields,
   host: fields.host.default(WILDCARD),
@@ -47,10 +47,10 @@ const NewAcl = z.strictObject({
   path: ["resourceName"],
   message: `"${CLUSTER_RESOURCE}" for the cluster`,
 }).openapi("NewAcl");
-const Acls = z.object({ acls: field(z.array(Acl), "The ACLs", []) }).openapi("Acls");
-const AclPage = z.object({ acls: field(z.array(Acl), "Ordered by resource and principal", []), nextCursor }).openapi("AclPage");
+export const Acls = z.object({ acls: field(z.array(Acl), "The ACLs", []) }).openapi("Acls");
+export const AclPage = z.object({ acls: field(z.array(Acl), "Ordered by resource and principal", []), nextCursor }).openapi("AclPage");
 
-const Decision = z.object({
+export const Decision = z.object({
   isAllowed: flag("Whether the ACLs allow the operation"),
   reason: field(
     z.enum(["super-user", "acl", "no-match", "no-acls"]),

@@ -46,7 +46,7 @@ const Summary = z.object({
   notes: field(z.array(z.string()), "What was left out or adapted", []),
 }).openapi("BackupSummary");
 
-const BackupPage = z.object({
+export const BackupPage = z.object({
   directory: field(z.string().nullable(), "The setting `backup.dir`; null if it is not set", "/backups"),
   folders: field(
     z.array(z.object({
@@ -87,7 +87,7 @@ const Job = z.object({
 }).openapi("BackupJob");
 type Job = z.output<typeof Job>;
 
-const LatestJob = z.object({ job: orNull(Job, "Null if this node has run no job since its start") }).openapi("LatestBackupJob");
+export const LatestJob = z.object({ job: orNull(Job, "Null if this node has run no job since its start") }).openapi("LatestBackupJob");
 
 export function backupRoutes(api: Api, context: AdminContext): void {
   listRoute(api, context);

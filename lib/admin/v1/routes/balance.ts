@@ -40,7 +40,7 @@ const PlannedMove = z.object({
   reason: field(z.enum(MOVE_REASONS), "A node is leaving or gone, or the racks, replicas, bytes or leaders are uneven", "replicas"),
 }).openapi("PlannedMove");
 
-const Balance = z.object({
+export const Balance = z.object({
   nodeId: field(z.int().min(0), "Node that received the request", 1),
   controllerId: field(z.int().nullable(), "Id of the controller; null if there is none", 1),
   nodes: field(z.array(NodeLoad), "All nodes, ordered by id", []),
@@ -58,8 +58,8 @@ const Balance = z.object({
 }).openapi("Balance");
 
 const Removal = z.strictObject({ nodes: field(z.array(id).min(1).max(1_000), "Ids of the nodes", [4]) }).openapi("Removal");
-const Leaving = z.object({ leaving: ids("All nodes that are being removed", [4]) }).openapi("Leaving");
-const Pin = z.object({ isPinned: flag("Whether the topic is pinned", true) }).openapi("Pin");
+export const Leaving = z.object({ leaving: ids("All nodes that are being removed", [4]) }).openapi("Leaving");
+export const Pin = z.object({ isPinned: flag("Whether the topic is pinned", true) }).openapi("Pin");
 
 export function balanceRoutes(api: Api, { services, balancer, isRemoved }: AdminContext): void {
   const { controller } = services;

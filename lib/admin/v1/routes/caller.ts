@@ -12,7 +12,7 @@ const common = { tag: "security", access: "everyone", skipsMetadataUpdate: true,
 const RESOURCES_MAX = 500;
 
 const principal = text("Name of the caller in ACLs; `User:ANONYMOUS` without a login", "User:alice");
-const Me = z.object({
+export const Me = z.object({
   principal,
   isUnrestricted: flag("Whether the caller has all permissions, because it is a super user or because ACLs are not enforced", false),
   isReadOnly: flag("Whether this node refuses all changes over HTTP (`admin.read.only`)", false),
@@ -29,7 +29,7 @@ const Resource = z.strictObject({
     "orders",
   ),
 });
-const Permissions = z.object({
+export const Permissions = z.object({
   operations: field(z.array(z.array(Operation)), "The allowed operations of each resource, in the order of the request", [["describe"]]),
 }).openapi("Permissions");
 

@@ -12,7 +12,7 @@ import { brokerWithId } from "../topic_schemas.ts";
 
 const tag = "cluster";
 
-const Broker = z.object({
+export const Broker = z.object({
   id: field(z.int().min(0), "Id of the node", 1),
   rack: field(z.string().nullable(), "Rack of the node; null if not set", null),
   fenced: flag("Whether the cluster considers the node failed", false),
@@ -44,7 +44,7 @@ const Member = z.object({
   isVoter: flag("Whether it votes on the metadata", true),
 }).openapi("ClusterMember");
 
-const Cluster = z.object({
+export const Cluster = z.object({
   clusterId: text("Id of the cluster", "5L6g3nShT-eMCtK--X86sw"),
   nodeId: field(z.int().min(0), "Node that received the request", 1),
   version: text("Version of this node", "1.0.0"),

@@ -18,7 +18,7 @@ const types = Object.keys(CONFIG_TYPE_CODES) as [string, ...string[]];
 const value = field(z.string().nullable(), "The value as text; null if it is secret", "604800000");
 const source = field(z.enum(sources), "Where the value comes from", "default");
 
-const Config = z.object({
+export const Config = z.object({
   name: text("Name of the setting", "retention.ms"),
   value,
   source,
@@ -34,7 +34,7 @@ const Config = z.object({
   noEffect: field(z.string().nullable(), "Why the setting has no effect in Barnabas; null if it has one", null),
 }).openapi("Config");
 
-const ConfigPage = z.object({
+export const ConfigPage = z.object({
   configs: field(z.array(Config), "Ordered by name", []),
   nextCursor,
 }).openapi("ConfigPage");

@@ -48,7 +48,7 @@ const Address = z.object({
   ),
 }).openapi("AdvertisedAddress");
 
-const Diagnosis = z.object({
+export const Diagnosis = z.object({
   nodeId: node("Node that received the request"),
   nodes: field(z.array(node("Id of a node")), "Nodes that have answered", [1, 2, 3]),
   findings: field(z.array(Finding), "Problems, the most important first. Empty if nothing is wrong", []),

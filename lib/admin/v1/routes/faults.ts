@@ -55,14 +55,14 @@ const Hit = z.object({
   clientId: field(z.string().nullable(), "Client id of the request", "shop"),
   node: count("Node that has received the request", 1),
 }).openapi("FaultHit");
-const Fault = z.object({
+export const Fault = z.object({
   id,
   options: Options,
   hitCount: count("Number of requests that the fault has affected", 1),
   hits: field(z.array(Hit), "The first 100 of these requests", []),
 }).openapi("Fault");
-const NewFault = Fault.extend({ missingNodes }).openapi("NewFault");
-const FaultList = z.object({ faults: field(z.array(Fault), "The faults of all nodes", []), missingNodes }).openapi("FaultList");
+export const NewFault = Fault.extend({ missingNodes }).openapi("NewFault");
+export const FaultList = z.object({ faults: field(z.array(Fault), "The faults of all nodes", []), missingNodes }).openapi("FaultList");
 const Removal = z.object({ missingNodes }).openapi("FaultRemoval");
 
 const setOf = ({ services }: History) => services.faults!;

@@ -28,7 +28,7 @@ const GroupLag = Group.extend({
   lagMs,
 }).openapi("GroupLag");
 
-const GroupLagPage = z.object({
+export const GroupLagPage = z.object({
   groups: field(z.array(GroupLag), "Ordered by id", []),
   complete: flag("False if groups may be missing, because a coordinator is not available or is still loading"),
   missingNodes,
@@ -38,7 +38,7 @@ const GroupLagPage = z.object({
 const rate = (description: string) =>
   field(z.number().nullable(), `${description} per second since the previous point; null if unknown`, 5);
 
-const GroupHistory = z.object({
+export const GroupHistory = z.object({
   points: field(
     z.array(z.object({
       atMs: count("Time of the sample, in milliseconds since 1970", 1760000000000),

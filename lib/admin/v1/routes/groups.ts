@@ -47,9 +47,9 @@ export const Group = z.object({
   protocolType: text("`consumer` for consumers; empty for a group that only keeps offsets", "consumer"),
 }).openapi("Group");
 
-const GroupPage = z.object({ groups: field(z.array(Group), "Ordered by id", []), nextCursor }).openapi("GroupPage");
+export const GroupPage = z.object({ groups: field(z.array(Group), "Ordered by id", []), nextCursor }).openapi("GroupPage");
 
-const GroupDetail = Group.extend({
+export const GroupDetail = Group.extend({
   coordinator: field(z.int().min(0), "Node that coordinates the group", 1),
   protocol: text("Assignment strategy; empty unless the group is stable", "range"),
   totalLag: field(
@@ -74,7 +74,7 @@ const GroupDetail = Group.extend({
   ),
 }).openapi("GroupDetail");
 
-const GroupOffsets = z.object({
+export const GroupOffsets = z.object({
   offsets: field(
     z.array(z.object({
       topic: topicName,
@@ -134,7 +134,7 @@ const Reset = z.strictObject({
   dryRun: field(z.boolean().default(false), "Returns the planned changes without applying them", true),
 }).openapi("ResetOffsets");
 
-const ResetResult = z.object({
+export const ResetResult = z.object({
   groupId,
   dryRun: flag("Whether this was a dry run", false),
   offsets: field(
@@ -150,7 +150,7 @@ const ResetResult = z.object({
   ),
 }).openapi("ResetResult");
 
-const DeletedOffsets = z.object({ groupId, topic: topicName, partitions }).openapi("DeletedOffsets");
+export const DeletedOffsets = z.object({ groupId, topic: topicName, partitions }).openapi("DeletedOffsets");
 const DeletedGroup = z.object({ groupId }).openapi("DeletedGroup");
 
 export function groupRoutes(api: Api, sources: LagSources): void {

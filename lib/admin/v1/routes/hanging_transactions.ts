@@ -22,7 +22,7 @@ const identity = {
   startOffset: offset("First offset of the transaction in the partition"),
 };
 
-const HangingTransactions = z.object({
+export const HangingTransactions = z.object({
   transactions: field(
     z.array(z.object({
       ...identity,

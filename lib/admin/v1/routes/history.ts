@@ -31,7 +31,7 @@ const Disk = z.object({
   logBytes: count("Size of the node's replicas", 524288),
 });
 
-const ClusterHistory = z.object({
+export const ClusterHistory = z.object({
   timesMs: field(z.array(z.int()), "End of each step, in milliseconds since 1970, oldest first", [1760000000000, 1760000010000]),
   cluster: Series,
   nodes: field(

@@ -14,7 +14,7 @@ import { PartitionView, partitionView } from "../topic_schemas.ts";
 const tag = "cluster";
 const PARTITIONS_AT_ONCE_MAX = 10_000;
 
-const UnderReplicatedPage = z.object({
+export const UnderReplicatedPage = z.object({
   partitions: field(z.array(PartitionView.extend({ topic: topicName })), "A page of partitions, ordered by topic and index", []),
   nextCursor,
 }).openapi("UnderReplicatedPage");
@@ -30,7 +30,7 @@ const NewElections = z.strictObject({
   ).optional(),
 }).openapi("NewElections");
 
-const Elections = z.object({
+export const Elections = z.object({
   results: field(
     z.array(z.object({
       topic: topicName,

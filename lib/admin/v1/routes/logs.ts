@@ -7,7 +7,7 @@ import { field, integerParam, text } from "../params.ts";
 import { OnOtherNode } from "../status.ts";
 import { brokerWithId } from "../topic_schemas.ts";
 
-const Logs = z.object({
+export const Logs = z.object({
   lines: field(
     z.array(
       text("One event as JSON: time, level, module, message and details", '{"time":"2026-01-02T03:04:05.678Z","level":"info"}'),

@@ -4,6 +4,7 @@ import type { Services } from "../../../broker/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { isMoving, movesForReplicationFactor, type Reassignment, targetReplicas } from "../../../state/mod.ts";
 import { onCluster } from "../access.ts";
+import { lossOfMoves } from "../losses/moves.ts";
 import { Move, moveProgress } from "../move_progress.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery, partitionSortKey } from "../paging.ts";
@@ -17,7 +18,7 @@ const MOVES_AT_ONCE_MAX = 10_000;
 const ofTopic = topicName.optional().openapi({ description: "Only partitions of this topic" });
 const replicas = field(z.array(z.int().min(0).max(2 ** 31 - 1)).min(1).max(1_000), "The target replicas, preferred leader first", [1]);
 
-const MovePage = z.object({
+export const MovePage = z.object({
   moveCount: count("Number of moves on all pages", 0),
   totalBytes: count("Bytes that the moves on all pages copy", 0),
   copiedBytes: count("The part of `totalBytes` that is copied", 0),
@@ -33,7 +34,7 @@ const NewMoves = z.strictObject({
   ),
 }).openapi("NewMoves");
 
-const ChangedMoves = z.object({
+export const ChangedMoves = z.object({
   results: field(
     z.array(z.object({
       topic: topicName,
@@ -93,6 +94,7 @@ function changeMovesRoutes(api: Api, services: Services): void {
     body: NewMoves,
     access: [onCluster("alter")],
     audited: ({ body }) => ({ topics: [...new Set(body.moves.map(({ topic }) => topic))], partitionCount: body.moves.length }),
+    loses: ({ body }) => lossOfMoves(services.controller.image, body.moves),
     answer: ChangedMoves,
     answers: { 200: "All moves have started", ...PARTLY },
     problems: [404, 507],
@@ -121,6 +123,11 @@ function changeMovesRoutes(api: Api, services: Services): void {
 }
 
 function replicationFactorRoute(api: Api, services: Services): void {
+  const movesFor = (topic: string, replicationFactor: number) => {
+    const moves = movesForReplicationFactor(services.controller.image, topicNamed(topic, services), replicationFactor);
+    if (!moves.ok) throw new Refused(moves.error, moves.message);
+    return moves.value;
+  };
   api.add({
     method: "put",
     path: "/v1/topics/{topic}/replication-factor",
@@ -134,14 +141,14 @@ function replicationFactorRoute(api: Api, services: Services): void {
       .openapi("ReplicationFactor"),
     access: [onCluster("alter")],
     audited: ({ body }) => body.validateOnly ? null : { replicationFactor: body.replicationFactor },
+    loses: ({ params, body }) => lossOfMoves(services.controller.image, movesFor(params.topic, body.replicationFactor)),
     answer: ChangedMoves,
     answers: { 200: "The partitions that change. With `validateOnly`, no move has started", ...PARTLY },
     problems: [404, 507],
   }, async ({ params, body, deadline }) => {
-    const moves = movesForReplicationFactor(services.controller.image, topicNamed(params.topic, services), body.replicationFactor);
-    if (!moves.ok) throw new Refused(moves.error, moves.message);
-    if (!body.validateOnly) return await reassign(services, moves.value, deadline);
-    return { status: 200, body: { results: moves.value.map((move) => ({ ...move, problem: null })) } };
+    const moves = movesFor(params.topic, body.replicationFactor);
+    if (!body.validateOnly) return await reassign(services, moves, deadline);
+    return { status: 200, body: { results: moves.map((move) => ({ ...move, problem: null })) } };
   });
 }
 

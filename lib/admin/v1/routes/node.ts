@@ -10,7 +10,7 @@ import { count, field, partitionIndex, text, topicName } from "../params.ts";
 
 const tag = "node";
 
-const LogDirs = z.object({
+export const LogDirs = z.object({
   path: text("The data directory", "/var/lib/barnabas"),
   totalBytes: count("Size of the volume", 107374182400),
   usableBytes: count("Free space for this node", 53687091200),
@@ -44,7 +44,7 @@ const Connection = z.object({
   unsentBytes: count("Response bytes that the client has not received yet", 0),
 }).openapi("Connection");
 
-const ConnectionPage = z.object({
+export const ConnectionPage = z.object({
   connections: field(z.array(Connection), "Oldest first", []),
   openCount: count("Total number of open connections", 12),
   nextCursor,

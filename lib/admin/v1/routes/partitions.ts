@@ -11,7 +11,7 @@ import { Refused } from "../status.ts";
 
 const params = { topic: topicName, partition: partitionParam };
 
-const ProducerPage = z.object({
+export const ProducerPage = z.object({
   producers: field(
     z.array(z.object({
       producerId: count("Producer id, assigned by the broker", 1000),
@@ -27,7 +27,7 @@ const ProducerPage = z.object({
   nextCursor,
 }).openapi("ProducerPage");
 
-const DeletedRecords = z.object({
+export const DeletedRecords = z.object({
   topic: topicName,
   partition: partitionIndex,
   startOffset: offset("New first offset"),

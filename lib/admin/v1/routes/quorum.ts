@@ -18,7 +18,7 @@ const Replica = z.object({
   lastCaughtUpMs: field(z.int(), "Last time when the node had all entries, in milliseconds since 1970; -1 if unknown", 1760000000000),
 });
 
-const Quorum = z.object({
+export const Quorum = z.object({
   leader: field(z.int().nullable(), "Node that leads the quorum; null if there is none", 1),
   term: count("Raft term of the leader", 7),
   highWatermark: field(z.int(), "Last committed entry", 42),

@@ -25,8 +25,8 @@ const values = z.object(
   } satisfies Record<QuotaKey, z.ZodType>,
 ).partial().shape;
 
-const Quota = z.object({ ...entity, ...values }).openapi("Quota");
-const QuotaPage = z.object({ quotas: field(z.array(Quota), "Ordered by user and client id", []), nextCursor }).openapi("QuotaPage");
+export const Quota = z.object({ ...entity, ...values }).openapi("Quota");
+export const QuotaPage = z.object({ quotas: field(z.array(Quota), "Ordered by user and client id", []), nextCursor }).openapi("QuotaPage");
 const QuotaChange = z.strictObject({ ...entity, ...values })
   .refine(({ user, clientId }) => user !== undefined || clientId !== undefined, "an object with `user` or `clientId`")
   .openapi("QuotaChange");

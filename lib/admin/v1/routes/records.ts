@@ -37,7 +37,7 @@ const BYTES = 262_144;
 const BYTES_MAX = 1_048_576;
 const RECORDS_MAX = 1_000;
 
-const RecordPage = z.object({
+export const RecordPage = z.object({
   records: field(z.array(z.object(RECORD_FIELDS)), "Ordered by offset", []),
   startOffset: offset("First readable offset", 0),
   highWatermark: offset("Offset after the last readable record", 2000),
@@ -74,7 +74,7 @@ const Produce = z.strictObject({
     .openapi({ description: "Compression of the batches", examples: ["zstd"] }),
 }).openapi("ProduceRecords");
 
-const ProducedRecords = z.object({
+export const ProducedRecords = z.object({
   results: field(
     z.array(
       z.object({

@@ -32,15 +32,17 @@ const SUBJECT_FIELDS = {
   latest: VersionRow,
 };
 
-const SubjectPage = z.object({
+export const SubjectPage = z.object({
   subjects: field(z.array(z.object(SUBJECT_FIELDS)), "Ordered by name", []),
   registryEnabled: flag("Whether this node serves the registry to applications (`schema.registry.enable`)"),
   nextCursor,
 }).openapi("SubjectPage");
 
-const Subject = z.object({ ...SUBJECT_FIELDS, versions: field(z.array(VersionRow), "Oldest first", []), nextCursor }).openapi("Subject");
+export const Subject = z.object({ ...SUBJECT_FIELDS, versions: field(z.array(VersionRow), "Oldest first", []), nextCursor }).openapi(
+  "Subject",
+);
 
-const SubjectVersion = z.object({
+export const SubjectVersion = z.object({
   ...VERSION_FIELDS,
   guid: text("GUID of the schema", "095d71cf-1255-6b9d-5e33-0ad575b3df5d"),
   schema: text("Text of the schema", '"string"'),

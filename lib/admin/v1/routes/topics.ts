@@ -28,7 +28,7 @@ const TOPICS_AT_ONCE_MAX = 1_000;
 const tag = "topics";
 const emptyLogs: LogStates = () => ({ sizeBytes: 0, startOffset: 0, highWatermark: 0, endOffset: 0 });
 
-const TopicPage = z.object({
+export const TopicPage = z.object({
   topics: field(z.array(TopicSummary), "Ordered by name", []),
   nextCursor,
 }).openapi("TopicPage");
@@ -39,7 +39,7 @@ const CreateTopics = z.strictObject({
   validateOnly,
 }).openapi("CreateTopics");
 
-const CreatedTopics = z.object({
+export const CreatedTopics = z.object({
   results: field(
     z.array(
       z.object({
@@ -53,9 +53,9 @@ const CreatedTopics = z.object({
   ),
 }).openapi("CreatedTopics");
 
-const DeletedTopic = TopicSummary.pick({ name: true, topicId: true }).openapi("DeletedTopic");
+export const DeletedTopic = TopicSummary.pick({ name: true, topicId: true }).openapi("DeletedTopic");
 
-const Topic = TopicSummary.extend({
+export const Topic = TopicSummary.extend({
   configs: configValues.openapi({
     description: "Settings of this topic that differ from the defaults; empty without the permission `describe-configs`. " +
       "`/v1/topics/{topic}/configs` lists all settings",

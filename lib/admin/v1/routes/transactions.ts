@@ -25,7 +25,7 @@ const Transaction = z.object({
   timeoutMs: field(z.int(), "Time after which the transaction is aborted", 60000),
 }).openapi("Transaction");
 
-const TransactionDetail = Transaction.extend({
+export const TransactionDetail = Transaction.extend({
   partitions: field(
     z.array(z.object({ topic: topicName, partitions: field(z.array(partitionIndex), "Indexes of partitions", [0, 1]) })),
     "Partitions with records or offsets of this transaction",
@@ -33,7 +33,9 @@ const TransactionDetail = Transaction.extend({
   ),
 }).openapi("TransactionDetail");
 
-const TransactionPage = z.object({ transactions: field(z.array(Transaction), "Ordered by id", []), nextCursor }).openapi("TransactionPage");
+export const TransactionPage = z.object({ transactions: field(z.array(Transaction), "Ordered by id", []), nextCursor }).openapi(
+  "TransactionPage",
+);
 const Aborted = z.object({ transactionalId, result: text("What was done", "aborted") }).openapi("AbortedTransaction");
 
 export function transactionRoutes(api: Api, services: Services): void {

@@ -12,7 +12,7 @@ import { Refused } from "../status.ts";
 
 const tag = "cluster";
 
-const VersionLevel = z.object({
+export const VersionLevel = z.object({
   level: count("Version level of the cluster", 1),
   possibleLevel: count("Highest level that all nodes are known to support", 2),
   risesInMs: field(z.int().min(0).nullable(), "Time until the level rises by itself; null if it does not", 3600000),
@@ -30,7 +30,7 @@ const VersionLevel = z.object({
 
 const NewVersionLevel = z.strictObject({ level: field(z.int().min(1), "The new level", 2) }).openapi("NewVersionLevel");
 
-const StopCheck = z.object({
+export const StopCheck = z.object({
   node: field(z.int().min(0), "Id of the node", 1),
   mayStop: flag("Whether there are no obstacles", true),
   obstacles: field(

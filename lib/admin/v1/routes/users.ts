@@ -13,11 +13,11 @@ const tag = "security";
 
 const user = z.string().min(1).max(USER_NAME_LENGTH_MAX).openapi({ description: "Name of a user, without `User:`", example: "alice" });
 
-const User = z.object({
+export const User = z.object({
   name: user,
   mechanisms: field(z.array(z.enum(SCRAM_MECHANISMS)), "Stored credentials. Each one also works with PLAIN and HTTP", ["SCRAM-SHA-256"]),
 }).openapi("User");
-const UserPage = z.object({ users: field(z.array(User), "Ordered by name", []), nextCursor }).openapi("UserPage");
+export const UserPage = z.object({ users: field(z.array(User), "Ordered by name", []), nextCursor }).openapi("UserPage");
 
 export function userRoutes(api: Api, services: Services): void {
   listRoute(api, services);

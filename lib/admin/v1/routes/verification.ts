@@ -12,7 +12,7 @@ import { topicNamed } from "../topic_schemas.ts";
 const PAGE_MS = 1_000;
 const FINDINGS_MAX = 1_000;
 
-const Verification = z.object({
+export const Verification = z.object({
   partitionCount: count("Number of partitions whose check this request has completed"),
   offsetCount: count("Number of offsets that this request has checked", 1042),
   findings: field(

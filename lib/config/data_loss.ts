@@ -1,0 +1,88 @@
+/** Finds the changes of settings that can delete records, so that every entry point asks before it makes them (decision 68). */
+import { topicSettingByName } from "./names.ts";
+import { formatValue } from "./setting.ts";
+
+/** Effective values by name. A missing value, or null, stands for the default. */
+export type EffectiveSettings = ReadonlyMap<string, string | null>;
+
+/** The settings that decide which records a log keeps. A missing limit is `Infinity`. */
+interface Cleanup {
+  readonly compacts: boolean;
+  readonly retentionMs: number;
+  readonly retentionBytes: number;
+  readonly compactionLagMs: number;
+  readonly tombstoneMs: number;
+  readonly electsUnclean: boolean;
+}
+
+/**
+ * Describes the records that a change of settings can delete, for example "records older than 1 hour". Returns null if the new settings
+ * keep all records that the old ones keep.
+ *
+ * Accepts the settings of a topic (`retention.ms`), or the defaults of brokers (`log.retention.hours`). The name of the topic setting
+ * takes precedence, then the finest unit. Invalid values describe no loss, because the broker rejects them.
+ */
+export function lossOfSettings(before: EffectiveSettings, after: EffectiveSettings): string | null {
+  const old = cleanupOf(before);
+  const next = cleanupOf(after);
+  const losses: string[] = [];
+  if (next.retentionMs < old.retentionMs) losses.push(`records older than ${amountText(next.retentionMs, TIME_UNITS)}`);
+  if (next.retentionBytes < old.retentionBytes) {
+    losses.push(`the oldest records of each partition that is larger than ${amountText(next.retentionBytes, SIZE_UNITS)}`);
+  }
+  const compactsEarlier = next.compacts && (!old.compacts || next.compactionLagMs < old.compactionLagMs);
+  if (compactsEarlier) losses.push(old.compacts ? youngerDuplicates(next) : "all records but the last of each key, and all without a key");
+  if (old.compacts && next.compacts && next.tombstoneMs < old.tombstoneMs) {
+    losses.push(`tombstones older than ${amountText(next.tombstoneMs, TIME_UNITS)}`);
+  }
+  if (next.electsUnclean && !old.electsUnclean) losses.push("the newest records of a partition whose in-sync replicas all fail");
+  return losses.length === 0 ? null : losses.join("; ");
+}
+
+const youngerDuplicates = ({ compactionLagMs }: Cleanup): string =>
+  `records older than ${amountText(compactionLagMs, TIME_UNITS)} whose key has a later record`;
+
+function cleanupOf(settings: EffectiveSettings): Cleanup {
+  const policies = valueOf(settings, "cleanup.policy").text.split(",").map((policy) => policy.trim());
+  const deletes = policies.includes("delete");
+  const amount = (name: string): number => {
+    const { text, multiplier } = valueOf(settings, name);
+    return /^\+?\d+$/.test(text) ? Number(text) * multiplier : Infinity;
+  };
+  return {
+    compacts: policies.includes("compact"),
+    retentionMs: deletes ? amount("retention.ms") : Infinity,
+    retentionBytes: deletes ? amount("retention.bytes") : Infinity,
+    compactionLagMs: amount("min.compaction.lag.ms"),
+    tombstoneMs: amount("delete.retention.ms"),
+    electsUnclean: valueOf(settings, "unclean.leader.election.enable").text.toLowerCase() === "true",
+  };
+}
+
+/** Returns the value of a topic setting, and the factor that converts it to the unit of this setting. */
+function valueOf(settings: EffectiveSettings, topicName: string): { readonly text: string; readonly multiplier: number } {
+  const setting = topicSettingByName.get(topicName)!;
+  for (const { name, multiplier } of [{ name: topicName, multiplier: 1 }, ...setting.synonyms ?? []]) {
+    const text = settings.get(name) ?? null;
+    if (text !== null) return { text: text.trim(), multiplier };
+  }
+  return { text: formatValue(setting.default), multiplier: 1 };
+}
+
+/** Units with their size and their names for one and for many, largest first. */
+type Units = readonly (readonly [size: number, one: string, many: string])[];
+
+const TIME_UNITS: Units = [
+  [86_400_000, "day", "days"],
+  [3_600_000, "hour", "hours"],
+  [60_000, "minute", "minutes"],
+  [1_000, "second", "seconds"],
+  [1, "ms", "ms"],
+];
+const SIZE_UNITS: Units = [[2 ** 30, "GiB", "GiB"], [2 ** 20, "MiB", "MiB"], [2 ** 10, "KiB", "KiB"], [1, "byte", "bytes"]];
+
+/** Formats an amount in the largest unit that needs no rounding. */
+function amountText(amount: number, units: Units): string {
+  const [size, one, many] = units.find(([size]) => amount >= size && amount % size === 0) ?? units.at(-1)!;
+  return `${amount / size} ${amount === size ? one : many}`;
+}

@@ -23,6 +23,7 @@ const REQUIRED: Readonly<Record<TierName, number | null>> = {
   upgrade: null,
   elastic: null,
   registry: null,
+  transfer: null,
 };
 const WARM_UP_SEED = 1_000_001;
 const seconds = Number(process.argv[2] ?? 20);

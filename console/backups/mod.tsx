@@ -155,10 +155,19 @@ function Folders({ folders, directory, mayStart }: { folders: readonly Folder[];
 }
 
 const DIALOGS = {
-  backup: ["Back up", "Copies the running cluster. The folder keeps its two latest backups, and older ones are deleted."],
+  backup: [
+    "Back up",
+    "Copies the running cluster. The folder keeps its two latest backups. Older ones are deleted, except for the last copy of a topic.",
+  ],
   verify: ["Verify", "Reads all files of the backup, and checks their checksums."],
   restore: ["Restore", "Adds what this cluster lacks, and overwrites nothing. Stop the producers and consumers of the topics first."],
 } as const;
+
+const EXPIRED = [
+  ["", "Stop, and name their topics"],
+  ["keep", "Keep them: turn off retention.ms"],
+  ["delete", "Let retention delete them"],
+] as const;
 
 interface JobDialogProps extends Pick<Job, "action" | "name"> {
   readonly numbers?: readonly number[];
@@ -166,16 +175,17 @@ interface JobDialogProps extends Pick<Job, "action" | "name"> {
 }
 
 function JobDialog({ action, name, numbers = [], onClose }: JobDialogProps) {
-  const [values, bind] = useForm({ name, number: String(numbers[0]), topics: "" });
+  const [values, bind] = useForm({ name, number: "", topics: "", expiredRecords: "" });
   const topics = values.topics.split(/[\s,]+/).filter((topic) => topic !== "");
   const body = {
     action,
     name: values.name,
-    ...action !== "backup" && { number: Number(values.number) },
+    ...action !== "backup" && values.number !== "" && { number: Number(values.number) },
     ...topics.length > 0 && { topics },
+    ...values.expiredRecords !== "" && { expiredRecords: values.expiredRecords },
   };
   const [verb, explanation] = DIALOGS[action];
-  const options = numbers.map((number, at) => [String(number), `Number ${number}${at === 0 ? " (latest)" : ""}`] as const);
+  const options = [["", "Latest"] as const, ...numbers.map((number) => [String(number), `Number ${number}`] as const)];
   const submit = () => api("POST", JOB, { body }).then(() => {});
   return (
     <FormDialog title={action === "backup" ? verb : `${verb} "${name}"`} action={verb} onSubmit={submit} onClose={onClose}>
@@ -184,6 +194,7 @@ function JobDialog({ action, name, numbers = [], onClose }: JobDialogProps) {
         ? <TextField label="Name" required {...bind("name")} />
         : <Select label="Backup" options={options} {...bind("number")} />}
       {action !== "verify" && <TextField label="Topics" hint="Separated by commas. Empty for the whole cluster." {...bind("topics")} />}
+      {action === "restore" && <Select label="Records older than their retention" options={EXPIRED} {...bind("expiredRecords")} />}
     </FormDialog>
   );
 }

@@ -1,6 +1,5 @@
 /** `barnabas mirror` copies another Kafka cluster into this one. Ctrl-C may end the process at any point. */
-import { BackupFailed } from "../transfer/backup/mod.ts";
-import { Mirror, type MirrorStatus } from "../transfer/mirror/mod.ts";
+import { Mirror, type MirrorStatus, TransferFailed } from "../transfer/mod.ts";
 import { loadClientConfig } from "./framework/client_config.ts";
 import type { Context } from "./framework/context.ts";
 import { command } from "./framework/declare.ts";
@@ -54,7 +53,7 @@ where they were. Only reads the source. After an interruption, run it again. See
       await mirror.check();
       await (flags.once ? copyToEnd : follow)(context, mirror);
     } catch (error) {
-      throw error instanceof BackupFailed ? new CommandFailed(error.message) : error;
+      throw error instanceof TransferFailed ? new CommandFailed(error.message) : error;
     } finally {
       await ofSource.close();
     }

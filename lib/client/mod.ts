@@ -3,6 +3,7 @@ export { atLeaders, byTopic, partitionKey } from "./admin/at_leaders.ts";
 export { AdminContext } from "./admin/context.ts";
 export { openAdmin } from "./admin/mod.ts";
 export { outcomeOf, succeeded } from "./admin/outcomes.ts";
+export { alterQuotas } from "./admin/quotas.ts";
 export { listOffsets } from "./admin/records.ts";
 export { CorruptBatch, expectNoError, failureOf, KafkaError } from "./errors.ts";
 export { openConsumer } from "./consumer/mod.ts";

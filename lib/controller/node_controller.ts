@@ -39,7 +39,7 @@ import { VoterChanges } from "./quorum/voter_changes.ts";
 import { LeaderTasks } from "./brokers/leader_tasks.ts";
 import { MetadataReads } from "./commands/metadata_reads.ts";
 import { type Peers, RaftDriver, type RaftHost } from "./quorum/raft_driver.ts";
-import { ProducerIds } from "./commands/producer_ids.ts";
+import { firstIdAt, ProducerIds } from "./commands/producer_ids.ts";
 import { Proposals } from "./commands/proposals.ts";
 import { Propagation } from "./commands/propagation.ts";
 import { ReadLease } from "./brokers/read_lease.ts";
@@ -167,7 +167,7 @@ export class NodeController implements Controller, RaftHost {
     this.#stateCheck = peers === null ? null : this.#newStateCheck(store);
     const reserve = (): Promise<ProducerId> =>
       this.#commands.run(
-        { kind: "reserveProducerIds", count: settings.producerIdBlock },
+        { kind: "reserveProducerIds", count: settings.producerIdBlock, notBelow: firstIdAt(io.clock.wall()) },
         io.deadlines.in("reserve producer ids", settings.driver.persistMs),
       );
     this.#producerIds = new ProducerIds(reserve, settings.producerIdBlock);

@@ -15,7 +15,8 @@ export type TierName =
   | "access"
   | "upgrade"
   | "elastic"
-  | "registry";
+  | "registry"
+  | "transfer";
 
 export interface Plan {
   readonly tier: TierName;

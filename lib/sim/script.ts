@@ -88,6 +88,7 @@ const TIER_NAMES: readonly TierName[] = [
   "upgrade",
   "elastic",
   "registry",
+  "transfer",
 ];
 
 /** The field names of the fault type with the given `Kind`, except `at` and `kind`. Used to type-check the `FAULTS` table. */

@@ -43,6 +43,11 @@ export const TIERS: Readonly<Partial<Record<TierName, () => Promise<Tier>>>> = {
     await Promise.all([loadBroker(), loadFormat("AVRO")]);
     return (await import("./cluster/registry_tier.ts")).registryTier;
   },
+  transfer: async () => {
+    const { loadBroker } = await import("./broker/tier.ts");
+    await loadBroker();
+    return (await import("./transfer/tier.ts")).transferTier;
+  },
   metadata: async () => (await import("./metadata/tier.ts")).metadataTier,
   peers: async () => (await import("./peers/tier.ts")).peersTier,
   raft: async () => (await import("./raft/tier.ts")).raftTier,

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { createBackup, restoreBackup } from "../../lib/transfer/backup/mod.ts";
+import { createBackup, restoreBackup } from "../../lib/transfer/mod.ts";
 import { openCluster } from "../../lib/client/mod.ts";
 import { Fetch } from "../../lib/protocol/mod.ts";
 import { io } from "../client/setup.ts";
@@ -30,7 +30,7 @@ test("a backup has the registry as it was after the copy of the records, and a r
   await using restored = await startRegistry();
   expect(await restored.rest("GET /subjects")).toEqual([]);
   await using target = openCluster(io, { bootstrapServers: restored.broker.bootstrapServers });
-  await restoreBackup(task, target, { topics: [], number: null, replicationFactor: null });
+  await restoreBackup(task, target, { topics: [], number: null, replicationFactor: null, onExpired: () => Promise.resolve("keep") });
   expect(await restored.rest("GET /schemas?deleted=true")).toMatchObject([{ id: 1, ...numbered(1) }, { id: 2, ...numbered(2) }]);
   using client = await TestClient.connect(restored.broker);
   expect(await send(client, batchOf([{ value: withId(1) }]))).toMatchObject({ error: "INVALID_RECORD" });

@@ -78,6 +78,15 @@ test("the tier registry compacts the schemas and violates no invariant", async (
   }
 }, 60_000);
 
+test("the tier transfer compares copies after refusals and old disks, and violates no invariant", async () => {
+  const transfer = await TIERS.transfer!();
+  const results = [1, 2, 3, 4].map((seed) => transfer.run(transfer.plan(seed)));
+  expect(results.map(({ violation }) => violation)).toEqual([null, null, null, null]);
+  for (const name of ["compared", "refused", "backups", "rewinds"]) {
+    expect([name, results.some(({ counts }) => name in counts)]).toEqual([name, true]);
+  }
+}, 60_000);
+
 test("the tier unclean has unclean elections and violates no invariant", async () => {
   const unclean = await TIERS.unclean!();
   const { violation, counts } = unclean.run(unclean.plan(4));

@@ -146,7 +146,12 @@ export const MODULES: Readonly<Record<string, Module>> = {
   },
   // ── features ──
   transfer: {
-    imports: { client: "reads and writes clusters", io: "the files of backups, deadlines", protocol: "record batches and messages" },
+    imports: {
+      client: "reads and writes clusters",
+      config: "which settings delete records",
+      io: "the files of backups, deadlines",
+      protocol: "record batches and messages",
+    },
   },
   // ── entry points ──
   admin: {

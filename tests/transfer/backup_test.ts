@@ -1,61 +1,21 @@
 /** Backups and restores between real nodes in this process: with the command line, over HTTP, and with faults. */
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, test } from "bun:test";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { NODE_CALLER } from "../../lib/broker/mod.ts";
-import { type BackupProgress, createBackup, restoreBackup, verifyBackup } from "../../lib/transfer/backup/mod.ts";
+import { createBackup, restoreBackup, type TransferProgress, verifyBackup } from "../../lib/transfer/mod.ts";
 import { openCluster } from "../../lib/client/mod.ts";
 import { nextTurn } from "../../lib/io/mod.ts";
 import { encodeBatch, errorName, gapBatches, ImportRecords, ImportUsers } from "../../lib/protocol/mod.ts";
-import { Admin, Broker, type ClientOptions, Consumer, Producer } from "../../mod.ts";
+import { Admin, Producer } from "../../mod.ts";
 import { ask } from "../admin/ask_node.ts";
 import { io, soon } from "../client/setup.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { copyFolder } from "../support/files.ts";
-import { ownFolder, removeFolder } from "../support/own_folder.ts";
-import { runWith } from "../cli/fake.ts";
+import { ALL, at, cli, contentOf, directories, large, produce, SMALL, startBroker, task } from "./support.ts";
 
 setDefaultTimeout(60_000);
 
-const root = ownFolder("backup");
-afterAll(() => removeFolder(root));
-let folderCount = 0;
-const newDirectory = () => `${root}/${++folderCount}`;
-
-const SMALL = { "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1" };
-const ALL = { topics: [], number: null, replicationFactor: null, isFull: false, keep: 2 };
-const startBroker = (more: Omit<Parameters<typeof Broker.start>[0], "storage"> = {}) =>
-  Broker.start({ storage: "memory", ...more, settings: { ...SMALL, ...more.settings } });
-const at = ({ bootstrapServers }: ClientOptions): ClientOptions => ({ bootstrapServers, retryBackoffMs: 5 });
-const cli = ({ bootstrapServers }: ClientOptions, ...args: string[]) =>
-  runWith({ isReal: true, env: { BARNABAS_BOOTSTRAP: String(bootstrapServers) } }, ...args);
-const task = (directory: string, onProgress = (_: BackupProgress) => {}) => ({
-  io,
-  directory,
-  signal: new AbortController().signal,
-  onProgress,
-});
-
-/** Produces one batch for each value, with the value's first character as its key. */
-async function produce(options: ClientOptions, topic: string, values: readonly string[]): Promise<void> {
-  await using producer = await Producer.connect({ ...at(options), lingerMs: 0 });
-  for (const value of values) await producer.send({ topic, partition: 0, key: value[0]!, value });
-}
-const large = (count: number, fill = "x") => Array.from({ length: count }, (_, at) => `${at}`.padEnd(900_000, fill));
-
-/** Returns the offsets of partition 0, and its records from the log start up to `lastOffset`. */
-async function contentOf(options: ClientOptions, topic: string, lastOffset: number, isolation = "read_committed" as const) {
-  await using admin = await Admin.connect(options);
-  const ends = await admin.listOffsets((["earliest", "latest"] as const).map((position) => ({ topic, partition: 0, position })));
-  await using consumer = await Consumer.connect({ ...options, isolation, autoOffsetReset: "earliest" });
-  await consumer.assign([{ topic, partition: 0 }]);
-  const records = [];
-  for await (const { offset, timestamp, key, value, headers } of consumer) {
-    records.push({ offset, timestamp, key, value: Bun.hash(value ?? ""), headers });
-    if (offset >= lastOffset) break;
-  }
-  const [start, end] = ends.map((row) => row.ok ? row.value : row.error);
-  return { start, end, records };
-}
+const { root, newDirectory } = directories("backup");
 
 test("a secured node is restored into a cluster, with offsets, transactions, groups and access rules", async () => {
   const acl = { principal: "User:alice", operation: "read", resourceType: "topic", resourceName: "orders" } as const;
@@ -151,7 +111,10 @@ test("a further backup copies only new records, and the earlier one still has a 
   expect((await cli(other, "backup", root)).error).toContain("Use a new directory");
 
   await cli(broker, "topic", "delete-records", "orders", "--before", "2", "--yes");
-  await cli(broker, "backup", directory, "--topic", "orders", "--keep", "1");
+  await cli(broker, "topic", "delete", "doomed", "--yes");
+  await cli(broker, "backup", directory, "--keep", "1");
+  expect(files()).toHaveLength(2);
+  await cli(broker, "backup", "delete", directory, "--number", "1", "--yes");
   expect(files()).toEqual(["2-1.log"]);
   expect(await cli(broker, "backup", directory, "--verify")).toMatchObject({ code: 0, out: expect.stringContaining("1 record,") });
 });
@@ -237,7 +200,7 @@ test("a backup and a restore survive the death of the leader and an interruption
   }
   await produce(cluster, "orders", large(7));
   const content = await contentOf(at(cluster), "orders", start + 6);
-  const onceAfter = (count: number, act: () => void) => ({ phase, recordCount }: BackupProgress) => {
+  const onceAfter = (count: number, act: () => void) => ({ phase, recordCount }: TransferProgress) => {
     if (phase !== "copying" || recordCount < count) return;
     count = Infinity;
     act();

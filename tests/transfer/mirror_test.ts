@@ -1,8 +1,8 @@
 /** Mirrors between real nodes in this process. A new `Mirror` stands for a restart, because the mirror stores nothing. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { Mirror } from "../../lib/transfer/mirror/mod.ts";
+import { Mirror } from "../../lib/transfer/mod.ts";
 import { type Cluster, KafkaError, openCluster } from "../../lib/client/mod.ts";
-import { type Api, DescribeConfigs, encodeBatch, Fetch, ImportRecords } from "../../lib/protocol/mod.ts";
+import { type Api, baseOffsetOf, DescribeConfigs, encodeBatch, Fetch, ImportRecords } from "../../lib/protocol/mod.ts";
 import { Admin, Broker, type ClientOptions, Consumer, Producer } from "../../mod.ts";
 import { io } from "../client/setup.ts";
 import { numbered } from "../registry/nodes.ts";
@@ -27,7 +27,7 @@ async function sideOf<Server extends ClientOptions & AsyncDisposable>(server: Se
     /** Produces one batch for each character. Without a producer id, only the content shows that a batch is foreign. */
     async write(values: string, partition = 0) {
       await using producer = await Producer.connect({ ...options, lingerMs: 0, idempotent: server instanceof TestCluster });
-      for (const value of values) await producer.send({ topic: "orders", partition, value });
+      for (const value of values) await producer.send({ topic: "orders", partition, key: value, value });
     },
     read: async () => (await cli(options, "consume", "orders", "--partition", "0", "--format", "%o%s ")).out.trim(),
     async settings() {
@@ -119,7 +119,7 @@ test("mirror copies only committed records, and moves groups neither past the co
     // This record is accepted only after the marker of the previous transaction.
     await open.send({ ...ORDERS, value: "c" });
     const { notes } = await mirrorOf(source, target)();
-    expect(notes).toEqual([expect.stringMatching(/with members.*: active$/), expect.stringMatching(/further.*: moved$/)]);
+    expect(notes).toEqual([expect.stringMatching(/further.*: moved$/), expect.stringMatching(/with members.*: active$/)]);
   });
   expect(await target.read()).toBe("2a 4b");
   expect(await target.admin.listGroupOffsets("eager")).toMatchObject([{ offset: 5 }]);
@@ -135,7 +135,7 @@ test("mirror continues after a lost response, and after retention has passed it"
   await source.write("ab");
   await source.admin.deleteRecords([{ ...ORDERS, offset: 1 }]);
   await round();
-  expect(await round()).toMatchObject({ isCaughtUp: true, failures: [] });
+  expect(await round()).toMatchObject({ lag: 0, failures: [] });
   await source.write("cd");
   await source.admin.deleteRecords([{ ...ORDERS, offset: 4 }]);
   expect((await round()).notes).toEqual([expect.stringContaining("orders-0 (offsets 2 to 3)")]);
@@ -187,15 +187,26 @@ test("mirror copies compacted batches, resumes after more compaction, and stops 
       records: deltas.map((offsetDelta) => ({ offsetDelta, key: null, value: Uint8Array.of(118), timestamp: 4e12 })),
     }),
   });
-  const answers: object[] = [compacted(0, 2), compacted(2)];
-  onResponse(source.cluster, Fetch, ({ responses }) => Object.assign(responses[0]!.partitions[0]!, answers.shift()));
-  for (const values of ["abcd", "e"]) {
+  await source.admin.alterConfigs([{ resource: RESOURCE, changes: [{ name: "cleanup.policy", operation: "set", value: "compact" }] }]);
+  /** The answers for the offsets 0 to 3, and for the offsets from 5 on. */
+  let [head, tail]: object[] = [];
+  onResponse(source.cluster, Fetch, ({ responses }) => {
+    const row = responses[0]!.partitions[0]!;
+    const offset = baseOffsetOf(row.records!);
+    Object.assign(row, structuredClone(offset < 4 ? head : offset > 4 ? tail : {}));
+  });
+  for (const [values, answer] of [["abcd", compacted(0, 2)], ["e", compacted(2)]] as const) {
+    head = answer;
     await source.write(values);
     expect(await mirrorOf(source, target)()).toMatchObject({ lag: 0, failures: [], notes: [] });
   }
   await source.write("f");
-  answers.push({}, { divergingEpoch: { epoch: 0, endOffset: 3 } }, {}, { records: new Uint8Array(34).fill(1, 16, 17) });
-  for (const text of ["from offset 3 on", "Kafka 0.10"]) {
+  const stops = {
+    "from offset 3 on": { divergingEpoch: { epoch: 0, endOffset: 3 } },
+    "Kafka 0.10": { records: new Uint8Array(34).fill(1, 16, 17) },
+  };
+  for (const [text, answer] of Object.entries(stops)) {
+    tail = answer;
     expect((await mirrorOf(source, target)()).failures).toEqual([expect.stringContaining(text)]);
   }
   expect(await target.read()).toBe("1v 3v 4e");
@@ -212,7 +223,10 @@ test("mirror follows new leaders on both sides, and lowers the replication facto
   await first.write("a");
   await rounds[0]();
   await middle.server.until((image) => new Map(image.configs("topic", "orders")).has("min.insync.replicas"));
-  expect((await rounds[1]()).notes).toEqual([expect.stringContaining("factor to 1"), expect.stringContaining("min.insync.replicas")]);
+  expect((await rounds[1]()).notes).toEqual([
+    expect.stringContaining("factor from 3 to 1"),
+    expect.stringContaining("min.insync.replicas"),
+  ]);
   await middle.server.stop((await middle.admin.listTopics())[0]!.partitions[0]!.leader);
   await first.write("b");
   // A list of the groups would wait until the stopped node is fenced.

@@ -79,6 +79,7 @@ Seeds are only valid for the same version; scripts also work with later versions
           "upgrade",
           "elastic",
           "registry",
+          "transfer",
           "all",
         ],
         default: "broker",

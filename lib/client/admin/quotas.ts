@@ -21,12 +21,17 @@ export function listQuotas(admin: AdminContext): Promise<readonly Quota[]> {
   });
 }
 
-export async function alterQuotas(admin: AdminContext, of: QuotaEntity, values: Readonly<Record<string, number | null>>): Promise<void> {
+export async function alterQuotas(
+  admin: AdminContext,
+  of: QuotaEntity,
+  values: Readonly<Record<string, number | null>>,
+  validateOnly = false,
+): Promise<void> {
   const deadline = admin.deadline("change quotas");
   const entity = FIELDS.flatMap((field) => of[field] === undefined ? [] : [{ entityType: ENTITY_TYPES[field], entityName: of[field] }]);
   const ops = Object.entries(values).map(([key, value]) => ({ key, value: value ?? 0, remove: value === null }));
   await admin.cluster.retry(deadline, async () => {
-    const reply = await admin.cluster.call("any", AlterClientQuotas, { entries: [{ entity, ops }], validateOnly: false }, { deadline });
+    const reply = await admin.cluster.call("any", AlterClientQuotas, { entries: [{ entity, ops }], validateOnly }, { deadline });
     for (const { errorCode, errorMessage } of reply.entries) expectNoError(errorCode, "change quotas", errorMessage);
   });
 }

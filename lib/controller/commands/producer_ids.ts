@@ -1,6 +1,17 @@
 /** Allocates producer ids from blocks reserved through Raft (KIP-730). An id is handed out only after its reservation is committed. */
 import { type ProducerId, producerId } from "../../protocol/mod.ts";
 
+const IDS_PER_MS = 1_000;
+/** The year 2200. It keeps ids below 2^53 on a machine with a wrong clock. */
+const WALL_MS_MAX = 7_258_118_400_000;
+
+/**
+ * Returns the lowest id for a block that is reserved at this time. So a cluster never repeats the ids of a cluster that it replaces, or of
+ * its own later state after an old data directory was put back. A producer from there may still run, and the broker would take its batches
+ * for duplicates (decision 71).
+ */
+export const firstIdAt = (wallMs: number): number => Math.floor(Math.min(wallMs, WALL_MS_MAX)) * IDS_PER_MS;
+
 export class ProducerIds {
   readonly #reserve: () => Promise<ProducerId>;
   readonly #blockSize: number;

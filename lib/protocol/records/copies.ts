@@ -1,8 +1,9 @@
 /**
  * Copies of a partition that keep their offsets in another cluster (decision 61). A copy is a sequence of record batches without gaps
  * between them. Its batches have no producer id and belong to no transaction. A control batch, which consumers skip, stands for each range
- * of offsets without visible records.
+ * of offsets without visible records. The unused sequence number of the other batches names the topic that they come from (decision 71).
  */
+import { ZERO_UUID } from "../ids.ts";
 import type { AbortedTransactions } from "./aborted_transactions.ts";
 import {
   attributesOf,
@@ -10,15 +11,19 @@ import {
   batchSize,
   compressionOf,
   forEachBatch,
+  hasLogAppendTime,
   hasValidCrc,
   isControl,
   isTransactional,
+  lastOffsetOf,
   patchCrc,
   readBatchHeader,
   wholeBatchAt,
   writeInt16,
+  writeInt32,
 } from "./batch.ts";
-import { decodeBatch, encodeBatch } from "./build.ts";
+import { decodeBatch, type DecodedRecord, encodeBatch } from "./build.ts";
+import { crc32c } from "./crc32c.ts";
 import { CorruptRecords } from "./errors.ts";
 
 /** Maximum number of offsets in one append. A segment stores its offsets relative to the first one, in 31 bits. */
@@ -41,8 +46,8 @@ export interface ConvertedBatches {
   /** Offset after the last converted batch. */
   readonly endOffset: number;
   readonly recordCount: number;
-  /** Leader epoch of the last converted batch. -1 if there is none. */
-  readonly leaderEpoch: number;
+  /** The header that the last converted batch has in the source. Null if there is none. */
+  readonly lastHeader: BatchHeader | null;
   /** Whether compaction has removed records among these offsets. */
   readonly isCompacted: boolean;
 }
@@ -51,11 +56,19 @@ export interface ConvertedBatches {
  * Converts the batches of a `read_committed` fetch response to the next part of a copy. Changes `bytes`.
  * @param from end of the copy so far. The first batch must not begin before it.
  * @param end batches from this offset on are left out.
+ * @param origin see `originOf`.
  * @throws {CorruptRecords} if a checksum is wrong, or offsets overlap.
  */
-export function convertToCopy(bytes: Uint8Array, from: number, end: number, aborted: AbortedTransactions): ConvertedBatches {
+export function convertToCopy(
+  bytes: Uint8Array,
+  from: number,
+  end: number,
+  aborted: AbortedTransactions,
+  origin: number,
+): ConvertedBatches {
   const chunks: Uint8Array[] = [];
-  let [copiedTo, endOffset, recordCount, leaderEpoch, isCompacted] = [from, from, 0, -1, false];
+  let [copiedTo, endOffset, recordCount, isCompacted] = [from, from, 0, false];
+  let lastHeader: BatchHeader | null = null;
   /** The adjacent batches that become the next chunk. */
   let [runStart, runEnd] = [0, 0];
   const endRun = (at: number, offset: number): void => {
@@ -68,23 +81,49 @@ export function convertToCopy(bytes: Uint8Array, from: number, end: number, abor
     const { baseOffset, lastOffsetDelta } = header;
     if (!hasValidCrc(bytes, at) || baseOffset < endOffset) throw new CorruptRecords(`the batch at offset ${baseOffset} is damaged`);
     isCompacted ||= baseOffset > endOffset || !isControl(header) && header.recordCount <= lastOffsetDelta;
-    [endOffset, leaderEpoch] = [baseOffset + lastOffsetDelta + 1, header.partitionLeaderEpoch];
+    [endOffset, lastHeader] = [baseOffset + lastOffsetDelta + 1, header];
     if (!aborted.isVisible(bytes, at) || header.recordCount === 0) continue;
     if (at > runEnd || baseOffset > copiedTo) endRun(at, baseOffset);
-    if (header.producerId >= 0) removeProducer(bytes, at, header);
+    replaceProducer(bytes, at, header, origin);
     [runEnd, copiedTo] = [at + size, endOffset];
     recordCount += header.recordCount;
   }
   endRun(0, endOffset);
-  return { chunks, endOffset, recordCount, leaderEpoch, isCompacted };
+  return { chunks, endOffset, recordCount, lastHeader, isCompacted };
 }
 
-function removeProducer(bytes: Uint8Array, at: number, { attributes }: BatchHeader): void {
+function replaceProducer(bytes: Uint8Array, at: number, { attributes }: BatchHeader, origin: number): void {
   writeInt16(bytes, at + 21, attributes & ~attributesOf({ transactional: true }));
-  // The producer's id, epoch and sequence all become -1.
-  bytes.fill(0xff, at + 43, at + 57);
+  // The producer's id and epoch become -1.
+  bytes.fill(0xff, at + 43, at + 53);
+  writeInt32(bytes, at + 53, origin);
   patchCrc(bytes, at);
 }
+
+/**
+ * Returns the sequence number for the batches that are copied from a topic: a hash of its id. It is above 0, because producers without an id
+ * write 0 or -1. Returns -1 for a topic of Kafka 2.7 or older, which has no id.
+ */
+export function originOf(topicId: string): number {
+  return topicId === ZERO_UUID ? -1 : 1 + crc32c(new TextEncoder().encode(topicId)) % (2 ** 31 - 1);
+}
+
+/** Returns the batches that replace a batch of a copy, if the offsets before `offset` are left out. */
+export function batchesFrom(batch: Uint8Array, offset: number): readonly Uint8Array[] {
+  const header = readBatchHeader(batch);
+  const end = lastOffsetOf(batch) + 1;
+  const kept = recordsOfCopy(batch).filter((record) => record.offset >= offset);
+  if (kept.length === 0) return [...gapBatches(offset, end)];
+  const records = kept.map((record) => ({ ...record, offsetDelta: record.offset - offset }));
+  const rest = encodeBatch({ baseOffset: offset, records, compression: compressionOf(header)!, baseSequence: header.baseSequence });
+  writeInt16(rest, 21, attributesOf({ compression: compressionOf(header)!, logAppendTime: hasLogAppendTime(header) }));
+  patchCrc(rest, 0);
+  return [rest, ...gapBatches(kept.at(-1)!.offset + 1, end)];
+}
+
+/** Returns the records of a batch of a copy. A gap has none. @throws {CorruptRecords} @throws {DecompressionLimitExceeded} */
+export const recordsOfCopy = (bytes: Uint8Array, at = 0): readonly DecodedRecord[] =>
+  isControl(readBatchHeader(bytes, at)) ? [] : decodeBatch(bytes, at, DECOMPRESSED_BYTES_MAX);
 
 /** Returns why `bytes` are not a part of a copy that begins at `offset` and fits one append. Returns null if they are. */
 export function copyProblem(bytes: Uint8Array, offset: number): string | null {
@@ -111,18 +150,3 @@ function batchProblem(bytes: Uint8Array, at: number, header: BatchHeader): strin
   const isGap = header.crc === readBatchHeader(gap!).crc && batchSize(bytes, at) === gap!.length;
   return isGap ? null : "is a control batch that does not stand for a gap";
 }
-
-/** Returns whether the batch `stored` is the batch `original`, or what compaction has left of it. */
-export function isRemainderOf(stored: Uint8Array, original: Uint8Array): boolean {
-  const [left, right] = [readBatchHeader(stored), readBatchHeader(original)];
-  if (left.baseOffset !== right.baseOffset || left.lastOffsetDelta !== right.lastOffsetDelta || left.producerId !== -1) return false;
-  if (left.crc === right.crc) return true;
-  const records = new Map(decodeBatch(original, 0, DECOMPRESSED_BYTES_MAX).map((record) => [record.offset, record]));
-  return decodeBatch(stored, 0, DECOMPRESSED_BYTES_MAX).every(({ offset, timestamp, key, value }) => {
-    const record = records.get(offset);
-    return record?.timestamp === timestamp && areEqual(record.key, key) && areEqual(record.value, value);
-  });
-}
-
-const areEqual = (left: Uint8Array | null, right: Uint8Array | null): boolean =>
-  left === null || right === null ? left === right : left.length === right.length && left.every((byte, at) => byte === right[at]);

@@ -2,8 +2,8 @@
  * A workload that imports a copy of a partition, as a restore does. In the end, the partition must have exactly the records of the copy, at
  * their offsets.
  */
-import { type CopySource, exportPartition, importPartition } from "../../transfer/backup/mod.ts";
-import { KafkaError, openAdmin, openCluster } from "../../client/mod.ts";
+import { exportPartition, importPartition, type Log, NOTHING_IMPORTED } from "../../transfer/mod.ts";
+import { AdminContext, KafkaError, openAdmin, openCluster } from "../../client/mod.ts";
 import { decodeBatch, encodeBatch, forEachBatch, gapBatches, isControl, lastOffsetOf, readBatchHeader } from "../../protocol/mod.ts";
 import { Draws } from "../random.ts";
 import { type Client, runClient } from "./client.ts";
@@ -60,7 +60,7 @@ async function importAll(client: Client): Promise<void> {
   const { context, io, draws } = client;
   const copy = copyOf(context);
   let sent = 0;
-  const source: CopySource = {
+  const log: Log = {
     ...copy,
     async *chunksFrom() {
       for (const [at, chunk] of copy.chunks.entries()) {
@@ -74,7 +74,9 @@ async function importAll(client: Client): Promise<void> {
   await client.retryUntilOk(async () => {
     const view = (await cluster.topics([TOPIC], io.deadlines.in("find the topic", knob(context, "requestTimeoutMs")))).get(TOPIC)!;
     if (view instanceof KafkaError) throw view;
-    await importPartition(io, cluster, { topic: TOPIC, topicId: view.topicId, partition: 0 }, source, 0, () => context.count("imported"));
+    const place = { topic: TOPIC, topicId: view.topicId, partition: 0 };
+    const original = { log, topicId: view.topicId, isCompacted: false };
+    await importPartition(new AdminContext(io, cluster), place, original, NOTHING_IMPORTED, () => context.count("imported"));
   });
   await cluster.close();
 }
@@ -92,7 +94,7 @@ async function compare(client: Client): Promise<void> {
       if (!row.ok) throw row.error;
       return row.value!;
     });
-    const parts = await Array.fromAsync(exportPartition(io, cluster, place, { endOffset: start!, leaderEpoch: -1 }, end!));
+    const parts = await Array.fromAsync(exportPartition(new AdminContext(io, cluster), place, { endOffset: start!, anchor: null }, end!));
     return `${start} to ${end}: ${recordsOf(parts.flatMap(({ chunks }) => chunks), startOffset)}`;
   });
   const expected = `${startOffset} to ${endOffset}: ${recordsOf(chunks, startOffset)}`;

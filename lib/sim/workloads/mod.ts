@@ -1,4 +1,5 @@
 /** All workloads by name. A workload is a group of clients that tests certain features of a complete broker. */
+import { transfer } from "../transfer/workload.ts";
 import { access } from "./access.ts";
 import { apiParity } from "./api_parity.ts";
 import { elections } from "./elections.ts";
@@ -41,6 +42,7 @@ const OTHERS: readonly Workload[] = [
   access,
   imports,
   registry,
+  transfer,
 ];
 
 /** Returns a workload by name. @throws {RangeError} if it does not exist. */

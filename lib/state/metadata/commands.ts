@@ -162,7 +162,8 @@ type Command =
   | { readonly kind: "createPartitions"; readonly requests: readonly PartitionsToAdd[] }
   | { readonly kind: "changeConfigs"; readonly changes: readonly ConfigsToChange[] }
   | { readonly kind: "changeAccess"; readonly changes: readonly AccessRecord[] }
-  | { readonly kind: "reserveProducerIds"; readonly count: number }
+  /** The block begins at `notBelow`, if that is higher than all reserved ids. */
+  | { readonly kind: "reserveProducerIds"; readonly count: number; readonly notBelow?: number }
   | { readonly kind: "setFeature"; readonly feature: string; readonly level: number }
   /** Does nothing if the cluster has this level or a higher one. The sender has checked that all nodes support the level. */
   | { readonly kind: "raiseVersionLevel"; readonly level: number }

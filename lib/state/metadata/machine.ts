@@ -81,7 +81,7 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
       case "changeAccess":
         return changeAccess(state.access, command.changes);
       case "reserveProducerIds":
-        return reserveProducerIds(state.nextProducerId, command.count);
+        return reserveProducerIds(producerId(Math.max(state.nextProducerId, command.notBelow ?? 0)), command.count);
       case "setFeature":
         return { records: [{ type: "featureSet", feature: command.feature, level: command.level }], reply: null };
       case "raiseVersionLevel":

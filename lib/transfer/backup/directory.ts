@@ -4,9 +4,12 @@
  */
 import { type Deadline, type DiskFile, type Io, IoFailed } from "../../io/mod.ts";
 import { BATCH_HEADER_BYTES, batchSize, type ConvertedBatches, crc32c, forEachBatch } from "../../protocol/mod.ts";
-import { BackupFailed, filesOf, type Manifest, type RecordFile } from "./types.ts";
+import { type Log, TransferFailed } from "../copy/types.ts";
+import type { Task } from "../copy/work.ts";
+import { checkPruning, pruned } from "./catalog.ts";
+import { filesOf, type FirstManifest, type Manifest, type PartitionBackup, type RecordFile, upgraded } from "./manifest.ts";
 
-const FORMAT = 1;
+const FORMAT = 2;
 const DISK_MS = 120_000;
 /** A file ends after this size. A later backup drops the files whose records the cluster has deleted. */
 const FILE_BYTES = 64 * 1024 * 1024;
@@ -15,13 +18,27 @@ const MANIFEST = /^backup-([1-9]\d{0,8})\.json$/;
 const RECORD_FILE = /^\d+-\d+\.log$/;
 const TEMPORARY = "manifest.tmp";
 const OTHER_ENTRIES = ["lock", "records", TEMPORARY, "lost+found"];
+/** A scheme or a host before the path, as in `s3://bucket` or `me@host:/path`. One letter is a drive of Windows. */
+const REMOTE = /^[\w.@+-]{2,}:\//;
+
+export interface BackupTask extends Task {
+  readonly io: Io;
+  readonly directory: string;
+}
+
+export class DamagedFile extends TransferFailed {}
 
 export class BackupDirectory {
   readonly path: string;
   readonly #io: Io;
   #fileCount = 0;
 
+  /** @throws {TransferFailed} if the path is a URL. */
   constructor(io: Io, path: string) {
+    if (REMOTE.test(path)) {
+      const advice = "Use a local or mounted directory, and copy it to the other system afterward";
+      throw new TransferFailed(`Cannot use "${path}" for backups: URLs and other hosts are not supported. ${advice}`);
+    }
     this.#io = io;
     this.path = path;
   }
@@ -30,15 +47,15 @@ export class BackupDirectory {
     return this.#io.deadlines.in("backup", DISK_MS);
   }
 
-  /** Creates the directory, and locks it against other backups. @throws {BackupFailed} if it has other content. */
+  /** Creates the directory, and locks it against other backups. @throws {TransferFailed} if it has other content. */
   async lock(): Promise<{ release(): void }> {
     const { disk } = this.#io;
     const foreign = (await this.#list("")).find((name) => !MANIFEST.test(name) && !OTHER_ENTRIES.includes(name));
-    if (foreign !== undefined) throw new BackupFailed(`Cannot back up to "${this.path}": it contains "${foreign}". Use a new directory`);
+    if (foreign !== undefined) throw new TransferFailed(`Cannot back up to "${this.path}": it contains "${foreign}". Use a new directory`);
     await disk.makeDirectory(`${this.path}/records`, this.#deadline);
     return await disk.lock(`${this.path}/lock`, this.#deadline).catch((error: unknown) => {
       if (!(error instanceof IoFailed) || error.code !== "EWOULDBLOCK") throw error;
-      throw new BackupFailed(`Cannot back up to "${this.path}": another backup is writing to it. Wait until it has ended`);
+      throw new TransferFailed(`Cannot back up to "${this.path}": another backup is writing to it. Wait until it has ended`);
     });
   }
 
@@ -47,28 +64,41 @@ export class BackupDirectory {
     return (await this.#list("")).flatMap((name) => MANIFEST.exec(name)?.[1] ?? []).map(Number).sort((a, b) => b - a);
   }
 
-  /** Reads a manifest. @param wanted null for the latest. @throws {BackupFailed} if it is missing or damaged. */
+  /** Reads all manifests, the latest first. @throws {TransferFailed} if one is damaged. */
+  async manifests(): Promise<readonly Manifest[]> {
+    const all: Manifest[] = [];
+    for (const number of await this.numbers()) all.push(await this.#manifest(number));
+    return all;
+  }
+
+  /** Reads a manifest. @param wanted null for the latest. @throws {TransferFailed} if it is missing or damaged. */
   async manifest(wanted: number | null): Promise<Manifest> {
     const numbers = await this.numbers();
     const number = wanted ?? numbers[0];
-    if (number === undefined) throw new BackupFailed(`"${this.path}" has no complete backup: check the path, or run the backup again`);
+    if (number === undefined) throw new TransferFailed(`"${this.path}" has no complete backup: check the path, or run the backup again`);
     if (!numbers.includes(number)) {
-      throw new BackupFailed(`"${this.path}" has no backup ${number}. It has: ${numbers.join(", ") || "none"}`);
+      throw new TransferFailed(`"${this.path}" has no backup ${number}. It has: ${numbers.join(", ") || "none"}`);
     }
+    return await this.#manifest(number);
+  }
+
+  async #manifest(number: number): Promise<Manifest> {
     const path = `${this.path}/backup-${number}.json`;
     const text = await this.#withFile(path, "read", async (file) => {
       return new TextDecoder().decode(await this.#read(file, 0, await file.size(this.#deadline)));
     });
     const { format, crc, backup } = parsed(text);
-    if (format !== undefined && format > FORMAT) throw new BackupFailed(`"${path}" has format ${format}: use a newer version of Barnabas`);
-    // The names become paths, so they must not come from the file unchecked.
-    if (backup?.number === number && crc === crcOf(backup) && filesOf(backup.topics).every(({ name }) => RECORD_FILE.test(name))) {
-      return backup;
+    if (format !== undefined && format > FORMAT) {
+      throw new TransferFailed(`"${path}" has format ${format}: use a newer version of Barnabas`);
     }
-    throw new BackupFailed(`"${path}" is damaged. Remove this file to use the backup before it, or use another directory`);
+    const isIntact = backup?.number === number && crc === crcOf(backup);
+    const manifest = !isIntact ? null : format === 1 ? upgraded(backup as unknown as FirstManifest) : backup;
+    // The names become paths, so they must not come from the file unchecked.
+    if (manifest !== null && filesOf(manifest.topics).every(({ name }) => RECORD_FILE.test(name))) return manifest;
+    throw new TransferFailed(`"${path}" is damaged. Restore another backup by its number, and use a new directory for further backups`);
   }
 
-  /** Completes a backup. Its files must be synced. */
+  /** Completes a backup, or replaces its manifest. Its files must be synced. */
   async commit(backup: Manifest): Promise<void> {
     const { disk } = this.#io;
     await disk.syncDirectory(`${this.path}/records`, this.#deadline);
@@ -81,22 +111,40 @@ export class BackupDirectory {
     await disk.syncDirectory(this.path, this.#deadline);
   }
 
-  /** Removes all but the latest `keep` backups, and the files that none of these uses. */
-  async prune(keep: number): Promise<void> {
+  /** Reduces or removes old backups, but never the last copy of a topic. Returns the backups that remain. Needs the lock. */
+  async prune(keep: number): Promise<readonly Manifest[]> {
+    const before = await this.manifests();
+    const after = pruned(before, keep);
+    checkPruning(before, after);
+    for (const manifest of after) if (!before.includes(manifest)) await this.commit(manifest);
+    await this.remove(before.map(({ number }) => number).filter((number) => !after.some((one) => one.number === number)));
+    return after;
+  }
+
+  /** Removes these backups, and all files that no other backup uses. Needs the lock. */
+  async remove(numbers: readonly number[]): Promise<void> {
     const { disk } = this.#io;
-    const numbers = await this.numbers();
     const used = new Set<string>();
-    for (const number of numbers.slice(0, keep)) for (const { name } of filesOf((await this.manifest(number)).topics)) used.add(name);
-    for (const number of numbers.slice(keep)) await disk.removeFile(`${this.path}/backup-${number}.json`, this.#deadline);
+    for (const number of await this.numbers()) {
+      if (!numbers.includes(number)) { for (const { name } of filesOf((await this.#manifest(number)).topics)) used.add(name); }
+    }
+    for (const number of numbers) await disk.removeFile(`${this.path}/backup-${number}.json`, this.#deadline);
     await disk.syncDirectory(this.path, this.#deadline);
     for (const name of await this.#list("/records")) {
       if (RECORD_FILE.test(name) && !used.has(name)) await disk.removeFile(this.#pathOf(name), this.#deadline);
     }
   }
 
-  /** Returns whether the file exists with the right size. Does not read it. */
-  has({ name, bytes }: RecordFile): Promise<boolean> {
-    return orIfMissing(this.#withFile(this.#pathOf(name), "read", async (file) => await file.size(this.#deadline) === bytes), false);
+  /** Returns the copy of a partition as a `Log`. */
+  logOf({ startOffset, endOffset, files }: PartitionBackup): Log {
+    const read = (file: RecordFile) => this.read(file);
+    return {
+      startOffset,
+      endOffset,
+      async *chunksFrom(offset) {
+        for (const file of files) if (file.endOffset > offset) yield* read(file);
+      },
+    };
   }
 
   /** Writes `first` and the following parts to a new file until it is full, and syncs it. @param next returns null at the end. */
@@ -118,11 +166,11 @@ export class BackupDirectory {
     });
   }
 
-  /** Yields the content of a file in chunks of whole batches. @throws {BackupFailed} if it is damaged, possibly after the last chunk. */
+  /** Yields the content of a file in chunks of whole batches. @throws {DamagedFile} possibly after the last chunk. */
   async *read(stored: RecordFile): AsyncIterable<Uint8Array> {
     const path = this.#pathOf(stored.name);
-    const damaged = (why: string) => new BackupFailed(`The backup is damaged: "${path}" ${why}. Take a full backup, or use another one`);
-    if (!await this.has(stored)) throw damaged(`is missing or does not have ${stored.bytes} bytes`);
+    const damaged = (why: string) => new DamagedFile(`The backup is damaged: "${path}" ${why}. Take a new backup, or use another one`);
+    if (!await this.#has(stored)) throw damaged(`is missing or does not have ${stored.bytes} bytes`);
     const file = await this.#io.disk.open(path, { mode: "read" }, this.#deadline);
     try {
       let crc = 0;
@@ -141,6 +189,11 @@ export class BackupDirectory {
     } finally {
       await file.close(this.#deadline);
     }
+  }
+
+  /** Returns whether the file exists with the right size. Does not read it. */
+  #has({ name, bytes }: RecordFile): Promise<boolean> {
+    return orIfMissing(this.#withFile(this.#pathOf(name), "read", async (file) => await file.size(this.#deadline) === bytes), false);
   }
 
   #pathOf(name: string): string {

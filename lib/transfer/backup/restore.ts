@@ -2,217 +2,284 @@
  * Checks a backup, and restores it into a cluster. A restore only adds: it refuses partitions with other records, and keeps existing users,
  * settings and quotas. So it can run again after an interruption.
  */
-import { forEachBatch, isControl, readBatchHeader } from "../../protocol/mod.ts";
-import { type Cluster, type NewTopic, openAdmin, partitionKey, type TopicView } from "../../client/mod.ts";
-import { checkImports, NO_CLUSTER_PARTS, ownSettings, restoreAccess, restoreSettings, type Session } from "./cluster_parts.ts";
-import { BackupDirectory } from "./directory.ts";
-import { type CopySource, importedRange, importPartition } from "./partitions.ts";
+import { type Cluster, KafkaError, type TopicView } from "../../client/mod.ts";
+import { lossOfSettings } from "../../config/mod.ts";
+import { type BatchHeader, forEachBatch, isControl, readBatchHeader } from "../../protocol/mod.ts";
+import { addAccess, checkImports, planAccess } from "../copy/access.ts";
+import { deletedKeyIn, type Original } from "../copy/continuation.ts";
+import { logOf } from "../copy/export.ts";
+import { activeGroups, commitOffsets, type GroupCopy } from "../copy/groups.ts";
+import { type Imported, importedRange, importPartition, NOTHING_IMPORTED } from "../copy/import.ts";
+import { openSession, type Session, withNames } from "../copy/session.ts";
+import { addSettings, clusterEntries, settingsIn } from "../copy/settings.ts";
 import {
-  BackupFailed,
-  type BackupSummary,
-  type BackupTask,
-  filesOf,
-  type GroupBackup,
-  type Manifest,
-  type PartitionBackup,
-  summaryOf,
-  sumOf,
-  type TopicBackup,
-} from "./types.ts";
-import { noteAbout, valueOf, Work } from "./work.ts";
+  changesOf,
+  changeTopic,
+  essentialOf,
+  isCompacted,
+  planTopics,
+  retentionOf,
+  type TopicSettings,
+  topicSettingsOf,
+} from "../copy/topics.ts";
+import { nameOf, type Settings, sumOf, TransferFailed, valueOf } from "../copy/types.ts";
+import { Work } from "../copy/work.ts";
+import { latestState, selected } from "./catalog.ts";
+import { BackupDirectory, type BackupTask } from "./directory.ts";
+import { type BackupSummary, filesOf, type Manifest, summaryOf, type TopicBackup } from "./manifest.ts";
 
 export interface RestoreOptions {
-  /** Number of the backup. Null for the latest. */
+  /** Number of the backup. Null for the latest state of each topic. */
   readonly number: number | null;
   /** Limits the restore to these topics and their group offsets. Empty for everything. */
   readonly topics: readonly string[];
   /** Replication factor of all new topics. Null for the one in the backup, as far as the cluster has enough brokers. */
   readonly replicationFactor: number | null;
+  /**
+   * Called before the first change, if records are older than the retention of their topics. Throw to change nothing.
+   * @param loss a sentence that names the topics and the number of records.
+   * @returns `keep` to set `retention.ms=-1` for these topics, or `delete` to accept the loss.
+   */
+  onExpired(loss: string): Promise<"keep" | "delete">;
 }
 
-/** Reads all files of a backup. @param number null for the latest. @throws {BackupFailed} if it is damaged. */
+/** A topic on its way into the cluster. */
+interface Plan {
+  readonly stored: TopicBackup;
+  /** The topic that the cluster had before the restore, with the offsets of each partition. */
+  readonly existing: { readonly view: TopicView; readonly ranges: readonly Imported[] } | null;
+  /** The settings that the topic will have. */
+  readonly settings: TopicSettings;
+  /** Number of records that are older than the retention. */
+  expiredCount: number;
+}
+
+/** Reads all files that a restore would use. @param number see `RestoreOptions`. @throws {TransferFailed} if one is damaged. */
 export async function verifyBackup(task: BackupTask, number: number | null): Promise<BackupSummary> {
   const directory = new BackupDirectory(task.io, task.directory);
-  const manifest = await directory.manifest(number);
-  await verifyFiles(new Work(task), directory, manifest.topics);
-  return summaryOf(manifest);
-}
-
-async function verifyFiles(work: Work, directory: BackupDirectory, topics: readonly TopicBackup[]): Promise<void> {
-  const files = filesOf(topics);
+  const manifest = await chosenBackup(directory, number, []);
+  const work = new Work(task);
+  const files = filesOf(manifest.topics);
   work.begin("verifying", sumOf(files, ({ bytes }) => bytes));
   await work.map(files, async (file) => {
     for await (const chunk of directory.read(file)) count(work, chunk);
   });
+  return summaryOf(manifest);
 }
 
-function count(work: Work, batches: Uint8Array): void {
-  let recordCount = 0;
-  forEachBatch(batches, (at) => {
-    const header = readBatchHeader(batches, at);
-    if (!isControl(header)) recordCount += header.recordCount;
-  });
-  work.advance(batches.length, recordCount, batches.length);
-}
-
-/** Checks the cluster and the backup, and then restores it. @throws {BackupFailed} @throws {KafkaError} @throws {IoFailed} */
+/** Checks the cluster and the backup, and then restores it. @throws {TransferFailed} @throws {KafkaError} @throws {IoFailed} */
 export async function restoreBackup(task: BackupTask, cluster: Cluster, options: RestoreOptions): Promise<BackupSummary> {
-  const { io } = task;
-  const directory = new BackupDirectory(io, task.directory);
-  const manifest = selected(await directory.manifest(options.number), options.topics);
-  const { topics, groups } = manifest;
-  const [admin, work] = [openAdmin(io, cluster.options, cluster), new Work(task)];
-  const session: Session = { io, cluster, admin, work, notes: [...manifest.notes] };
-  const restoreAllSettings = async (validateOnly: boolean) => {
-    await restoreSettings(session, { type: "broker" }, manifest.cluster.settings, validateOnly);
-    await work.map(groups, ({ groupId, settings }) => restoreSettings(session, { type: "group", name: groupId }, settings, validateOnly));
-  };
+  const directory = new BackupDirectory(task.io, task.directory);
+  const manifest = await chosenBackup(directory, options.number, options.topics);
+  const session = openSession(task.io, cluster, new Work(task));
+  const { admin, work, notes } = session;
+  for (const text of manifest.notes) notes.say(text);
 
   work.begin("preparing");
   await checkImports(session, "restore");
   const views = new Map((await admin.listTopics()).map((view) => [view.name, view]));
-  const ends = await checkExisting(session, directory, topics, views);
-  await checkGroups(session, groups);
-  const missing = await planTopics(session, topics.filter(({ name }) => !views.has(name)), options.replicationFactor);
-  await restoreAllSettings(true);
-  await verifyFiles(work, directory, topics);
+  const plans = await planAll(session, directory, manifest.topics, views);
+  await checkGroups(session, manifest.groups);
+  const missing = await planMissing(session, manifest.topics.filter(({ name }) => !views.has(name)), options.replicationFactor);
+  const restored = new Set(manifest.topics.map(({ name }) => name));
+  const hasOtherTopics = [...views.keys()].some((name) => !restored.has(name));
+  await addOtherSettings(session, manifest, hasOtherTopics, true);
+  const access = await planAccess(session, manifest.cluster);
+  await scanRecords(session, directory, plans);
+  const keepsExpired = await decideOnExpired(session, plans, options);
 
   work.begin("preparing");
-  await restoreAllSettings(false);
+  await addOtherSettings(session, manifest, hasOtherTopics, false);
   for (const view of await work.inRequests(missing, async (part) => (await admin.createTopics(part)).values())) views.set(view.name, view);
-  const copies = topics.flatMap((topic) => copiesOf(directory, topic, views.get(topic.name)!));
-  const endOf = ({ place }: Copy) => ends.get(partitionKey(place)) ?? 0;
-  work.begin("copying", sumOf(copies, (copy) => sumOf(copy.files, ({ endOffset, bytes }) => endOffset > endOf(copy) ? bytes : 0)));
-  await work.map(
-    copies.filter(({ source }) => source.endOffset > 0),
-    (copy) => importPartition(io, cluster, copy.place, copy.source, endOf(copy), (records) => count(work, records)),
-  );
+  await work.map(plans, (plan) => setTopicSettings(session, plan, views.get(plan.stored.name)!, keepsExpired));
+  await importRecords(session, directory, plans, views);
   work.begin("finishing");
-  await work.map(groups, (group) => restoreOffsets(session, group));
-  await noteRetention(session, manifest);
-  await restoreAccess(session, manifest.cluster);
-  return { ...summaryOf(manifest), notes: session.notes };
+  const failures = (await work.map(manifest.groups, (group) => commitOffsets(session, group).then(() => [], messageOf))).flat();
+  await addAccess(session, access);
+  if (failures.length > 0) throw new TransferFailed(withNames("Restored all but some group offsets. Run the restore again", failures));
+  return { ...summaryOf(manifest), notes: notes.sentences };
 }
 
-function selected(manifest: Manifest, names: readonly string[]): Manifest {
-  if (names.length === 0) return manifest;
-  const topics = manifest.topics.filter(({ name }) => names.includes(name));
-  const [unknown] = noteAbout(
-    `Backup ${manifest.number} lacks these topics`,
-    names.filter((name) => !topics.some((one) => one.name === name)),
-  );
-  if (unknown !== undefined) throw new BackupFailed(unknown);
-  const groups = manifest.groups.map(({ groupId, offsets }) => (
-    { groupId, settings: {}, offsets: offsets.filter(({ topic }) => names.includes(topic)) }
-  ));
-  return { ...manifest, topics, groups: groups.filter(({ offsets }) => offsets.length > 0), cluster: NO_CLUSTER_PARTS, notes: [] };
+function messageOf(error: unknown): readonly string[] {
+  if (error instanceof KafkaError) return [error.message];
+  throw error;
 }
 
-type Copy = ReturnType<typeof copiesOf>[number];
-
-function copiesOf(directory: BackupDirectory, { name, partitions }: TopicBackup, { topicId }: TopicView) {
-  return partitions.map((stored, partition) => (
-    { place: { topic: name, topicId, partition }, files: stored.files, source: sourceOf(directory, stored) }
-  ));
+async function chosenBackup(directory: BackupDirectory, number: number | null, topics: readonly string[]): Promise<Manifest> {
+  const named = await directory.manifest(number);
+  // A backup that is chosen by its number does not depend on the other manifests, which may be damaged.
+  const all = number === null ? await directory.manifests() : [];
+  const manifest = number === null ? latestState(all) : named;
+  return topics.length === 0 ? manifest : selected(manifest, topics, all);
 }
 
-function sourceOf(directory: BackupDirectory, { startOffset, endOffset, files }: PartitionBackup): CopySource {
-  return {
-    baseOffset: files[0]?.baseOffset ?? startOffset,
-    startOffset,
-    endOffset,
-    async *chunksFrom(offset) {
-      for (const file of files) if (file.endOffset > offset) yield* directory.read(file);
-    },
-  };
+/** Reports the progress over some batches, and calls `visit` with the header of each one that has records. */
+function count(work: Work, batches: Uint8Array, visit?: (header: BatchHeader) => void): void {
+  let recordCount = 0;
+  forEachBatch(batches, (at) => {
+    const header = readBatchHeader(batches, at);
+    if (isControl(header)) return;
+    recordCount += header.recordCount;
+    visit?.(header);
+  });
+  work.advance(batches.length, recordCount, batches.length);
 }
 
-/** Checks the topics that the cluster already has. Returns their log ends by `partitionKey`. */
-async function checkExisting(
-  { io, cluster, admin, work, notes }: Session,
+const originalOf = (directory: BackupDirectory, { partitions, topicId, settings }: TopicBackup, partition: number) =>
+  ({ log: directory.logOf(partitions[partition]!), topicId, isCompacted: isCompacted(settings) }) satisfies Original;
+
+/** Checks the topics that the cluster already has. @throws {TransferFailed} if one would not become a complete copy. */
+async function planAll(
+  session: Session,
   directory: BackupDirectory,
   topics: readonly TopicBackup[],
   views: ReadonlyMap<string, TopicView>,
-): Promise<ReadonlyMap<string, number>> {
-  const existing = topics.filter(({ name }) => views.has(name));
-  for (const { name, partitions: { length } } of existing) {
-    const found = views.get(name)!.partitions.length;
-    if (found !== length) throw new BackupFailed(`Cannot restore "${name}": it exists with ${found} partitions, not ${length}. Delete it`);
+) {
+  const plans: Plan[] = [];
+  for (const stored of topics) {
+    const view = views.get(stored.name);
+    if (view === undefined) {
+      plans.push({ stored, existing: null, settings: stored.settings, expiredCount: 0 });
+      continue;
+    }
+    const [found, wanted] = [view.partitions.length, stored.partitions.length];
+    if (found !== wanted) {
+      throw new TransferFailed(`Cannot restore "${view.name}": it exists with ${found} partitions, not ${wanted}. Delete it`);
+    }
+    const settings = settingsOfExisting(stored, await describeTopic(session, view.name));
+    const ranges = await session.work.map(view.partitions, ({ partition }) => {
+      return checkedRange(session, view, partition, originalOf(directory, stored, partition));
+    });
+    plans.push({ stored, existing: { view, ranges }, settings, expiredCount: 0 });
   }
-  const entries = await work.inRequests(existing, (part) => admin.describeConfigs(part.map(({ name }) => ({ type: "topic", name }))));
-  const differing = existing.filter(({ settings }, at) => {
-    const own = ownSettings(entries[at]!, "topic");
-    return Object.entries(settings).some(([name, value]) => own[name] !== value);
-  });
-  notes.push(...noteAbout("Kept the other settings of existing topics", differing.map(({ name }) => name)));
-  const copies = existing.flatMap((topic) => copiesOf(directory, topic, views.get(topic.name)!));
-  const ranges = await work.map(copies, ({ place, source }) => importedRange(io, cluster, place, source));
-  const shortened = copies.filter(({ source }, at) => ranges[at]!.start > source.startOffset);
-  const names = shortened.map(({ place }) => `${place.topic}-${place.partition}`);
-  notes.push(...noteAbout("Did not restore the oldest offsets of these partitions, because the cluster has deleted them", names));
-  return new Map(copies.map(({ place }, at) => [partitionKey(place), ranges[at]!.end]));
+  return plans;
 }
 
-/** Returns the ids of the groups that have members. */
-export async function activeGroups({ admin }: Session): Promise<ReadonlySet<string>> {
-  return new Set((await admin.listGroups()).filter(({ state }) => !/^(Empty|Dead)$/.test(state)).map(({ groupId }) => groupId));
+async function describeTopic({ admin }: Session, name: string): Promise<TopicSettings> {
+  return topicSettingsOf(valueOf((await admin.describeConfigs([{ type: "topic", name }]))[0]!));
 }
 
-async function checkGroups(session: Session, groups: readonly GroupBackup[]): Promise<void> {
+/** Returns the settings of an existing topic after the restore. @throws {TransferFailed} if they delete more than those of the source. */
+function settingsOfExisting({ name, settings }: TopicBackup, found: TopicSettings): TopicSettings {
+  const merged = { own: { ...settings.own, ...found.own }, inherited: settings.inherited };
+  const effective = (of: TopicSettings) => asMap({ ...essentialOf(found), ...essentialOf(of) });
+  const loss = lossOfSettings(effective(settings), effective(merged));
+  if (loss === null) return merged;
+  const advice = "Remove these settings from the topic, or delete it";
+  throw new TransferFailed(`Cannot restore "${name}": it exists with settings that would delete ${loss}, unlike in the backup. ${advice}`);
+}
+
+const asMap = (settings: Settings) => new Map(Object.entries(settings));
+
+async function checkedRange({ requests }: Session, { name, topicId }: TopicView, partition: number, original: Original): Promise<Imported> {
+  const place = { topic: name, topicId, partition };
+  const range = await importedRange(requests, place, original);
+  const mayMissTombstones = original.isCompacted && range.hasRecords;
+  const offset = mayMissTombstones ? await deletedKeyIn(logOf(requests, place, range.startOffset, range.endOffset), original.log) : null;
+  if (offset === null) return range;
+  throw new TransferFailed(`Cannot restore "${nameOf(place)}": the key at its offset ${offset} is deleted in the backup. Delete the topic`);
+}
+
+async function checkGroups(session: Session, groups: readonly GroupCopy[]): Promise<void> {
   const active = await activeGroups(session);
   const ids = groups.filter(({ groupId, offsets }) => offsets.length > 0 && active.has(groupId)).map(({ groupId }) => groupId);
-  const [problem] = noteAbout("Cannot restore the offsets of groups with members. Stop their consumers", ids);
-  if (problem !== undefined) throw new BackupFailed(problem);
+  if (ids.length > 0) throw new TransferFailed(withNames("Cannot restore the offsets of groups with members. Stop their consumers", ids));
 }
 
 /** Chooses the replication factors, and lets the cluster validate the new topics. */
-async function planTopics(session: Session, topics: readonly TopicBackup[], chosen: number | null): Promise<readonly NewTopic[]> {
+async function planMissing(session: Session, topics: readonly TopicBackup[], chosenFactor: number | null) {
   const { admin, work, notes } = session;
-  const planned: NewTopic[] = [];
-  for (const [stored, alike] of Map.groupBy(topics, ({ replicationFactor }) => replicationFactor)) {
-    const replicationFactor = chosen ?? (stored === null ? -1 : await possibleFactor(session, alike[0]!.name, stored));
-    const names = alike.map(({ name }) => name);
-    if (chosen === null && replicationFactor !== stored) {
-      const text = stored === null
-        ? "Used the cluster's default replication factor, because the backup is from a single node"
-        : `Lowered the replication factor from ${stored} to ${replicationFactor}, because the cluster has too few brokers`;
-      notes.push(...noteAbout(text, names));
-    }
-    for (const { name, partitions, settings } of alike) {
-      planned.push({ name, partitions: partitions.length, replicationFactor, configs: settings });
-    }
-  }
+  const ofSingleNode = topics.filter(({ replicationFactor }) => chosenFactor === null && replicationFactor === null);
+  notes.add(
+    "Used the cluster's default replication factor, because the backup is from a single node",
+    ofSingleNode.map(({ name }) => name),
+  );
+  const planned = await planTopics(session, topics.map((topic) => ({ ...topic, partitionCount: topic.partitions.length })), chosenFactor);
   await work.inRequests(planned, async (part) => (await admin.createTopics(part, { validateOnly: true })).values());
   return planned;
 }
 
-/** Returns the highest factor up to `wanted` that the cluster accepts. Counting brokers is not enough: a forwarding listener shows one. */
-export async function possibleFactor({ admin }: Session, name: string, wanted: number): Promise<number> {
-  for (let replicationFactor = wanted; replicationFactor > 1; replicationFactor--) {
-    const outcome = (await admin.createTopics([{ name, partitions: 1, replicationFactor }], { validateOnly: true })).get(name)!;
-    if (outcome.ok) return replicationFactor;
-    if (outcome.error.error !== "INVALID_REPLICATION_FACTOR") throw outcome.error;
+/** Adds the settings of the cluster and of the groups. Leaves out defaults that would delete records of other topics. */
+async function addOtherSettings(session: Session, { cluster, groups }: Manifest, hasOtherTopics: boolean, validateOnly: boolean) {
+  const { admin, work, notes } = session;
+  if (Object.keys(cluster.settings).length > 0) {
+    const { shared, ofNode } = await clusterEntries(session);
+    const current = settingsIn(ofNode);
+    const isHarmful = ([name, value]: readonly [string, string]) =>
+      hasOtherTopics && lossOfSettings(asMap(current), asMap({ ...current, [name]: value })) !== null;
+    const all = Object.entries(cluster.settings);
+    notes.add("Left out settings of the cluster that would delete records of other topics", all.filter(isHarmful).map(([name]) => name));
+    await addSettings(session, { type: "broker" }, shared, Object.fromEntries(all.filter((one) => !isHarmful(one))), validateOnly);
   }
-  return 1;
-}
-
-/** Commits the offsets of a group, unless the group is further already. Returns whether it is further in any partition. */
-export async function restoreOffsets({ admin }: Session, { groupId, offsets }: GroupBackup): Promise<boolean> {
-  const committed = new Map((await admin.listGroupOffsets(groupId)).map((row) => [partitionKey(row), row.offset]));
-  const later = offsets.filter((row) => row.offset > (committed.get(partitionKey(row)) ?? -1));
-  for (const outcome of await admin.alterGroupOffsets(groupId, later)) valueOf<void>(outcome);
-  return offsets.some((row) => row.offset < (committed.get(partitionKey(row)) ?? -1));
-}
-
-/** Records keep their timestamps, so retention soon deletes all records of a backup that is older than `retention.ms`. */
-async function noteRetention({ io, admin, work, notes }: Session, { topics, createdAtMs }: Manifest): Promise<void> {
-  const entries = await work.inRequests(topics, (part) => admin.describeConfigs(part.map(({ name }) => ({ type: "topic", name }))));
-  const expired = topics.filter((_, at) => {
-    const settings = new Map(entries[at]!.map(({ name, value }) => [name, value]));
-    const retentionMs = Number(settings.get("retention.ms"));
-    return settings.get("cleanup.policy")?.includes("delete") && retentionMs >= 0 && io.clock.wall() - createdAtMs > retentionMs;
+  await work.map(groups.filter(({ settings }) => Object.keys(settings).length > 0), async ({ groupId, settings }) => {
+    const resource = { type: "group", name: groupId } as const;
+    await addSettings(session, resource, valueOf((await admin.describeConfigs([resource]))[0]!), settings, validateOnly);
   });
-  notes.push(
-    ...noteAbout('Retention will delete the restored records, which are older than "retention.ms"', expired.map(({ name }) => name)),
+}
+
+/** Checks all files, and counts the expired records. @throws {TransferFailed} if a partition has deleted offsets of other records. */
+async function scanRecords({ io, work }: Session, directory: BackupDirectory, plans: readonly Plan[]): Promise<void> {
+  const files = plans.flatMap((plan) =>
+    plan.stored.partitions.flatMap(({ files, startOffset }, partition) => files.map((file) => ({ plan, partition, startOffset, file })))
+  );
+  work.begin("verifying", sumOf(files, ({ file }) => file.bytes));
+  await work.map(files, async ({ plan, partition, startOffset, file }) => {
+    const oldestKeptMs = io.clock.wall() - retentionOf(plan.settings, "retention.ms");
+    const deletedTo = plan.existing?.ranges[partition]!.startOffset ?? 0;
+    const visit = ({ baseOffset, lastOffsetDelta, maxTimestamp, recordCount }: BatchHeader): void => {
+      if (baseOffset + lastOffsetDelta < startOffset) return;
+      if (maxTimestamp >= 0 && maxTimestamp < oldestKeptMs) plan.expiredCount += recordCount;
+      else if (Math.max(baseOffset, startOffset) < deletedTo) throw deletedOffsets(plan, partition, deletedTo);
+    };
+    for await (const chunk of directory.read(file)) count(work, chunk, visit);
+  });
+}
+
+function deletedOffsets({ stored: { name } }: Plan, partition: number, deletedTo: number): TransferFailed {
+  const why = `it has deleted the offsets below ${deletedTo}, and records cannot return there`;
+  return new TransferFailed(`Cannot restore "${nameOf({ topic: name, partition })}": ${why}. Delete the topic, or use another cluster`);
+}
+
+/** Returns whether the topics with expired records get unlimited retention. Records keep their timestamps, so it would apply at once. */
+async function decideOnExpired({ notes }: Session, plans: readonly Plan[], options: RestoreOptions): Promise<boolean> {
+  const expired = plans.filter(({ expiredCount }) => expiredCount > 0);
+  if (expired.length === 0) return false;
+  const counts = expired.map(({ stored, expiredCount }) => `${expiredCount} of ${stored.name}`);
+  const loss = withNames('Retention can delete restored records at once, because they are older than "retention.ms"', counts);
+  if (await options.onExpired(loss) === "delete") {
+    notes.say(loss);
+    return false;
+  }
+  for (const plan of expired) {
+    const deletedAt = plan.existing?.ranges.findIndex((range, at) => range.startOffset > plan.stored.partitions[at]!.startOffset) ?? -1;
+    if (deletedAt >= 0) throw deletedOffsets(plan, deletedAt, plan.existing!.ranges[deletedAt]!.startOffset);
+  }
+  notes.add('Set "retention.ms=-1" to keep expired records', expired.map(({ stored }) => stored.name));
+  return true;
+}
+
+async function setTopicSettings(session: Session, plan: Plan, view: TopicView, keepsExpired: boolean): Promise<void> {
+  const { stored, existing, settings, expiredCount } = plan;
+  const isKept = Object.entries(stored.settings.own).some(([name, value]) => settings.own[name] !== value);
+  if (isKept) session.notes.add("Kept the other settings of existing topics", [stored.name]);
+  const own = keepsExpired && expiredCount > 0 ? { ...settings.own, "retention.ms": "-1" } : settings.own;
+  const changes = changesOf(session, view, { ...settings, own }, await describeTopic(session, stored.name));
+  await changeTopic(session, stored.name, existing === null ? changes : changes.filter(({ operation }) => operation === "set"));
+}
+
+async function importRecords(session: Session, directory: BackupDirectory, plans: readonly Plan[], views: ReadonlyMap<string, TopicView>) {
+  const { requests, work } = session;
+  const copies = plans.flatMap(({ stored, existing }) =>
+    stored.partitions.map(({ files }, partition) => ({
+      place: { topic: stored.name, topicId: views.get(stored.name)!.topicId, partition },
+      original: originalOf(directory, stored, partition),
+      range: existing?.ranges[partition] ?? NOTHING_IMPORTED,
+      files,
+    }))
+  );
+  work.begin("copying", sumOf(copies, ({ files, range }) => sumOf(files, (file) => file.endOffset > range.endOffset ? file.bytes : 0)));
+  await work.map(
+    copies.filter(({ original }) => original.log.endOffset > 0),
+    ({ place, original, range }) => importPartition(requests, place, original, range, (records) => count(work, records)),
   );
 }

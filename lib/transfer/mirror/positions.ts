@@ -1,23 +1,26 @@
 /** Finds where each copy continues, and checks that the target's records come from the source. */
-import { AbortedTransactions, baseOffsetOf, isControl, isRemainderOf, lastOffsetOf, readBatchHeader } from "../../protocol/mod.ts";
-import { AdminContext, failureOf, listOffsets } from "../../client/mod.ts";
-import type { Session } from "../backup/cluster_parts.ts";
-import { converted, fetchAt, type Place } from "../backup/partitions.ts";
-import { attemptEach, type Copy, type MirroredTopic, nameOf, note, type Round, stop } from "./round.ts";
+import { listOffsets } from "../../client/mod.ts";
+import { continuationOf, deletedKeyIn, isCopyOf, tailOf } from "../copy/continuation.ts";
+import { anchorAt, logOf } from "../copy/export.ts";
+import type { Session } from "../copy/session.ts";
+import { isCompacted } from "../copy/topics.ts";
+import { nameOf } from "../copy/types.ts";
+import { attemptEach, type Copy, type MirroredTopic, type Round, stop } from "./round.ts";
 
-/** Maximum number of gaps at the end of a log that the search for its last records passes. */
-const GAPS_MAX = 100;
-const DIFFERENT =
+export const DIFFERENT =
   "the target has records that the source lacks. A producer wrote to the target, or the source was truncated or created again";
+export const OWN_RECORDS_ADVICE = "If the target's records are not needed, delete the topic there. Otherwise leave it out with --exclude";
+
+const copiesOf = (topics: readonly MirroredTopic[]) =>
+  topics.flatMap((topic) => topic.copies.filter(({ failure }) => failure === null).map((copy) => ({ topic, copy })));
 
 /** Updates the offsets of the copies. Returns the copies that can continue. */
 export async function locate(round: Round, topics: readonly MirroredTopic[]): Promise<readonly Copy[]> {
   const { source, target } = round;
-  const targetIds = new Map(topics.map(({ target }) => [target.name, target.topicId]));
-  const copies = topics.flatMap(({ copies }) => copies).filter(({ failure }) => failure === null);
+  const running = copiesOf(topics);
   const offsets = async (side: Session, position: "earliest" | "latest", isolation?: "read_committed") => {
-    const lookups = copies.map(({ topic, partition }) => ({ topic, partition, position }));
-    return (await listOffsets(new AdminContext(side.io, side.cluster), lookups, isolation)).map((row) => {
+    const lookups = running.map(({ copy: { topic, partition } }) => ({ topic, partition, position }));
+    return (await listOffsets(side.requests, lookups, isolation)).map((row) => {
       if (!row.ok) round.problems.add(`${side === source ? "Source" : "Target"}: ${row.error.message}`);
       return row.ok ? row.value : null;
     });
@@ -28,49 +31,46 @@ export async function locate(round: Round, topics: readonly MirroredTopic[]): Pr
     ...await Promise.all([offsets(source, "earliest"), offsets(source, "latest", "read_committed"), offsets(source, "latest")]),
   ];
   const located: Copy[] = [];
-  await attemptEach(round, [...copies.entries()], async ([at, copy]) => {
+  await attemptEach(round, [...running.entries()], async ([at, { topic, copy }]) => {
     const row = columns.map((column) => column[at]);
     if (row.includes(null)) return;
     const [targetStart, position, start, stableEnd, end] = row as [number, number, number, number, number];
-    Object.assign(copy, { targetStart, start, stableEnd: Math.max(start, stableEnd), end });
-    if (position > end) return stop(copy, DIFFERENT);
-    if (position !== copy.position) {
-      copy.position = null;
-      const last = await lastRecords(target, { ...copy, topicId: targetIds.get(copy.topic)! }, position);
-      if (last !== null && !await isFromSource(round, copy, last)) return stop(copy, DIFFERENT);
-      [copy.position, copy.leaderEpoch] = [position, -1];
-    }
-    located.push(copy);
+    Object.assign(copy, { targetStart, start, stableEnd: Math.max(start, stableEnd), end: Math.max(start, end) });
+    if (position !== copy.position || position > copy.end) await compare(round, topic, copy, position);
+    if (copy.failure === null) located.push(copy);
   });
   return located;
 }
 
-/** Returns bytes that begin with the last batch that is not a gap, or null if there is none. */
-async function lastRecords({ io, cluster }: Session, place: Place, end: number): Promise<Uint8Array | null> {
-  for (let offset = end - 1, gaps = 0; offset >= 0 && gaps < GAPS_MAX; gaps++) {
-    const row = await fetchAt(new AdminContext(io, cluster), place, offset, -1, 0, 1);
-    if (row === null) break;
-    const header = readBatchHeader(row.records);
-    if (header.baseOffset > offset) break;
-    if (!isControl(header) || header.producerId >= 0) return row.records;
-    offset = header.baseOffset - 1;
+/** Sets the position of a copy if the source continues the target's records. Otherwise stops the copy. */
+async function compare(round: Round, topic: MirroredTopic, copy: Copy, position: number): Promise<void> {
+  const { source, target } = round;
+  copy.position = null;
+  const tail = await tailOf(target.requests, { ...copy, topicId: topic.target.topicId }, copy.targetStart, position);
+  const isCopied = isCopyOf(tail, copy.topicId);
+  topic.isCopy ||= isCopied;
+  const anchor = position > copy.start && position <= copy.end ? await anchorAt(source.requests, copy, position) : null;
+  const log = logOf(source.requests, copy, copy.start, copy.end);
+  const continuation = await continuationOf(tail, { log, topicId: copy.topicId, isCompacted: isCompacted(topic.settings) });
+  if (continuation === "differs" || continuation === "unknown" && !isCopied) return stop(copy, DIFFERENT, OWN_RECORDS_ADVICE);
+  if (continuation === "unknown") {
+    round.notes.add("Continued without a comparison, because the source no longer has the target's last records", [nameOf(copy)]);
   }
-  return null;
+  Object.assign(copy, { position, anchor, mayMissTombstones: tail.lastBatch !== null });
 }
 
-/** Returns false if the source contradicts a batch of the target. Either side may have compacted the batch. */
-async function isFromSource(round: Round, copy: Copy, stored: Uint8Array): Promise<boolean> {
-  if (readBatchHeader(stored).producerId >= 0) return false;
-  const offset = lastOffsetOf(stored);
-  if (offset >= copy.start) {
-    const row = await fetchAt(new AdminContext(round.source.io, round.source.cluster), copy, offset, -1, 0, 1);
-    if (row === null) throw failureOf("OFFSET_OUT_OF_RANGE", `compare "${nameOf(copy)}" with the source`);
-    const base = baseOffsetOf(row.records);
-    if (base <= offset && readBatchHeader(row.records).recordCount > 0) {
-      const original = converted(copy, row.records, base, base + 1, new AbortedTransactions([])).chunks[0]!;
-      return isRemainderOf(stored, original) || isRemainderOf(original, stored);
-    }
-  }
-  note(round, "Continued without a comparison, because the source no longer has the target's last records", nameOf(copy));
-  return true;
+/** Stops the copies of compacted topics that have reached the end of the source, but have missed a tombstone on the way. */
+export async function checkTombstones(round: Round, topics: readonly MirroredTopic[], located: ReadonlySet<Copy>): Promise<void> {
+  const due = copiesOf(topics.filter(({ settings, isReady }) => isReady && isCompacted(settings))).filter(({ copy }) =>
+    located.has(copy) && copy.mayMissTombstones && copy.position !== null && copy.position >= copy.stableEnd
+  );
+  await attemptEach(round, due, async ({ topic, copy }) => {
+    const position = copy.position!;
+    const copied = logOf(round.target.requests, { ...copy, topicId: topic.target.topicId }, copy.targetStart, position);
+    const original = logOf(round.source.requests, copy, copy.start, position);
+    // The target may compact a value and its tombstone while they are read. The value is then gone the second time.
+    const offset = await deletedKeyIn(copied, original) === null ? null : await deletedKeyIn(copied, original);
+    if (offset !== null) stop(copy, `the source has deleted the key at offset ${offset}, and its tombstone expired before it was copied`);
+    copy.mayMissTombstones = false;
+  });
 }

@@ -1,27 +1,41 @@
 /** Copies records: fetches many partitions of the source in one request, and imports each into the target. */
+import { type AdminContext, atLeaders, byTopic, expectNoError, type Outcome, outcomeOf, partitionKey } from "../../client/mod.ts";
 import {
-  AbortedTransactions,
+  baseOffsetOf,
   errorCode as codeOf,
   errorName,
   Fetch,
-  type Infer,
+  LOG_OVERHEAD_BYTES,
   MAGIC_V2,
   readMagic,
   type Uuid,
   wholeBatchAt,
 } from "../../protocol/mod.ts";
-import { AdminContext, atLeaders, byTopic, expectNoError, KafkaError, outcomeOf, partitionKey } from "../../client/mod.ts";
-import { appendAt, appendsOf, converted, FETCH_BYTES, READ_COMMITTED } from "../backup/partitions.ts";
-import { sumOf } from "../backup/types.ts";
-import { valueOf } from "../backup/work.ts";
-import { attempt, type Copy, nameOf, note, type Round, slicesOf, stop } from "./round.ts";
+import { batchAt, converted, FETCH_BYTES, type Fetched, isReplaced, offsetOfAnchor, READ_COMMITTED } from "../copy/export.ts";
+import { appendAt, appendsOf, isAtOtherOffset } from "../copy/import.ts";
+import { nameOf, sumOf, valueOf } from "../copy/types.ts";
+import { slicesOf } from "../copy/work.ts";
+import { DIFFERENT, OWN_RECORDS_ADVICE } from "./positions.ts";
+import { attempt, type Copy, type Round, stop } from "./round.ts";
 
 /** Limits of a slice: the partitions that are fetched together. `Work` limits the number of slices in memory. */
 const SLICE_PARTITIONS = 64;
 const SLICE_BYTES = 8 * 1024 * 1024;
 const MAGIC_AT = 16;
+const NOTHING = new Uint8Array(0);
 
-type Fetched = Infer<typeof Fetch.response>["responses"][number]["partitions"][number];
+/** The part of a fetch request for one partition. */
+type Read = (copy: Copy) => { readonly fetchOffset: number; readonly lastFetchedEpoch?: number; readonly partitionMaxBytes: number };
+
+const nextRecords: Read = ({ position, start, anchor }) => ({
+  fetchOffset: Math.max(position!, start),
+  lastFetchedEpoch: position! > start ? anchor?.partitionLeaderEpoch ?? -1 : -1,
+  partitionMaxBytes: FETCH_BYTES,
+});
+const anchorAgain: Read = ({ anchor }) => ({
+  fetchOffset: offsetOfAnchor(anchor!),
+  partitionMaxBytes: LOG_OVERHEAD_BYTES + anchor!.batchLength,
+});
 
 const isBehind = ({ position, stableEnd, failure }: Copy) => failure === null && position !== null && position < stableEnd;
 
@@ -37,8 +51,17 @@ export async function copyRecords(round: Round, copies: readonly Copy[], until: 
 
 /** Returns the copies that can continue in this round. */
 async function copySlice(round: Round, slice: readonly Copy[]): Promise<readonly Copy[]> {
-  const rows = await fetchSlice(new AdminContext(round.source.io, round.source.cluster), slice);
-  const results = await Promise.all(slice.map((copy, at) => attempt(round, () => store(round, copy, valueOf<Fetched>(rows[at]!)))));
+  const { requests } = round.source;
+  const rows = await fetchSlice(requests, slice, nextRecords);
+  const hasRecords = (row: Outcome<Fetched>) => row.ok && (row.value.records?.length ?? 0) > 0;
+  const anchored = slice.filter((copy) => hasRecords(rows.get(copy)!) && copy.anchor !== null && copy.position! > copy.start);
+  const anchors = await fetchSlice(requests, anchored, anchorAgain);
+  const results = await Promise.all(slice.map((copy) =>
+    attempt(round, async () => {
+      if (anchors.has(copy)) await checkAnchor(requests, copy, anchors.get(copy)!);
+      return await store(round, copy, valueOf(rows.get(copy)!));
+    })
+  ));
   const healthy = slice.filter((_, at) => results[at] !== null);
   // A full response has no room for the later partitions.
   if (results.some((result) => result !== false)) return healthy;
@@ -46,22 +69,27 @@ async function copySlice(round: Round, slice: readonly Copy[]): Promise<readonly
   return [];
 }
 
-function fetchSlice(admin: AdminContext, slice: readonly Copy[]) {
-  const deadline = admin.deadline("read the source");
-  return atLeaders<Copy, Fetched>(admin.cluster, deadline, "read", slice, async (node, copies) => {
+/** Stops the copy if the source has another batch where the copy ends. */
+async function checkAnchor(requests: AdminContext, copy: Copy, row: Outcome<Fetched>): Promise<void> {
+  const anchor = copy.anchor!;
+  const fetched = row.ok ? row.value.records ?? NOTHING : NOTHING;
+  // The response has no room for a batch that is larger than the anchor.
+  const found = wholeBatchAt(fetched, 0) > 0 ? fetched : await batchAt(requests, copy, offsetOfAnchor(anchor));
+  if (found !== null && isReplaced(anchor, found)) stop(copy, DIFFERENT, OWN_RECORDS_ADVICE);
+}
+
+async function fetchSlice(requests: AdminContext, slice: readonly Copy[], read: Read): Promise<ReadonlyMap<Copy, Outcome<Fetched>>> {
+  if (slice.length === 0) return new Map();
+  const deadline = requests.deadline("read the source");
+  const outcomes = await atLeaders<Copy, Fetched>(requests.cluster, deadline, "read", slice, async (node, copies) => {
     const topics = byTopic(copies).map(([topic, rows]) => ({
       topic,
       topicId: rows[0]!.topicId as Uuid,
-      partitions: rows.map(({ partition, position, start, leaderEpoch }) => ({
-        partition,
-        fetchOffset: Math.max(position!, start),
-        lastFetchedEpoch: position! > start ? leaderEpoch : -1,
-        partitionMaxBytes: FETCH_BYTES,
-      })),
+      partitions: rows.map((copy) => ({ partition: copy.partition, ...read(copy) })),
     }));
     const maxBytes = Math.ceil(SLICE_BYTES * copies.length / slice.length);
     const request = { maxWaitMs: 0, minBytes: 1, maxBytes, isolationLevel: READ_COMMITTED, topics };
-    const { errorCode, responses } = await admin.cluster.call(node, Fetch, request, { deadline });
+    const { errorCode, responses } = await requests.cluster.call(node, Fetch, request, { deadline });
     expectNoError(errorCode, "read the source");
     return new Map(responses.flatMap(({ topic: name, topicId, partitions }) => {
       const topic = name || (topics.find((one) => one.topicId === topicId)?.topic ?? "");
@@ -73,39 +101,44 @@ function fetchSlice(admin: AdminContext, slice: readonly Copy[]) {
       });
     }));
   });
+  return new Map(slice.map((copy, at) => [copy, outcomes[at]!]));
 }
 
 /** Imports the fetched batches. Returns false if there was nothing to import, and null if the copy cannot continue in this round. */
 async function store(round: Round, copy: Copy, row: Fetched): Promise<boolean | null> {
-  const { io, cluster } = round.target;
-  const [from, bytes] = [copy.position!, row.records ?? new Uint8Array(0)];
+  const { io, requests } = round.target;
+  const [from, bytes] = [copy.position!, row.records ?? NOTHING];
+  const startOffset = Math.max(from, copy.start);
   if (row.divergingEpoch.endOffset >= 0) stop(copy, `the source has lost its records from offset ${row.divergingEpoch.endOffset} on`);
   if (bytes.length > MAGIC_AT && readMagic(bytes) < MAGIC_V2) {
-    const why = `offset ${Math.max(from, copy.start)} has the message format of Kafka 0.10 or older`;
+    const why = `offset ${startOffset} has the message format of Kafka 0.10 or older`;
     stop(copy, why, "Delete the old records in the source, or copy this topic with a consumer and a producer");
   }
   if (copy.failure !== null) return null;
   const isEmpty = wholeBatchAt(bytes, 0) === 0;
   if (isEmpty && copy.start < copy.stableEnd) return false;
-  const baseOffset = isEmpty ? copy.start : from;
-  const part = converted(copy, bytes, baseOffset, copy.stableEnd, new AbortedTransactions(row.abortedTransactions ?? []));
-  // Only a new copy takes over the log start, so that the mirror never deletes records.
-  const startOffset = from === 0 ? copy.start : 0;
+  // The log start may lie inside the first batch.
+  const hasBatch = !isEmpty && startOffset < copy.stableEnd;
+  const part = converted(copy, row, hasBatch ? Math.min(startOffset, baseOffsetOf(bytes)) : startOffset, copy.stableEnd);
   if (from > 0 && from < copy.start) {
-    note(round, "The source deleted records before they were copied", `${nameOf(copy)} (offsets ${from} to ${copy.start - 1})`);
+    round.notes.add("The source deleted records before they were copied", [`${nameOf(copy)} (offsets ${from} to ${copy.start - 1})`]);
   }
-  const fetched = { baseOffset, startOffset, endOffset: part.endOffset, chunksFrom: () => [joined(part.chunks)] };
+  const fetched = { startOffset, endOffset: part.endOffset, chunksFrom: () => [joined(part.chunks)] };
+  // Only a new copy takes over the log start, so that the mirror never deletes records.
+  const logStartOffset = from === 0 ? copy.start : 0;
+  copy.mayMissTombstones ||= part.isCompacted && from > 0;
+  // If an append fails, the next round compares the target with the source again.
+  copy.position = null;
+  let offset = from;
   try {
-    for await (const { records, endOffset } of appendsOf(fetched, from)) {
-      await appendAt(new AdminContext(io, cluster), copy, "write to", { offset: copy.position!, records, logStartOffset: startOffset });
-      copy.position = endOffset;
+    for await (const records of appendsOf(fetched, from)) {
+      offset = await appendAt(requests, copy, "write to", { offset, records, logStartOffset });
     }
   } catch (error) {
-    if (!(error instanceof KafkaError) || error.error !== "OFFSET_OUT_OF_RANGE") throw error;
-    // A request was repeated, or a producer has written to the target. The next round finds out which.
-    return copy.position = null;
+    if (isAtOtherOffset(error)) return null;
+    throw error;
   }
-  [copy.leaderEpoch, copy.servedAt] = [part.leaderEpoch, io.clock.mono()];
+  Object.assign(copy, { position: offset, anchor: part.lastHeader, servedAt: io.clock.mono() });
   round.recordCount += part.recordCount;
   return true;
 }

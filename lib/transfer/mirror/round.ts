@@ -1,7 +1,9 @@
 /** The state that the steps of a mirror share. All of it can be read from the two clusters again. */
-import type { Session } from "../backup/cluster_parts.ts";
-import type { Place } from "../backup/partitions.ts";
 import { KafkaError, type TopicView } from "../../client/mod.ts";
+import type { Anchor } from "../copy/export.ts";
+import type { Notes, Session } from "../copy/session.ts";
+import type { TopicSettings } from "../copy/topics.ts";
+import { nameOf, type Place, TransferFailed } from "../copy/types.ts";
 
 const TIMEOUTS_MAX = 8;
 
@@ -11,12 +13,13 @@ export interface Copy extends Place {
   position: number | null;
   /** The target's log start. */
   targetStart: number;
-  /** The source's leader epoch of the last copied batch, or -1. */
-  leaderEpoch: number;
+  anchor: Anchor;
   /** The source's log start, last stable offset and high watermark. */
   start: number;
   stableEnd: number;
   end: number;
+  /** Whether compaction may have removed a tombstone in the source before it was copied. */
+  mayMissTombstones: boolean;
   /** Monotonic time of the last append. The partitions that have waited longest are fetched first. */
   servedAt: number;
   /** The reason why the copy has stopped, or null. */
@@ -26,7 +29,11 @@ export interface Copy extends Place {
 export interface MirroredTopic {
   readonly source: TopicView;
   readonly target: TopicView;
+  /** The settings in the source. */
+  readonly settings: TopicSettings;
   readonly copies: Copy[];
+  /** Whether the target's topic is known to be a copy of the source's. Until then, it may belong to another application. */
+  isCopy: boolean;
   /** Whether records may be copied. With the wrong settings, the target's retention could delete them. */
   isReady: boolean;
   /** Settings that the target has refused, as `name=value`. */
@@ -38,27 +45,20 @@ export interface Round {
   readonly target: Session;
   /** Errors after which the next round tries again. */
   readonly problems: Set<string>;
-  /** Names of topics, partitions or groups, by the sentence that applies to them. */
-  readonly notes: Map<string, string[]>;
+  readonly notes: Notes;
   recordCount: number;
-}
-
-export const nameOf = ({ topic, partition }: Place): string => `${topic}-${partition}`;
-
-export function note({ notes }: Round, text: string, name: string): void {
-  if (notes.get(text)?.push(name) === undefined) notes.set(text, [name]);
 }
 
 export function stop(copy: Copy, why: string, advice = "To copy the topic again, delete it in the target"): void {
   copy.failure ??= `Stopped copying "${nameOf(copy)}": ${why}. ${advice}`;
 }
 
-/** Runs a step. Records a `KafkaError` as a problem of the round, and then returns null. */
+/** Runs a step. Records an error of a cluster as a problem of the round, and then returns null. */
 export async function attempt<T>({ problems }: Round, step: () => T | Promise<T>): Promise<T | null> {
   try {
     return await step();
   } catch (error) {
-    if (!(error instanceof KafkaError)) throw error;
+    if (!(error instanceof KafkaError || error instanceof TransferFailed)) throw error;
     problems.add(error.message);
     return null;
   }
@@ -76,6 +76,3 @@ export async function attemptEach<Item>(round: Round, items: readonly Item[], st
     if (timeouts < TIMEOUTS_MAX) await attempt(round, () => step(item).catch(count));
   });
 }
-
-export const slicesOf = <Item>(items: readonly Item[], size: number): Item[][] =>
-  Array.from({ length: Math.ceil(items.length / size) }, (_, at) => items.slice(at * size, (at + 1) * size));

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import {
   AbortedTransactions,
+  batchesFrom,
   convertToCopy,
   COPY_OFFSETS_MAX,
   copyProblem,
@@ -11,11 +12,11 @@ import {
   forEachBatch,
   gapBatches,
   isControl,
-  isRemainderOf,
   lastOffsetOf,
   type NewBatch,
   patchBaseOffset,
   readBatchHeader,
+  recordsOfCopy,
 } from "../../../lib/protocol/mod.ts";
 
 const record = (offsetDelta: number, value = 1) => ({ key: null, value: Uint8Array.of(value), timestamp: 5, offsetDelta });
@@ -29,7 +30,7 @@ function marker(offset: number, type: "commit" | "abort", producerId: number): U
 }
 
 function convert(batches: readonly Uint8Array[], end = Infinity) {
-  const part = convertToCopy(Buffer.concat(batches), 0, end, new AbortedTransactions([{ producerId: 8, firstOffset: 2 }]));
+  const part = convertToCopy(Buffer.concat(batches), 0, end, new AbortedTransactions([{ producerId: 8, firstOffset: 2 }]), 77);
   const bytes = Buffer.concat(part.chunks);
   const shape: string[] = [];
   forEachBatch(bytes, (at) => {
@@ -66,7 +67,11 @@ test.each([
   expect(copyProblem(Buffer.concat(batches), 0)).toContain(problem);
 });
 
-test("isRemainderOf() accepts a compacted batch, but no other records", () => {
-  const stored = [batch(0), batch(0, { records: [record(1)] }), batch(0, { records: [record(1, 2)] }), batch(0, ofProducer(7)), batch(1)];
-  expect(stored.map((bytes) => isRemainderOf(bytes, batch(0)))).toEqual([true, true, false, false, false]);
+test("batchesFrom() leaves out the first offsets, and keeps the others, the compression and the origin", () => {
+  const [copied] = convert([batch(0, { records: [record(0), record(2, 9), record(3)], compression: "gzip" })]).chunks;
+  const rest = Buffer.concat(batchesFrom(copied!, 1));
+  expect(copyProblem(rest, 1)).toBeNull();
+  expect(recordsOfCopy(rest)).toMatchObject([{ offset: 2, value: Uint8Array.of(9), timestamp: 5 }, { offset: 3 }]);
+  expect(readBatchHeader(rest)).toMatchObject({ attributes: readBatchHeader(copied!).attributes, baseSequence: 77 });
+  expect(batchesFrom([...gapBatches(0, 9)][0]!, 4)).toEqual([...gapBatches(4, 9)]);
 });

@@ -24,6 +24,7 @@ const LISTS = [
   "access",
   "upgrade",
   "registry",
+  "transfer",
   "balance",
   "nodes",
   "voters",

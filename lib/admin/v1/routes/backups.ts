@@ -6,16 +6,16 @@ import { z } from "@hono/zod-openapi";
 import type { Caller } from "../../../broker/mod.ts";
 import {
   BackupDirectory,
-  BackupFailed,
-  type BackupProgress,
   type BackupSummary,
   type BackupTask,
   createBackup,
   KEEP_DEFAULT,
   restoreBackup,
   summaryOf,
+  TransferFailed,
+  type TransferProgress,
   verifyBackup,
-} from "../../../transfer/backup/mod.ts";
+} from "../../../transfer/mod.ts";
 import { IoFailed, stopIfBroken } from "../../../io/mod.ts";
 import { logOf } from "../../../telemetry/mod.ts";
 import { localCluster } from "../../backup/local_cluster.ts";
@@ -38,6 +38,7 @@ const action = field(z.enum(["backup", "verify", "restore"]), "What the job does
 const Summary = z.object({
   number: count("Number of the backup in its folder", 1),
   createdAtMs: count("Start of the backup, in milliseconds since 1970", 1767225600000),
+  scope: field(z.enum(["cluster", "topics", "remainder"]), "`remainder`: a pruned backup, with only what later ones lack", "cluster"),
   topicCount: count("Number of topics"),
   recordCount: count("Number of records", 1042),
   bytes: count("Size of the records", 65536),
@@ -65,13 +66,23 @@ const NewJob = z.strictObject({
   action,
   name,
   topics: field(z.array(topicName).min(1).max(10_000), "Backup and restore: only these topics and their offsets", ["orders"]).optional(),
-  keep: field(z.int().min(1).max(KEEP_MAX), `Backup: number of backups that the folder keeps. Default ${KEEP_DEFAULT}`, 2).optional(),
+  keep: field(z.int().min(1).max(KEEP_MAX), `Backup: number of whole backups that the folder keeps. Default ${KEEP_DEFAULT}`, 2).optional(),
   full: flag("Backup: copy all records, and share no files with earlier backups", false).optional(),
   number: field(z.int().min(1), "Verify and restore: number of the backup. Default: the latest", 1).optional(),
   replicationFactor: field(z.int().min(1).max(32_767), "Restore: of all new topics. Default: as in the backup, if possible", 3).optional(),
+  expiredRecords: field(
+    z.enum(["keep", "delete"]),
+    "Restore: what happens to records that are older than `retention.ms`. `keep` turns this limit off for their topics. " +
+      "Default: the job fails, and changes nothing",
+    "keep",
+  ).optional(),
 }).openapi("NewBackupJob", { example: { action: "backup", name: "daily" } });
 
-const OPTIONS = { backup: ["topics", "keep", "full"], verify: ["number"], restore: ["topics", "number", "replicationFactor"] };
+const OPTIONS = {
+  backup: ["topics", "keep", "full"],
+  verify: ["number"],
+  restore: ["topics", "number", "replicationFactor", "expiredRecords"],
+};
 
 const Job = z.object({
   action,
@@ -123,7 +134,7 @@ function listRoute(api: Api, { services: { io, settings } }: AdminContext): void
         numbers = await directory.numbers();
         folders.push({ name, numbers, latest: summaryOf(await directory.manifest(null)), problem: null });
       } catch (error) {
-        if (!(error instanceof BackupFailed || error instanceof IoFailed)) throw error;
+        if (!(error instanceof TransferFailed || error instanceof IoFailed)) throw error;
         folders.push({ name, numbers, latest: null, problem: error.message });
       }
     }
@@ -197,8 +208,8 @@ class Jobs {
     const { signal } = this.#controller = new AbortController();
     const progress = { phase: "preparing", done: 0, total: 0, recordCount: 0, bytes: 0 } as const;
     const job: Job = this.#latest = { action, name, state: "running", ...progress, result: null, error: null };
-    const onProgress = (now: BackupProgress): void => {
-      if (this.#context.readiness.phase === "draining") throw new BackupFailed("The node is stopping");
+    const onProgress = (now: TransferProgress): void => {
+      if (this.#context.readiness.phase === "draining") throw new TransferFailed("The node is stopping");
       Object.assign(job, now);
     };
     const task: BackupTask = { io, directory: `${settings.backupDir}/${name}`, signal, onProgress };
@@ -222,6 +233,10 @@ class Jobs {
     if (action === "verify") return verifyBackup(task, number);
     const cluster = localCluster(this.#context.services, this.#context.readiness, caller, task.signal);
     if (action === "backup") return createBackup(task, cluster, { topics, keep, isFull: full });
-    return restoreBackup(task, cluster, { topics, number, replicationFactor });
+    const onExpired = (loss: string) => {
+      if (request.expiredRecords !== undefined) return Promise.resolve(request.expiredRecords);
+      throw new TransferFailed(`${loss}. Nothing was changed. Choose "keep" or "delete" for expired records ("expiredRecords")`);
+    };
+    return restoreBackup(task, cluster, { topics, number, replicationFactor, onExpired });
   }
 }

@@ -1,24 +1,39 @@
-/** Runs the steps of a backup task side by side, and counts their progress. */
+/** Runs the steps of a transfer side by side, and counts their progress. */
 import type { Outcome } from "../../client/mod.ts";
-import type { BackupProgress, BackupTask } from "./types.ts";
+import { valueOf } from "./types.ts";
 
 /** Number of partitions, files or groups that a task handles at the same time. */
 const CONCURRENCY = 8;
 /** Maximum number of topics, groups, users or ACLs in one request. */
 export const REQUEST_ITEMS_MAX = 200;
-const NAMES_LISTED_MAX = 10;
+
+export interface TransferProgress {
+  readonly phase: "preparing" | "verifying" | "copying" | "finishing";
+  /** The work of this phase, in offsets while a backup copies and otherwise in bytes. `total` is 0 if it is unknown. */
+  readonly done: number;
+  readonly total: number;
+  /** Records and bytes that this phase has read so far. */
+  readonly recordCount: number;
+  readonly bytes: number;
+}
+
+export interface Task {
+  /** Stops the task, which then throws the signal's reason. */
+  readonly signal: AbortSignal;
+  onProgress(progress: TransferProgress): void;
+}
 
 export class Work {
-  readonly #task: Pick<BackupTask, "signal" | "onProgress">;
-  #progress: BackupProgress = { phase: "preparing", done: 0, total: 0, recordCount: 0, bytes: 0 };
+  readonly #task: Task;
+  #progress: TransferProgress = { phase: "preparing", done: 0, total: 0, recordCount: 0, bytes: 0 };
   /** The first error of a step. It also ends the other steps. */
   #failure: { readonly error: unknown } | null = null;
 
-  constructor(task: Pick<BackupTask, "signal" | "onProgress">) {
+  constructor(task: Task) {
     this.#task = task;
   }
 
-  begin(phase: BackupProgress["phase"], total = 0): void {
+  begin(phase: TransferProgress["phase"], total = 0): void {
     this.#progress = { phase, done: 0, total, recordCount: 0, bytes: 0 };
     this.advance(0, 0, 0);
   }
@@ -55,22 +70,13 @@ export class Work {
   /** Sends the items in requests of limited size, one after the other. Returns their values, and throws the first error. */
   async inRequests<Item, Value>(items: readonly Item[], send: (part: readonly Item[]) => Promise<Iterable<Outcome<Value>>>) {
     const values: Value[] = [];
-    for (let at = 0; at < items.length; at += REQUEST_ITEMS_MAX) {
+    for (const part of slicesOf(items, REQUEST_ITEMS_MAX)) {
       this.advance(0, 0, 0);
-      for (const outcome of await send(items.slice(at, at + REQUEST_ITEMS_MAX))) values.push(valueOf(outcome));
+      for (const outcome of await send(part)) values.push(valueOf(outcome));
     }
     return values;
   }
 }
 
-/** @throws {KafkaError} */
-export function valueOf<T>(outcome: Outcome<T>): T {
-  if (!outcome.ok) throw outcome.error;
-  return outcome.value;
-}
-
-/** Returns a note that ends with the names, or no note if there are none. */
-export function noteAbout(text: string, names: readonly string[]): readonly string[] {
-  const more = names.length > NAMES_LISTED_MAX ? ` and ${names.length - NAMES_LISTED_MAX} more` : "";
-  return names.length === 0 ? [] : [`${text}: ${names.slice(0, NAMES_LISTED_MAX).join(", ")}${more}`];
-}
+export const slicesOf = <Item>(items: readonly Item[], size: number): Item[][] =>
+  Array.from({ length: Math.ceil(items.length / size) }, (_, at) => items.slice(at * size, (at + 1) * size));

@@ -1,16 +1,16 @@
-/** Copies any Kafka cluster into Barnabas in rounds, with the same offsets (decision 66). Loaded on first use. */
+/** Copies any Kafka cluster into Barnabas in rounds, with the same offsets (decision 66). */
+import type { Cluster } from "../../client/mod.ts";
 import type { Io } from "../../io/mod.ts";
 import { SCHEMAS_TOPIC } from "../../protocol/mod.ts";
-import { type Cluster, openAdmin, partitionKey } from "../../client/mod.ts";
-import { checkImports, type Session } from "../backup/cluster_parts.ts";
-import { readGroups, withinRecords } from "../backup/create.ts";
-import { activeGroups, restoreOffsets } from "../backup/restore.ts";
-import { BackupFailed, sumOf } from "../backup/types.ts";
-import { noteAbout, Work } from "../backup/work.ts";
-import { locate } from "./positions.ts";
+import { checkImports } from "../copy/access.ts";
+import { activeGroups, commitOffsets, compareOffsets, readGroups, withinRecords } from "../copy/groups.ts";
+import { Notes, openSession, type Session, withNames } from "../copy/session.ts";
+import { sumOf, TransferFailed } from "../copy/types.ts";
+import { Work } from "../copy/work.ts";
+import { checkTombstones, locate } from "./positions.ts";
 import { copyRecords } from "./records.ts";
-import { attempt, attemptEach, type Copy, type MirroredTopic, note, type Round, stop } from "./round.ts";
-import { alignTopics, createMissing } from "./topics.ts";
+import { attempt, attemptEach, type Copy, type MirroredTopic, type Round, stop } from "./round.ts";
+import { alignTopics, createMissing, readSettings } from "./topics.ts";
 
 export interface MirrorOptions {
   /** Names of topics, or prefixes that end with `*`. Empty for all topics. */
@@ -40,10 +40,27 @@ export interface MirrorStatus {
   readonly notes: readonly string[];
 }
 
-const UNREAD = { position: null, targetStart: 0, leaderEpoch: -1, start: 0, stableEnd: 0, end: 0, servedAt: 0, failure: null };
+const UNREAD = {
+  position: null,
+  targetStart: 0,
+  anchor: null,
+  start: 0,
+  stableEnd: 0,
+  end: 0,
+  mayMissTombstones: false,
+  servedAt: 0,
+  failure: null,
+};
 
 const matches = (pattern: string, name: string) => pattern.endsWith("*") ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
 const lagOf = ({ start, end, position }: Copy) => Math.max(0, end - Math.max(start, position ?? 0));
+
+/** Returns whether all partitions of the source are copied to their end, or have stopped. */
+function isComplete({ copies, source }: MirroredTopic): boolean {
+  const running = copies.filter(({ failure }) => failure === null);
+  const lacksPartitions = copies.length < source.partitions.length && running.length === copies.length;
+  return !lacksPartitions && running.every(({ position, end }) => position === end);
+}
 
 export class Mirror {
   readonly #io: Io;
@@ -59,7 +76,7 @@ export class Mirror {
     this.#options = options;
   }
 
-  /** Checks the clusters and the options. Changes nothing. @throws {BackupFailed} @throws {KafkaError} */
+  /** Checks the clusters and the options. Changes nothing. @throws {TransferFailed} @throws {KafkaError} */
   async check(): Promise<void> {
     const { source, target } = this.#newRound();
     await checkImports(target, "mirror");
@@ -69,11 +86,14 @@ export class Mirror {
     const addresses = async ({ admin }: Session) => (await admin.describeCluster()).nodes.map(({ host, port }) => `${host}:${port}`);
     const own = await addresses(target);
     if (topics.some(({ topicId }) => ids.has(topicId)) || (await addresses(source)).some((address) => own.includes(address))) {
-      throw new BackupFailed("Cannot mirror: source and target are the same cluster, or advertise the same address. Check both addresses");
+      throw new TransferFailed(
+        "Cannot mirror: source and target are the same cluster, or advertise the same address. Check both addresses",
+      );
     }
     const unmatched = this.#options.topics.filter((pattern) => !topics.some(({ name }) => matches(pattern, name)));
-    const [unknown] = noteAbout("Cannot mirror topics that the source lacks, or hides from this user", unmatched);
-    if (unknown !== undefined) throw new BackupFailed(unknown);
+    if (unmatched.length > 0) {
+      throw new TransferFailed(withNames("Cannot mirror topics that the source lacks, or hides from this user", unmatched));
+    }
   }
 
   /** Copies new records for about `budgetMs`. @param isFull whether to copy topics, settings and group offsets too. */
@@ -83,10 +103,7 @@ export class Mirror {
     await attempt(round, async () => {
       if (isFull) await this.#findTopics(round);
       const located = await locate(round, this.#topics);
-      isCaughtUp = this.#topics.every(({ copies, source }) =>
-        copies.every(({ position, end, failure }) => failure !== null || position === end) &&
-        (copies.length === source.partitions.length || copies.some(({ failure }) => failure !== null))
-      );
+      isCaughtUp = this.#topics.every(isComplete);
       if (isFull) await alignTopics(round, this.#topics);
       const ready = located.filter(({ topic }) => this.#known.get(topic)!.isReady);
       const until = this.#io.clock.mono() + budgetMs;
@@ -94,6 +111,7 @@ export class Mirror {
       await copyRecords(round, ready.filter(({ topic }) => topic === SCHEMAS_TOPIC), Infinity);
       await copyRecords(round, ready, until);
       isCutShort = this.#io.clock.mono() >= until && round.recordCount > 0;
+      await checkTombstones(round, this.#topics, new Set(ready));
       if (isFull) hasBlockedGroups = await this.#copyOffsets(round);
     });
     const copies = this.#topics.flatMap(({ copies }) => copies);
@@ -107,23 +125,15 @@ export class Mirror {
       isCaughtUp: isCaughtUp && round.problems.size === 0,
       failures: copies.flatMap(({ failure }) => failure ?? []),
       problems: [...round.problems],
-      notes: [...round.notes].flatMap(([text, names]) => noteAbout(text, names.sort())),
+      notes: round.notes.sentences,
     };
   }
 
   #newRound(): Round {
-    const io = this.#io;
-    const sessionOf = (cluster: Cluster): Session => {
-      const work = new Work({ signal: new AbortController().signal, onProgress() {} });
-      return { io, cluster, admin: openAdmin(io, cluster.options, cluster), work, notes: [] };
-    };
-    return {
-      source: sessionOf(this.#clusters[0]),
-      target: sessionOf(this.#clusters[1]),
-      problems: new Set(),
-      notes: new Map(),
-      recordCount: 0,
-    };
+    const notes = new Notes();
+    const sessionOf = (cluster: Cluster) =>
+      openSession(this.#io, cluster, new Work({ signal: new AbortController().signal, onProgress() {} }), notes);
+    return { source: sessionOf(this.#clusters[0]), target: sessionOf(this.#clusters[1]), problems: new Set(), notes, recordCount: 0 };
   }
 
   async #findTopics(round: Round): Promise<void> {
@@ -131,16 +141,18 @@ export class Mirror {
     const wanted = (await round.source.admin.listTopics()).filter(({ name }) =>
       (topics.length === 0 || topics.some((one) => matches(one, name))) && !excluded.some((one) => matches(one, name))
     );
-    const targets = await createMissing(round, wanted, replicationFactor);
     const names = new Set(wanted.map(({ name }) => name));
+    const settings = await readSettings(round, round.source, [...names]);
+    const targets = await createMissing(round, wanted, settings, replicationFactor);
     for (const [name, { target }] of this.#known) {
       if (targets.get(name)?.topicId !== target.topicId) this.#known.delete(name);
-      else if (!names.has(name)) note(round, "The target keeps these topics, which the source no longer lists", name);
+      else if (!names.has(name)) round.notes.add("The target keeps these topics, which the source no longer lists", [name]);
     }
-    this.#topics = wanted.filter(({ name }) => targets.has(name)).map((source) => {
+    this.#topics = wanted.filter(({ name }) => targets.has(name) && settings.has(name)).map((source) => {
       const { name, topicId } = source;
       const target = targets.get(name)!;
-      const topic: MirroredTopic = { copies: [], isReady: false, refused: new Set(), ...this.#known.get(name), source, target };
+      const known = this.#known.get(name) ?? { copies: [], isCopy: false, isReady: false, refused: new Set<string>() };
+      const topic: MirroredTopic = { ...known, source, target, settings: settings.get(name)! };
       for (const copy of topic.copies) if (copy.topicId !== topicId) stop(copy, "the source's topic was deleted and created again");
       for (const { partition } of source.partitions.slice(topic.copies.length, target.partitions.length)) {
         topic.copies.push({ topic: name, topicId, partition, ...UNREAD });
@@ -153,23 +165,21 @@ export class Mirror {
   /** Returns `hasBlockedGroups` of the status. */
   async #copyOffsets(round: Round): Promise<boolean> {
     const { source, target } = round;
-    const groups = withinRecords(await readGroups(source, false), ({ topic, partition }) => {
-      const copy = this.#known.get(topic)?.copies[partition];
-      return copy?.failure === null ? copy.position ?? undefined : undefined;
+    const all = await readGroups(source, false);
+    // Offsets name their topic. If the source has created it again meanwhile, they belong to the new topic.
+    const sourceIds = new Map((await source.admin.listTopics()).map(({ name, topicId }) => [name, topicId]));
+    const groups = withinRecords(all, ({ topic, partition }) => {
+      const known = this.#known.get(topic);
+      const copy = known?.isReady ? known.copies[partition] : undefined;
+      return copy?.failure === null && copy.topicId === sourceIds.get(topic) ? copy.position ?? undefined : undefined;
     });
     const active = await activeGroups(target);
-    let hasBlockedGroups = false;
+    const blocked: string[] = [];
     await attemptEach(round, groups, async (group) => {
-      const { groupId, offsets } = group;
-      if (active.has(groupId)) {
-        const committed = new Map((await target.admin.listGroupOffsets(groupId)).map((row) => [partitionKey(row), row.offset]));
-        if (offsets.every((row) => row.offset <= (committed.get(partitionKey(row)) ?? -1))) return;
-        hasBlockedGroups = true;
-        note(round, "Did not copy the offsets of groups with members in the target", groupId);
-      } else if (await restoreOffsets(target, group)) {
-        note(round, "Kept offsets that are further in the target than in the source", groupId);
-      }
+      if (!active.has(group.groupId)) await commitOffsets(target, group);
+      else if ((await compareOffsets(target, group)).missing.length > 0) blocked.push(group.groupId);
     });
-    return hasBlockedGroups;
+    round.notes.add("Did not copy the offsets of groups with members in the target", blocked);
+    return blocked.length > 0;
   }
 }

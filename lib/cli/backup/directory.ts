@@ -1,0 +1,65 @@
+/** `barnabas backup list` and `barnabas backup delete`. They need no cluster. */
+import { IoFailed } from "../../io/mod.ts";
+import { BackupDirectory, lastCopiesOf, summaryOf } from "../../transfer/mod.ts";
+import { confirm } from "../framework/confirm.ts";
+import type { Context } from "../framework/context.ts";
+import { visible } from "../framework/output.ts";
+import { sizeText, timeText } from "../framework/values.ts";
+
+const COLUMNS = [
+  { title: "DIRECTORY" },
+  { title: "NUMBER", align: "right" },
+  { title: "CREATED" },
+  { title: "SCOPE" },
+  { title: "TOPICS", align: "right" },
+  { title: "RECORDS", align: "right" },
+  { title: "SIZE", align: "right" },
+  { title: "ONLY COPY OF" },
+] as const;
+
+/** Lists the backups of a directory, or if it has none, those of its subdirectories. */
+export async function listBackups(context: Context, path: string): Promise<void> {
+  const { io, out, common } = context;
+  const rows = await rowsOf(context, path);
+  const entries = rows.length > 0 ? [] : await io.disk.list(path, io.deadlines.in("list the backups", common.timeout));
+  for (const name of entries.filter(({ kind }) => kind === "directory").map(({ name }) => name).sort()) {
+    rows.push(
+      ...await rowsOf(context, `${path}/${name}`).catch((error: unknown) => {
+        if (!(error instanceof IoFailed)) throw error;
+        out.note(visible(`Skipped "${name}": ${error.message}`));
+        return [];
+      }),
+    );
+  }
+  if (rows.length === 0) out.note(visible(`"${path}" has no backups. To look elsewhere, run "barnabas backup list DIRECTORY"`));
+  const cells = rows.map(({ directory, number, createdAtMs, scope, topicCount, recordCount, bytes, onlyCopies }) => {
+    return [directory, number, timeText(createdAtMs), scope, topicCount, recordCount, sizeText(bytes), onlyCopies.join(", ")];
+  });
+  await out.result(rows, () => out.table(COLUMNS, cells));
+}
+
+async function rowsOf({ io }: Context, directory: string) {
+  const all = await new BackupDirectory(io, directory).manifests();
+  return all.map((manifest) => {
+    const onlyCopies = lastCopiesOf(manifest, all.filter((other) => other !== manifest));
+    return { directory, ...summaryOf(manifest), onlyCopies };
+  });
+}
+
+/** Deletes one backup, after a confirmation that names the last copies in it. */
+export async function deleteBackup(context: Context, path: string, number: number): Promise<void> {
+  const directory = new BackupDirectory(context.io, path);
+  await directory.manifest(number);
+  // With the lock, no backup prunes the other copies while the question is open.
+  const lock = await directory.lock();
+  try {
+    const manifest = await directory.manifest(number);
+    const lost = lastCopiesOf(manifest, (await directory.manifests()).filter((other) => other.number !== number));
+    const loss = lost.length > 0 ? `the only copy of ${lost.join(", ")}` : "the records that only this backup has";
+    await confirm(context, visible(`Delete backup ${number} of ${timeText(manifest.createdAtMs)} in "${path}", and with it ${loss}`));
+    await directory.remove([number]);
+    await context.out.result(summaryOf(manifest), () => `Deleted backup ${number}\n`);
+  } finally {
+    lock.release();
+  }
+}

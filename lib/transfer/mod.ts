@@ -1,4 +1,4 @@
-/** Entry point of `transfer`: backups, restores and mirrors (decisions 61, 66 and 71). Loaded on first use. */
+/** Entry point of `transfer`: backups, restores and mirrors (decisions 61, 66 and 72). Loaded on first use. */
 export { lastCopiesOf } from "./backup/catalog.ts";
 export { createBackup } from "./backup/create.ts";
 export { BackupDirectory, type BackupTask } from "./backup/directory.ts";

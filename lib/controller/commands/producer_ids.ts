@@ -8,7 +8,7 @@ const WALL_MS_MAX = 7_258_118_400_000;
 /**
  * Returns the lowest id for a block that is reserved at this time. So a cluster never repeats the ids of a cluster that it replaces, or of
  * its own later state after an old data directory was put back. A producer from there may still run, and the broker would take its batches
- * for duplicates (decision 71).
+ * for duplicates (decision 72).
  */
 export const firstIdAt = (wallMs: number): number => Math.floor(Math.min(wallMs, WALL_MS_MAX)) * IDS_PER_MS;
 

@@ -1,7 +1,7 @@
 /**
  * Copies of a partition that keep their offsets in another cluster (decision 61). A copy is a sequence of record batches without gaps
  * between them. Its batches have no producer id and belong to no transaction. A control batch, which consumers skip, stands for each range
- * of offsets without visible records. The unused sequence number of the other batches names the topic that they come from (decision 71).
+ * of offsets without visible records. The unused sequence number of the other batches names the topic that they come from (decision 72).
  */
 import { ZERO_UUID } from "../ids.ts";
 import type { AbortedTransactions } from "./aborted_transactions.ts";

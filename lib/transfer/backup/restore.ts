@@ -225,7 +225,7 @@ async function scanRecords({ io, work }: Session, directory: BackupDirectory, pl
   work.begin("verifying", sumOf(files, ({ file }) => file.bytes));
   await work.map(files, async ({ plan, partition, startOffset, file }) => {
     const oldestKeptMs = io.clock.wall() - retentionOf(plan.settings, "retention.ms");
-    const deletedTo = plan.existing?.ranges[partition]!.startOffset ?? 0;
+    const deletedTo = plan.existing?.ranges[partition]?.startOffset ?? 0;
     const visit = ({ baseOffset, lastOffsetDelta, maxTimestamp, recordCount }: BatchHeader): void => {
       if (baseOffset + lastOffsetDelta < startOffset) return;
       if (maxTimestamp >= 0 && maxTimestamp < oldestKeptMs) plan.expiredCount += recordCount;

@@ -1,6 +1,6 @@
 /**
  * Answers "does this log continue that copy?" for a further backup, a restore into an existing topic, and a mirror that starts again
- * (decision 71). Records are only added to a copy after this check.
+ * (decision 72). Records are only added to a copy after this check.
  */
 import { type AdminContext, murmur2 } from "../../client/mod.ts";
 import {

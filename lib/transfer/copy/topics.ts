@@ -1,4 +1,4 @@
-/** Answers "which settings does a copy need?", and plans the topics of a restore or a mirror (decision 71). */
+/** Answers "which settings does a copy need?", and plans the topics of a restore or a mirror (decision 72). */
 import type { ConfigChange, ConfigEntry, NewTopic, TopicView } from "../../client/mod.ts";
 import { MIN_IN_SYNC_CONFIG } from "../../protocol/mod.ts";
 import type { Session } from "./session.ts";

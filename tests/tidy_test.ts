@@ -102,6 +102,20 @@ describe("imports between modules", () => {
     expect(violations("lib/broker/a.ts", 'import { a } from "../storage/mod.ts";')).toEqual([]);
   });
 
+  test("lead from features to the broker, never back", () => {
+    expect(violations("lib/registry/a.ts", 'import { a } from "../broker/mod.ts";')).toEqual([]);
+    for (const feature of ["formats", "registry", "transfer"]) {
+      expect(violations("lib/broker/a.ts", `import type { a } from "../${feature}/mod.ts";`)).toHaveLength(1);
+    }
+    expect(violations("lib/registry/a.ts", 'import { a } from "../admin/mod.ts";')).toHaveLength(1);
+  });
+
+  test("keep the state of the registry pure", () => {
+    const importing = (specifier: string) => violations("lib/registry/state/a.ts", `import { a } from "${specifier}";`).length;
+    expect(["./b.ts", "../../formats/mod.ts"].map(importing)).toEqual([0, 0]);
+    expect(["../topic/b.ts", "../../io/mod.ts", "../../broker/mod.ts", "hono"].map(importing)).toEqual([1, 1, 1, 1]);
+  });
+
   test("may be limited to types", () => {
     expect(violations("lib/storage/a.ts", 'import { a } from "../raft/mod.ts";')).toHaveLength(1);
     expect(violations("lib/storage/a.ts", 'import type { a } from "../raft/mod.ts";')).toEqual([]);

@@ -1,7 +1,8 @@
 /** The dependencies of the HTTP routes. */
-import type { KafkaServer, Readiness, Services } from "../broker/mod.ts";
+import type { KafkaServer, Readiness } from "../broker/mod.ts";
 import type { Balancer } from "../controller/mod.ts";
 import type { ProcessMeter } from "../io/real/process.ts";
+import type { RegistryServices } from "../registry/mod.ts";
 import type { FollowerLag, VerifyPart } from "../replication/mod.ts";
 import type { LogRing } from "../telemetry/mod.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
@@ -12,7 +13,7 @@ import type { LeadershipChanges } from "./metrics/leadership_changes.ts";
 import type { CertificateFacts } from "./diagnosis/facts.ts";
 
 export interface AdminDependencies {
-  readonly services: Services;
+  readonly services: RegistryServices;
   readonly server: KafkaServer;
   readonly history: History;
   readonly balancer: Balancer;

@@ -2,9 +2,10 @@
  * The HTTP server of a node, and the entry point of the `admin` module. The server answers health checks during recovery, so that a
  * recovering node is not mistaken for a dead one. The other routes are loaded once the node is ready.
  */
-import { ANONYMOUS, type ListenerTls, NO_ADDRESS, PeerLog, type Services, unmappedSubject } from "../broker/mod.ts";
+import { ANONYMOUS, type ListenerTls, NO_ADDRESS, PeerLog, unmappedSubject } from "../broker/mod.ts";
 import type { Address, Deadline, Io, TlsServer } from "../io/mod.ts";
 import { type ProcessMeter, processMeter } from "../io/real/process.ts";
+import { registryErrorResponse, type RegistryServices } from "../registry/mod.ts";
 import type { AdminDependencies } from "./context.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
 import { type App, forwardedHttp } from "./forwarding.ts";
@@ -12,7 +13,6 @@ import { History } from "./history/history.ts";
 import { DiskSpace } from "./metrics/disk_space.ts";
 import { LeadershipChanges } from "./metrics/leadership_changes.ts";
 import { problem } from "./problem.ts";
-import { errorResponse } from "./registry/response.ts";
 import { type RequestEnv, RequestsInProgress } from "./requests_in_progress.ts";
 
 export { FactCollector } from "./diagnosis/fact_collector.ts";
@@ -101,11 +101,11 @@ export async function openAdmin(
 /** Starts the HTTP server of the schema registry. @throws {IoFailed} if the address cannot be used. */
 export async function openRegistry(io: Io, address: Address, deadline: Deadline, security: AdminSecurity): Promise<AdminNode> {
   const site = { boundTo: address.host, origins: security.origins ?? [] };
-  let services: Services | null = null;
+  let services: RegistryServices | null = null;
   let app: Promise<App> | null = null;
   const listener = await listen(io, address, deadline, security, async (request, env) => {
-    if (services === null) return errorResponse(503, "The node is starting: retry in a moment");
-    app ??= import("./registry/app.ts").then(({ registryApp }) => registryApp(services!, site));
+    if (services === null) return registryErrorResponse(503, "The node is starting: retry in a moment");
+    app ??= import("./registry_app.ts").then(({ registryApp }) => registryApp(services!, site));
     return await (await app).fetch(request, env);
   });
   return { ...listener, serve: (needs) => void (services = needs.services) };
@@ -146,7 +146,7 @@ async function listen(
  * simulated time.
  */
 export async function loadAdmin(): Promise<void> {
-  await Promise.all([import("./app.ts"), import("./v1/app.ts"), import("./registry/app.ts")]);
+  await Promise.all([import("./app.ts"), import("./v1/app.ts"), import("./registry_app.ts")]);
 }
 
 /** Answers HTTP requests during startup: `/livez` succeeds, and all other paths return status 503. */

@@ -18,10 +18,9 @@ import type { NodeRequests } from "./forwarding/node_requests.ts";
 import type { Logins } from "./security/login/logins.ts";
 import type { PendingFailovers } from "./metadata/pending_failovers.ts";
 import type { StoppedBrokers } from "./metadata/stopped_brokers.ts";
+import type { RecordCheck } from "./produce/types.ts";
 import type { TransactionPartitions } from "./produce/transaction_partitions.ts";
 import type { Quotas } from "./security/quotas/quotas.ts";
-import type { SchemaLog } from "./schemas/schema_log.ts";
-import type { SchemaParser } from "./schemas/schema_parser.ts";
 import type { Traffic } from "./traffic.ts";
 
 export interface Services {
@@ -42,8 +41,7 @@ export interface Services {
   readonly transactions: TransactionCoordinator;
   readonly transactionPartitions: TransactionPartitions;
   readonly markers: MarkerWriter;
-  readonly schemas: SchemaLog;
-  readonly schemaParser: SchemaParser;
+  readonly recordCheck: RecordCheck;
   readonly execute: Execute;
   /** Sends Kafka requests to other nodes. Null on a single node. */
   readonly nodeRequests: NodeRequests | null;

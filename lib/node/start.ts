@@ -27,9 +27,6 @@ import {
   Quotas,
   Readiness,
   remoteMarkers,
-  SchemaLog,
-  SchemaParser,
-  schemaTopic,
   type Services,
   StoppedBrokers,
   Traffic,
@@ -68,6 +65,7 @@ import { coordinatorSettings, Groups, MarkerWriter, Transactions, transactionSet
 import { type Address, type Deadline, InvalidCredentials, type Io } from "../io/mod.ts";
 import type { ClusterList } from "../peers/mod.ts";
 import { type NodeId, nodeId as toNodeId, type Uuid } from "../protocol/mod.ts";
+import { type RegistryServices, SchemaCheck, SchemaLog, SchemaParser, schemaTopic } from "../registry/mod.ts";
 import { ReplicaSet, type SenderSettings, verifyPart } from "../replication/mod.ts";
 import { ClusterLinks, DISK_STALLED, followHealth, peerNetwork } from "./cluster.ts";
 import { openOrRepair, OutdatedDirectory } from "./repair.ts";
@@ -146,7 +144,7 @@ export interface BootTopic {
 
 /** A node that is ready for clients. */
 export class RunningNode {
-  readonly services: Services;
+  readonly services: RegistryServices;
   readonly listeners: readonly BoundListener[];
   /** Address of the HTTP admin API. Null if `admin.listener` is "none". */
   readonly adminAddress: Address | null;
@@ -458,7 +456,8 @@ function startCoordinators({ io, nodeId, settings, attempt }: StartContext, { li
 /** Creates the handlers of the Kafka APIs and their dependencies. */
 function createBroker(context: StartContext, { storage, links, controller, replicas }: Core, coordinators: Coordinators) {
   const { io, nodeId, settings, config } = context;
-  const services: Services = {
+  const schemas = new SchemaLog(io, schemaTopic(() => services));
+  const services: RegistryServices = {
     io,
     nodeId,
     settings,
@@ -482,7 +481,8 @@ function createBroker(context: StartContext, { storage, links, controller, repli
     stoppedBrokers: new StoppedBrokers(io.clock, controller),
     pendingFailovers: links === null ? null : new PendingFailovers(io, controller, links.raft),
     faults: context.faults ?? (settings.adminFaultsEnable ? new FaultSet() : undefined),
-    schemas: new SchemaLog(io, schemaTopic(() => services)),
+    recordCheck: new SchemaCheck(io, settings, schemas),
+    schemas,
     schemaParser: new SchemaParser(io),
     execute: (...request) => execute(...request),
   };

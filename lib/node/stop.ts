@@ -1,12 +1,13 @@
 /** Stops a node. Other nodes take over its partitions first, so that producers hardly notice. */
 import type { AdminNode, History } from "../admin/mod.ts";
-import type { Forwarding, KafkaServer, Readiness, Services } from "../broker/mod.ts";
+import type { Forwarding, KafkaServer, Readiness } from "../broker/mod.ts";
 import type { Listener } from "../config/mod.ts";
 import type { Balancer, Membership, NodeController } from "../controller/mod.ts";
 import type { Groups, Transactions } from "../coordinator/mod.ts";
 import { type Address, type Deadline, narrow } from "../io/mod.ts";
 import type { ClusterLinks } from "./cluster.ts";
 import { toNumberOrInfinity } from "../protocol/mod.ts";
+import type { RegistryServices } from "../registry/mod.ts";
 import type { ReplicaSet } from "../replication/mod.ts";
 import type { Storage } from "../storage/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
@@ -18,7 +19,7 @@ export interface BoundListener extends Listener {
 
 /** The modules of a running node. */
 export interface NodeParts {
-  readonly services: Services;
+  readonly services: RegistryServices;
   readonly storage: Storage;
   readonly controller: NodeController;
   /** Null for a single node. */

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { SchemaLog, schemaTopic } from "../../lib/broker/mod.ts";
 import { unpooled } from "../../lib/io/mod.ts";
 import { decodeBatch } from "../../lib/protocol/mod.ts";
+import { SchemaLog, schemaTopic } from "../../lib/registry/mod.ts";
 import type { NodeStorage } from "../../lib/storage/mod.ts";
 import { batchOf, createOn, numbered, restOf, startNodes } from "./nodes.ts";
 

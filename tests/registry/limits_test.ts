@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { BodyBudget } from "../../lib/admin/registry/body_budget.ts";
+import { BodyBudget } from "../../lib/admin/body_budget.ts";
 import { startRegistry } from "./support.ts";
 
 const MIB = 1024 * 1024;

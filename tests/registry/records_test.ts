@@ -1,7 +1,7 @@
 /** Tests subjects, and records with a schema, in the `/v1` API. */
 import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import type { RunningNode } from "../../lib/node/mod.ts";
-import { RegistryError } from "../../lib/state/registry/mod.ts";
+import { RegistryError } from "../../lib/registry/state/mod.ts";
 import { Broker } from "../../mod.ts";
 import { basic, send } from "../security/http_client.ts";
 import { eventsOf } from "../support/events.ts";

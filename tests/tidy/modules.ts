@@ -53,7 +53,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
     packages: { "re2js": "matches the subjects of certificates with mapping rules" },
   },
   raft: { imports: { protocol: "node ids", invariant: "checks its rules" } },
-  state: { imports: { formats: "fingerprints of schemas", protocol: "records, ids and error names", invariant: "checks its decisions" } },
+  state: { imports: { protocol: "records, ids and error names", invariant: "checks its decisions" } },
   // ── infrastructure: only `io` uses the machine ──
   io: {
     imports: { invariant: "checks its rules, and exports the assertions to the modules above it" },
@@ -133,7 +133,6 @@ export const MODULES: Readonly<Record<string, Module>> = {
       io: "net, deadlines, buffers",
       telemetry: "logs and metrics",
       protocol: "messages",
-      formats: "schemas of records",
       config: "describes and changes configs",
       state: "the metadata image",
       storage: "error_mapping.ts converts its errors to Kafka's",
@@ -145,6 +144,18 @@ export const MODULES: Readonly<Record<string, Module>> = {
     packages: { "re2js": "regular expressions of clients", "jose": "verifies the tokens of OAUTHBEARER" },
   },
   // ── features ──
+  registry: {
+    imports: {
+      broker: "reads and writes `_schemas`, checks permissions and produced records",
+      config: "limits for the batches that it checks",
+      formats: "parses and compares schemas, decodes and encodes records",
+      io: "deadlines, timers",
+      protocol: "record batches and error names",
+      telemetry: "logs",
+    },
+    types: { state: "the metadata image" },
+    packages: { "hono": "the type of a request", "@hono/zod-openapi": "validates request bodies" },
+  },
   transfer: {
     imports: { client: "reads and writes clusters", io: "the files of backups, deadlines", protocol: "record batches and messages" },
   },
@@ -153,7 +164,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
     imports: {
       client: "chooses the partition for a key, and probes advertised addresses",
       transfer: "runs backups",
-      formats: "decodes and encodes records",
+      formats: "types and errors of schemas",
+      registry: "serves its REST API, decodes and encodes records",
       broker: "the services that it shows and controls",
       config: "settings and addresses",
       io: "the HTTP listener",
@@ -223,6 +235,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
         "io",
         "peers",
         "protocol",
+        "registry",
         "replication",
         "state",
         "storage",
@@ -252,6 +265,11 @@ export const MODULES: Readonly<Record<string, Module>> = {
     },
   },
   connect: { imports: { client: "creates clients", io: "the real machine" } },
+};
+
+/** Folders that are pure although their module is not, with the modules that they may import. */
+const PURE_FOLDERS: Readonly<Record<string, readonly string[]>> = {
+  "lib/registry/state/": ["formats"],
 };
 
 /** Files directly in `lib`, and the module that each belongs to. */
@@ -289,9 +307,18 @@ export function forbiddenImports(file: Source, modules: Readonly<Record<string, 
   const module = modules[from];
   if (module === undefined) return [`${file.path}: module "${from}" is missing in tests/tidy/modules.ts`];
   return file.imports.flatMap((one) => {
-    const problem = one.specifier.startsWith(".") ? problemOfModule(file.path, from, module, one) : problemOfPackage(module, one.specifier);
+    const problem = problemOfPurity(file.path, one.specifier) ??
+      (one.specifier.startsWith(".") ? problemOfModule(file.path, from, module, one) : problemOfPackage(module, one.specifier));
     return problem === null ? [] : [`${file.path}:${one.line}: ${problem}`];
   });
+}
+
+function problemOfPurity(path: string, specifier: string): string | null {
+  const [folder, modules] = Object.entries(PURE_FOLDERS).find(([folder]) => path.startsWith(folder)) ?? [];
+  if (folder === undefined) return null;
+  const target = specifier.startsWith(".") ? join(dirname(path), specifier) : "";
+  const isAllowed = target.startsWith(folder) || modules!.some((name) => target === `lib/${name}/mod.ts`);
+  return isAllowed ? null : `${folder} is pure: it may import only its own files and ${modules!.join(", ")}`;
 }
 
 function problemOfModule(path: string, from: string, module: Module, { specifier, typeOnly }: Source["imports"][number]): string | null {

@@ -2,8 +2,9 @@
  * Samples a node's traffic, latency, disk use and consumer lag, and keeps the last hour in memory. Runs from the start of the node, so it
  * must not import large libraries. Source: docs/decisions/54_history.md.
  */
-import type { KafkaServer, Services } from "../../broker/mod.ts";
+import type { KafkaServer } from "../../broker/mod.ts";
 import { stopIfBroken, type Timer } from "../../io/mod.ts";
+import type { RegistryServices } from "../../registry/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { VERSION } from "../../version.ts";
 import { RecordTimes } from "../lag/record_times.ts";
@@ -12,7 +13,7 @@ import { LagHistory } from "./lag_history.ts";
 import { combined, type Counts, KEPT_MS, type Sample, STEP_MS } from "./samples.ts";
 
 export class History {
-  readonly services: Services;
+  readonly services: RegistryServices;
   readonly recordTimes: RecordTimes;
   readonly lags: LagHistory;
   readonly #disk: DiskSpace;
@@ -21,7 +22,7 @@ export class History {
   /** Null unless the history is recording. */
   #recording: { readonly server: KafkaServer; totals: Counts; timer: Timer } | null = null;
 
-  constructor(services: Services) {
+  constructor(services: RegistryServices) {
     this.services = services;
     this.recordTimes = new RecordTimes(services);
     this.lags = new LagHistory(this);

@@ -2,7 +2,7 @@
 import { HTTPException } from "hono/http-exception";
 import { isUnexpected, kafkaErrorOf, type Services } from "../../broker/mod.ts";
 import { DeadlineExceeded, InvariantBroken, type Io, stopIfBroken } from "../../io/mod.ts";
-import { RegistryError } from "../../state/registry/mod.ts";
+import { RegistryError } from "../../registry/state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { VERSION } from "../../version.ts";
 import type { AdminContext } from "../context.ts";
@@ -10,7 +10,7 @@ import { Denied } from "../denial.ts";
 import { type App, REGISTRY_PREFIX } from "../forwarding.ts";
 import type { History } from "../history/history.ts";
 import { problem } from "../problem.ts";
-import { forwardedRegistryApp } from "../registry/app.ts";
+import { forwardedRegistryApp } from "../registry_app.ts";
 import type { RequestEnv } from "../requests_in_progress.ts";
 import { docsPage } from "./docs_page.ts";
 import { EventStreams } from "./event_streams.ts";

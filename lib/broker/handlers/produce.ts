@@ -27,13 +27,14 @@ import type { AcknowledgementWaiter, AppendOptions, AppendResult, Partition, Rec
 import { both, denial, perItem, topicDenial, whole } from "../security/access/rules.ts";
 import { handler, NO_REPLY, type RequestContext } from "../handler.ts";
 import { currentLeader, leaderEndpoints, type LeaderHint, NO_LEADER } from "../metadata/leader_hints.ts";
-import { type SchemaRefusals, withSchemaCheck } from "../produce/schema_check.ts";
+import { withRecordCheck } from "../produce/record_check.ts";
 import { appendInTransaction, hasTransaction, type Joins, NEW_EPOCHS_SINCE } from "../produce/transactional_produce.ts";
+import type { BatchRefusals } from "../produce/types.ts";
 
 type Topic = ProduceRequest["topicData"][number];
 type TopicResponse = ProduceResponse["responses"][number];
 type PartitionResponse = TopicResponse["partitionResponses"][number];
-type Options = AppendOptions & { readonly acks: -1 | 0 | 1; readonly refusals: SchemaRefusals };
+type Options = AppendOptions & { readonly acks: -1 | 0 | 1; readonly refusals: BatchRefusals };
 
 /** The response for one partition. The error fields are mutable, because the write can still fail after this object is created. */
 interface Row extends PartitionResponse {
@@ -69,11 +70,11 @@ export const produce = handler<ProduceRequest, ProduceResponse>({
     if (acks !== -1 && acks !== 0 && acks !== 1) {
       return refuseAll(request, "INVALID_REQUIRED_ACKS", `acks is ${acks}, it must be -1, 0 or 1`);
     }
-    if (!hasTransaction(request)) return withSchemaCheck(request, context, (refusals) => append(request, acks, context, refusals, null));
+    if (!hasTransaction(request)) return withRecordCheck(request, context, (refusals) => append(request, acks, context, refusals, null));
     if (request.transactionalId === null) {
       return refuseAll(request, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", "The request has transactional records, but no transactional id");
     }
-    return withSchemaCheck(
+    return withRecordCheck(
       request,
       context,
       (refusals) => appendInTransaction(request, context, (joins) => append(request, acks, context, refusals, joins)),
@@ -91,7 +92,7 @@ function append(
   request: ProduceRequest,
   acks: -1 | 0 | 1,
   context: RequestContext,
-  refusals: SchemaRefusals,
+  refusals: BatchRefusals,
   joins: Joins | null,
 ): ProduceResponse | typeof NO_REPLY | Promise<ProduceResponse> {
   const pending = new PendingRows();

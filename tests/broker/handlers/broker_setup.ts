@@ -80,6 +80,7 @@ export class TestBroker {
       storage: this.storage,
       fetchSessions: new FetchSessions(this.time, random, FETCH_SESSION_LIMITS),
       traffic: new Traffic(),
+      recordCheck: { appliesTo: () => false },
       fetchBudget: new FetchBudget(this.time.deadlines, fetchBudgetBytes),
       delayedFetches: new DelayedFetches(this.time.deadlines),
     } as unknown as Services;

@@ -65,6 +65,7 @@ class DataPort implements AsyncDisposable {
       authorizer: NO_ACLS,
       fetchSessions: new FetchSessions(io.clock, io.random("fetch.session")),
       traffic: new Traffic(),
+      recordCheck: { appliesTo: () => false },
       fetchBudget: new FetchBudget(io.deadlines),
       delayedFetches: new DelayedFetches(io.deadlines),
     } as unknown as Services;

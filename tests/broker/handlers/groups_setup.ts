@@ -51,6 +51,7 @@ export class GroupClient {
       markers,
       authorizer: NO_ACLS,
       traffic: new Traffic(),
+      recordCheck: { appliesTo: () => false },
       controller,
       io,
       settings,

@@ -5,7 +5,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a record is refused without an update of the schemas",
     tier: "registry",
-    file: "lib/broker/produce/schema_check.ts",
+    file: "lib/registry/records/schema_check.ts",
     line: "await schemas.current(",
     wrong: "schemas.recent() ?? await schemas.current(",
     seedsMax: 20,
@@ -13,7 +13,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a request uses an update of the schemas that began before it",
     tier: "registry",
-    file: "lib/broker/schemas/schema_log.ts",
+    file: "lib/registry/topic/schema_log.ts",
     line: "return this.#next ??= ",
     wrong: "if (this.#next === null) return this.#running;\n      return this.#next ??= ",
     seedsMax: 100,
@@ -21,7 +21,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a registration is acknowledged before its replication",
     tier: "registry",
-    file: "lib/broker/schemas/schema_topic.ts",
+    file: "lib/registry/topic/schema_topic.ts",
     line: "result.lastOffset, -1,",
     wrong: "result.lastOffset, 1,",
     seedsMax: 40,
@@ -29,10 +29,10 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a node gives out ids from an old copy of the registry",
     tier: "registry",
-    file: "lib/broker/schemas/schema_topic.ts",
+    file: "lib/registry/topic/schema_topic.ts",
     line: " || partition.logEndOffset !== offset",
     wrong: "",
-    also: [{ file: "lib/broker/schemas/schema_log.ts", line: "      await this.current(deadline);\n", wrong: "" }],
+    also: [{ file: "lib/registry/topic/schema_log.ts", line: "      await this.current(deadline);\n", wrong: "" }],
     seedsMax: 40,
   },
 ];

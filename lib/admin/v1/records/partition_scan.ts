@@ -4,7 +4,7 @@ import { forEachRecord, hasLogAppendTime, readBatchHeader, readVarint, type Reco
 import { Refused } from "../status.ts";
 import { decodeRecord, type PeekedRecord, recordsOf, sizeOf } from "./peek.ts";
 import { decodedBytesOf, recordJson } from "./record_json.ts";
-import { type DecodedParts, mayHaveSchemaId, type SchemaDecoder, UNKNOWN_ID } from "./schema_decoder.ts";
+import { type DecodedParts, mayHaveSchemaId, type SchemaDecoder, UNKNOWN_ID } from "../../../registry/records/mod.ts";
 import type { FoundRecord, SearchQuery } from "./search_schemas.ts";
 
 /** The first read is small, because most listings need only a few records of each partition. */

@@ -4,7 +4,7 @@ import { int64ToJson } from "../../../protocol/mod.ts";
 import { field, int64, offset, orNull, text } from "../params.ts";
 import { FORMATS, Payload, toPayload } from "./payload.ts";
 import type { PeekedRecord } from "./peek.ts";
-import type { DecodedPart, DecodedParts } from "./schema_decoder.ts";
+import type { DecodedPart, DecodedParts } from "../../../registry/records/mod.ts";
 
 const formatParam = (what: string) =>
   z.enum(["auto", ...FORMATS]).optional().openapi({

@@ -1,7 +1,8 @@
 /** Runs one step of a search or tail. The leader of each partition applies the filter, so that only matches cross the network. */
-import { type Call, isUnexpected, leaderOf, offsetAt, type Services } from "../../../broker/mod.ts";
+import { type Call, isUnexpected, leaderOf, offsetAt } from "../../../broker/mod.ts";
 import { type Cpu, createCpu, type Deadline, InvariantBroken, narrow } from "../../../io/mod.ts";
 import { compileFilter, type Int64, InvalidFilter, type NodeId, type RecordFilter } from "../../../protocol/mod.ts";
+import type { RegistryServices } from "../../../registry/mod.ts";
 import type { Partition } from "../../../replication/types.ts";
 import type { TopicImage } from "../../../state/mod.ts";
 import { forwardHttp } from "../../forwarding.ts";
@@ -11,7 +12,7 @@ import { Refused } from "../status.ts";
 import { encodeCursor, type Range } from "./cursor.ts";
 import { PartitionScan, type ScanContext } from "./partition_scan.ts";
 import { readableEnd } from "./peek.ts";
-import { SchemaDecoder } from "./schema_decoder.ts";
+import { SchemaDecoder } from "../../../registry/records/mod.ts";
 import { type FoundRecord, LIMIT, type SearchQuery } from "./search_schemas.ts";
 
 /** Time after which a leader returns what it has found. */
@@ -54,11 +55,11 @@ async function filterOf(query: SearchQuery): Promise<RecordFilter> {
 }
 
 export class Scanner {
-  readonly #services: Services;
+  readonly #services: RegistryServices;
   /** Limits how many steps run at once, and so their memory and their share of a turn of the event loop. */
   readonly #queue: Cpu;
 
-  constructor(services: Services) {
+  constructor(services: RegistryServices) {
     this.#services = services;
     this.#queue = createCpu(services.io.deadlines);
   }

@@ -1,8 +1,9 @@
 /** Operations that read and write a few records. `records/payload.ts` converts keys and values to and from JSON. */
 import { z } from "@hono/zod-openapi";
-import { offsetAt, type Services } from "../../../broker/mod.ts";
+import { offsetAt } from "../../../broker/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { COMPRESSION_TYPES, type CompressionType, type Int64, int64ToJson } from "../../../protocol/mod.ts";
+import type { RegistryServices } from "../../../registry/mod.ts";
 import type { Partition } from "../../../replication/types.ts";
 import { checkEndIsKnown, led } from "../responsible_node.ts";
 import { onTopic } from "../access.ts";
@@ -20,12 +21,12 @@ import {
   topicName,
   unsignedInt64,
 } from "../params.ts";
+import { partEncoder } from "../records/part_encoder.ts";
 import { fromPayload, GivenKeyOrValue, GivenPayload } from "../records/payload.ts";
 import { peek, readableEnd } from "../records/peek.ts";
 import { produceRecords, type RecordToProduce } from "../records/produce.ts";
 import { decodedBytesOf, READ_PARAMS, RECORD_FIELDS, recordJson } from "../records/record_json.ts";
-import { SchemaDecoder } from "../records/schema_decoder.ts";
-import { schemaEncoder } from "../records/schema_encoder.ts";
+import { SchemaDecoder } from "../../../registry/records/mod.ts";
 import { ProblemBody } from "../schemas.ts";
 import { kafkaProblem, Refused, statusOf } from "../status.ts";
 import { topicNamed } from "../topic_schemas.ts";
@@ -92,12 +93,12 @@ const ProducedRecords = z.object({
   ),
 }).openapi("ProducedRecords");
 
-export function recordRoutes(api: Api, services: Services): void {
+export function recordRoutes(api: Api, services: RegistryServices): void {
   listRecordsRoute(api, services);
   produceRecordsRoute(api, services);
 }
 
-function listRecordsRoute(api: Api, services: Services): void {
+function listRecordsRoute(api: Api, services: RegistryServices): void {
   api.add({
     method: "get",
     path: "/v1/topics/{topic}/partitions/{partition}/records",
@@ -152,7 +153,7 @@ function listRecordsRoute(api: Api, services: Services): void {
   });
 }
 
-function produceRecordsRoute(api: Api, services: Services): void {
+function produceRecordsRoute(api: Api, services: RegistryServices): void {
   api.add({
     method: "post",
     path: "/v1/topics/{topic}/records",
@@ -173,7 +174,7 @@ function produceRecordsRoute(api: Api, services: Services): void {
     problems: [404, 413, 429, 507],
   }, async ({ params, body, caller, deadline }) => {
     const topic = topicNamed(params.topic, services);
-    const encode = schemaEncoder(services, topic.name, { caller, deadline });
+    const encode = partEncoder(services, topic.name, { caller, deadline });
     const records: RecordToProduce[] = [];
     for (const [index, given] of body.records.entries()) {
       const headers = given.headers?.map(({ key, value }) => ({ key, value: fromPayload(value) })) ?? [];

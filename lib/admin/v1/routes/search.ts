@@ -1,6 +1,6 @@
 /** Operations that read all partitions of a topic: search and tail. */
 import { z } from "@hono/zod-openapi";
-import type { Services } from "../../../broker/mod.ts";
+import type { RegistryServices } from "../../../registry/mod.ts";
 import { checkPermission } from "../../denial.ts";
 import { onTopic } from "../access.ts";
 import type { Api } from "../operation.ts";
@@ -14,7 +14,7 @@ import { topicNamed } from "../topic_schemas.ts";
 
 const READS_TOPIC = { method: "get", tag: "records", params: { topic: topicName }, access: [onTopic("read")] } as const;
 
-export function searchRoutes(api: Api, services: Services): void {
+export function searchRoutes(api: Api, services: RegistryServices): void {
   const scanner = new Scanner(services);
   api.add({
     ...READS_TOPIC,
@@ -64,7 +64,7 @@ export function searchRoutes(api: Api, services: Services): void {
 }
 
 /** Adds the operation with which another node asks this one for a step of a search or tail. It is not part of the public API. */
-export function scanRoute(api: Api, services: Services): void {
+export function scanRoute(api: Api, services: RegistryServices): void {
   const scanner = new Scanner(services);
   api.add({
     ...READS_TOPIC,

@@ -1,7 +1,7 @@
-/** Operations that read the schema registry. Changes use Confluent's API, in `admin/registry`. */
+/** Operations that read the schema registry. Changes use Confluent's API, in `registry/rest`. */
 import { z } from "@hono/zod-openapi";
-import { type Services, SubjectAccess, topicOfSubject } from "../../../broker/mod.ts";
 import { SCHEMA_TYPES } from "../../../formats/mod.ts";
+import { type RegistryServices, SubjectAccess, topicOfSubject } from "../../../registry/mod.ts";
 import {
   COMPATIBILITY_LEVELS,
   referencedName,
@@ -11,7 +11,7 @@ import {
   type SchemaVersion,
   versionOf,
   versionsOf,
-} from "../../../state/registry/mod.ts";
+} from "../../../registry/state/mod.ts";
 import type { Permission } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByNumber, pageByText, pageQuery } from "../paging.ts";
@@ -67,7 +67,7 @@ const describesSubject: Permission<{ readonly params: { readonly subject: string
 };
 const READS_SUBJECT = { method: "get", tag: "schemas", access: [describesSubject], problems: [404] } as const;
 
-export function subjectRoutes(api: Api, services: Services): void {
+export function subjectRoutes(api: Api, services: RegistryServices): void {
   api.add({
     method: "get",
     path: "/v1/subjects",

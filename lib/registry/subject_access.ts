@@ -2,10 +2,9 @@
  * The access rules of subjects. Kafka's ACLs have no resource type for them, so `orders-key` and `orders-value` count as the topic `orders`,
  * and any other subject as a topic with its own name.
  */
-import type { AclOperation } from "../../protocol/mod.ts";
-import { contextOf, isContext, type Registry, RegistryError, type SchemaVersion } from "../../state/registry/mod.ts";
-import type { Authorizer } from "../security/access/authorizer.ts";
-import type { Caller } from "../call.ts";
+import type { Authorizer, Caller } from "../broker/mod.ts";
+import type { AclOperation } from "../protocol/mod.ts";
+import { contextOf, isContext, type Registry, RegistryError, type SchemaVersion } from "./state/mod.ts";
 
 export const topicOfSubject = (subject: string): string => subject.slice(contextOf(subject).length).replace(/(?<=.)-(?:key|value)$/, "");
 

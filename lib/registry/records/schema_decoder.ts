@@ -1,10 +1,11 @@
 /** Decodes the keys and values of one request with their schemas. A failure affects only its key or value. */
-import { type Call, type Services, SubjectAccess } from "../../../broker/mod.ts";
-import { type Deadline, narrow } from "../../../io/mod.ts";
-import { InvalidPayload, InvalidSchema, type ParsedSchema, type RecordPart, type SchemaId, splitSchemaId } from "../../../formats/mod.ts";
-import { forEachRecord, SCHEMAS_TOPIC } from "../../../protocol/mod.ts";
-import { type Registry, RegistryError, type SchemaVersion } from "../../../state/registry/mod.ts";
-import type { PeekedRecord } from "./peek.ts";
+import type { Call } from "../../broker/mod.ts";
+import { type Deadline, narrow } from "../../io/mod.ts";
+import { InvalidPayload, InvalidSchema, type ParsedSchema, type RecordPart, type SchemaId, splitSchemaId } from "../../formats/mod.ts";
+import { forEachRecord, type RecordHeader, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
+import type { RegistryServices } from "../services.ts";
+import { type Registry, RegistryError, type SchemaVersion } from "../state/mod.ts";
+import { SubjectAccess } from "../subject_access.ts";
 
 /** Time after which the remaining records of a request are not decoded. */
 const REQUEST_MS = 5_000;
@@ -12,6 +13,8 @@ const TURN_MS = 5;
 const PROBLEM_LENGTH_MAX = 300;
 /** Maximum number of records that `mayHaveSchemaId` examines. */
 const CHECKED_RECORDS_MAX = 50_000;
+
+type EncodedRecord = Readonly<Record<RecordPart, Uint8Array | null>> & { readonly headers: readonly RecordHeader[] };
 
 export interface DecodedPart {
   readonly schemaId: SchemaId;
@@ -43,7 +46,7 @@ export function mayHaveSchemaId(records: Uint8Array, count: number): boolean {
 }
 
 export class SchemaDecoder {
-  readonly #services: Services;
+  readonly #services: RegistryServices;
   readonly #topic: string;
   readonly #access: SubjectAccess;
   readonly #deadline: Deadline;
@@ -53,11 +56,11 @@ export class SchemaDecoder {
   #turnEndsAt = -Infinity;
 
   /** Returns null if the cluster has no schemas. Call this after the end of the read is known, so that no record has a newer schema. */
-  static of(services: Services, topic: string, call: Call): SchemaDecoder | null {
+  static of(services: RegistryServices, topic: string, call: Call): SchemaDecoder | null {
     return services.controller.image.topics.has(SCHEMAS_TOPIC) ? new SchemaDecoder(services, topic, call) : null;
   }
 
-  private constructor(services: Services, topic: string, { caller, deadline }: Call) {
+  private constructor(services: RegistryServices, topic: string, { caller, deadline }: Call) {
     const now = services.io.clock.mono();
     this.#services = services;
     this.#topic = topic;
@@ -66,7 +69,7 @@ export class SchemaDecoder {
   }
 
   /** Returns the parts that have a schema id. */
-  async decode(record: PeekedRecord): Promise<DecodedParts> {
+  async decode(record: EncodedRecord): Promise<DecodedParts> {
     const decoded: DecodedParts = {};
     for (const part of ["key", "value"] as const) {
       const split = record[part] && splitSchemaId(part, record[part], record.headers);

@@ -1,6 +1,5 @@
 /** Turns changes of the registry into records. All functions throw `RegistryError` to refuse a change. The caller checks compatibility. */
 import { fingerprintOf, guidOf } from "../../formats/mod.ts";
-import type { Decision } from "../machine.ts";
 import { RegistryError } from "./errors.ts";
 import { type VersionName, versionOf, versionsOf } from "./lookup.ts";
 import {
@@ -15,7 +14,12 @@ import {
 import type { Registry } from "./registry.ts";
 import { checkSubjectName, contextOf, isContext } from "./subject_name.ts";
 
-export type RegistryDecision<Reply> = Decision<RegistryRecord, Reply>;
+export interface RegistryDecision<Reply> {
+  /** Records to append. Empty if the change has no effect. */
+  readonly records: readonly RegistryRecord[];
+  /** Sent after the records are committed. */
+  readonly reply: Reply;
+}
 
 /** The id and version that a client asks for, usually for an import. */
 export interface WantedNumbers {

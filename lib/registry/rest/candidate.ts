@@ -1,7 +1,7 @@
 /** A schema that a client has sent for a subject. Finds an equal version, and compares the schema with earlier ones. */
-import { sourceIn } from "../../broker/mod.ts";
 import { InvalidSchema, type ParsedSchema, type SchemaReference, sortedJson } from "../../formats/mod.ts";
-import { referencedName, type Registry, type SchemaVersion, type SubjectSchema } from "../../state/registry/mod.ts";
+import { referencedName, type Registry, type SchemaVersion, type SubjectSchema } from "../state/mod.ts";
+import { sourceIn } from "../topic/schema_parser.ts";
 import { type SchemaBody, schemaBody } from "./bodies.ts";
 import type { RegistryRequest } from "./request.ts";
 

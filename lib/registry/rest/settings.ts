@@ -1,5 +1,5 @@
 /** The routes below `/config` and `/mode`. Without a subject, they concern the whole registry. */
-import { deleteConfig, deleteMode, RegistryError, setConfig, setMode } from "../../state/registry/mod.ts";
+import { deleteConfig, deleteMode, RegistryError, setConfig, setMode } from "../state/mod.ts";
 import { configBody, modeBody } from "./bodies.ts";
 import type { RegistryRequest, Route } from "./request.ts";
 

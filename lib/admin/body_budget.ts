@@ -1,6 +1,6 @@
 /** Limits the memory of request bodies. A request keeps its body while it waits for the parser, which can take seconds. */
-import { RegistryError } from "../../state/registry/mod.ts";
-import { readWithinLimit } from "../v1/body.ts";
+import { RegistryError } from "../registry/state/mod.ts";
+import { readWithinLimit } from "./v1/body.ts";
 
 const TOTAL_BYTES_MAX = 16 * 1024 * 1024;
 /** Bodies up to this size do not count, so that large ones cannot lock out usual schemas. */

@@ -1,7 +1,7 @@
 /** Validates the request bodies of Confluent's REST API. Clients send null, 0 or -1 for fields that they do not use. */
 import { z } from "@hono/zod-openapi";
 import { REFERENCES_MAX, SCHEMA_TYPES } from "../../formats/mod.ts";
-import { COMPATIBILITY_LEVELS, REGISTRY_MODES, RegistryError } from "../../state/registry/mod.ts";
+import { COMPATIBILITY_LEVELS, REGISTRY_MODES, RegistryError } from "../state/mod.ts";
 
 /** Maximum number of values in a body. Validation takes time for each one. */
 const VALUES_MAX = 20_000;

@@ -1,14 +1,9 @@
 /** Creates, reads and writes the partition of `_schemas`. Reads use the handlers of Kafka's APIs, and so work on every node. */
+import { EARLIEST, LATEST, leaderOf, leaderOffsets, ledPartition, NODE_CALLER, readBatches, type Services } from "../../broker/mod.ts";
 import { type Deadline, unpooled } from "../../io/mod.ts";
 import { kafkaError, type KafkaErrorName, type NodeId, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import type { Row } from "../../state/mod.ts";
-import { RegistryError } from "../../state/registry/mod.ts";
-import { NODE_CALLER } from "../call.ts";
-import { leaderOffsets } from "../operations/lag.ts";
-import { leaderOf, ledPartition } from "../operations/led_partition.ts";
-import { EARLIEST, LATEST } from "../operations/offset_lookup.ts";
-import { readBatches } from "../operations/read_batches.ts";
-import type { Services } from "../services.ts";
+import { RegistryError } from "../state/mod.ts";
 import type { Position, SchemaTopic } from "./schema_log.ts";
 
 const PARTITION = { topic: SCHEMAS_TOPIC, partition: 0 };

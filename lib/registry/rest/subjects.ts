@@ -10,7 +10,7 @@ import {
   versionOf,
   versionsOf,
   versionsToCompare,
-} from "../../state/registry/mod.ts";
+} from "../state/mod.ts";
 import { Candidate } from "./candidate.ts";
 import type { RegistryRequest, Route } from "./request.ts";
 import { textResponse } from "./response.ts";

@@ -1,48 +1,44 @@
-/** Confluent's REST API of the schema registry. Each node answers reads, and forwards changes to the leader of `_schemas`. */
+/** Serves Confluent's REST API of the schema registry. Each node answers reads, and forwards changes to the leader of `_schemas`. */
 import { type Context, Hono } from "hono";
-import { ANONYMOUS, auditChange, isUnexpected, type Services } from "../../broker/mod.ts";
-import { InvariantBroken, stopIfBroken } from "../../io/mod.ts";
-import { InvalidSchema } from "../../formats/mod.ts";
-import { RegistryError } from "../../state/registry/mod.ts";
-import { logOf } from "../../telemetry/mod.ts";
-import { HOW_TO_LOG_IN, loginRequired } from "../denial.ts";
-import { type App, forwardHttp, REGISTRY_PREFIX } from "../forwarding.ts";
-import { browserGuard, type Site } from "../guard.ts";
-import { identify } from "../identity.ts";
-import type { Problem } from "../problem.ts";
-import type { RequestEnv } from "../requests_in_progress.ts";
-import { BODY_BYTES_MAX } from "../v1/body.ts";
+import { ANONYMOUS, auditChange, isUnexpected } from "../broker/mod.ts";
+import { InvariantBroken, stopIfBroken } from "../io/mod.ts";
+import { InvalidSchema } from "../formats/mod.ts";
+import type { RegistryServices } from "../registry/mod.ts";
+import { errorResponse, MEDIA_TYPE, OnWriter, RegistryRequest, type Route, ROUTES, textResponse } from "../registry/rest/mod.ts";
+import { RegistryError } from "../registry/state/mod.ts";
+import { logOf } from "../telemetry/mod.ts";
+import { HOW_TO_LOG_IN, loginRequired } from "./denial.ts";
+import { type App, forwardHttp, REGISTRY_PREFIX } from "./forwarding.ts";
+import { browserGuard, type Site } from "./guard.ts";
+import { identify } from "./identity.ts";
+import type { Problem } from "./problem.ts";
+import type { RequestEnv } from "./requests_in_progress.ts";
+import { BODY_BYTES_MAX } from "./v1/body.ts";
 import { BodyBudget, type ReadBody } from "./body_budget.ts";
-import { errorResponse, MEDIA_TYPE, textResponse } from "./response.ts";
-import { OnWriter, RegistryRequest, type Route } from "./request.ts";
-import { SCHEMA_ROUTES } from "./schemas.ts";
-import { SETTING_ROUTES } from "./settings.ts";
-import { SUBJECT_ROUTES } from "./subjects.ts";
 
 /** Time limit of a request, including its retries during a failover. */
 const REQUEST_MS = 10_000;
 const RETRY_BACKOFF_MS = 50;
 
-export function registryApp(services: Services, site: Site): App {
+export function registryApp(services: RegistryServices, site: Site): App {
   const app = new Hono({ strict: false }).use(browserGuard(site, () => []), identify(services));
   addRoutes(app, services);
   return { fetch: async (request, env) => await inConfluentForm(await app.fetch(request, env)) };
 }
 
 /** Returns the application for the requests that other nodes forward. It also works if this node does not listen for the registry. */
-export function forwardedRegistryApp(services: Services): App {
+export function forwardedRegistryApp(services: RegistryServices): App {
   const app = new Hono({ strict: false }).basePath(REGISTRY_PREFIX);
   addRoutes(app, services);
   return app;
 }
 
-function addRoutes(app: Hono, services: Services): void {
-  const routes = [...SUBJECT_ROUTES, ...SCHEMA_ROUTES, ...SETTING_ROUTES];
+function addRoutes(app: Hono, services: RegistryServices): void {
   const bodies = new BodyBudget();
-  for (const route of routes) {
+  for (const route of ROUTES) {
     app.on(route.method, route.path, (context) => bodies.run(context.req.raw, (readBody) => serve(services, route, context, readBody)));
   }
-  for (const { path } of routes) app.all(path, ({ req }) => errorResponse(405, `"${req.path}" does not support the method ${req.method}`));
+  for (const { path } of ROUTES) app.all(path, ({ req }) => errorResponse(405, `"${req.path}" does not support the method ${req.method}`));
   app.all("*", ({ req }) => errorResponse(404, `There is no "${req.path}": start with /subjects, /schemas, /config or /mode`));
   app.onError((error) => responseFor(services, error));
 }
@@ -56,7 +52,7 @@ async function inConfluentForm(response: Response): Promise<Response> {
   return new Response(JSON.stringify({ error_code: status, message: detail }), { status, headers });
 }
 
-async function serve(services: Services, route: Route, { req, env }: Context, readBody: ReadBody): Promise<Response> {
+async function serve(services: RegistryServices, route: Route, { req, env }: Context, readBody: ReadBody): Promise<Response> {
   const { deadlines, clock, timers } = services.io;
   const { caller, isLate, forwardedUntil, stopping } = env as RequestEnv;
   if (isLate) throw new RegistryError("unavailable", "The node is stopping and has not executed this request: send it to another node");
@@ -126,7 +122,7 @@ async function forward({ services, http, body, call }: RegistryRequest, { node }
   }
 }
 
-function responseFor(services: Services, error: Error): Response {
+function responseFor(services: RegistryServices, error: Error): Response {
   stopIfBroken(services.io, error);
   if (error instanceof RegistryError) return errorResponse(error.code, error.message);
   if (error instanceof InvalidSchema) return responseFor(services, new RegistryError("invalid-schema", `Invalid schema: ${error.message}`));

@@ -1,7 +1,7 @@
 /** Parses and compares schemas in short steps, so that many or hostile schemas cannot block the node (decision 31). */
 import { type Deadline, type Io, nextTurn } from "../../io/mod.ts";
 import { InvalidSchema, loadFormat, type ParsedSchema, type SchemaSource, sourceOf } from "../../formats/mod.ts";
-import type { Registry, SchemaVersion, SubjectSchema } from "../../state/registry/mod.ts";
+import type { Registry, SchemaVersion, SubjectSchema } from "../state/mod.ts";
 import { SerialQueue } from "./serial_queue.ts";
 
 /** Maximum length of the texts of all cached schemas. A full cache is emptied. */

@@ -1,16 +1,12 @@
 /** A request of Confluent's REST API, and the form of a route. Unlike the `/v1` API, this one ignores unknown fields and parameters. */
 import type { HonoRequest } from "hono";
-import { type Call, schemaWriter, type Services, SubjectAccess } from "../../broker/mod.ts";
+import type { Call } from "../../broker/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
 import type { AclOperation, NodeId } from "../../protocol/mod.ts";
-import {
-  type Registry,
-  type RegistryDecision,
-  RegistryError,
-  SCHEMA_ID_MAX,
-  storedName,
-  type VersionName,
-} from "../../state/registry/mod.ts";
+import { type Registry, type RegistryDecision, RegistryError, SCHEMA_ID_MAX, storedName, type VersionName } from "../state/mod.ts";
+import type { RegistryServices } from "../services.ts";
+import { SubjectAccess } from "../subject_access.ts";
+import { schemaWriter } from "../topic/schema_topic.ts";
 
 export interface Route {
   readonly method: "GET" | "POST" | "PUT" | "DELETE";
@@ -38,7 +34,7 @@ export class RegistryRequest {
   isChange = false;
 
   /** @param body text of the body, or empty. */
-  constructor(readonly services: Services, readonly http: HonoRequest<string>, readonly body: string, readonly call: Call) {
+  constructor(readonly services: RegistryServices, readonly http: HonoRequest<string>, readonly body: string, readonly call: Call) {
     this.access = new SubjectAccess(services.authorizer, call.caller);
     this.deadline = call.deadline;
   }

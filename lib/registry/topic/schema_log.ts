@@ -4,7 +4,7 @@
  */
 import { type Deadline, DeadlineExceeded, type Io, narrow, nextTurn, stopIfBroken } from "../../io/mod.ts";
 import { decodeBatch, type DecodedRecord, encodeBatch, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
-import { decodeRegistryRecord, encodeRegistryRecord, Registry, type RegistryDecision, RegistryError } from "../../state/registry/mod.ts";
+import { decodeRegistryRecord, encodeRegistryRecord, Registry, type RegistryDecision, RegistryError } from "../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { SerialQueue } from "./serial_queue.ts";
 

@@ -1,6 +1,6 @@
 /** Runs the jobs of the schema registry one at a time, in the order of their arrival. */
 import type { Deadline, Io } from "../../io/mod.ts";
-import { RegistryError } from "../../state/registry/mod.ts";
+import { RegistryError } from "../state/mod.ts";
 
 /** Further jobs are refused. */
 const JOBS_MAX = 1_000;

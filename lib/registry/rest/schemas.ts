@@ -1,14 +1,6 @@
 /** The routes below `/schemas`, and those that describe the whole registry. */
 import { SCHEMA_TYPES } from "../../formats/mod.ts";
-import {
-  contextOf,
-  type Registry,
-  RegistryError,
-  schemaFields,
-  type SchemaVersion,
-  storedName,
-  versionFields,
-} from "../../state/registry/mod.ts";
+import { contextOf, type Registry, RegistryError, schemaFields, type SchemaVersion, storedName, versionFields } from "../state/mod.ts";
 import type { RegistryRequest, Route } from "./request.ts";
 import { textResponse } from "./response.ts";
 

@@ -1,0 +1,80 @@
+/**
+ * Refuses records without a registered schema id, if their topic requires one. This node's copy of the registry may lack a new id. A
+ * batch is therefore refused only after an update of the copy.
+ */
+import type { BatchRefusals, ProducedBatch, RecordCheck } from "../../broker/mod.ts";
+import { type BrokerSettings, resolveTopicConfig } from "../../config/mod.ts";
+import { forEachSchemaId, type RecordPart, type SchemaId } from "../../formats/mod.ts";
+import { type Deadline, type Io, narrow } from "../../io/mod.ts";
+import { type BadRecord, type BatchRefusal, checkRecords, ValidationBudget } from "../../protocol/mod.ts";
+import type { TopicImage } from "../../state/mod.ts";
+import { type Registry, RegistryError } from "../state/mod.ts";
+import type { SchemaLog } from "../topic/schema_log.ts";
+
+const UPDATE_MS = 2_000;
+
+export class SchemaCheck implements RecordCheck {
+  readonly #io: Io;
+  readonly #settings: BrokerSettings;
+  readonly #schemas: SchemaLog;
+
+  constructor(io: Io, settings: BrokerSettings, schemas: SchemaLog) {
+    this.#io = io;
+    this.#settings = settings;
+    this.#schemas = schemas;
+  }
+
+  appliesTo(topic: TopicImage): boolean {
+    return requiresId(topic, "value") || requiresId(topic, "key");
+  }
+
+  passesAtOnce(batches: readonly ProducedBatch[]): boolean {
+    const registry = this.#schemas.recent();
+    return registry !== null && this.#refusalsWith(registry, batches).size === 0;
+  }
+
+  async refusals(batches: readonly ProducedBatch[], deadline: Deadline): Promise<BatchRefusals> {
+    const schemas = this.#schemas;
+    try {
+      return this.#refusalsWith(await schemas.current(narrow(deadline, "produce.schemas", this.#io.clock.mono(), UPDATE_MS)), batches);
+    } catch (error) {
+      if (!(error instanceof RegistryError)) throw error;
+      // Producers retry this error on the same leader.
+      const message = `Cannot check schema ids: ${error.message}`;
+      const retry: BatchRefusal = { ok: false, error: "NOT_ENOUGH_REPLICAS", message, recordErrors: [] };
+      return new Map(Array.from(this.#refusalsWith(schemas.recent(), batches).keys(), (bytes) => [bytes, retry]));
+    }
+  }
+
+  #refusalsWith(registry: Registry | null, batches: readonly ProducedBatch[]): BatchRefusals {
+    const refusals = new Map<Uint8Array, BatchRefusal>();
+    const budget = new ValidationBudget();
+    for (const { topic, bytes } of batches) {
+      const rules = () => resolveTopicConfig(topic.configs, this.#settings).batch;
+      const refusal = checkRecords(bytes, rules, budget, (payload) => recordsWithoutSchema(payload, topic, registry));
+      if (refusal !== null) refusals.set(bytes, refusal);
+    }
+    return refusals;
+  }
+}
+
+const SETTINGS = { key: "confluent.key.schema.validation", value: "confluent.value.schema.validation" } as const;
+const requiresId = ({ configs }: TopicImage, part: RecordPart): boolean => configs.get(SETTINGS[part])?.trim().toLowerCase() === "true";
+
+const RECORD_ERRORS_MAX = 100;
+
+function recordsWithoutSchema(payload: Uint8Array, topic: TopicImage, registry: Registry | null): readonly BadRecord[] {
+  const errors = new Map<number, BadRecord>();
+  for (const part of ["key", "value"] as const) {
+    if (!requiresId(topic, part)) continue;
+    const subject = `${topic.name}-${part}`;
+    let accepted: SchemaId | undefined;
+    forEachSchemaId(payload, part, (id, batchIndex) => {
+      if (id === accepted || errors.size >= RECORD_ERRORS_MAX) return;
+      if (id !== null && registry?.isRegistered(subject, id)) return void (accepted = id);
+      const found = id === null ? "no schema id" : `the schema id ${id}`;
+      errors.set(batchIndex, { batchIndex, message: `The ${part} has ${found}, but the topic requires a schema of subject "${subject}"` });
+    });
+  }
+  return [...errors.values()];
+}

@@ -25,9 +25,15 @@ const THROTTLED = {
 };
 
 /** Hidden unless set, so that tools can copy all listed settings of a topic to Apache Kafka. */
-const SCHEMA_CHECK = { own: true, hidden: true } as const;
+const ONLY_BARNABAS = { own: true, hidden: true } as const;
 
 export const topicSettings = [
+  text(
+    "allow.loss.of",
+    "nothing",
+    'Allows the deletion of _schemas ("schemas"), __consumer_offsets ("offsets") or __transaction_state ("transactions")',
+    { ...ONLY_BARNABAS, oneOf: ["nothing", "schemas", "offsets", "transactions"] },
+  ),
   list(
     "cleanup.policy",
     ["delete"],
@@ -58,8 +64,8 @@ export const topicSettings = [
     ...ZSTD_LEVEL,
     synonyms: broker("compression.zstd.level"),
   }),
-  flag("confluent.key.schema.validation", false, "Whether each key needs the id of a schema in the subject TOPIC-key", SCHEMA_CHECK),
-  flag("confluent.value.schema.validation", false, "Whether each value needs the id of a schema in the subject TOPIC-value", SCHEMA_CHECK),
+  flag("confluent.key.schema.validation", false, "Whether each key needs the id of a schema in the subject TOPIC-key", ONLY_BARNABAS),
+  flag("confluent.value.schema.validation", false, "Whether each value needs the id of a schema in the subject TOPIC-value", ONLY_BARNABAS),
   durationMs("delete.retention.ms", 86_400_000, "Minimum time for which a tombstone stays readable after the first compaction", {
     synonyms: broker("log.cleaner.delete.retention.ms"),
   }),

@@ -10,6 +10,9 @@ export const TRANSACTIONS_TOPIC = "__transaction_state";
 /** Topic of the schema registry. It is not internal, so that backups and mirrors copy it. */
 export const SCHEMAS_TOPIC = "_schemas";
 
+/** Name of the topic setting with which an administrator accepts the loss of the content of one of the three topics above. */
+export const ALLOW_LOSS_CONFIG = "allow.loss.of";
+
 /** Name of the topic and broker setting for the number of in-sync replicas that a write with acks=all needs. */
 export const MIN_IN_SYNC_CONFIG = "min.insync.replicas";
 

@@ -8,6 +8,7 @@ import { Traffic } from "../../lib/broker/mod.ts";
 import { LATENCY_BOUNDS } from "../../lib/telemetry/mod.ts";
 import { Admin, Consumer, Producer } from "../../mod.ts";
 import { TestCluster } from "../support/cluster.ts";
+import { loseTransactions } from "../support/lose_transactions.ts";
 import { ask } from "./ask_node.ts";
 
 setDefaultTimeout(60_000);
@@ -153,7 +154,7 @@ test("only a transaction that no coordinator knows is listed as hanging and abor
     const identity = { topic: "milk", partition: 0, producerId, startOffset: 0 };
     const abort = async (body: object) => (await call("POST", "/hanging-transactions/abort", body)).result;
     expect(await abort(identity)).toBe("no hanging transaction");
-    await admin.deleteTopics(["__transaction_state"]);
+    await loseTransactions(admin);
     await cluster.until(({ topics }) => !topics.has("__transaction_state"));
     expect((await get(`/hanging-transactions?olderThanMs=${HOUR_MS}`)).transactions).toEqual([]);
     expect((await get("/hanging-transactions?olderThanMs=0")).transactions).toMatchObject([identity]);

@@ -4,6 +4,7 @@ import type { Page } from "playwright-core";
 import { Admin, Consumer, Producer } from "../../mod.ts";
 import { ask } from "../admin/ask_node.ts";
 import { TestCluster } from "../support/cluster.ts";
+import { loseTransactions } from "../support/lose_transactions.ts";
 import { checkView, click, consoleUrl, open, openConsole, sharedCluster, submit } from "./support.ts";
 
 const HOUR_MS = 3_600_000;
@@ -104,7 +105,7 @@ test("open and hanging transactions are listed and aborted", async () => {
   };
   await begin("forgotten");
   await using admin = await Admin.connect({ bootstrapServers });
-  await admin.deleteTopics(["__transaction_state"]);
+  await loseTransactions(admin);
   await begin("slow");
   await using page = await openConsole(`${consoleUrl(cluster)}#/transactions`);
   const abortHanging = page.getByRole("button", { name: /Abort the transaction of producer \d+ in ledger:0/ });

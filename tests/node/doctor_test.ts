@@ -8,6 +8,7 @@ import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import { runWith } from "../cli/fake.ts";
 import { type ClusterOptions, DIRECTORY, TestCluster } from "../support/cluster.ts";
 import { freePort } from "../support/free_ports.ts";
+import { loseTransactions } from "../support/lose_transactions.ts";
 import { useSteadyClock } from "../support/steady_clock.ts";
 
 setDefaultTimeout(60_000);
@@ -245,7 +246,7 @@ test("doctor reports long and hanging transactions, and its commands abort them"
 
   const commitForgotten = await begin("forgotten");
   await using admin = await Admin.connect({ bootstrapServers });
-  await admin.deleteTopics(["__transaction_state"]);
+  await loseTransactions(admin);
   const hanging = await doctor(cluster);
   expect(hanging).toEqual({ "transactions-hanging": expect.objectContaining({ problem: expect.stringContaining("(orders:1)") }) });
   await follow(hanging["transactions-hanging"]);

@@ -179,6 +179,8 @@ test("the records of another registry are read, and new ones have their format",
     key: key(subject, 1),
     value: JSON.stringify({ subject, version: 1, id, schema, deleted: false }),
   });
+  // A mirror can also bring records that no registry reads.
+  await broker.createTopic("_schemas", { configs: { "allow.loss.of": "schemas" } });
   await broker.produce("_schemas", [
     { key: '{"keytype":"NOOP","magic":0}', value: null },
     { key: "garbage", value: "garbage" },

@@ -151,9 +151,9 @@ export const MODULES: Readonly<Record<string, Module>> = {
       formats: "parses and compares schemas, decodes and encodes records",
       io: "deadlines, timers",
       protocol: "record batches and error names",
+      state: "the metadata image, and the protection of `_schemas`",
       telemetry: "logs",
     },
-    types: { state: "the metadata image" },
     packages: { "hono": "the type of a request", "@hono/zod-openapi": "validates request bodies" },
   },
   transfer: {

@@ -1,5 +1,6 @@
 /** Turns the facts of a cluster into findings. Pure. The advertised addresses are checked in `addresses.ts`. */
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
+import { allowLossCommand, isProtectedTopic } from "../../state/mod.ts";
 import { VERSION } from "../../version.ts";
 import type { Answered, BrokerFacts, ClusterFacts, ImpairedPartitions, MetadataFacts, PartitionProblem, Sample } from "./facts.ts";
 import { ELECTIONS_WINDOW_MS, IDLE_TRANSACTION_MS, LONG_TRANSACTION_MS, sampleOf } from "./facts.ts";
@@ -330,10 +331,8 @@ function problemsText({ count, examples }: Sample<PartitionProblem>): string {
 function* damagedRecords({ id, lostRecords, unrepairedRecords }: Broker, cluster: Cluster): Iterable<Finding> {
   const about = { id: "records-damaged", nodes: [id] } as const;
   if (lostRecords.count > 0) {
-    // Records of internal topics cannot be skipped or deleted. Other findings cover these topics.
-    const skippable = lostRecords.examples.find(({ partition }) =>
-      ![OFFSETS_TOPIC, TRANSACTIONS_TOPIC].some((topic) => partition.startsWith(`${topic}:`))
-    );
+    // Records of protected topics cannot be skipped or deleted.
+    const skippable = lostRecords.examples.find(({ partition }) => !isProtectedTopic(partition.split(":")[0]!));
     yield {
       ...about,
       severity: "error",
@@ -363,6 +362,12 @@ function* damagedRecords({ id, lostRecords, unrepairedRecords }: Broker, cluster
   }
 }
 
+/** Returns the steps that delete a topic. */
+function deletion(topic: string, action: string): readonly Fix[] {
+  const [allow, remove] = [allowLossCommand(topic), `barnabas topic delete ${topic}`];
+  return allow === null ? [fix(action, remove)] : [fix(`${action}. First accept this loss`, allow), fix("Then delete the topic", remove)];
+}
+
 function* damage(broker: Broker, cluster: Cluster): Iterable<Finding> {
   const { id, offlineReplicas, unloadableGroups, unloadableTransactions } = broker;
   yield* damagedRecords(broker, cluster);
@@ -372,10 +377,7 @@ function* damage(broker: Broker, cluster: Cluster): Iterable<Finding> {
   const about = { severity: "error", nodes: [id] } as const;
   if (offlineReplicas.count > 0) {
     const [topic] = offlineReplicas.examples[0]!.partition.split(":");
-    const giveUp = fix(
-      "Without a backup, delete the topic. This deletes the records of all its partitions",
-      `barnabas topic delete ${topic}`,
-    );
+    const giveUp = deletion(topic!, "Without a backup, delete the topic. This deletes the records of all its partitions");
     yield {
       id: "replicas-offline",
       ...about,
@@ -383,7 +385,7 @@ function* damage(broker: Broker, cluster: Cluster): Iterable<Finding> {
       impact: isInCluster(cluster)
         ? "Clients can use these partitions only if another replica is in sync"
         : "Clients cannot use these partitions",
-      fixes: isInCluster(cluster) ? [restore] : [restore, giveUp],
+      fixes: isInCluster(cluster) ? [restore] : [restore, ...giveUp],
     };
   }
   if (unloadableGroups.count > 0) {
@@ -392,7 +394,7 @@ function* damage(broker: Broker, cluster: Cluster): Iterable<Finding> {
       ...about,
       problem: `Node ${id} cannot load the consumer groups of ${problemsText(unloadableGroups)}`,
       impact: "These groups get COORDINATOR_NOT_AVAILABLE, and no groups can be listed",
-      fixes: [restore, fix("As a last resort, delete the committed offsets of all groups", "barnabas topic delete __consumer_offsets")],
+      fixes: [restore, ...deletion(OFFSETS_TOPIC, "As a last resort, delete the committed offsets of all groups")],
     };
   }
   if (unloadableTransactions.count > 0) {
@@ -403,7 +405,7 @@ function* damage(broker: Broker, cluster: Cluster): Iterable<Finding> {
       impact: "Their producers get COORDINATOR_NOT_AVAILABLE, and their open transactions block consumers with read_committed",
       fixes: [
         restore,
-        fix("As a last resort, delete the state of all transactions. Open ones then hang", "barnabas topic delete __transaction_state"),
+        ...deletion(TRANSACTIONS_TOPIC, "As a last resort, delete the state of all transactions. Open ones then hang"),
       ],
     };
   }

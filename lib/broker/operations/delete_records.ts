@@ -1,5 +1,5 @@
 /** Deletes the oldest records of a partition, for the Kafka API and the HTTP API. Source: KIP-107. */
-import { refused, type Row } from "../../state/mod.ts";
+import { isInternalTopic, recordDeletionProblem, refused, type Row } from "../../state/mod.ts";
 import type { Call } from "../call.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
 import { ledPartition } from "./led_partition.ts";
@@ -17,9 +17,8 @@ export async function deleteRecordsBefore(
   { deadline }: Call,
 ): Promise<Row<number>> {
   const hosted = services.partitions.byName(topic, index) !== null;
-  if (hosted && services.controller.image.topics.get(topic)?.internal === true) {
-    return refused("INVALID_TOPIC_EXCEPTION", `Cannot delete records of "${topic}": it is an internal topic`);
-  }
+  const problem = hosted ? recordDeletionProblem(topic) : null;
+  if (problem !== null) return refused(isInternalTopic(topic) ? "INVALID_TOPIC_EXCEPTION" : "POLICY_VIOLATION", problem);
   const partition = ledPartition(services, topic, index);
   if (!partition.ok) return partition;
   try {

@@ -157,7 +157,7 @@ export function checkRecords(
   bytes: Uint8Array,
   rules: () => BatchRules,
   budget: ValidationBudget,
-  check: (payload: Uint8Array) => readonly BadRecord[],
+  check: (payload: Uint8Array, recordCount: number) => readonly BadRecord[],
 ): BatchRefusal | null {
   if (!isOneBatch(bytes)) return null;
   if (budget.bytesLeft <= 0) return OVER_BUDGET;
@@ -167,6 +167,7 @@ export function checkRecords(
     const isPlain = compressionOf(header) === "none";
     const bad = check(
       isPlain ? bytes.subarray(BATCH_HEADER_BYTES) : decompressed(bytes, header, decompressedBytesMax(rules()), budget, true),
+      header.recordCount,
     );
     if (bad.length === 0) return null;
     budget.bytesLeft -= bad.length * BAD_RECORD_COST_BYTES;

@@ -1,6 +1,7 @@
 /** The state machine of the schema registry. Its log is the topic `_schemas` (docs/decisions/65_schema_registry.md). */
 export * from "./decide.ts";
 export * from "./errors.ts";
+export { foreignRecordCheck } from "./foreign_records.ts";
 export * from "./lookup.ts";
 export * from "./records.ts";
 export { Registry } from "./registry.ts";

@@ -56,6 +56,9 @@ export function reservationOf({ subject, id, fingerprint }: SchemaVersion): Regi
   return { keytype: "NOOP", subject: `${contextOf(subject)}reserved-id-${id}`, value: { reservedId: id, fingerprint } };
 }
 
+/** Returns whether a key belongs to a record of `reservationOf`. */
+export const isReservationKey = (key: Uint8Array): boolean => /^\{"keytype":"NOOP","subject":"[^"]*reserved-id-\d+"/.test(utf8.decode(key));
+
 /** Returns the fields of a schema in records and responses. Like Confluent, leaves out the type AVRO and an empty list of references. */
 export function schemaFields({ schemaType, references, metadata, ruleSet, schema }: Schema) {
   return { ...schemaType !== "AVRO" && { schemaType }, ...references.length > 0 && { references }, metadata, ruleSet, schema };

@@ -5,10 +5,11 @@ import { withoutEligible } from "./nodes/decide_brokers.ts";
 import { type ConfigOperation, type ConfigsToChange, done, refused, type Row } from "./commands.ts";
 import { ConfigBudget, configBytesOf } from "./config_budget.ts";
 import { QUORUM_SIZE_CONFIG } from "./nodes/decide_voters.ts";
+import { protectedConfigsProblem } from "./protected_topics.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataRules } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
-import { schemaRetentionProblem, topicNameProblem } from "./topic_name.ts";
+import { topicNameProblem } from "./topic_name.ts";
 
 /** Maximum length of a string in the protocol. */
 const VALUE_BYTES_MAX = 32_767;
@@ -105,7 +106,7 @@ function configsAfter(state: MetadataState, request: ConfigsToChange, rules: Met
     else after.set(operation.name, value.value);
   }
   const problem = rules.checkConfigs(request.type, after) ??
-    (request.type === "topic" ? schemaRetentionProblem(request.name, after) : null);
+    (request.type === "topic" ? protectedConfigsProblem(request.name, after) : null);
   return problem === null ? done(after) : refused("INVALID_CONFIG", problem);
 }
 

@@ -8,10 +8,11 @@ import type { PartitionImage, TopicImage } from "./image.ts";
 import { pinRecords } from "./partitions/pins.ts";
 import { newPartition, Placement, withEligibleReplicas } from "./partitions/placement.ts";
 import { targetReplicas } from "./partitions/moves.ts";
+import { deletionProblem, growthProblem, isProtectedTopic, protectedConfigsProblem } from "./protected_topics.ts";
 import type { MetadataRecord } from "./records.ts";
 import { type MetadataRules, minInSyncOf, PARTITIONS_PER_REQUEST_MAX } from "./rules.ts";
 import type { MetadataState } from "./state.ts";
-import { growsWithCluster, isInternalTopic, RESERVED_TOPIC, schemaRetentionProblem, topicNameProblem } from "./topic_name.ts";
+import { growsWithCluster, isInternalTopic, RESERVED_TOPIC, topicNameProblem } from "./topic_name.ts";
 
 type Rows = Decision<MetadataRecord, readonly Row<TopicImage>[]>;
 type Placed = Row<readonly PartitionImage[]>;
@@ -69,6 +70,8 @@ export function deleteTopics(state: MetadataState, topics: readonly TopicKey[], 
         : refused("UNKNOWN_TOPIC_OR_PARTITION", `Cannot delete "${key.name}": it does not exist`);
     }
     if (deleted.has(topic.name)) return refused("INVALID_REQUEST", `Cannot delete "${topic.name}": the request names it more than once`);
+    const problem = deletionProblem(topic);
+    if (problem !== null) return refused("POLICY_VIOLATION", problem);
     deleted.add(topic.name);
     return done(topic);
   });
@@ -111,6 +114,8 @@ function partitionsToAdd(state: MetadataState, request: PartitionsToAdd, rules: 
   if (count < 0) {
     return refused("INVALID_PARTITIONS", `${cannot}: it has ${current} partition(s), ${totalCount} is not more`);
   }
+  const problem = growthProblem(topic.name);
+  if (problem !== null) return refused("INVALID_PARTITIONS", problem);
   const limit = limitRefusal(topic.name, totalCount, count, planned, rules);
   if (limit !== null) return limit;
   const replicationFactor = targetReplicas(topic.partitions[0]!).length;
@@ -176,14 +181,14 @@ const collision = (name: string, other: string): Row<never> =>
 
 function initialConfigs(topic: TopicToCreate, rules: MetadataRules): Row<ReadonlyMap<string, string>> {
   const cannot = `Cannot create "${topic.name}"`;
-  const configs = new Map<string, string>(topic.name === SCHEMAS_TOPIC ? [["cleanup.policy", "compact"]] : []);
+  const configs = new Map<string, string>(isProtectedTopic(topic.name) ? [["cleanup.policy", "compact"]] : []);
   for (const { name, value } of topic.configs) {
     if (value === null) return refused("INVALID_CONFIG", `${cannot}: setting "${name}" has no value`);
     const problem = rules.checkConfig("topic", name, value);
     if (problem !== null) return refused("INVALID_CONFIG", problem);
     configs.set(name, value);
   }
-  const problem = rules.checkConfigs("topic", configs) ?? schemaRetentionProblem(topic.name, configs);
+  const problem = rules.checkConfigs("topic", configs) ?? protectedConfigsProblem(topic.name, configs);
   return problem === null ? done(configs) : refused("INVALID_CONFIG", problem);
 }
 

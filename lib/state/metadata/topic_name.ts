@@ -21,11 +21,5 @@ export const isInternalTopic = (name: string): boolean => internalTopics.has(nam
 /** Returns whether a topic gains and loses replicas with the cluster, while the cluster has fewer brokers than the topic needs. */
 export const growsWithCluster = (name: string): boolean => isInternalTopic(name) || name === SCHEMAS_TOPIC;
 
-/** Returns an error message if retention could delete the records of the schema registry. */
-export function schemaRetentionProblem(name: string, configs: ReadonlyMap<string, string>): string | null {
-  if (name !== SCHEMAS_TOPIC || configs.get("cleanup.policy") === "compact") return null;
-  return `Topic "${name}" needs "cleanup.policy=compact", because it stores the schema registry`;
-}
-
 /** Name of Kafka's metadata log. No topic can have this name. */
 export const RESERVED_TOPIC = "__cluster_metadata";

@@ -4,10 +4,12 @@ import { addressReport, type Probe, type ProbedAddress, probeOf } from "../../li
 import type { Answered, BrokerFacts, ClusterFacts, MetadataFacts } from "../../lib/admin/diagnosis/facts.ts";
 import { FINDING_IDS } from "../../lib/admin/diagnosis/finding.ts";
 import { findingsOf } from "../../lib/admin/diagnosis/findings.ts";
+import { settingFacts } from "../../lib/admin/diagnosis/setting_facts.ts";
 import type { Unready } from "../../lib/broker/mod.ts";
 import { COMMANDS } from "../../lib/cli/commands.ts";
 import { parseCommand } from "../../lib/cli/framework/parse.ts";
 import { isGroup } from "../../lib/cli/framework/declare.ts";
+import type { MetadataImage } from "../../lib/state/mod.ts";
 
 const GIB = 2 ** 30;
 const NONE = { count: 0, examples: [], electable: [], nodes: [] };
@@ -20,6 +22,7 @@ const METADATA: MetadataFacts = {
     internalTopics: [{ name: "__consumer_offsets", replicaCount: 3, otherBrokers: [4, 5] }],
   },
   ...{ leaderless: NONE, lost: NONE, underMinInSync: NONE, underReplicated: NONE },
+  ...{ singleReplica: { ...NONE, replicasWanted: 3 }, oldThrottles: NONE, unprotectedTopics: [] },
 };
 const HEALTHY: BrokerFacts = {
   unready: [],
@@ -71,6 +74,13 @@ const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ["a certificate with a month left", second(certificate(30)), []],
   ["a certificate with a week left", second(certificate(7)), ["warning certificate-expires 2"]],
   ["a node with --faults", second({ allowsFaults: true }), ["warning faults-enabled 2"]],
+  ["topics with one replica", second(newer({ singleReplica: { count: 70, examples: ["a", "-b"], replicasWanted: 3 } })), [
+    "warning topics-single-replica ",
+  ]],
+  ["an old throttle", second(newer({ oldThrottles: { count: 1, examples: [{ resource: "broker/1", settings: ["a"] }] } })), [
+    "warning throttles-left ",
+  ]],
+  ["a topic without its protection", second(newer({ unprotectedTopics: ["_schemas"] })), ["warning protection-off "]],
   ["an expired certificate", second(certificate(-1)), ["error certificate-expires 2"]],
   ["refused TLS files", second(certificate(30, "Cannot use it")), ["warning certificate-refused 2"]],
   ["one node down", cluster(node(1), node(2, {}, cutFrom(3)), silent(3)), ["warning node-unreachable 3"]],
@@ -221,4 +231,31 @@ test("every kind of finding has a case here, and suggests only valid command lin
     const command = isGroup(called) ? called.commands.find(({ name }) => name === rest[0])! : called;
     expect(() => parseCommand(command, isGroup(called) ? rest.slice(1) : rest, {}), line).not.toThrow();
   }
+});
+
+/** Returns the facts of a cluster with one topic, whose broker 1 has a throttled rate. */
+function factsOfTopic(brokerCount: number, partitions: readonly object[], followers = "") {
+  const configs = new Map([["follower.replication.throttled.replicas", followers]]);
+  const topic = { name: "a", internal: false, configs, partitions: partitions.map((fields, partition) => ({ partition, ...fields })) };
+  return settingFacts({
+    brokers: new Map(Array.from({ length: brokerCount }, (_, at) => [at + 1, {}])),
+    leaving: new Set(),
+    topics: new Map([["a", topic]]),
+    configs: (_type: string, id: string) => new Map(id === "1" ? [["leader.replication.throttled.rate", "1"]] : []),
+  } as unknown as MetadataImage);
+}
+
+test("settingFacts() counts a throttle as old unless it lists a replica that a running move adds", () => {
+  const old = (followers: string) =>
+    factsOfTopic(3, [{ replicas: [1, 2], adding: [2] }], followers).oldThrottles.examples.map(({ resource }) => resource);
+  expect(["0:2", "*", "0:3", ""].map(old)).toEqual([[], [], ["broker/1", "topic/a"], ["broker/1"]]);
+});
+
+test("settingFacts() wants as many replicas as the brokers allow, and never fewer than a partition has", () => {
+  const single = { replicas: [1] };
+  expect(factsOfTopic(1, [single]).singleReplica.count).toBe(0);
+  expect(factsOfTopic(3, [{ replicas: [1, 2], adding: [2] }]).singleReplica.count).toBe(0);
+  expect(factsOfTopic(2, [single]).singleReplica).toEqual({ count: 1, examples: ["a"], replicasWanted: 2 });
+  expect(factsOfTopic(5, [single]).singleReplica.replicasWanted).toBe(3);
+  expect(factsOfTopic(5, [single, { replicas: [1, 2, 3, 4] }]).singleReplica.replicasWanted).toBe(4);
 });

@@ -38,11 +38,11 @@ async function doctorAt(url: string): Promise<Partial<Record<Finding["id"], Find
 const doctor = (cluster: TestCluster, id = 1) => doctorAt(urlOf(cluster, id));
 
 /** Runs all commands of a finding as a user would, and returns their output. */
-async function follow(finding: Finding | undefined): Promise<string> {
+async function follow(finding: Finding | undefined, env: Readonly<Record<string, string>> = {}): Promise<string> {
   let output = "";
   for (const { command } of finding!.fixes) {
     if (!command?.startsWith("barnabas ")) continue;
-    const ended = await runWith({ isReal: true, answer: "y" }, ...command.replace("TOPIC", "orders").split(" ").slice(1));
+    const ended = await runWith({ isReal: true, answer: "y", env }, ...command.replace("TOPIC", "orders").split(" ").slice(1));
     expect({ command, ...ended }).toMatchObject({ code: 0 });
     output += ended.out;
   }
@@ -93,6 +93,7 @@ test("doctor reports failed nodes and their partitions, also without a majority"
     "partitions-leaderless": expect.objectContaining({ nodes: [3], problem: "There is no leader for 1 partition (single:0)" }),
     "partitions-under-min-isr": expect.objectContaining({ nodes: [3], problem: expect.stringContaining("(strict:0)") }),
     "partitions-under-replicated": expect.objectContaining({ nodes: [3], problem: expect.stringContaining("3 partitions (orders:0, ") }),
+    "topics-single-replica": expect.objectContaining({ problem: expect.stringContaining("1 topic (single)") }),
   });
   cluster.kill(2);
   expect((await doctor(cluster))["no-majority"]).toMatchObject({ severity: "error", nodes: [2, 3] });
@@ -101,7 +102,7 @@ test("doctor reports failed nodes and their partitions, also without a majority"
   await Promise.all([cluster.start(2), cluster.start(3)]);
   await follow((await doctor(cluster))["partitions-lost"]);
   await untilInSync(cluster);
-  expect(Object.keys(await doctor(cluster)).filter((id) => id !== "repeated-elections")).toEqual([]);
+  expect(Object.keys(await doctor(cluster)).filter((id) => id !== "repeated-elections")).toEqual(["topics-single-replica"]);
 });
 
 test("doctor says what a starting node waits for", async () => {
@@ -200,6 +201,31 @@ test("doctor reports an internal topic with too few replicas, and restarts add t
   await cluster.stop(3);
   await cluster.start(3);
   await untilInSync(cluster);
+  expect(await doctor(cluster)).toEqual({});
+});
+
+test("doctor reports topics with one replica, old throttles and a protection that is off, and its commands fix them", async () => {
+  using _clock = useSteadyClock();
+  await using cluster = await start();
+  await using admin = await Admin.connect({ bootstrapServers: cluster.bootstrapServers });
+  const set = (type: "broker" | "topic", name: string, settings: Readonly<Record<string, string>>) => {
+    const changes = Object.entries(settings).map(([name, value]) => ({ name, operation: "set" as const, value }));
+    return admin.alterConfigs([{ resource: { type, name }, changes }]);
+  };
+  const singles = Array.from({ length: 7 }, (_, at) => ({ name: `single-${at}`, partitions: 1, replicationFactor: 1 }));
+  await admin.createTopics([...singles, { name: "_schemas" }]);
+  await set("topic", "_schemas", { "allow.loss.of": "schemas" });
+  await set("topic", "orders", { "leader.replication.throttled.replicas": "0:1", "follower.replication.throttled.replicas": "0:2" });
+  await set("broker", "2", { "leader.replication.throttled.rate": "1000000", "follower.replication.throttled.rate": "1000000" });
+  await set("broker", "", { "follower.replication.throttled.rate": "1000000" });
+
+  const findings = await doctor(cluster);
+  expect(findings).toEqual({
+    "topics-single-replica": expect.objectContaining({ problem: expect.stringContaining("7 topics") }),
+    "throttles-left": expect.objectContaining({ problem: expect.stringContaining("(broker, broker/2, topic/orders)") }),
+    "protection-off": expect.objectContaining({ problem: expect.stringContaining("_schemas") }),
+  });
+  for (const finding of Object.values(findings)) await follow(finding, { BARNABAS_ADMIN_URL: urlOf(cluster, 1) });
   expect(await doctor(cluster)).toEqual({});
 });
 

@@ -21,6 +21,7 @@ import {
   type TransactionFacts,
 } from "./facts.ts";
 import { idleTransactions } from "./idle_transactions.ts";
+import { settingFacts } from "./setting_facts.ts";
 
 export interface BrokerParts {
   readonly services: Services;
@@ -173,6 +174,7 @@ function metadataFacts({ controller, settings }: Services): MetadataFacts {
     lost: lost.facts,
     underMinInSync: underMinInSync.facts,
     underReplicated: underReplicated.facts,
+    ...settingFacts(image),
     internalTopics: topics.filter(({ internal }) => internal).map(({ name, partitions }): InternalTopicFacts => {
       const { replicas } = partitions.reduce((fewest, next) => next.replicas.length < fewest.replicas.length ? next : fewest);
       return { name, replicaCount: replicas.length, otherBrokers: brokers.map(({ id }) => id).filter((id) => !replicas.includes(id)) };

@@ -7,6 +7,9 @@ import type { Unready } from "../../broker/mod.ts";
 /** Maximum number of examples in a `Sample`. */
 export const EXAMPLES_MAX = 5;
 
+/** Maximum number of examples in a `Sample` whose fixes name each item. */
+export const NAMES_MAX = 50;
+
 /** The size of a list, and its first items. */
 export interface Sample<T> {
   readonly count: number;
@@ -141,6 +144,17 @@ export interface MetadataFacts {
   /** Partitions with a replica that is not in sync, unless they are in one of the lists above. */
   readonly underReplicated: ImpairedPartitions;
   readonly internalTopics: readonly InternalTopicFacts[];
+  /** Other topics with a partition that has one replica, although there are several brokers. */
+  readonly singleReplica: Sample<string> & { readonly replicasWanted: number };
+  readonly oldThrottles: Sample<Throttle>;
+  /** Topics whose protection `allow.loss.of` has ended. */
+  readonly unprotectedTopics: readonly string[];
+}
+
+export interface Throttle {
+  /** As the command line names it: `broker/1` or `topic/orders`. */
+  readonly resource: string;
+  readonly settings: readonly string[];
 }
 
 export interface ImpairedPartitions extends Sample<PartitionName> {

@@ -1,5 +1,5 @@
 /** The result of a diagnosis, and the words that its texts share. */
-import type { Sample } from "./facts.ts";
+import { EXAMPLES_MAX, type Sample } from "./facts.ts";
 
 /** All kinds of findings, causes before their effects. Findings of equal severity are listed in this order. Programs rely on the ids. */
 export const FINDING_IDS = [
@@ -34,10 +34,13 @@ export const FINDING_IDS = [
   "partitions-under-min-isr",
   "partitions-under-replicated",
   "internal-topic-replicas",
+  "topics-single-replica",
   "groups-not-loaded",
   "transactions-not-loaded",
   "transactions-hanging",
   "transactions-long",
+  "throttles-left",
+  "protection-off",
   "faults-enabled",
 ] as const;
 
@@ -76,6 +79,7 @@ export function nodesText(ids: readonly number[]): string {
 
 /** Returns, for example, "7 partitions (a:0, a:1, a:2, a:3, a:4 and 2 more)". */
 export function sampleText({ count, examples }: Sample<string>, noun: string): string {
-  const more = count > examples.length ? ` and ${count - examples.length} more` : "";
-  return `${count} ${noun}${count === 1 ? "" : "s"} (${examples.join(", ")}${more})`;
+  const shown = examples.slice(0, EXAMPLES_MAX);
+  const more = count > shown.length ? ` and ${count - shown.length} more` : "";
+  return `${count} ${noun}${count === 1 ? "" : "s"} (${shown.join(", ")}${more})`;
 }

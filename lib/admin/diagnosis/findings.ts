@@ -1,5 +1,5 @@
 /** Turns the facts of a cluster into findings. Pure. The advertised addresses are checked in `addresses.ts`. */
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
+import { ALLOW_LOSS_CONFIG, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
 import { allowLossCommand, isProtectedTopic } from "../../state/mod.ts";
 import { VERSION } from "../../version.ts";
 import type { Answered, BrokerFacts, ClusterFacts, ImpairedPartitions, MetadataFacts, PartitionProblem, Sample } from "./facts.ts";
@@ -35,9 +35,9 @@ export function findingsOf(facts: ClusterFacts): readonly Finding[] {
   const metadata = brokers.map(({ metadata }) => metadata).sort((a, b) => b.index - a.index)[0] ?? null;
   const cluster = { ...facts, answered, brokers, metadata };
   return ordered([
-    ...[missingNodes, startingNodes, connections, controller, clocks, partitions, internalTopics, transactions, faults].flatMap((rule) => [
-      ...rule(cluster),
-    ]),
+    ...[missingNodes, startingNodes, connections, controller, clocks, partitions, internalTopics, transactions]
+      .flatMap((rule) => [...rule(cluster)]),
+    ...[singleReplicas, throttles, protections, faults].flatMap((rule) => [...rule(cluster)]),
     ...[availability, diskState, diskLimits, damage, certificates].flatMap((rule) =>
       brokers.flatMap((broker) => [...rule(broker, cluster)])
     ),
@@ -542,7 +542,62 @@ function* transactions({ brokers, nodes }: Cluster): Iterable<Finding> {
 
 const isPlainWord = (text: string): boolean => /^\w[\w.:@/+-]*$/.test(text);
 
-// ── TLS ─────────────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── settings ────────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Returns the last step for a list of which the commands cover only the start. */
+const repeatFor = ({ count, examples }: Sample<unknown>): readonly Fix[] =>
+  count > examples.length ? [fix(`Then run "barnabas doctor" again, for the other ${count - examples.length}`)] : [];
+
+function* singleReplicas({ metadata }: Cluster): Iterable<Finding> {
+  if (metadata === null || metadata.singleReplica.count === 0) return;
+  const { singleReplica: topics } = metadata;
+  // A name that starts with "-" would count as a flag.
+  const names = topics.examples.filter((name) => !name.startsWith("-")).join(" ") || "TOPIC";
+  yield {
+    id: "topics-single-replica",
+    severity: "warning",
+    nodes: [],
+    problem: `Partitions have only one replica in ${sampleText(topics, "topic")}`,
+    impact: "These partitions stop whenever their node stops, and the loss of its disk loses all their records",
+    fixes: [
+      fix("Add replicas. Clients continue meanwhile", `barnabas topic set-replicas ${names} --to ${topics.replicasWanted} --wait`),
+      ...repeatFor(topics),
+    ],
+  };
+}
+
+function* throttles({ metadata }: Cluster): Iterable<Finding> {
+  if (metadata === null || metadata.oldThrottles.count === 0) return;
+  const { count, examples } = metadata.oldThrottles;
+  const places = sampleText({ count, examples: examples.map(({ resource }) => resource) }, "place");
+  yield {
+    id: "throttles-left",
+    severity: "warning",
+    nodes: [],
+    problem:
+      `Replication throttles that belong to no running move are set in ${places}. kafka-reassign-partitions leaves them without --verify`,
+    impact: 'The rates replace "move.bytes.per.second" for every move, and the listed replicas catch up slowly after an outage',
+    fixes: [
+      ...examples.map(({ resource, settings }) =>
+        fix(`Remove the throttle of ${resource}`, `barnabas config unset ${resource} ${settings.join(" ")}`)
+      ),
+      ...repeatFor(metadata.oldThrottles),
+    ],
+  };
+}
+
+function* protections({ metadata }: Cluster): Iterable<Finding> {
+  for (const topic of metadata?.unprotectedTopics ?? []) {
+    yield {
+      id: "protection-off",
+      severity: "warning",
+      nodes: [],
+      problem: `Topic ${topic} has the setting "${ALLOW_LOSS_CONFIG}"`,
+      impact: "One command can delete this topic, in which the cluster stores its own state",
+      fixes: [fix("Unless you are about to delete it, protect it again", `barnabas config unset topic/${topic} ${ALLOW_LOSS_CONFIG}`)],
+    };
+  }
+}
 
 function* faults({ brokers }: Cluster): Iterable<Finding> {
   const nodes = brokers.filter(({ allowsFaults }) => allowsFaults).map(({ id }) => id);
@@ -556,6 +611,8 @@ function* faults({ brokers }: Cluster): Iterable<Finding> {
     fixes: [fix('Unless this is a test, restart without --faults and "admin.faults.enable"')],
   };
 }
+
+// ── TLS ─────────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 function* certificates({ id, certificates }: Broker, { answered }: Cluster): Iterable<Finding> {
   const { wallMs } = answered.find((node) => node.id === id)!.facts;

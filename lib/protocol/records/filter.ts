@@ -1,5 +1,6 @@
 /** Decides whether a record matches a search. The HTTP API and the command line share this filter. A filter is never executed as code. */
 import { isExactNumber, mayHaveInexactNumber } from "../exact_json.ts";
+import { type Comparison, JSON_NUMBER, parseComparison } from "./comparison.ts";
 import type { RecordHeader } from "./record.ts";
 
 export const RECORD_PARTS = ["all", "key", "value", "headers"] as const;
@@ -26,7 +27,8 @@ export interface RecordFilter {
   mayMatch(records: Uint8Array): boolean;
   /** Returns the work for `matches`, in steps of roughly 50 ns at most. A server uses it to refuse records that would block it. */
   cost(record: FilteredRecord): number;
-  matches(record: FilteredRecord): boolean;
+  /** @param onUnreadable called if the record does not match only because a comparison cannot read its value, or the searched key, as JSON. */
+  matches(record: FilteredRecord, onUnreadable?: () => void): boolean;
 }
 
 export class InvalidFilter extends Error {
@@ -39,7 +41,7 @@ export class InvalidFilter extends Error {
 
 interface Condition {
   readonly stepsPerByte: number;
-  test(bytes: Uint8Array): boolean;
+  test(bytes: Uint8Array): boolean | "unreadable";
 }
 
 /** @throws {InvalidFilter} */
@@ -53,9 +55,25 @@ export async function compileFilter(terms: FilterTerms): Promise<RecordFilter> {
   const stepsPerByte = conditions.reduce((sum, condition) => sum + condition.stepsPerByte, 0);
   const where = terms.in ?? "all";
   return {
-    mayMatch: (records) => substring?.test(records) ?? true,
+    mayMatch: (records) => substring === null || substring.test(records) === true,
     cost: (record) => stepsPerByte && stepsPerByte * partsOf(record, where).reduce((sum, part) => sum + part.length + 1, 0),
-    matches: (record) => conditions.every(({ test }) => partsOf(record, where).some(test)),
+    matches(record, onUnreadable) {
+      // Most keys and headers are plain text, and the user expects no fields there.
+      const expectsJson = where === "key" ? record.key : where === "headers" ? null : record.value;
+      let isUnreadable = false;
+      for (const { test } of conditions) {
+        let isUnknown = false;
+        const isMet = partsOf(record, where).some((part) => {
+          const result = test(part);
+          isUnknown ||= result === "unreadable" && part === expectsJson;
+          return result === true;
+        });
+        if (!isMet && !isUnknown) return false;
+        isUnreadable ||= !isMet;
+      }
+      if (isUnreadable) onUnreadable?.();
+      return !isUnreadable;
+    },
   };
 }
 
@@ -119,39 +137,47 @@ export function expandedLength(source: string): number {
   return length;
 }
 
-const OPERATORS: Readonly<Record<string, (order: number) => boolean>> = {
+const ORDERS: Readonly<Record<Exclude<Comparison["operator"], "!=">, (order: number) => boolean>> = {
   "=": (order) => order === 0,
-  "==": (order) => order === 0,
-  "!=": (order) => order !== 0,
   "<": (order) => order < 0,
   "<=": (order) => order <= 0,
   ">": (order) => order > 0,
   ">=": (order) => order >= 0,
 };
 
-function comparing(comparison: string): Condition {
-  const [, path = "", operator = "", operand = ""] = /^([^=!<>]+)([=!<>]=|[=<>])(.*)$/s.exec(comparison) ?? [];
-  const names = path.trim().split(".");
-  if (names.includes("")) throw new InvalidFilter("field", 'a path, one of = != < <= > >=, and a value, for example "customer.id=7"');
-  const wanted = operand.trim().replace(/^"(.*)"$/s, "$1");
-  const accepts = OPERATORS[operator]!;
+function comparing(source: string): Condition {
+  const comparison = parseComparison(source);
+  if ("accepted" in comparison) throw new InvalidFilter("field", comparison.accepted);
+  const { path, operator, value: wanted } = comparison;
+  const accepts = ORDERS[operator === "!=" ? "=" : operator];
   return {
     stepsPerByte: 2,
     test(bytes) {
-      let value = parseExactly(textOf(bytes));
-      for (const name of names) {
-        if (typeof value !== "object" || value === null || !Object.hasOwn(value, name)) return false;
-        value = (value as Record<string, unknown>)[name];
-      }
-      if (typeof value === "object" && value !== null) return operator === "!=";
-      return accepts(compare(String(value), wanted));
+      const json = parseExactly(textOf(bytes));
+      if (json === undefined) return bytes.length === 0 ? false : "unreadable";
+      const found = path.reduce(fieldsOf, [json]);
+      const isAccepted = found.flat().some((value) => !isContainer(value) && accepts(compare(String(value), wanted)));
+      return operator === "!=" ? found.length > 0 && !isAccepted : isAccepted;
     },
   };
 }
 
+const isContainer = (value: unknown): value is Readonly<Record<string, unknown>> => typeof value === "object" && value !== null;
+
+/** Returns the field `name` of each value that has it. For an array, a name that is no index means that field of all its elements. */
+function fieldsOf(values: readonly unknown[], name: string): unknown[] {
+  const hasField = (value: unknown) => isContainer(value) && Object.hasOwn(value, name);
+  const isIndex = /^\d+$/.test(name);
+  const owners = values.flatMap((value) => Array.isArray(value) && !isIndex && !hasField(value) ? value : [value]);
+  return owners.filter(hasField).map((owner) => owner[name]);
+}
+
+const JSON_START = /^\s*(?:[{["]|(?:-?\d[\d.eE+-]*|true|false|null)\s*$)/;
+
 /** Parses JSON. Numbers that a float would round become strings. Returns undefined for other text. */
 function parseExactly(text: string): unknown {
-  if (!/^\s*[{[]/.test(text)) return undefined;
+  // Most other text fails here, which is much faster than an exception.
+  if (!JSON_START.test(text)) return undefined;
   try {
     // The search for tokens takes linear time only in valid JSON.
     const value: unknown = JSON.parse(text);
@@ -164,11 +190,10 @@ function parseExactly(text: string): unknown {
 }
 
 const INTEGER = /^-?(?:0|[1-9]\d{0,99})$/;
-const NUMBER = /^-?(?:0|[1-9]\d{0,99})(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 
 /** Compares two numbers by value, and anything else as text. Returns NaN for a number and a text, which have no order. */
 function compare(left: string, right: string): number {
-  const [a, b] = [left, right].map((text) => INTEGER.test(text) ? BigInt(text) : NUMBER.test(text) ? Number(text) : text);
+  const [a, b] = [left, right].map((text) => INTEGER.test(text) ? BigInt(text) : JSON_NUMBER.test(text) ? Number(text) : text);
   if ((typeof a === "string") !== (typeof b === "string")) return NaN;
   return a! < b! ? -1 : a! > b! ? 1 : 0;
 }

@@ -190,7 +190,14 @@ export class PartitionScan {
     if (filter.cost(searched) > COST_MAX) {
       return this.#skip(`Offset ${record.offset} is too large for this filter: search for plain text, or use "barnabas search"`);
     }
-    if (!filter.matches(searched)) return;
+    const onUnreadable = () => {
+      const part = query.in === "key" ? "key" : "value";
+      const problem = decoded?.[part]?.problem ?? null;
+      // `#examineDecoded` has reported the other problems.
+      if (problem !== null && problem !== UNKNOWN_ID) return;
+      this.#skip(`The ${part} at offset ${record.offset} is not JSON${problem === null ? "" : `, and ${problem}`}`);
+    };
+    if (!filter.matches(searched, onUnreadable)) return;
     let headerBytes = 0;
     const headers = record.headers.slice(0, SHOWN_HEADERS)
       .filter(({ key, value }) => (headerBytes += key.length + (value?.length ?? 0)) <= SHOWN_BYTES);

@@ -15,7 +15,8 @@ export const TAIL_PARAMS = {
   contains: term("Only records that contain this text. Case-sensitive, and by far the fastest filter", "A-1042"),
   regex: term("Only records with a match of this regular expression, in RE2 syntax", "(?i)refund(ed)?"),
   field: term(
-    "Only records with JSON for which this comparison is true: a path with dots, one of `=` `!=` `<` `<=` `>` `>=`, and a value",
+    "Only records with JSON for which this comparison is true: a path with dots, one of `=` `!=` `<` `<=` `>` `>=`, and a value. " +
+      "Only one comparison. Names and values with spaces or other special characters need double quotes",
     "customer.id=7",
   ),
   in: z.enum(RECORD_PARTS).optional().openapi({
@@ -57,7 +58,7 @@ export const FoundRecords = z.object({
   records: field(z.array(FoundRecord), "Matching records, merged by timestamp. The records of one partition are ordered by offset", []),
   unavailable: notes("Partitions that cannot be read now. They stay in the cursor", "Partition 2 has no leader"),
   skipped: notes(
-    "Records that were too large to examine or could not be decoded, at most ten reasons for each partition",
+    "Records that might match, but were too large, could not be decoded, or are not JSON for `field`, at most ten reasons for each partition",
     "Offset 7 is too large for this filter",
   ),
 }).openapi("FoundRecords");

@@ -5,7 +5,7 @@ import { Button, Checkbox, param, type Query, Select, setParams, TextField, time
 const TYPING_MS = 250;
 
 const MODES = [["", "Text"], ["regex", "Regular expression"], ["field", "JSON field"]] as const;
-const EXAMPLES = { "": "Text in a key, value or header (case-sensitive)", regex: "(?i)refund(ed)?", field: "customer.id=7 or total>=100" };
+const EXAMPLES = { "": "Text in a key, value or header (case-sensitive)", regex: "(?i)refund(ed)?", field: "customer.id=7" };
 const PARTS = [["", "Everywhere"], ["key", "Key"], ["value", "Value"], ["headers", "Headers"]] as const;
 const ORDERS = [["", "Newest first"], ["oldest", "Oldest first"]] as const;
 

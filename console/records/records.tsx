@@ -92,7 +92,8 @@ function Status({ search, count }: { readonly search: Search; readonly count: nu
   const { searchedOffsets, remainingOffsets, isRunning, cursor, error } = search;
   const total = searchedOffsets + remainingOffsets;
   const isSearch = param("q") !== "";
-  const scope = cursor === null ? `all ${formatCount(total)}` : `${formatCount(searchedOffsets)} of ${formatCount(total)}`;
+  const all = search.unavailable.length === 0 ? "all " : "";
+  const scope = cursor === null ? `${all}${formatCount(total)}` : `${formatCount(searchedOffsets)} of ${formatCount(total)}`;
   const canContinue = !isRunning && cursor !== null && search.records.length < SEARCH_RECORDS_MAX;
   return (
     <>
@@ -110,6 +111,7 @@ function Status({ search, count }: { readonly search: Search; readonly count: nu
 function NoRecords({ search, isLive }: { readonly search: Search; readonly isLive: boolean }) {
   if (search.isRunning) return <Loading />;
   if (search.cursor !== null || search.unavailable.length > 0) return null;
+  if (search.skipped.length > 0) return <Empty title="No match in the records that were searched">The other records may match.</Empty>;
   if (isLive) return <Empty title="Waiting for records">New records appear here as they arrive.</Empty>;
   if (Object.keys(NO_FILTERS).every((name) => param(name) === "")) {
     return <Empty title="This topic has no records">Produce a record, or start the live tail to wait for one.</Empty>;

@@ -41,6 +41,19 @@ async function take(events: AsyncGenerator<ServerEvent, void>, count: number): P
   return taken;
 }
 
+test("a field search refuses syntax that it does not understand, and lists the records that are not JSON", async () => {
+  await broker.createTopic("cut");
+  await broker.produce("cut", ['{"status":"paid"']);
+  for (const path of ["records", "tail"]) {
+    for (const field of ["status=paid and total>100", "items[0].sku=A"]) {
+      const response = await fetch(`${base}/cut/${path}?${new URLSearchParams({ field })}`);
+      expect(await response.json()).toMatchObject({ status: 400, errors: [{ path: "field", got: field }] });
+    }
+  }
+  expect(await pagesOf(`${base}/cut/records?field=status=paid`))
+    .toMatchObject([{ records: [], skipped: [{ partition: 0, detail: "The value at offset 0 is not JSON" }] }]);
+});
+
 test("pages return each match once and in the order of time, whatever the sizes of records and batches", async () => {
   const all = Array.from({ length: 4_000 }, (_, at) => at);
   const now = Date.now();

@@ -393,4 +393,8 @@ test("search prints only matches, and counts only them", async () => {
   expect(await found("v7", "--in", "key")).toEqual([""]);
   expect((await cli("search", "orders", "k7")).out).toMatch(/^1:3 \S+ k7 v7\n$/);
   expect(await cli("search", "orders", "--field", "id")).toMatchObject({ code: 64, error: expect.stringContaining("customer.id=7") });
+  for (const field of ["status=paid and total>100", "items[0].sku=A"]) {
+    expect(await cli("search", "orders", "--field", field)).toMatchObject({ code: 64, error: expect.stringContaining("double quotes") });
+  }
+  expect(await cli("search", "orders", "--field", "id=7")).toMatchObject({ code: 1, error: expect.stringContaining("without JSON") });
 });

@@ -14,6 +14,7 @@ import { type Decode, DECODE_FLAGS, decoderOf, hasSchemaId } from "./decoding.ts
 import { FetchErrors } from "./fetch_errors.ts";
 import { compileFormat, FORMAT_HELP } from "./format.ts";
 import { Printer } from "./printer.ts";
+import { RecordSearch } from "./record_search.ts";
 import { durationText, OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "../framework/values.ts";
 
 /** Flags that `search` also has. */
@@ -101,6 +102,8 @@ export async function printRecords(
   const stops = until === null ? null : byKey(partitions, await offsetsAt(context, admin, partitions, until, flags.isolation));
   const printer = new Printer(context.out, write);
   const errors = new FetchErrors(context.io.clock, context.clients.timeoutMs);
+  const decode = decoderOf(context, flags, flags["skip-errors"]);
+  const search = filter && new RecordSearch(context.out, filter, decode !== null);
   const reading = {
     errors,
     partitions,
@@ -109,11 +112,12 @@ export async function printRecords(
     skipErrors: flags["skip-errors"],
     isolation: flags.isolation,
     printer,
-    filter,
-    decode: decoderOf(context, flags, flags["skip-errors"]),
+    search,
+    decode,
   };
   if (flags.group === null) await alone(context, admin, { ...reading, from: from ?? "earliest" });
   else await asMember(context, admin, { ...reading, group: flags.group, reset: from === "latest" ? "latest" : "earliest" });
+  if (!flags["skip-errors"] && !flags.follow) search?.checkComplete();
 }
 
 interface Reading {
@@ -124,7 +128,7 @@ interface Reading {
   readonly skipErrors: boolean;
   readonly isolation: "read_uncommitted" | "read_committed";
   readonly printer: Printer;
-  readonly filter: RecordFilter | null;
+  readonly search: RecordSearch | null;
   readonly decode: Decode | null;
   readonly errors: FetchErrors;
   /**
@@ -312,7 +316,7 @@ async function read(
   });
   let movedAt = clock.mono();
   const furthest = new Map<string, number>();
-  let mayHint = decode === null && context.host.isOutTerminal;
+  let mayHint = decode === null && reading.search === null && context.host.isOutTerminal;
   const flushAndThrow = (error: unknown) => printer.flush().then(() => Promise.reject(error));
   const reports = stops === null ? reportLasting(context, reading.errors) : null;
   try {
@@ -332,7 +336,7 @@ async function read(
           continue;
         }
         const shown = decode === null ? record : await decode(record).catch(flushAndThrow);
-        if (shown === null || reading.filter?.matches(shown) === false) continue;
+        if (shown === null || reading.search?.matches(shown) === false) continue;
         printer.print(shown);
         progress.step(1, bytesOf(record), 1);
         if (printer.isFull) await printer.flush();

@@ -10,7 +10,10 @@ export const searchCommand = command({
   name: "search",
   summary: "print the records of a topic that match a text, pattern or JSON field",
   details: `Searches keys, values and headers, oldest records first. The search is case-sensitive; a regular expression can start with (?i).
-A comparison has a path with dots, one of = != < <= > >=, and a value. Integers are compared exactly.`,
+A comparison has a path with dots, one of = != < <= > >=, and a value. Integers are compared exactly. There is no "and" or "or", and there are no wildcards.
+Put names and values with spaces or other special characters in double quotes. items.0.sku is a field of the first element of an array, and items.sku of any element.
+
+A field search exits with 1 if records with a schema need --decode, or if it finds nothing while some records are not JSON.`,
   connects: true,
   endsWhenInterrupted: true,
   json: 'one object per line, as for "barnabas consume"',
@@ -28,6 +31,7 @@ A comparison has a path with dots, one of = != < <= > >=, and a value. Integers 
   examples: [
     { command: "barnabas search orders A-1042", does: "records that contain this text" },
     { command: "barnabas search orders --field 'total>=100' --from 1h", does: "large orders of the last hour" },
+    { command: `barnabas search orders --field 'note="tea and milk"'`, does: "a value with spaces" },
     { command: "barnabas search orders --regex '(?i)refund' --follow", does: "existing matches, then new ones" },
     { command: "barnabas search orders --decode --field customer.name=Ada", does: "in records that have a schema" },
   ],

@@ -1,6 +1,7 @@
 /**
  * CreatePartitions, versions 0-3: adds partitions to topics, in one metadata change per request (KIP-195).
  * - A topic that occurs twice gets a single INVALID_REQUEST result. With `validateOnly`, the request is only checked.
+ * - Unlike in Kafka, the error is INVALID_PARTITIONS for `_schemas` and the internal topics (decision 71).
  * - Responds when the new partitions are usable.
  */
 import { CreatePartitions, type CreatePartitionsRequest, type CreatePartitionsResponse, errorCode } from "../../protocol/mod.ts";

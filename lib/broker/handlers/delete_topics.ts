@@ -1,6 +1,7 @@
 /**
  * DeleteTopics, versions 1-6: deletes topics by name, or by id (v6, KIP-516), in one metadata change per request.
  * - The error is INVALID_REQUEST if an entry has both a name and an id, or if two entries refer to the same topic.
+ * - Unlike in Kafka, the error is POLICY_VIOLATION for `_schemas` and the internal topics, until `allow.loss.of` is set (decision 71).
  * - Responds when the topics are deleted from the metadata. Their files are deleted in the background.
  */
 import {

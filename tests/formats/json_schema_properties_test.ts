@@ -2,7 +2,10 @@ import Ajv2020 from "ajv/dist/2020";
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { InvalidPayload, type ParsedSchema } from "../../lib/formats/format.ts";
+import { seedCount } from "../support/seeds.ts";
 import { DRAFT_2020, NAMES, parse } from "./json_schema_cases.ts";
+
+const RUNS = seedCount(80);
 
 const SIMPLE = [null, true, 0, 1, 2, 1.5, "", "a", "ab", [], {}];
 const VALUES = SIMPLE.flatMap((x) => [x, [x], [x, 1], ["a", x], { a: x }, { b: x }, { ab: x }, { a: 1, b: x }, { a: { a: x } }]);
@@ -61,9 +64,9 @@ test("a compatible reader accepts all records of the writer", () => {
         }
       }
     }),
-    { numRuns: 80 },
+    { numRuns: RUNS },
   );
-  expect(compatible).toBeGreaterThan(160);
+  expect(compatible).toBeGreaterThan(2 * RUNS);
 });
 
 test("a schema reads its normalized form", () => {
@@ -74,7 +77,7 @@ test("a schema reads its normalized form", () => {
       expect(normalized.normalized()).toBe(normalized.canonical);
       expect(schema.problemsReading(normalized, NAMES)).toEqual([]);
     }),
-    { numRuns: 80 },
+    { numRuns: RUNS },
   );
 });
 
@@ -88,6 +91,6 @@ test("encode() agrees with Ajv", () => {
       const validate = ajv.compile(json);
       expect(VALUES.filter((value) => accepts(schema, value) !== validate(value))).toEqual([]);
     }),
-    { numRuns: 80 },
+    { numRuns: RUNS },
   );
 });

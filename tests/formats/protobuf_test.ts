@@ -4,6 +4,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { InvalidPayload, InvalidSchema } from "../../lib/formats/format.ts";
 import { COMMON_FILES, STANDARD_FILES } from "../../lib/formats/protobuf/well_known.ts";
+import { seedCount } from "../support/seeds.ts";
 import { GROWING, LEGACY, ORDER, P3, parse } from "./protobuf_samples.ts";
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");
@@ -196,7 +197,7 @@ describe("hostile Protobuf input", () => {
         expect(parse(schema.canonical).canonical).toBe(schema.canonical);
         expect(parse(schema.normalized()).normalized()).toBe(schema.normalized());
       }),
-      { seed: 1, numRuns: 200, unbiased: true },
+      { seed: 1, numRuns: seedCount(200), unbiased: true },
     );
   });
 });

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type { KafkaErrorName } from "../../lib/protocol/mod.ts";
 import { DeadlineExceeded, unpooled } from "../../lib/io/mod.ts";
+import { seedCount } from "../support/seeds.ts";
 import { batch } from "./partition_setup.ts";
 import { type Replica, ReplicaWorld } from "./replica_world.ts";
 
@@ -218,7 +219,7 @@ const steps = fc.array(
 
 test("replicas lose no committed record, agree on all of them, and converge after any failures", async () => {
   const seed = Number(process.env["REPLICAS_SEED"] ?? 1);
-  const numRuns = Number(process.env["REPLICAS_RUNS"] ?? 60);
+  const numRuns = Number(process.env["REPLICAS_RUNS"] ?? seedCount(60));
   let committed = 0;
   await fc.assert(
     fc.asyncProperty(steps, async (steps) => {

@@ -1,8 +1,9 @@
 import { expect, test } from "bun:test";
 import type { Plan } from "../../lib/sim/mod.ts";
 import { TIERS } from "../../lib/sim/tiers.ts";
+import { seedCount } from "../support/seeds.ts";
 
-const SEEDS = 20;
+const SEEDS = seedCount(20);
 
 const tier = await TIERS.broker!();
 
@@ -16,12 +17,12 @@ test(`all oracles accept ${SEEDS} seeds with faults`, () => {
     starts += counts["starts"] ?? 0;
   }
   // The clients got work done, and there were crashes.
-  expect(acknowledged).toBeGreaterThan(300);
+  expect(acknowledged).toBeGreaterThan(15 * SEEDS);
   expect(starts).toBeGreaterThan(2 * SEEDS);
 }, 60_000);
 
 test("the same plan always gives the same run, also after saving and loading it", () => {
-  for (let seed = 1; seed <= 4; seed++) {
+  for (let seed = 1; seed <= seedCount(4); seed++) {
     const plan = tier.plan(seed);
     const first = tier.run(plan);
     const second = tier.run(JSON.parse(JSON.stringify(plan)) as Plan, true);

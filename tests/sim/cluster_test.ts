@@ -1,8 +1,9 @@
 import { expect, test } from "bun:test";
 import { BALANCED, isBalanced } from "../../lib/sim/cluster/load_balancer.ts";
 import { TIERS } from "../../lib/sim/tiers.ts";
+import { seedCount } from "../support/seeds.ts";
 
-const SEEDS = 8;
+const SEEDS = seedCount(8, 4);
 
 const tier = await TIERS.cluster!();
 

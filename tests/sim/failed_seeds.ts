@@ -1,5 +1,5 @@
 /**
- * All seeds that have ever failed, by tier. `npm test` runs them again. A seed gives the same run only with the same version, so each fixed bug also has a
+ * All seeds that have ever failed, by tier. `.ci/run` runs them again. A seed gives the same run only with the same version, so each fixed bug also has a
  * script or a test. These seeds add plans that were difficult before.
  */
 import { BALANCED } from "../../lib/sim/cluster/load_balancer.ts";

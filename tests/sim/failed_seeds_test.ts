@@ -1,11 +1,12 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { runPlan, type TierName, TIERS } from "../../lib/sim/mod.ts";
+import { sweepOf } from "../support/seeds.ts";
 import { FAILED_SEEDS, LATER_KNOBS, LATER_WORKLOADS } from "./failed_seeds.ts";
 
 for (const [name, seeds] of Object.entries(FAILED_SEEDS) as [TierName, readonly number[]][]) {
   const tier = await TIERS[name]!();
-  for (const seed of seeds) {
+  for (const seed of sweepOf(seeds)) {
     test(`${name} has no violation with seed ${seed}, which failed before`, async () => {
       const plan = tier.plan(seed);
       const knobs = { ...plan.knobs };

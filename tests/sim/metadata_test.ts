@@ -1,8 +1,9 @@
 import { expect, test } from "bun:test";
 import type { Plan } from "../../lib/sim/mod.ts";
 import { metadataTier } from "../../lib/sim/metadata/tier.ts";
+import { seedCount } from "../support/seeds.ts";
 
-const SEEDS = 20;
+const SEEDS = seedCount(20);
 
 const quiet: Plan = {
   tier: "metadata",

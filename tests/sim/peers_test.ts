@@ -4,8 +4,9 @@ import { nodeId } from "../../lib/protocol/mod.ts";
 import { DeliveryCheck } from "../../lib/sim/peers/delivery_check.ts";
 import { peersTier } from "../../lib/sim/peers/tier.ts";
 import { heartbeat } from "../peers/cluster.ts";
+import { seedCount } from "../support/seeds.ts";
 
-const SEEDS = 40;
+const SEEDS = seedCount(40);
 
 const quiet: Plan = {
   tier: "peers",

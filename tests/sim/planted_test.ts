@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { readFile } from "node:fs/promises";
+import { sweepOf } from "../support/seeds.ts";
 import { formatPage, PAGE, parsePage, rowOf } from "./planted/page.ts";
 import { hunt, plantedBugs, scriptCatches, SEEDS_MAX, withPlanted, wrongText, wrongTexts } from "./planted/plant.ts";
 import type { PlantedBug } from "./planted/types.ts";
@@ -27,7 +28,7 @@ const quick = ["raft", "peers", "metadata", "storage", "broker", "cluster"].flat
 // A change of the source can change a run, so that a script no longer reaches its bug.
 const scripted = bugs.filter(({ script }) => script !== undefined);
 
-for (const bug of new Set([...quick, ...scripted])) {
+for (const bug of sweepOf([...new Set([...quick, ...scripted])])) {
   test(`the simulator of the tier ${bug.tier} finds: ${bug.name}`, async () => {
     const { script } = bug;
     const caught = await withPlanted(

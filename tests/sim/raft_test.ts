@@ -1,8 +1,9 @@
 import { expect, test } from "bun:test";
 import { findUnknownNames, type Plan } from "../../lib/sim/mod.ts";
 import { raftTier } from "../../lib/sim/raft/tier.ts";
+import { seedCount } from "../support/seeds.ts";
 
-const SEEDS = 100;
+const SEEDS = seedCount(100);
 
 const quiet: Plan = {
   tier: "raft",

@@ -1,7 +1,8 @@
 import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { findUnknownNames, formatScript, parseScript, runPlan, TIERS } from "../../lib/sim/mod.ts";
+import { sweepOf } from "../support/seeds.ts";
 
 const root = join(import.meta.dir, "scripts");
 const paths = readdirSync(root, { recursive: true, encoding: "utf8" }).filter((path) => path.endsWith(".json")).sort();
@@ -14,7 +15,7 @@ test("saved scripts are in the folder of their tier and have the format of forma
   }
 });
 
-for (const path of paths) {
+for (const path of sweepOf(paths, dirname)) {
   const { why, plan } = parseScript(await Bun.file(join(root, path)).text());
   test(`${path} has no violation any more: ${why}`, async () => {
     // A script with unknown names would pass without testing anything.

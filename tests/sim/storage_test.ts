@@ -1,8 +1,9 @@
 import { expect, test } from "bun:test";
 import type { Fault, Plan } from "../../lib/sim/mod.ts";
 import { storageTier } from "../../lib/sim/storage/tier.ts";
+import { seedCount } from "../support/seeds.ts";
 
-const SEEDS = 20;
+const SEEDS = seedCount(20);
 
 const topic = { kind: "topic", clients: 2, operations: 10_000, knobs: { partitions: 2, readers: 1, thinkMs: 100, idempotent: 1 } };
 const quiet: Plan = {

@@ -20,7 +20,7 @@ export interface PlantedBug {
   readonly also?: readonly { readonly file: string; readonly line: string; readonly wrong: string }[];
   /**
    * Maximum number of seeds of a hunt. If none finds the bug, `npm run sim:night` fails. Default: 1,000. Use about eight times the mean in
-   * `docs/internals/planted-bugs.md`. `npm test` hunts the first bug of each tier with at most 50.
+   * `docs/internals/planted-bugs.md`. `.ci/run` hunts the first bug of each tier with at most 50.
    */
   readonly seedsMax?: number;
   /** A saved script (tests/sim/scripts/…) that finds the bug. It replaces the seeds. */

@@ -1,6 +1,6 @@
 /** Runs the commands of documentation pages and compares their output with the pages. */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
-import { blocksOf, PageRun, shows } from "./page.ts";
+import { type Block, blocksOf, PageRun, shows } from "./page.ts";
 
 setDefaultTimeout(120_000);
 
@@ -21,6 +21,22 @@ describe("docs", () => {
       }
     });
   }
+});
+
+test("README.md opens with npm start, npm test and a first record", async () => {
+  const text = await Bun.file(new URL("../../README.md", import.meta.url)).text();
+  const { scripts } = await Bun.file(new URL("../../package.json", import.meta.url)).json();
+  const [start, tests, record] = blocksOf(text);
+  expect(text.indexOf("npm test")).toBeLessThan(text.indexOf("releases/latest"));
+  expect(tests!.text).toStartWith("npm test ");
+  // Runs the scripts without npm, which would keep the data in the clone.
+  const expanded = (block: Block): Block => {
+    const lines = block.text.replace(/^npm (?:run -s (\S+) --|(start))/gm, (_, script, start) => scripts[script ?? start]);
+    return { ...block, text: lines.replaceAll("node scripts/run.mjs bun main.ts", "barnabas") };
+  };
+  await using run = await PageRun.open();
+  await run.run(expanded(start!));
+  expect(await run.run(expanded(record!))).toContain("one espresso");
 });
 
 test("the cluster tour of README.md does what it says", async () => {

@@ -30,6 +30,6 @@ USER 10001:10001
 WORKDIR /var/lib/barnabas
 VOLUME /var/lib/barnabas
 EXPOSE 9092 9644 8081
-HEALTHCHECK --interval=10s --timeout=5s --start-period=10s CMD ["barnabas", "health"]
+HEALTHCHECK --interval=10s --timeout=5s --start-period=10s CMD ["barnabas", "health", "--local"]
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/etc/kafka/docker/run"]

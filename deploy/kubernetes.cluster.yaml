@@ -130,7 +130,7 @@ spec:
           # Delays the stop while the other brokers cannot take over.
           lifecycle:
             preStop:
-              exec: { command: [barnabas, cluster, may-stop, --wait, 2m, --allow-downtime] }
+              exec: { command: [barnabas, cluster, may-stop, --local, --wait, 2m, --allow-downtime] }
           resources:
             requests: { cpu: 250m, memory: 256Mi }
             limits: { memory: 512Mi }

@@ -15,12 +15,13 @@ export async function cliPage(): Promise<string> {
   return [
     `# Command line
 
-\`serve\`, \`health\`, \`debug\` and \`config explain\` are for Barnabas brokers. \`sim\` needs no broker. All other commands work with any Kafka cluster.
+\`serve\`, \`doctor\`, \`debug\`, \`config explain\`, \`restore\`, \`mirror\` and the commands that have \`--url\` need Barnabas. \`sim\` needs no broker. The other commands, and \`health --bootstrap\`, work with any Kafka cluster.
 
 - Data goes to standard output, messages to standard error. \`--quiet\` hides messages, \`--json\` prints data for programs.
 - Colours and progress appear only on terminals. \`--no-color\` or \`NO_COLOR\` disables colours.
-- Commands that delete data ask for confirmation on a terminal. Without a terminal they need \`--yes\`.
-- \`--bootstrap\` or \`BARNABAS_BOOTSTRAP\` selects the cluster.
+- Commands that can lose data name the cluster and the loss, and ask for confirmation on a terminal. Without a terminal they need \`--yes\`.
+- \`--bootstrap\` (or \`--bootstrap-server\`), \`BARNABAS_BOOTSTRAP\` or a profile selects the cluster for every command. The default is 127.0.0.1:9092. Name several nodes, and any of them may be down.
+- Settings for times and sizes may have units: \`retention.ms=7d\`, \`segment.bytes=1GiB\`.
 - Commands that connect take TLS and logins from \`--command-config FILE\`, \`--profile NAME\` and \`--command-property NAME=VALUE\`: see [secured clusters](security/clients.md).
 - Every command has \`--help\`. \`barnabas completion SHELL\` prints a completion script.
 

@@ -11,6 +11,7 @@ import { type App, forwardedHttp } from "./forwarding.ts";
 import { History } from "./history/history.ts";
 import { DiskSpace } from "./metrics/disk_space.ts";
 import { LeadershipChanges } from "./metrics/leadership_changes.ts";
+import type { HttpService } from "./over_kafka.ts";
 import { problem } from "./problem.ts";
 import { errorResponse } from "./registry/response.ts";
 import { type RequestEnv, RequestsInProgress } from "./requests_in_progress.ts";
@@ -18,6 +19,7 @@ import { type RequestEnv, RequestsInProgress } from "./requests_in_progress.ts";
 export { FactCollector } from "./diagnosis/fact_collector.ts";
 export type { CertificateFacts } from "./diagnosis/facts.ts";
 export type * as Responses from "./v1/responses.ts";
+export { adminRequestHandler } from "./over_kafka.ts";
 export { History, type ProcessMeter };
 
 const CONNECTIONS_MAX = 1_000;
@@ -30,7 +32,7 @@ const connectionsMax = ({ net }: Io): number => Math.min(CONNECTIONS_MAX, Math.c
 export const forwardedHttpHandler = (history: History, logs: AdminDependencies["logs"]) =>
   forwardedHttp(async () => (await import("./v1/app.ts")).forwardedApp(history, logs));
 
-export interface AdminNode {
+export interface AdminNode extends HttpService {
   readonly address: Address;
   /** Enables all routes. Called when the node is ready. */
   serve(needs: AdminDependencies): void;
@@ -136,6 +138,8 @@ async function listen(
   );
   return {
     address: listener.address,
+    answerOverKafka: (request, caller) =>
+      requests.run((isLate) => answer(request, { isLate, stopping: requests.stopping, caller, isOverKafka: true })),
     drain: (deadline) => requests.drain(deadline),
     whenQuiet: (deadline) => requests.whenQuiet(deadline),
     close: () => listener.close(),

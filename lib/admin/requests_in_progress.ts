@@ -21,6 +21,8 @@ export interface RequestEnv {
   readonly proof?: Proof;
   /** Deadline of a request that another node has forwarded to this one. Such a request is never forwarded again. */
   readonly forwardedUntil?: Deadline;
+  /** Set if the request has arrived on a Kafka connection, and not at the HTTP listener. */
+  readonly isOverKafka?: true;
   /** Aborted when the node begins to stop. Absent for a forwarded request. */
   readonly stopping?: AbortSignal;
   /** Returns whether the credentials of the request are still valid. Absent if it has none. */

@@ -1,37 +1,38 @@
-/** `barnabas health`: a readiness check for containers and scripts. Uses HTTP by default, or the Kafka protocol with --bootstrap. */
-import { ADMIN_URL_FLAG, chosenAdminUrl, getAdmin } from "./admin_url.ts";
+/** `barnabas health`: a readiness check for containers and scripts. Checks one node over HTTP, or a cluster over the Kafka protocol. */
+import { LOCAL_FLAG, openApi, URL_FLAG } from "./http/api.ts";
+import { jsonIn, sendToUrl } from "./http/url.ts";
 import type { Context } from "./framework/context.ts";
 import { command } from "./framework/declare.ts";
 import { causeOf, isKafkaError, unreachable } from "./framework/errors.ts";
-import { CommandFailed } from "./framework/exit.ts";
+import { CheckFailed } from "./framework/exit.ts";
 import { controllerState, NO_CONTROLLER } from "./framework/majority.ts";
 import { counted } from "./framework/values.ts";
+import { withoutLeader } from "./partitions.ts";
 
 export const healthCommand = command({
   name: "health",
   summary: "check whether a broker is ready; exit code 0 or 1",
-  details:
-    `Uses the HTTP admin API of a Barnabas node. With --bootstrap, uses the Kafka protocol, which works with any Kafka cluster: the cluster
-is healthy if it responds, has a controller, and all partitions have a leader.`,
-  authenticates: true,
+  details: `With a bootstrap address, checks that cluster, which may be any Kafka cluster: it is healthy if it responds, has a
+controller, and all partitions have a leader. Otherwise checks one Barnabas node at its HTTP admin API.`,
+  connects: true,
+  timeout: "5s",
   json: "status (ok or unavailable), reasons",
-  flags: {
-    "url": ADMIN_URL_FLAG,
-    "bootstrap": { type: "string", short: "b", value: "HOST:PORT", help: "check these brokers over the Kafka protocol instead of HTTP" },
-    "timeout": { type: "duration", default: "5s", help: "timeout of the check" },
-  },
+  flags: { "url": URL_FLAG, "local": LOCAL_FLAG },
   arguments: {},
   examples: [
-    { command: "barnabas health", does: 'the node on this machine; in a Dockerfile: HEALTHCHECK CMD ["barnabas", "health"]' },
+    {
+      command: "barnabas health --local",
+      does: 'the node on this machine; in a Dockerfile: HEALTHCHECK CMD ["barnabas", "health", "--local"]',
+    },
     { command: "barnabas health --bootstrap kafka.example:9092", does: "any Kafka cluster" },
   ],
   async run(context, { flags }) {
-    const url = () => chosenAdminUrl(flags.url, context, "check the broker with --bootstrap");
-    const reasons = flags.bootstrap === null ? await byHttp(context, url(), flags.timeout) : await byWire(context);
+    const { url } = await openApi(context, flags);
+    const reasons = url === null ? await byWire(context) : await byHttp(context, url, context.clients.timeoutMs);
     const { out } = context;
     await out.result({ status: reasons.length === 0 ? "ok" : "unavailable", reasons }, () => reasons.length === 0 ? "ok\n" : "");
     for (const reason of reasons) out.error(reason);
-    if (reasons.length > 0) throw new CommandFailed("");
+    if (reasons.length > 0) throw new CheckFailed();
   },
 });
 
@@ -54,23 +55,18 @@ async function byHttp(context: Context, url: string, timeoutMs: number): Promise
  */
 async function getReadiness(context: Context, url: string, timeoutMs: number) {
   try {
-    return await getAdmin(context, url, timeoutMs);
+    return await sendToUrl(context, url, timeoutMs);
   } catch (error) {
     const isClosed = ["ECONNRESET", "UND_ERR_SOCKET"].includes(causeOf(error));
     if (!isClosed || !/^http:\/\/(?:127\.0\.0\.1|localhost|\[::1\]):/.test(url)) throw error;
     const unverified = { ...context, clientOptions: { ssl: { verify: "none" } } } as const;
-    return await getAdmin(unverified, url.replace("http:", "https:"), timeoutMs).catch(() => Promise.reject(error));
+    return await sendToUrl(unverified, url.replace("http:", "https:"), timeoutMs).catch(() => Promise.reject(error));
   }
 }
 
 function reasonsIn(text: string): readonly string[] | null {
-  try {
-    const { reasons } = JSON.parse(text) as { readonly reasons?: unknown };
-    return Array.isArray(reasons) && reasons.length > 0 ? reasons.map(String) : null;
-  } catch (error) {
-    if (error instanceof SyntaxError || error instanceof TypeError) return null;
-    throw error;
-  }
+  const reasons = jsonIn<{ readonly reasons: unknown }>(text)?.reasons;
+  return Array.isArray(reasons) && reasons.length > 0 ? reasons.map(String) : null;
 }
 
 async function byWire(context: Context): Promise<readonly string[]> {
@@ -78,10 +74,7 @@ async function byWire(context: Context): Promise<readonly string[]> {
   try {
     const admin = await clients.admin();
     if (await controllerState(context) === "none") return [NO_CONTROLLER];
-    const topics = await admin.listTopics({ internal: true });
-    const leaderless = topics.flatMap(({ name, partitions }) =>
-      partitions.filter(({ leader }) => leader < 0).map(({ partition }) => `${name}-${partition}`)
-    );
+    const leaderless = await withoutLeader(admin);
     return leaderless.length === 0
       ? []
       : [`${counted(leaderless.length, "partition")} without a leader: ${leaderless.slice(0, 10).join(", ")}`];

@@ -38,8 +38,8 @@ where they were. Only reads the source. After an interruption, run it again. See
   async run(context, { flags }) {
     const { io, host, clients } = context;
     // The environment describes the target. Its password must not reach the source.
-    const { env, options } = await loadClientConfig({ ...host, env: {} }, { "command-config": flags["from-config"] });
-    const bootstrap = flags.from ?? env["BARNABAS_BOOTSTRAP"];
+    const { addresses, options } = await loadClientConfig({ ...host, env: {} }, { "command-config": flags["from-config"] });
+    const bootstrap = flags.from ?? addresses.bootstrap;
     if (!bootstrap) throw new UsageError('Name the source with "--from HOST:PORT", or with bootstrap.servers in "--from-config FILE"');
     const ofSource = context.clientsOf(bootstrap, clients.timeoutMs, options);
     try {

@@ -6,7 +6,7 @@ import { CommandFailed } from "./framework/exit.ts";
 import { partitionErrors, valueOf } from "./framework/outcomes.ts";
 import { type Output, visible } from "./framework/output.ts";
 import { type Isolation, startsOfLast } from "./records/last.ts";
-import { type OffsetSpec, parseTopicPartitions } from "./framework/values.ts";
+import { counted, type OffsetSpec, parseTopicPartitions } from "./framework/values.ts";
 
 /**
  * Expands flag values such as `orders` or `orders:0,3-5` into a list of partitions.
@@ -46,6 +46,37 @@ export async function endsOf(out: Output, admin: AdminApi, partitions: readonly 
   return partitions.map((_, row) => ({ start: offsetOf(starts[row]), end: offsetOf(ends[row]) }));
 }
 
+/**
+ * Returns the number of offsets of each topic, which is the upper limit of its records. It is null if a partition does not answer. Topics
+ * that do not exist have none.
+ */
+export async function recordCounts(admin: AdminApi, topics: readonly string[]): Promise<ReadonlyMap<string, number | null>> {
+  const counts = new Map<string, number | null>();
+  const partitions: TopicPartition[] = [];
+  for (const [topic, view] of await admin.describeTopics([...new Set(topics)])) {
+    // A request for a partition without a leader would wait until its timeout.
+    const hasLeaders = view.ok && view.value.partitions.every(({ leader }) => leader >= 0);
+    const isMissing = !view.ok && view.error.error === "UNKNOWN_TOPIC_OR_PARTITION";
+    counts.set(topic, hasLeaders || isMissing ? 0 : null);
+    if (hasLeaders) { for (const { partition } of view.value.partitions) partitions.push({ topic, partition }); }
+  }
+  const at = (position: Position) => admin.listOffsets(partitions.map((partition) => ({ ...partition, position })));
+  const [starts, ends] = await Promise.all([at("earliest"), at("latest")]);
+  for (const [row, { topic }] of partitions.entries()) {
+    const [sum, start, end] = [counts.get(topic) ?? null, offsetOf(starts[row]), offsetOf(ends[row])];
+    counts.set(topic, sum === null || start === null || end === null ? null : sum + end - start);
+  }
+  return counts;
+}
+
+/** Formats the sum of values of `recordCounts`. */
+export function recordsText(counts: readonly (number | null | undefined)[]): string {
+  const known = counts.filter((count) => typeof count === "number");
+  if (known.length < counts.length) return "an unknown number of records";
+  const sum = known.reduce((total, count) => total + count, 0);
+  return sum === 0 ? "no records" : `up to ${counted(sum, "record")}`;
+}
+
 const offsetOf = (row: PartitionOutcome<number | null> | undefined): number | null => row?.ok ? row.value : null;
 
 /**
@@ -76,3 +107,10 @@ export async function offsetsAt(
 }
 
 export const partitionText = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`;
+
+/** Returns the names of all partitions that have no leader. */
+export async function withoutLeader(admin: AdminApi): Promise<readonly string[]> {
+  return (await admin.listTopics({ internal: true })).flatMap(({ name, partitions }) =>
+    partitions.filter(({ leader }) => leader < 0).map(({ partition }) => partitionText({ topic: name, partition }))
+  );
+}

@@ -2,7 +2,16 @@
  * The composition root. Builds the modules from settings and an `Io`, starts them in order and stops them in reverse order. All other logic
  * belongs in the modules.
  */
-import { type AdminNode, FactCollector, forwardedHttpHandler, History, openAdmin, openRegistry, type ProcessMeter } from "../admin/mod.ts";
+import {
+  type AdminNode,
+  adminRequestHandler,
+  FactCollector,
+  forwardedHttpHandler,
+  History,
+  openAdmin,
+  openRegistry,
+  type ProcessMeter,
+} from "../admin/mod.ts";
 import {
   AdvertisedCheck,
   Authorizer,
@@ -221,7 +230,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     const replicas = await startReplicas(context, storage, links, controller);
     const core = { storage, links, controller, replicas };
     const coordinators = startCoordinators(context, core);
-    const broker = createBroker(context, core, coordinators);
+    const broker = createBroker(context, core, coordinators, http);
     const { services, forwarding, history } = broker;
     const { server, forwardingListeners } = createServer(context, broker, links);
     await attempt.unlessInterrupted(createFirstUser(context.io, controller, context.settings, attempt.deadline));
@@ -456,7 +465,12 @@ function startCoordinators({ io, nodeId, settings, attempt }: StartContext, { li
 }
 
 /** Creates the handlers of the Kafka APIs and their dependencies. */
-function createBroker(context: StartContext, { storage, links, controller, replicas }: Core, coordinators: Coordinators) {
+function createBroker(
+  context: StartContext,
+  { storage, links, controller, replicas }: Core,
+  coordinators: Coordinators,
+  http: Pick<NodeParts, "admin" | "registry">,
+) {
   const { io, nodeId, settings, config } = context;
   const services: Services = {
     io,
@@ -488,7 +502,7 @@ function createBroker(context: StartContext, { storage, links, controller, repli
   };
   const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
   const history = new History(services);
-  const served = [...HANDLERS, ...OWN_HANDLERS];
+  const served = [...HANDLERS, ...OWN_HANDLERS, adminRequestHandler(http)];
   const handlers = guarded(
     forwarding?.wrap([...served, forwardedHttpHandler(history, context.logs ?? null)]) ?? served,
     services.authorizer,

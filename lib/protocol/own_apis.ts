@@ -2,7 +2,7 @@
  * APIs for clients that Kafka does not have (decision 61). ApiVersions does not list them, because some tools fail on unknown keys. A broker
  * serves them if it supports level 2 of the feature `barnabas.version`.
  */
-import { api, array, int16, int32, int64, int8, message, nullable, optional, records, string } from "./schema/mod.ts";
+import { api, array, bytes, int16, int32, int64, int8, message, nullable, optional, records, string } from "./schema/mod.ts";
 
 const version = { versions: [0, 0], flexible: 0 } as const;
 const outcome = { throttleTimeMs: optional(int32, 0), errorCode: int16, errorMessage: nullable(string) };
@@ -43,5 +43,27 @@ export const ImportUsers = api(
   message({ name: "ImportUsersResponse", apiKey: 2002, ...version, fields: outcome }),
 );
 
+/** Carries a request for the HTTP API or the schema registry, and its response (decision 17). */
+export const AdminRequest = api(
+  "AdminRequest",
+  message({
+    name: "AdminRequestRequest",
+    apiKey: 2010,
+    ...version,
+    fields: {
+      /** A node of another cluster refuses the request. */
+      clusterId: string,
+      /** "admin" or "registry". */
+      service: string,
+      method: string,
+      pathAndQuery: string,
+      /** JSON, or empty. */
+      body: bytes,
+      timeoutMs: int32,
+    },
+  }),
+  message({ name: "AdminRequestResponse", apiKey: 2010, ...version, fields: { ...outcome, status: int16, body: bytes } }),
+);
+
 /** The own APIs, and the feature that announces them. */
-export const OWN_APIS = { feature: "barnabas.version", level: 2, apis: [ImportRecords, ExportUsers, ImportUsers] } as const;
+export const OWN_APIS = { feature: "barnabas.version", level: 2, apis: [ImportRecords, ExportUsers, ImportUsers, AdminRequest] } as const;

@@ -1,18 +1,17 @@
 /** Client properties: their names, and the precedence of files, profiles, flags and the environment. */
 import { expect, test } from "bun:test";
 import { command } from "../../lib/cli/framework/declare.ts";
-import { ADMIN_URL_FLAG } from "../../lib/cli/admin_url.ts";
 import { runWith, type World } from "./fake.ts";
 
 const show = command({
   name: "show",
   summary: "print the client's settings",
   connects: true,
-  flags: { url: ADMIN_URL_FLAG },
+  flags: {},
   arguments: {},
   examples: [],
-  run: ({ out, common, clientOptions }, { flags }) =>
-    out.data(JSON.stringify({ ...clientOptions, bootstrap: common.bootstrap, url: flags.url })),
+  run: ({ out, common, clientOptions, addresses }) =>
+    out.data(JSON.stringify({ ...clientOptions, ...addresses, bootstrap: common.bootstrap })),
 });
 
 async function settingsOf(world: World, ...args: readonly string[]) {
@@ -100,11 +99,20 @@ test("a profile in a flag overrides the addresses in the environment, and a prof
   const files = { "/home/.config/barnabas/profiles/a.properties": "bootstrap.servers=a:1", "/d/profiles/a.properties": "admin.url=d:2" };
   const old = { HOME: "/home", BARNABAS_BOOTSTRAP: "old:1", BARNABAS_ADMIN_URL: "old:2" };
   const chosen = (env: World["env"] & object, ...args: readonly string[]) => settingsOf({ files, env }, ...args);
-  expect(await chosen(old, "--profile", "a")).toEqual({ bootstrap: "a:1", url: "a:9644" });
+  expect(await chosen(old, "--profile", "a")).toEqual({ bootstrap: "a:1", adminUrl: null, registryUrl: null });
   expect(await chosen(old, "--profile", "a", "-b", "flag:1")).toMatchObject({ bootstrap: "flag:1" });
-  expect(await chosen({ ...old, BARNABAS_PROFILE: "a" })).toEqual({ bootstrap: "old:1", url: "old:2" });
+  expect(await chosen({ ...old, BARNABAS_PROFILE: "a" })).toEqual({ bootstrap: "old:1", adminUrl: "old:2", registryUrl: null });
   expect(await chosen({ XDG_CONFIG_HOME: "/home/.config", BARNABAS_PROFILE: "a" })).toMatchObject({ bootstrap: "a:1" });
-  expect(await chosen({ BARNABAS_CONFIG_DIR: "/d", BARNABAS_PROFILE: "a" })).toMatchObject({ url: "d:2" });
+  expect(await chosen({ BARNABAS_CONFIG_DIR: "/d", BARNABAS_PROFILE: "a" })).toMatchObject({ adminUrl: "d:2" });
+});
+
+test.each([
+  ["bootstrap.servers=a:1", [], "r:1"],
+  ["bootstrap.servers=a:1", ["-b", "a:1"], "r:1"],
+  ["bootstrap.servers=a:1", ["-b", "b:1"], null],
+  ["", ["-b", "b:1"], "r:1"],
+])("the registry of a file with %j belongs to the cluster of that file: %j", async (line, flags, registryUrl) => {
+  expect(await ofFile(`${line}\nschema.registry.url=r:1`, {}, ...flags)).toMatchObject({ registryUrl });
 });
 
 test("a missing profile is an error, so that the command does not change another cluster", async () => {

@@ -32,7 +32,7 @@ test("the cluster commands show a failed node, and elect-leaders repairs what it
   const impossible = await run("cluster", "elect-leaders", `single:${lost.partition}`, "--lose-records", "--yes");
   expect(impossible).toMatchObject({ code: 1, error: expect.stringContaining("ELIGIBLE_LEADERS_NOT_AVAILABLE") });
   const unconfirmed = await run("cluster", "elect-leaders", "--lose-records");
-  expect(unconfirmed.error).toContain("Lose acknowledged records of all partitions without a leader? There is no terminal");
+  expect(unconfirmed.error).toContain(`Lose acknowledged records of 1 partition: single-${lost.partition}, as far as`);
 
   await cluster.start(3);
   await cluster.until(({ topics }) => topics.get("orders")!.partitions.every(({ isr }) => isr.length === 3));

@@ -75,13 +75,16 @@ describe("barnabas topic", () => {
   test("delete asks for confirmation on a terminal, and deletes nothing without it", async () => {
     const asked: string[] = [];
     const admin = {
+      describeTopics: async () => new Map(),
+      listOffsets: async () => [],
       deleteTopics: async (names: readonly string[]) => {
         asked.push(...names);
         return new Map(names.map((name) => [name, ok(undefined)]));
       },
     };
     expect(await runWith({ admin }, "topic", "delete", "a")).toMatchObject({
-      error: "Delete 1 topic: a? There is no terminal to ask for confirmation: add --yes\nTry: barnabas topic delete --help\n",
+      error:
+        "Cluster fake-id at 127.0.0.1:9092: Delete 1 topic: a, with no records? There is no terminal to ask for confirmation: add --yes\nTry: barnabas topic delete --help\n",
       code: 64,
     });
     expect(await runWith({ admin, answer: "n" }, "topic", "delete", "a", "b")).toMatchObject({
@@ -222,7 +225,19 @@ describe("barnabas group", () => {
       code: 0,
     });
     expect(moved).toBeNull();
-    const done = await runWith({ admin }, "group", "reset-offsets", "g", "--topic", "orders:1", "--shift", "7", "--execute", "--json");
+    const done = await runWith(
+      { admin },
+      "group",
+      "reset-offsets",
+      "g",
+      "--topic",
+      "orders:1",
+      "--shift",
+      "7",
+      "--execute",
+      "-y",
+      "--json",
+    );
     expect(JSON.parse(done.out)).toEqual({
       groupId: "g",
       executed: true,

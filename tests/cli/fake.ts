@@ -99,7 +99,7 @@ export async function runWith(world: World, ...args: readonly string[]): Promise
       error += question;
       return world.answer ?? null;
     },
-    getHttp: world.isReal ? hostProcess.getHttp : world.http ?? (() => Promise.reject(new Error("nothing listens"))),
+    getHttp: world.http ?? (world.isReal ? hostProcess.getHttp : () => Promise.reject(new Error("nothing listens"))),
     onTerminalClosed: () => {},
     onStopSignal: (stop) => world.onSignals?.(stop),
     watchStall: () => Promise.resolve({ begins: () => {}, ends: () => {} }),
@@ -120,6 +120,8 @@ export async function runWith(world: World, ...args: readonly string[]): Promise
         ...world.admin,
       }),
     cluster: async () => given("cluster", world.cluster),
+    clusterId: async () => "fake-id",
+    entryPoint: async () => given("cluster", world.cluster),
     producer: async (options) => {
       world.onProducer?.(options);
       return given("producer", world.producer);
@@ -138,6 +140,11 @@ export async function runWith(world: World, ...args: readonly string[]): Promise
     ? commandLine(host, world.isReal ? undefined : open)
     : runCommand(host, world.command.name, world.command, args, world.isReal ? undefined : open);
   return { code: await Promise.race([exited.promise, running]), out, error };
+}
+
+/** Returns the id of a real cluster. */
+export async function clusterIdAt({ bootstrapServers }: { readonly bootstrapServers: string }): Promise<string> {
+  return JSON.parse((await runWith({ isReal: true }, "cluster", "info", "--json", "-b", bootstrapServers)).out).clusterId;
 }
 
 /** Returns a fake client. Calls of functions that the test has not defined throw an error. */

@@ -98,7 +98,7 @@ describe("barnabas group", () => {
       lag: 2,
       offsets: [{ partition: 0, committed: 0, end: 0, lag: 0 }, { partition: 1, committed: 0, end: 2, lag: 2 }],
     }]);
-    expect((await cli("group", "reset-offsets", "billing", "--all-topics", "--shift", "1", "--execute")).code).toBe(0);
+    expect((await cli("group", "reset-offsets", "billing", "--all-topics", "--shift", "1", "--execute", "--yes")).code).toBe(0);
     expect((await json("group", "describe", "billing"))[0].lag).toBe(1);
     expect(await cli("group", "delete-offsets", "billing", "-t", "orders:0", "-y")).toMatchObject({ code: 0 });
     expect((await json("group", "describe", "billing"))[0].offsets).toHaveLength(1);
@@ -109,7 +109,7 @@ describe("barnabas group", () => {
 
 describe("barnabas config", () => {
   test("sets, shows and unsets a setting of all brokers", async () => {
-    expect(await cli("config", "set", "broker", "log.retention.ms=86400000")).toMatchObject({ code: 0 });
+    expect(await cli("config", "set", "broker", "log.retention.ms=86400000", "--yes")).toMatchObject({ code: 0 });
     expect(await json("config", "get", "broker/1", "log.retention.ms")).toMatchObject([
       { name: "log.retention.ms", value: "86400000", source: "dynamic-default-broker" },
     ]);

@@ -129,5 +129,7 @@ test("the client properties choose the URLs and the login of another registry", 
   const urls = "schema.registry.url=https://a, https://b/api/";
   expect((await register(`${urls}\nbasic.auth.user.info=u:p:q`)).out).toContain('version 3 of "s", with id 5');
   expect(await register(urls)).toMatchObject(failure(1, "needs a valid login"));
-  expect(await register("bootstrap.servers=far:9092")).toMatchObject(failure(69, '"http://far:8081": down'));
+  expect(await register("schema.registry.url=far:8081")).toMatchObject(failure(69, '"http://far:8081": down'));
+  const unconfirmed = await run("schema delete s --permanent --registry far:8081", { isReal: false });
+  expect(unconfirmed.error).toStartWith('Schema registry at http://far:8081: Delete all versions of "s" permanently, so that consumers');
 });

@@ -115,7 +115,8 @@ describe("settingsReport()", () => {
 test("ignores environment variables of other commands", async () => {
   const commands = await Promise.all(Object.values(COMMANDS).map(({ load }) => load()));
   const flags = commands.flatMap((node) => isGroup(node) ? node.commands : [node]).flatMap((command) => Object.values(flagsOf(command)));
-  const variables = [...new Set(flags.flatMap(({ env }) => env !== undefined && env.startsWith("BARNABAS_") ? [env] : []))];
+  const named = flags.flatMap(({ env = "", help }) => `${env} ${help}`.match(/BARNABAS_\w+/g) ?? []);
+  const variables = [...new Set(named)];
   expect(variables).toContain("BARNABAS_BOOTSTRAP");
   const env = Object.fromEntries(variables.map((name) => [name, "x"]));
   expect((await settings([], env)).loaded.ignored).toEqual([]);

@@ -113,7 +113,7 @@ test("hanging transactions are found in all partitions, and aborted", async () =
   expect(checked).toEqual([[{ topic: "orders", partition: 0 }], { olderThanMs: 900_000 }]);
   expect((await runWith({ admin }, "transaction", "find-hanging")).error).toContain('"barnabas transaction abort-hanging TOPIC"');
   const ended = await runWith({ admin, answer: "y" }, "transaction", "abort-hanging", "orders");
-  expect(ended.error).toContain("Abort the hanging transactions in 1 partition: orders-0? [y/N] ");
+  expect(ended.error).toContain("Abort the hanging transactions in 1 partition: orders-0, and discard their records? [y/N] ");
   expect(ended.error).toContain("The transaction of producer 7 in orders-0 is aborted\n");
   expect(aborted).toEqual([hanging]);
 });

@@ -305,7 +305,7 @@ describe("directories", () => {
   test("backup and restore: a cold copy contains topics, records, settings, groups and their offsets", async () => {
     const backup = join(folder, "backup");
     const before = await serve(data);
-    expect((await cli("config", "set", "topic/clicks", "retention.ms=7200000", "--bootstrap", before.bootstrap)).code).toBe(0);
+    expect((await cli("config", "set", "topic/clicks", "retention.ms=7200000", "--yes", "--bootstrap", before.bootstrap)).code).toBe(0);
     expect((await before.stop()).code).toBe(0);
     await cp(data, backup, { recursive: true });
 

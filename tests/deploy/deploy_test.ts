@@ -146,7 +146,7 @@ describe("the Dockerfile", () => {
     expect(all("USER")).toEqual(["10001:10001"]);
     expect(all("VOLUME")).toEqual(["/var/lib/barnabas"]);
     expect(all("ENTRYPOINT")).toEqual(['["/etc/kafka/docker/run"]']);
-    expect(all("HEALTHCHECK")[0]).toEndWith('CMD ["barnabas", "health"]');
+    expect(all("HEALTHCHECK")[0]).toEndWith('CMD ["barnabas", "health", "--local"]');
     expect((await stat(join(root, "deploy/docker/run"))).mode & 0o111).toBe(0o111);
   });
 });

@@ -14,8 +14,7 @@ const settings = { "admin.listener": "127.0.0.1:0", "min.insync.replicas": "2" }
 const LATER = { op: "test", at: Infinity };
 
 function run(cluster: TestCluster, ...args: string[]) {
-  const url = `http://127.0.0.1:${cluster.node(1).adminAddress!.port}`;
-  return runWith({ isReal: true, env: { BARNABAS_BOOTSTRAP: String(cluster.bootstrapServers), BARNABAS_ADMIN_URL: url } }, ...args);
+  return runWith({ isReal: true, env: { BARNABAS_BOOTSTRAP: String(cluster.bootstrapServers) } }, ...args);
 }
 const settled = (cluster: TestCluster) => cluster.until(({ topics }) => !topics.get("orders")!.partitions.some(isMoving));
 
@@ -43,12 +42,12 @@ test("a topic gains replicas, moves and loses replicas, and a node that was down
   expect(logsOn(cluster, 3)).toEqual([0, 1, 2]);
 
   await cluster.stop(3);
-  expect((await run(cluster, "topic", "move", "orders:0-1", "--to", "2")).code).toBe(0);
+  expect((await run(cluster, "topic", "move", "orders:0-1", "--to", "2", "--yes")).code).toBe(0);
   await settled(cluster);
   await cluster.start(3);
   expect(cluster.ids.map((id) => logsOn(cluster, id))).toEqual([[2], [0, 1, 2], [2]]);
 
-  expect((await run(cluster, "topic", "move", "orders:0-2", "--to", "3", "--wait")).code).toBe(0);
+  expect((await run(cluster, "topic", "move", "orders:0-2", "--to", "3", "--wait", "--yes")).code).toBe(0);
   expect(await readAll(cluster)).toEqual(inEachPartition("one", "two"));
   const tooMany = await run(cluster, "topic", "set-replicas", "orders", "--to", "4");
   expect(tooMany).toMatchObject({ code: 1, error: expect.stringContaining("only 3 broker(s) are running") });

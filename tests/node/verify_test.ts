@@ -13,7 +13,7 @@ const LATER = { op: "test", at: Infinity };
 
 const urlOf = (cluster: TestCluster, id = 1) => `http://127.0.0.1:${cluster.node(id).adminAddress!.port}`;
 const run = (cluster: TestCluster, ...args: string[]) =>
-  runWith({ isReal: true, env: { BARNABAS_BOOTSTRAP: String(cluster.bootstrapServers), BARNABAS_ADMIN_URL: urlOf(cluster) } }, ...args);
+  runWith({ isReal: true, env: { BARNABAS_BOOTSTRAP: String(cluster.bootstrapServers) } }, ...args);
 const findingsOf = async (cluster: TestCluster) => JSON.parse((await run(cluster, "cluster", "verify", "--json")).out).findings;
 
 test("cluster verify repairs a follower, and cluster info and the metrics count the damage", async () => {

@@ -20,7 +20,6 @@ function as(user: string, password: string, world: World = {}) {
   return (...args: readonly string[]) => {
     const properties = [
       `bootstrap.servers=${broker.bootstrapServers}`,
-      `admin.url=${adminAddress()}`,
       "security.protocol=SASL_SSL",
       `ssl.truststore.certificates=${broker.ca.replaceAll("\n", " ")}`,
       "sasl.mechanism=SCRAM-SHA-512",
@@ -91,7 +90,10 @@ test("quota: set, list and unset", async () => {
 test("HTTP commands use the same login, and health needs none", async () => {
   expect(await admin("cluster", "verify")).toMatchObject({ code: 0 });
   expect(await admin("doctor")).toMatchObject({ out: expect.stringContaining("Checked node 1") });
-  expect(await as("admin", "wrong")("cluster", "verify")).toMatchObject(failure("--command-config FILE"));
+  expect(await admin("cluster", "verify", "--url", adminAddress())).toMatchObject({ code: 0, error: "" });
+  expect(await as("guest", "guest-secret")("cluster", "verify")).toMatchObject(failure('User:guest lacks the permission "alter"'));
+  expect(await as("admin", "wrong")("cluster", "verify")).toMatchObject(failure("password"));
+  expect(await as("admin", "wrong")("cluster", "verify", "--url", adminAddress())).toMatchObject(failure("--command-config FILE"));
   expect(await runWith({ isReal: true }, "health", "--url", adminAddress())).toMatchObject({ code: 0, out: "ok\n" });
 });
 

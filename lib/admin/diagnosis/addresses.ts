@@ -119,7 +119,7 @@ function failed(one: Advertised, nodes: readonly number[], { outcome }: Probe, p
     fixes: [
       fix("If the address is right, check DNS, firewalls and the published ports of containers"),
       fix(`Otherwise restart ${nodesText(nodes)} with the address at which clients reach it. Keep its other FLAGS`, advertise(one)),
-      fix("If the address is meant to work only from another place, check it from there", "barnabas doctor --url HOST:PORT"),
+      fix("If the address is meant to work only from another place, check it from there", "barnabas doctor --bootstrap HOST:PORT"),
     ],
   };
 }

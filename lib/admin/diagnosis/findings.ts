@@ -118,7 +118,7 @@ function* missingNodes(cluster: Cluster): Iterable<Finding> {
       fixes: [
         fix(
           "Upgrade the remaining nodes, one at a time. Before each restart, wait until the node may stop",
-          "barnabas cluster may-stop --wait 10m",
+          "barnabas cluster may-stop NODE --wait 10m",
         ),
       ],
     };

@@ -136,10 +136,11 @@ export class Api {
     this.paths.set(path, [...this.paths.get(path) ?? [], method]);
     this.app.openapi(this.#route(operation), async (context) => {
       const { req } = context;
-      const { caller, isLate, forwardedUntil } = context.env as RequestEnv;
+      const { caller, isLate, forwardedUntil, isOverKafka } = context.env as RequestEnv;
       const asked = this.#validated(id, context) as OperationRequest<P, Q, B>;
-      // The setting belongs to the node that receives the request.
-      if (this.#options.isReadOnly && forwardedUntil === undefined && isChange(operation, asked.body)) return readOnly();
+      // The setting concerns only the HTTP listener of the node that receives the request.
+      const isFromListener = forwardedUntil === undefined && !isOverKafka;
+      if (this.#options.isReadOnly && isFromListener && isChange(operation, asked.body)) return readOnly();
       if (!operation.skipsMetadataUpdate && !isLate) await updateMetadata(asked.deadline);
       checkAccess(authorizer, caller, operation.access, asked);
       const { pathname, search } = new URL(req.url);

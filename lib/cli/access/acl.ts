@@ -1,23 +1,16 @@
 /** `barnabas acl`: lists, adds and removes ACLs, and explains a decision of the authorizer. */
 import { type Acl, ACL_OPERATIONS, type AclFilter, type AclOperation, CLUSTER_RESOURCE, WILDCARD } from "../../protocol/mod.ts";
-import { ADMIN_URL_FLAG, chosenAdminUrl, getJson } from "../admin_url.ts";
-import { confirm } from "../framework/confirm.ts";
+import type { Responses } from "../../admin/mod.ts";
+import { openApi, URL_FLAG } from "../http/api.ts";
+import { confirm, listed } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
 import { command, type CommandGroup } from "../framework/declare.ts";
-import { CommandFailed, UsageError } from "../framework/exit.ts";
+import { CheckFailed, CommandFailed, UsageError } from "../framework/exit.ts";
 import { valueOf } from "../framework/outcomes.ts";
 import { visible } from "../framework/output.ts";
 import { counted } from "../framework/values.ts";
 
 type Pattern = Pick<Acl, "resourceType" | "resourceName" | "patternType">;
-
-/** A response of `GET /v1/acls/check`. */
-interface Decision {
-  readonly isAllowed: boolean;
-  readonly reason: "super-user" | "no-acls" | "no-match" | "acl";
-  readonly acl: Acl | null;
-  readonly isEnforced: boolean;
-}
 
 const OPERATIONS = ACL_OPERATIONS.filter((name) => name !== "unknown" && name !== "any");
 const RESOURCE_FORM = "topic/NAME, group/NAME, transactional-id/NAME or cluster";
@@ -121,7 +114,8 @@ const remove = command({
     const admin = await context.clients.admin();
     const found = (await Promise.all(filters.map((filter) => admin.listAcls(filter)))).flat();
     if (found.length === 0) throw new CommandFailed(`No such ACL: "barnabas acl list --user ${args.user}" lists the existing ones`);
-    await confirm(context, `Remove ${counted(found.length, "ACL")} of ${entry.principal}`);
+    const rules = found.map((acl) => `${acl.permission} ${acl.operation} on ${patternText(acl)}`);
+    await confirm(context, `Remove from ${entry.principal} ${listed("ACL", rules)}`);
     const outcomes = await admin.deleteAcls(found);
     await print(context, found.filter((_, at) => outcomes[at]!.ok));
     outcomes.forEach(valueOf);
@@ -132,13 +126,12 @@ const remove = command({
 const check = command({
   name: "check",
   summary: "explain whether a user may perform an operation",
-  details: "Uses the HTTP admin API of a Barnabas node. The exit code is 0 if the operation is allowed, and 1 if not.",
-  authenticates: true,
+  details: "Works only with Barnabas. The exit code is 0 if the operation is allowed, and 1 if not.",
+  connects: true,
   json: "isAllowed, reason, acl (the ACL that decides), isEnforced",
   flags: {
     "host": { type: "string", value: "IP", help: "address of the user's client, for ACLs that name a host" },
-    "url": ADMIN_URL_FLAG,
-    "timeout": { type: "duration", default: "15s", help: "timeout for the answer of the node" },
+    "url": URL_FLAG,
   },
   arguments: {
     user: { label: "USER", help: "a user name, or a principal such as User:CN=app" },
@@ -153,21 +146,21 @@ const check = command({
     if (patternType === "prefixed") throw new UsageError(`Invalid resource "${args.resource}": write a full name, not a prefix`);
     const query = new URLSearchParams({ principal: principalOf(args.user), operation, resourceType, resourceName });
     if (flags.host !== null) query.set("host", flags.host);
-    const url = `${chosenAdminUrl(flags.url, context, "restart the node with --admin HOST:PORT")}/v1/acls/check?${query}`;
-    const decision = await getJson<Decision>(context, url, flags.timeout, "isAllowed");
+    const api = await openApi(context, flags);
+    const decision = await api.json<Responses.Decision>(`/v1/acls/check?${query}`, "isAllowed");
     await context.out.result(decision, () => `${decision.isAllowed ? "Allowed" : "Denied"}: ${visible(reasonOf(decision))}\n`);
     if (!decision.isEnforced) context.out.note("The broker does not enforce ACLs: it has no authorizer, or only logs denials");
     if (!decision.isAllowed && decision.acl === null) {
       const words = [args.user, args.resource].map((word) => /^[\w./:=@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
       context.out.note(`To allow it: barnabas acl add ${words.join(" ")} --operation ${operation}`);
     }
-    if (!decision.isAllowed) throw new CommandFailed("");
+    if (!decision.isAllowed) throw new CheckFailed();
   },
 });
 
 export const aclGroup: CommandGroup = { name: "acl", summary: "list, add, remove and check ACLs", commands: [list, add, remove, check] };
 
-function reasonOf({ isAllowed, reason, acl }: Decision): string {
+function reasonOf({ isAllowed, reason, acl }: Responses.Decision): string {
   if (acl !== null) {
     const from = acl.host === WILDCARD ? "" : ` from ${acl.host}`;
     return `an ACL ${isAllowed ? "allows" : "denies"} "${acl.operation}" on ${patternText(acl)} to ${acl.principal}${from}`;

@@ -71,7 +71,7 @@ const deleteUsers = command({
   arguments: { names: { label: "USER", help: "the user name", many: true } },
   examples: [{ command: "barnabas user delete alice --yes", does: "without confirmation" }],
   async run(context, { args }) {
-    await confirm(context, `Delete ${listed("user", args.names)}`);
+    await confirm(context, `Delete ${listed("user", args.names)}, whose clients can then no longer log in`);
     const outcomes = await (await context.clients.admin()).deleteUsers(args.names);
     const rows = inOrder(args.names, outcomes).map(([user, outcome]) => ({ of: { user }, outcome }));
     await settle(context, rows, ({ of }) => `Deleted user "${of["user"]}"`);

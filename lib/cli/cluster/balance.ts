@@ -1,76 +1,41 @@
-/** `barnabas cluster balance` evens out the brokers, and `barnabas cluster remove` takes nodes out of the cluster. Both use the HTTP API. */
-import { ADMIN_URL_FLAG, chosenAdminUrl, getJson } from "../admin_url.ts";
-import { confirm, listed } from "../framework/confirm.ts";
+/** `barnabas cluster balance` evens out the brokers, and `barnabas cluster remove` takes nodes out of the cluster. */
+import type { Responses } from "../../admin/mod.ts";
+import { type HttpApi, openApi, URL_FLAG } from "../http/api.ts";
+import { listed } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";
 import { CommandFailed, ExitCode, UsageError } from "../framework/exit.ts";
 import { type Output, visible } from "../framework/output.ts";
 import { counted, sizeText } from "../framework/values.ts";
 
-interface NodeLoad {
-  readonly id: number;
-  readonly rack: string | null;
-  readonly isBroker: boolean;
-  readonly isVoter: boolean;
-  readonly isFenced: boolean;
-  readonly isLeaving: boolean;
-  readonly replicaCount: number;
-  readonly leaderCount: number;
-  readonly logBytes: number | null;
-  readonly freeBytes: number | null;
-}
-
-interface PlannedMove {
-  readonly topic: string;
-  readonly partition: number;
-  readonly from: readonly number[];
-  readonly to: readonly number[];
-  readonly bytes: number;
-  readonly reason: string;
-}
-
-/** A response of `GET /v1/balance`. */
-interface Balance {
-  readonly nodes: readonly NodeLoad[];
-  readonly runningCount: number;
-  readonly planned: readonly PlannedMove[];
-  readonly isComplete: boolean;
-  readonly isOutage: boolean;
-  readonly waitsFor: string | null;
-  readonly obstacles: readonly { readonly node: number; readonly message: string }[];
-  readonly pinned: readonly string[];
-}
+type NodeLoad = Responses.Balance["nodes"][number];
 
 const POLL_MS = 500;
 /** Time for which a command waits for a failed request or an obstacle to go away, for example during an election. */
 const PATIENCE_MS = 10_000;
 
-const FLAGS = { "url": ADMIN_URL_FLAG, "timeout": { type: "duration", default: "30s", help: "timeout of each request" } } as const;
-
 /** The requests of one command. */
 class BalanceApi {
   readonly #context: Context;
-  readonly #url: string;
-  readonly #timeoutMs: number;
+  readonly #http: HttpApi;
 
-  constructor(context: Context, flags: { readonly url: string | null; readonly timeout: number }) {
+  constructor(context: Context, http: HttpApi) {
     this.#context = context;
-    this.#url = `${chosenAdminUrl(flags.url, context, "restart the node with --admin HOST:PORT")}/v1`;
-    this.#timeoutMs = flags.timeout;
+    this.#http = http;
   }
 
-  balance(method: "GET" | "POST"): Promise<Balance> {
-    return getJson<Balance>(this.#context, `${this.#url}/balance`, this.#timeoutMs, "planned", { method });
+  balance(method: "GET" | "POST"): Promise<Responses.Balance> {
+    return this.#http.json<Responses.Balance>("/v1/balance", "planned", { method });
   }
 
   async pin(topic: string, isPinned: boolean): Promise<void> {
-    const url = `${this.#url}/balance/pinned/${encodeURIComponent(topic)}`;
-    await getJson<{ isPinned: boolean }>(this.#context, url, this.#timeoutMs, "isPinned", { method: isPinned ? "PUT" : "DELETE" });
+    const path = `/v1/balance/pinned/${encodeURIComponent(topic)}`;
+    await this.#http.json<Responses.Pin>(path, "isPinned", { method: isPinned ? "PUT" : "DELETE" });
   }
 
   async setLeaving(nodes: readonly number[], isLeaving: boolean): Promise<void> {
-    const url = `${this.#url}/removals${isLeaving ? "" : "/cancel"}`;
-    await getJson<{ leaving: number[] }>(this.#context, url, this.#timeoutMs, "leaving", { method: "POST", body: { nodes } });
+    const path = `/v1/removals${isLeaving ? "" : "/cancel"}`;
+    await this.#http.json<Responses.Leaving>(path, "leaving", { method: "POST", body: { nodes } });
   }
 
   /**
@@ -80,10 +45,10 @@ class BalanceApi {
    */
   async follow(
     method: "GET" | "POST",
-    progressOf: (balance: Balance) => string | null,
-    problemOf: (balance: Balance) => string | null,
+    progressOf: (balance: Responses.Balance) => string | null,
+    problemOf: (balance: Responses.Balance) => string | null,
     afterwards: string,
-  ): Promise<Balance> {
+  ): Promise<Responses.Balance> {
     const { io, out, interrupted } = this.#context;
     let printed = "";
     for (let progressAt = io.clock.mono(); !interrupted.aborted;) {
@@ -112,15 +77,15 @@ export const balance = command({
   summary: "even out replicas, bytes and leaders now, or show the plan",
   details: `The cluster does this by itself, unless "balance.enable" is false. This command starts at once, and shows the
 progress. A topic whose replicas were placed by hand is pinned: it moves only if a node leaves or is gone.
-Uses the HTTP admin API of one node. See docs/scaling.md.`,
-  authenticates: true,
+See docs/scaling.md.`,
+  connects: true,
   endsWhenInterrupted: true,
   json: "nodes, runningCount, planned (topic, partition, from, to, bytes, reason), isComplete, waitsFor, obstacles, pinned",
   flags: {
     "dry-run": { type: "boolean", help: "only show the nodes and the planned moves" },
     "pin": { type: "list", value: "TOPIC", help: "only exclude this topic from balancing" },
     "unpin": { type: "list", value: "TOPIC", help: "only include this topic in balancing again" },
-    ...FLAGS,
+    "url": URL_FLAG,
   },
   arguments: {},
   examples: [
@@ -129,7 +94,7 @@ Uses the HTTP admin API of one node. See docs/scaling.md.`,
     { command: "barnabas cluster balance --unpin orders", does: "after partitions were moved by hand" },
   ],
   async run(context, { flags }) {
-    const api = new BalanceApi(context, flags);
+    const api = new BalanceApi(context, await openApi(context, flags));
     const changesPins = flags.pin.length + flags.unpin.length > 0;
     if (changesPins && flags["dry-run"]) throw new UsageError('Cannot combine "--dry-run" with "--pin" or "--unpin"');
     for (const topic of flags.pin) await api.pin(topic, true);
@@ -151,15 +116,15 @@ export const remove = command({
   summary: "move the replicas of nodes away, and remove the nodes",
   details: `Shows the progress until the nodes are removed. Their processes then end by themselves. Also works for a node
 that is down, and for the controller. The removal continues after Ctrl-C: repeat the command to follow it.
-A removed node can only join again with an empty data directory. Uses the HTTP admin API of one node.`,
-  authenticates: true,
+A removed node can only join again with an empty data directory.`,
+  connects: true,
   isDestructive: true,
   endsWhenInterrupted: true,
   json: "nodes, state (removed, leaving or cancelled)",
   flags: {
     "cancel": { type: "boolean", help: "keep the nodes, and stop moving their replicas" },
     "no-wait": { type: "boolean", help: "only start the removal" },
-    ...FLAGS,
+    "url": URL_FLAG,
   },
   arguments: { nodes: { label: "NODE", help: "id of a node", many: true } },
   examples: [
@@ -170,8 +135,9 @@ A removed node can only join again with an empty data directory. Uses the HTTP a
     const invalid = args.nodes.find((text) => !/^\d{1,10}$/.test(text));
     if (invalid !== undefined) throw new UsageError(`Invalid NODE "${invalid}": write its id, as "barnabas cluster brokers" shows it`);
     const nodes = [...new Set(args.nodes.map(Number))];
-    const api = new BalanceApi(context, flags);
-    if (!flags.cancel) await confirm(context, `Remove ${listed("node", nodes.map(String))}`);
+    const http = await openApi(context, flags);
+    const api = new BalanceApi(context, http);
+    if (!flags.cancel) await http.confirm(async () => removalQuestion(await api.balance("GET"), nodes));
     await api.setLeaving(nodes, !flags.cancel);
     if (!flags.cancel && !flags["no-wait"]) {
       await api.follow(
@@ -190,8 +156,14 @@ A removed node can only join again with an empty data directory. Uses the HTTP a
   },
 });
 
+function removalQuestion({ nodes }: Responses.Balance, ids: readonly number[]): string {
+  const replicaCount = nodes.filter(({ id }) => ids.includes(id)).reduce((sum, node) => sum + node.replicaCount, 0);
+  const moved = `${counted(replicaCount, "replica")} to the other nodes`;
+  return `Remove ${listed("node", ids.map(String))}, move ${moved}, and give up the data directory of each removed node`;
+}
+
 /** Returns what the nodes still have, or null if they are removed. @throws {CommandFailed} */
-function removalText({ nodes, obstacles }: Balance, ids: readonly number[]): string | null {
+function removalText({ nodes, obstacles }: Responses.Balance, ids: readonly number[]): string | null {
   const left = nodes.filter(({ id }) => ids.includes(id));
   const kept = left.find(({ isLeaving }) => !isLeaving);
   if (kept !== undefined) throw new CommandFailed(`The removal of node ${kept.id} was cancelled`);
@@ -202,12 +174,12 @@ function removalText({ nodes, obstacles }: Balance, ids: readonly number[]): str
   return [states.join(". "), ...obstacles.filter(({ node }) => ids.includes(node)).map(({ message }) => visible(message))].join("\n");
 }
 
-function movesText({ runningCount, planned, isComplete }: Balance): string {
+function movesText({ runningCount, planned, isComplete }: Responses.Balance): string {
   const bytes = sizeText(planned.reduce((sum, move) => sum + move.bytes, 0));
   return `${counted(runningCount, "move")} running, ${isComplete ? "" : "at least "}${planned.length} planned (${bytes})`;
 }
 
-function report(out: Output, balance: Balance): string {
+function report(out: Output, balance: Responses.Balance): string {
   const { nodes, planned, runningCount, isOutage, waitsFor, obstacles, pinned } = balance;
   const right = (title: string) => ({ title, align: "right" as const });
   const size = (bytes: number | null) => bytes === null ? null : sizeText(bytes);

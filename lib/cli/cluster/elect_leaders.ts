@@ -2,7 +2,7 @@
 import { confirm, listed } from "../framework/confirm.ts";
 import { command } from "../framework/declare.ts";
 import { settle } from "../framework/outcomes.ts";
-import { chosenPartitions, partitionText } from "../partitions.ts";
+import { chosenPartitions, partitionText, withoutLeader } from "../partitions.ts";
 
 export const electLeaders = command({
   name: "elect-leaders",
@@ -36,12 +36,11 @@ the other replicas cannot return: records that this replica does not have are lo
     const partitions = args.partitions.length === 0 ? null : await chosenPartitions(admin, "PARTITION", args.partitions);
     const losesRecords = flags["lose-records"];
     if (losesRecords) {
-      await confirm(
-        context,
-        `Lose acknowledged records of ${
-          partitions === null ? "all partitions without a leader" : listed("partition", partitions.map(partitionText))
-        }`,
-      );
+      await confirm(context, async () => {
+        const names = partitions?.map(partitionText) ?? await withoutLeader(admin);
+        const affected = names.length === 0 ? "all partitions without a leader" : listed("partition", names);
+        return `Lose acknowledged records of ${affected}, as far as only the failed replicas have them`;
+      });
     }
     const elected = await admin.electLeaders(partitions, { isUnclean: losesRecords });
     if (elected.length === 0 && !context.out.isJson) return context.out.note("No partition needs an election");

@@ -3,7 +3,7 @@ import { parseAddress } from "../../config/mod.ts";
 import { DeadlineExceeded, type Io, IoFailed } from "../../io/mod.ts";
 import { planRescue, rescue as rescueDirectory, type RescuePlan } from "../../node/mod.ts";
 import { CorruptLog, DataDirectoryRefused } from "../../storage/mod.ts";
-import { confirm } from "../framework/confirm.ts";
+import { clusterName, confirm } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";
 import { isKafkaError } from "../framework/errors.ts";
@@ -56,7 +56,11 @@ async function run(context: Context, directory: string, isDryRun: boolean): Prom
   await out.result(plan, () => report(out, plan));
   if (isDryRun) return;
   await refuseIfOthersRun(context, plan);
-  await confirm(context, `Give up the data of ${lost}, and continue the cluster with node ${plan.nodeId} alone`);
+  await confirm(
+    context,
+    `Give up the data of ${lost}, and continue the cluster with node ${plan.nodeId} alone`,
+    () => clusterName(plan.clusterId, directory),
+  );
   await rescueDirectory(io, directory);
   out.note(`Rescued. Start node ${plan.nodeId} as before, and then ${lost}, with empty data directories if theirs are lost`);
   if (plan.partitions.some(({ state }) => state === "no replica")) {

@@ -33,7 +33,7 @@ export async function secureNodes(
       await host.writeText(`${path}.properties`, `${text.trimEnd()}\nsecrets.dir=${secrets.replaceAll("\\", "\\\\")}\n`);
     }
   }
-  const [{ path, ports }] = nodes as readonly [LocalNode];
+  const [{ path }] = nodes as readonly [LocalNode];
   // Ignore problems here, because each node reports its own.
   const settings = assignments("set", flags.set, []);
   const { loaded } = await loadFor(host, { configFile: `${path}.properties`, settings, installation: new Map(), problems: [] });
@@ -46,7 +46,6 @@ export async function secureNodes(
     directory: secrets,
     user: values.bootstrapUserName,
     bootstrap,
-    adminUrl: `${scheme}://${addressOf(ports.http)}`,
     registryUrl: registryUrls.join() || null,
   };
   await writeClientFiles(host, target);

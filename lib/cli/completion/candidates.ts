@@ -4,10 +4,20 @@
  */
 import { brokerSettings, topicSettings } from "../../config/mod.ts";
 import type { AdminApi } from "../../client/mod.ts";
-import { type ClientConfig, loadClientConfig } from "../framework/client_config.ts";
+import { loadClientConfig } from "../framework/client_config.ts";
 import type { Context } from "../framework/context.ts";
-import { type Argument, type Command, type CommandTable, type Completes, type Flags, flagsOf, isGroup } from "../framework/declare.ts";
-import { REGISTRY_FLAG, RegistryClient } from "../schema/registry_client.ts";
+import {
+  type Argument,
+  type Command,
+  type CommandTable,
+  type Completes,
+  DEFAULT_BOOTSTRAP,
+  type Flags,
+  flagsOf,
+  isGroup,
+} from "../framework/declare.ts";
+import { flagName } from "../framework/parse.ts";
+import { RegistryClient } from "../schema/registry_client.ts";
 
 export interface Candidates {
   readonly values: readonly (readonly [value: string, meaning: string])[];
@@ -74,7 +84,7 @@ function walked(flags: Flags, words: readonly string[]): Walked {
   for (let at = 0; at < words.length; at++) {
     const word = words[at]!;
     if (word === "--") return { waiting: null, given, positionals: positionals + words.length - at - 1, isRest: true };
-    const name = word.startsWith("--") ? word.slice(2).split("=")[0]! : word.length === 2 ? byShort.get(word[1]!) : undefined;
+    const name = word.startsWith("--") ? flagName(word.slice(2).split("=")[0]!) : word.length === 2 ? byShort.get(word[1]!) : undefined;
     if (!/^-\D/.test(word)) positionals++;
     if (name === undefined || !Object.hasOwn(flags, name)) continue;
     if (flags[name]!.type === "boolean") given.set(name, "");
@@ -127,30 +137,25 @@ async function ofKind(ask: Ask, kind: Completes, meaning: string, prefix: string
 }
 
 function subjects(ask: Ask): Promise<readonly string[]> {
-  return quietly(ask, ({ env, options, registryLogin }) => {
-    const address = ask.given.get("registry") ?? (env[REGISTRY_FLAG.env] || REGISTRY_FLAG.default);
-    return new RegistryClient({ ...ask.context, clientOptions: options, registryLogin }, address, CLUSTER_WAIT_MS).subjects();
-  });
+  return quietly(ask, (context) => new RegistryClient(context, ask.given.get("registry") ?? null).subjects());
 }
 
 /** Runs a query against the cluster. */
 function asked<T>(ask: Ask, question: (admin: AdminApi) => Promise<readonly T[]>): Promise<readonly T[]> {
-  return quietly(ask, async ({ env, options }) => {
-    const bootstrap = ask.given.get("bootstrap") ?? (env["BARNABAS_BOOTSTRAP"] || "127.0.0.1:9092");
-    const clients = ask.context.clientsOf(bootstrap, CLUSTER_WAIT_MS, options);
-    return await clients.admin().then(question).finally(() => clients.close());
-  });
+  return quietly(ask, ({ clients }) => clients.admin().then(question));
 }
 
 /** Runs a query with the client properties. Returns an empty list on failure, because tab completion must not print errors. */
-async function quietly<T>({ context, given }: Ask, query: (config: ClientConfig) => Promise<readonly T[]>): Promise<readonly T[]> {
+async function quietly<T>({ context, given }: Ask, query: (context: Context) => Promise<readonly T[]>): Promise<readonly T[]> {
   try {
     // Completion must not ask for a password.
-    const config = await loadClientConfig({ ...context.host, isInTerminal: false }, {
+    const { options, registryLogin, addresses } = await loadClientConfig({ ...context.host, isInTerminal: false }, {
+      "bootstrap": given.get("bootstrap") ?? null,
       "command-config": given.get("command-config") ?? null,
       "profile": given.get("profile") ?? null,
     });
-    return await query(config);
+    const clients = context.clientsOf(addresses.bootstrap ?? DEFAULT_BOOTSTRAP, CLUSTER_WAIT_MS, options);
+    return await query({ ...context, clientOptions: options, registryLogin, addresses, clients }).finally(() => clients.close());
   } catch (error) {
     if (error instanceof Error) return [];
     throw error;

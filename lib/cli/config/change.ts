@@ -1,10 +1,14 @@
 /** Changes settings of several resources in one request, and reports the result of each. */
 import type { ConfigChange, ConfigResource } from "../../client/mod.ts";
+import { confirm } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
 import { UsageError } from "../framework/exit.ts";
 import { settle } from "../framework/outcomes.ts";
+import { lossOfChanges } from "./loss.ts";
 
 export const RESOURCE_FORM = "topic/NAME, broker/ID, broker (the default of all brokers) or group/ID";
+
+export const CHANGE_DETAILS = "Times and sizes may have units, such as 7d or 1GiB. Asks first if the change can delete records.";
 
 /** Parses a resource such as `topic/orders`. @throws {UsageError} */
 export function parseResource(text: string): ConfigResource {
@@ -19,7 +23,7 @@ export function resourceText(resource: ConfigResource): string {
   return resource.name === undefined ? resource.type : `${resource.type}/${resource.name}`;
 }
 
-/** Sends the changes and reports each result. @throws {CommandFailed} if a change failed. */
+/** Asks if the changes can delete records, sends them, and reports each result. @throws {CommandFailed} if a change failed. */
 export async function changeConfigs(
   context: Context,
   resources: readonly ConfigResource[],
@@ -27,6 +31,7 @@ export async function changeConfigs(
   validateOnly: boolean,
 ): Promise<void> {
   const admin = await context.clients.admin();
+  if (!validateOnly) await confirm(context, () => lossOfChanges(admin, resources, changes));
   const done = await admin.alterConfigs(resources.map((resource) => ({ resource, changes })), { validateOnly });
   const what = changes.map(({ name, operation, value }) => operation === "delete" ? `${name} unset` : `${name}=${value}`).join(", ");
   await settle(

@@ -2,8 +2,9 @@
  * `barnabas debug bundle`: collects information for troubleshooting in one archive. Uses the broker's HTTP API if it responds. Reads the
  * data directory directly, so the command also works if the broker hangs or does not start. The archive contains no records and no secrets.
  */
-import { NodeSettings, parseAddress } from "../../config/mod.ts";
-import { adminUrl, getAdmin, givenUrl } from "../admin_url.ts";
+import { NodeSettings } from "../../config/mod.ts";
+import { type HttpApi, LOCAL_FLAG, openApi } from "../http/api.ts";
+import { givenUrl } from "../http/url.ts";
 import type { Context } from "../framework/context.ts";
 import { listData } from "./data_listing.ts";
 import { command } from "../framework/declare.ts";
@@ -23,8 +24,10 @@ export const debugBundleCommand = command({
   name: "bundle",
   summary: "collect information for troubleshooting in one archive",
   details: "Contains version, settings without secrets, diagnosis, metrics, recent log lines, topics and groups, if the node responds,\n" +
-    "and names and sizes of the files in the data directory. Contains no records. Also works when the node is down.",
-  authenticates: true,
+    "and names and sizes of the files in the data directory. Contains no records. Also works when the node is down.\n" +
+    "Settings and files are always those of this machine.",
+  connects: true,
+  timeout: "10s",
   json: "the archive's path, its files, and the information that is missing",
   flags: {
     "data": {
@@ -36,15 +39,16 @@ export const debugBundleCommand = command({
     "admin": {
       type: "string",
       value: "URL",
-      help: 'URL of the HTTP admin API, or "none"; default admin.listener of the settings, or http://127.0.0.1:9644',
+      help: 'URL of the HTTP admin API, or "none". Without a bootstrap address, default admin.listener of the settings',
     },
+    "local": LOCAL_FLAG,
     "config": { type: "string", value: "FILE", help: "properties file of the broker", completes: "file" },
     "out": {
       type: "string",
       value: "FILE",
       help: "file name of the archive; default barnabas-debug-TIME[-N].tar.gz; existing files are not overwritten",
     },
-    "wait": { type: "duration", default: "10s", help: "timeout for each response of the broker, and for the disk" },
+    "wait": { type: "duration", default: "10s", help: "timeout for the disk" },
   },
   arguments: {},
   examples: [
@@ -61,16 +65,16 @@ export const debugBundleCommand = command({
 
     const settings = await loadFor(context.host, { configFile: flags.config, settings: new Map(), installation: new Map(), problems: [] });
     const { adminListener, logDirs } = new NodeSettings(settings.loaded.given).values;
-    const listener = parseAddress(adminListener);
-    const admin = flags.admin ?? (listener.ok ? adminUrl(context, listener.value) : "none");
+    const api = await chosenApi(context, flags, adminListener);
+    const admin = api?.address ?? "none";
     const directory = flags.data ?? logDirs;
-    if (admin !== "none") await askNode(context, admin, flags.wait!, texts, problems);
+    if (api !== null) await askNode(api, texts, problems);
     const answered = texts.size > 0;
     const data = await listData(io, directory, flags.wait!);
     const { fileCount } = data;
     if (fileCount === 0 && !answered) {
       const where = admin === "none" ? "" : ` and nothing answers at "${admin}"`;
-      throw new CommandFailed(`Cannot find a node: "${directory}" holds no data${where}; choose one with --data or --admin`);
+      throw new CommandFailed(`Cannot find a node: "${directory}" holds no data${where}; choose one with --data, --bootstrap or --admin`);
     }
     texts.set("data.json", json(data));
     texts.set("settings.json", json(withoutSecrets(settings)));
@@ -91,6 +95,18 @@ export const debugBundleCommand = command({
     );
   },
 });
+
+/** Returns null if there is no node to ask. */
+async function chosenApi(
+  context: Context,
+  flags: { admin: string | null; local: boolean },
+  adminListener: string,
+): Promise<HttpApi | null> {
+  const hasAddress = (context.addresses.bootstrap ?? context.addresses.adminUrl) !== null;
+  if ((flags.admin ?? (hasAddress ? null : adminListener)) === "none") return null;
+  const url = flags.admin === null ? null : givenUrl(context, flags.admin, "--admin");
+  return await openApi(context, { url, local: flags.local }, adminListener);
+}
 
 /**
  * Writes the archive to a new file. If the default name exists, appends -2, -3 and so on. The folder in the archive gets the same number,
@@ -119,11 +135,10 @@ async function writeArchive(
 }
 
 /** Queries the broker's HTTP API and adds the responses to `texts`. Skips endpoints for records and for individual topics or groups. */
-async function askNode(context: Context, admin: string, waitMs: number, texts: Map<string, string>, problems: string[]): Promise<void> {
-  const base = givenUrl(context, admin, "--admin");
+async function askNode(api: HttpApi, texts: Map<string, string>, problems: string[]): Promise<void> {
   const get = async (path: string): Promise<string | null> => {
     try {
-      const { status, text } = await getAdmin(context, `${base}${path}`, waitMs);
+      const { status, text } = await api.send(path);
       // Keep the response of `/readyz` with status 503 too: it contains the reasons why the broker is not ready.
       if (status === 200 || path === "/readyz") return text.slice(0, ANSWER_CHARS_MAX);
       problems.push(`${path}: the node answers ${status}`);

@@ -1,19 +1,21 @@
 /** Reads the client properties of a command from a file, a profile and flags: the addresses of the cluster, TLS and the login. */
-import { isLoopback, parseProperties } from "../../config/mod.ts";
+import { parseProperties } from "../../config/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
 import { clientOptionsOf, isSecret, registryLoginOf } from "./client_properties.ts";
-import type { CommonValues, PropertyOptions } from "./context.ts";
+import type { Addresses, CommonValues, PropertyOptions } from "./context.ts";
 import { CommandFailed, ExitCode, UsageError } from "./exit.ts";
 import type { Environment } from "./parse.ts";
 
 export interface ClientConfig {
   readonly options: PropertyOptions;
   readonly registryLogin: PropertyOptions["sasl"];
-  /** The environment of the process, with the addresses from the properties in variables such as BARNABAS_BOOTSTRAP. */
-  readonly env: Environment;
+  readonly addresses: Addresses;
 }
 
-type ConfigFlags = Partial<Pick<CommonValues, "command-config" | "profile" | "command-property">>;
+type ConfigFlags = Partial<Pick<CommonValues, "command-config" | "profile" | "command-property">> & {
+  readonly bootstrap?: string | null;
+  readonly local?: boolean;
+};
 
 /** @throws {UsageError} @throws {CommandFailed} */
 export async function loadClientConfig(host: HostProcess, flags: ConfigFlags): Promise<ClientConfig> {
@@ -29,9 +31,8 @@ export async function loadClientConfig(host: HostProcess, flags: ConfigFlags): P
   const password = async (user: string) =>
     env["BARNABAS_PASSWORD"] || (host.isInTerminal && host.isTerminal ? await host.ask(`Password of ${user}: `, true) : null);
   const options = await clientOptionsOf(properties, given.keys(), { password, readText: host.readText });
-  // A flag overrides the environment. Otherwise `--profile production` could send its password to the cluster in an old variable.
-  const addresses = ofFlag === null ? [addressesIn(file), env] : [env, addressesIn(file)];
-  return { options, registryLogin: registryLoginOf(properties), env: Object.assign({}, ...addresses, addressesIn(given)) };
+  const addresses = chosenAddresses(flags, { given, file, env, isFileOfFlag: ofFlag !== null });
+  return { options, registryLogin: registryLoginOf(properties), addresses };
 }
 
 /** Returns the path of the properties file, or null if none is chosen. */
@@ -61,16 +62,43 @@ function parseProperty(text: string): readonly [name: string, value: string] {
   );
 }
 
-function addressesIn(properties: ReadonlyMap<string, string>): Environment {
-  const bootstrap = properties.get("bootstrap.servers") ?? properties.get("metadata.broker.list");
-  // The properties of another cluster must not lead to the node on this machine.
-  const host = bootstrap?.split(",")[0]?.trim().replace(/:\d+$/, "");
-  const onHost = (port: number) => host && !isLoopback(host.replace(/^\[|\]$/g, "")) ? `${host}:${port}` : undefined;
-  const url = properties.get("admin.url") ?? onHost(9644);
-  const registry = properties.get("schema.registry.url") ?? onHost(8081);
+interface Sources {
+  /** The values of --command-property. */
+  readonly given: ReadonlyMap<string, string>;
+  readonly file: ReadonlyMap<string, string>;
+  readonly env: Environment;
+  readonly isFileOfFlag: boolean;
+}
+
+/** Returns the addresses of one cluster: that of the first source with a bootstrap address. */
+function chosenAddresses({ bootstrap, local }: ConfigFlags, { given, file, env, isFileOfFlag }: Sources): Addresses {
+  const ofProperties = addressesIn(given);
+  const ofFlags = { ...ofProperties, bootstrap: bootstrap ?? ofProperties.bootstrap };
+  const ofFile = addressesIn(file);
+  const ofEnv = {
+    bootstrap: env["BARNABAS_BOOTSTRAP"] || null,
+    adminUrl: env["BARNABAS_ADMIN_URL"] || null,
+    registryUrl: env["BARNABAS_SCHEMA_REGISTRY_URL"] || null,
+  };
+  if (local) {
+    if (ofFlags.bootstrap !== null) throw new UsageError("Choose one of --local and --bootstrap");
+    return { ...ofEnv, bootstrap: null };
+  }
+  // A flag overrides the environment. Otherwise `--profile production` could send its password to the cluster in an old variable.
+  const sources = isFileOfFlag ? [ofFlags, ofFile, ofEnv] : [ofFlags, ofEnv, ofFile];
+  const chosen = sources.find((source) => source.bootstrap !== null) ?? sources.at(-1)!;
+  // A later source may describe another cluster, unless it has the same address, or is a file without a bootstrap address.
+  const usable = sources.filter((source, at) =>
+    at <= sources.indexOf(chosen) || source.bootstrap === chosen.bootstrap || (source === ofFile && source.bootstrap === null)
+  );
+  const first = (name: keyof Addresses) => usable.find((source) => source[name] !== null)?.[name] ?? null;
+  return { bootstrap: chosen.bootstrap, adminUrl: first("adminUrl"), registryUrl: first("registryUrl") };
+}
+
+function addressesIn(properties: ReadonlyMap<string, string>): Addresses {
   return {
-    ...(bootstrap && { BARNABAS_BOOTSTRAP: bootstrap }),
-    ...(url && { BARNABAS_ADMIN_URL: url }),
-    ...(registry && { BARNABAS_SCHEMA_REGISTRY_URL: registry }),
+    bootstrap: properties.get("bootstrap.servers") || properties.get("metadata.broker.list") || null,
+    adminUrl: properties.get("admin.url") || null,
+    registryUrl: properties.get("schema.registry.url") || null,
   };
 }

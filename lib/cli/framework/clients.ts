@@ -1,6 +1,7 @@
 /** Creates clients of one cluster for a command. The client module is loaded on first use. */
 import type { AdminApi, ClientOptions, Cluster, ConsumerApi, ConsumerOptions, ProducerApi, ProducerOptions } from "../../client/mod.ts";
 import type { Io } from "../../io/mod.ts";
+import { ApiVersions } from "../../protocol/mod.ts";
 import type { Clients, PropertyOptions } from "./context.ts";
 import { inPropertyTerms, isKafkaError, unreachable } from "./errors.ts";
 import { CommandFailed, ExitCode, UsageError } from "./exit.ts";
@@ -13,6 +14,9 @@ export class RealClients implements Clients {
   readonly #properties: PropertyOptions;
   readonly #opened: { close(): Promise<void> }[] = [];
   #cluster: Promise<Cluster> | null = null;
+  #clusterId: string | null = null;
+  /** A pool that never loads metadata, and therefore knows only the bootstrap servers. */
+  #bootstrapPool: Cluster | null = null;
 
   constructor(io: Io, bootstrap: string, timeoutMs: number, properties: PropertyOptions) {
     this.#io = io;
@@ -27,6 +31,25 @@ export class RealClients implements Clients {
    */
   cluster(): Promise<Cluster> {
     return this.#cluster ??= this.#reached();
+  }
+
+  async clusterId(): Promise<string | null> {
+    await this.cluster();
+    return this.#clusterId;
+  }
+
+  async entryPoint(): Promise<Cluster> {
+    const cluster = await this.cluster();
+    const { openCluster } = await import("../../client/mod.ts");
+    const pool = this.#bootstrapPool ??= this.#kept(openCluster(this.#io, this.#options()));
+    try {
+      await pool.versionOf("any", ApiVersions, this.#io.deadlines.in("reach the cluster", this.timeoutMs));
+      return pool;
+    } catch (error) {
+      // The bootstrap servers have stopped during the command, for example because it removes them.
+      if (isKafkaError(error) && error.retriable) return cluster;
+      throw error;
+    }
   }
 
   async admin(): Promise<AdminApi> {
@@ -56,7 +79,7 @@ export class RealClients implements Clients {
     const { openCluster } = await import("../../client/mod.ts");
     try {
       const cluster = this.#kept(openCluster(this.#io, this.#options()));
-      await cluster.nodes(this.#io.deadlines.in("reach the cluster", this.timeoutMs));
+      this.#clusterId = await cluster.clusterId(this.#io.deadlines.in("reach the cluster", this.timeoutMs));
       this.wasReached = true;
       return cluster;
     } catch (error) {

@@ -9,6 +9,7 @@ export interface CommonValues {
   readonly quiet: boolean;
   readonly "no-color": boolean;
   readonly help: boolean;
+  /** The address of the cluster, from the flag or any other source. */
   readonly bootstrap: string;
   readonly timeout: number;
   readonly "command-config": string | null;
@@ -16,6 +17,13 @@ export interface CommonValues {
   readonly "command-property": readonly string[];
   readonly yes: boolean;
   readonly json: boolean;
+}
+
+/** The addresses that the user has given with a flag, a variable or a profile. Defaults are not included. */
+export interface Addresses {
+  readonly bootstrap: string | null;
+  readonly adminUrl: string | null;
+  readonly registryUrl: string | null;
 }
 
 /** The options of a client that come from the client properties. */
@@ -28,6 +36,10 @@ export interface Clients {
   /** True after a broker has responded. */
   readonly wasReached: boolean;
   cluster(): Promise<Cluster>;
+  /** Returns the id of the cluster that has responded first. */
+  clusterId(): Promise<string | null>;
+  /** Returns a pool in which "any" broker is a bootstrap server, as long as one responds. The advertised addresses may not work from here. */
+  entryPoint(): Promise<Cluster>;
   admin(): Promise<AdminApi>;
   producer(options: Omit<ProducerOptions, keyof ClientOptions>): Promise<ProducerApi>;
   consumer(options: Omit<ConsumerOptions, keyof ClientOptions>): Promise<ConsumerApi>;
@@ -39,6 +51,7 @@ export interface Context {
   readonly io: Io;
   readonly out: Output;
   readonly common: CommonValues;
+  readonly addresses: Addresses;
   readonly clientOptions: PropertyOptions;
   /** The login for the schema registry, if it differs from that for the cluster. */
   readonly registryLogin?: PropertyOptions["sasl"];

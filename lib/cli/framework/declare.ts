@@ -80,12 +80,10 @@ interface Declaration<F extends Flags, A extends Arguments> {
   readonly flags: F;
   readonly arguments: A;
   readonly examples: readonly Example[];
-  /** Whether the command connects to a cluster. Adds the flags --bootstrap and --timeout, and those of `authenticates`. */
+  /** Whether the command connects to a cluster. Adds --bootstrap, --timeout, and the flags for client properties such as --profile. */
   readonly connects?: boolean;
-  /** Whether the command needs client properties for TLS and logins. Adds the flags that choose them, such as --profile. */
-  readonly authenticates?: boolean;
-  /** Whether the command must answer soon during an outage, even if data is missing. Shortens the default of --timeout. */
-  readonly hasShortTimeout?: boolean;
+  /** Default of --timeout, if not 30s. A command that must answer soon during an outage has a shorter one. */
+  readonly timeout?: string;
   /** Whether the command deletes data. If so, it gets a --yes flag for skipping the confirmation prompt. */
   readonly isDestructive?: boolean;
   /** Description of the JSON output. If set, the command has the flag --json. */
@@ -137,19 +135,16 @@ const COMMON_FLAGS = {
   "help": { type: "boolean", short: "h", help: "print this help" },
 } as const satisfies Flags;
 
+export const DEFAULT_BOOTSTRAP = "127.0.0.1:9092";
+
 const CONNECT_FLAGS = {
   "bootstrap": {
     type: "string",
     short: "b",
     value: "HOST:PORT",
-    default: "127.0.0.1:9092",
-    env: "BARNABAS_BOOTSTRAP",
-    help: "brokers of the cluster, separated by commas",
+    help: `brokers of the cluster, separated by commas; default BARNABAS_BOOTSTRAP, the profile, or ${DEFAULT_BOOTSTRAP}`,
   },
   "timeout": { type: "duration", default: "30s", help: "timeout for requests to the cluster" },
-} as const satisfies Flags;
-
-const PROPERTY_FLAGS = {
   "command-config": {
     type: "string",
     value: "FILE",
@@ -160,23 +155,20 @@ const PROPERTY_FLAGS = {
   "command-property": { type: "list", short: "X", value: "NAME=VALUE", help: "a client property that is not secret" },
 } as const satisfies Flags;
 
-const SHORT_TIMEOUT_FLAG = { "timeout": { ...CONNECT_FLAGS.timeout, default: "5s" } } as const satisfies Flags;
-
 const YES_FLAG = { "yes": { type: "boolean", short: "y", help: "skip the confirmation; required without a terminal" } } as const;
 
 const HELP_FLAG = { "help": COMMON_FLAGS.help } as const;
 
 /** Returns all flags of a command: first those that it declares, then the common ones such as --json. */
 export function flagsOf(
-  command: Pick<Command, "flags" | "connects" | "authenticates" | "hasShortTimeout" | "isDestructive" | "json" | "ownsProcess">,
+  command: Pick<Command, "flags" | "connects" | "timeout" | "isDestructive" | "json" | "ownsProcess">,
 ): Flags {
   if (command.ownsProcess) return { ...command.flags, ...HELP_FLAG };
   return {
     ...command.flags,
     ...(command.isDestructive ? YES_FLAG : {}),
     ...(command.connects ? CONNECT_FLAGS : {}),
-    ...(command.connects || command.authenticates ? PROPERTY_FLAGS : {}),
-    ...(command.hasShortTimeout ? SHORT_TIMEOUT_FLAG : {}),
+    ...(command.timeout === undefined ? {} : { "timeout": { ...CONNECT_FLAGS.timeout, default: command.timeout } }),
     ...(command.json === undefined ? {} : { "json": { type: "boolean", help: `print JSON: ${command.json}` } as const }),
     ...COMMON_FLAGS,
   };

@@ -45,3 +45,10 @@ export class CommandFailed extends Error {
     this.exitCode = exitCode;
   }
 }
+
+/** Ends a command that has checked something, and has printed its negative result. */
+export class CheckFailed extends CommandFailed {
+  constructor() {
+    super("");
+  }
+}

@@ -1,7 +1,7 @@
 /** Checks whether a command failed because a majority of the cluster's nodes is down, and adds this cause to the error message. */
 import type { Context } from "./context.ts";
 import { type End, endOf, explained, isKafkaError } from "./errors.ts";
-import { CommandFailed, ExitCode } from "./exit.ts";
+import { CheckFailed, CommandFailed, ExitCode } from "./exit.ts";
 
 export const MAJORITY_MUST_RUN = "a majority of the nodes must run";
 export const NO_CONTROLLER = `The cluster has no controller: ${MAJORITY_MUST_RUN}`;
@@ -29,6 +29,7 @@ export async function controllerState({ clients, clientsOf }: Context): Promise<
 /** Returns the message and exit code for a failed command. Extends the message if the cluster turns out to have no active controller. */
 export async function diagnosed(context: Context, error: unknown): Promise<End> {
   const end = endOf(error, context.clients.bootstrap);
+  if (error instanceof CheckFailed) return end;
   const mayBeCause = isKafkaError(error) ? error.retriable : end.exitCode === ExitCode.failed;
   if (!mayBeCause || !context.clients.wasReached || context.interrupted.aborted) return end;
   const state = await controllerState(context);

@@ -15,7 +15,7 @@ export interface ContextDependencies {
 }
 
 /** Function that creates the context of a command. Tests pass their own function. */
-export type OpenContext = (needs: ContextDependencies) => Context;
+export type OpenContext = (needs: ContextDependencies) => Omit<Context, "addresses" | "registryLogin">;
 
 export const openContext: OpenContext = ({ host, out, common, clientOptions, interrupted }) => {
   const io = createRealIo({

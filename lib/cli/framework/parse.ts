@@ -7,6 +7,11 @@ import { parseDuration, parseSize } from "./values.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
+/** Names that Kafka's tools have for the same flags. */
+const ALIASES: ReadonlyMap<string, string> = new Map([["bootstrap-server", "bootstrap"], ["bootstrap-servers", "bootstrap"]]);
+
+export const flagName = (written: string): string => ALIASES.get(written) ?? written;
+
 /** Flags of other commands and tools that `suggestion` cannot translate, each with the flag to suggest and its value, if it needs one. */
 const SYNONYMS: ReadonlyMap<string, string> = new Map([
   ["admin", "url"],
@@ -85,8 +90,9 @@ function named(
 ): { readonly name: string; readonly value?: string; readonly next?: string } {
   if (word.startsWith("--")) {
     const at = word.indexOf("=");
-    const name = word.slice(2, at < 0 ? undefined : at);
-    if (!Object.hasOwn(flags, name)) throw new UsageError(`Unknown flag "--${name}"${nearestFlag(flags, name)}`);
+    const written = word.slice(2, at < 0 ? undefined : at);
+    const name = flagName(written);
+    if (!Object.hasOwn(flags, name)) throw new UsageError(`Unknown flag "--${written}"${nearestFlag(flags, written)}`);
     return at < 0 ? { name } : { name, value: word.slice(at + 1) };
   }
   const name = byShort.get(word[1]!);
@@ -106,13 +112,13 @@ function refuseArgumentAsFlag(command: Command, flags: Flags, word: string): voi
 
 function isFlag(flags: Flags, byShort: ReadonlyMap<string, string>, word: string): boolean {
   if (word === "--") return true;
-  return word.startsWith("--") ? Object.hasOwn(flags, word.slice(2).split("=")[0]!) : /^-\D$/.test(word) && byShort.has(word[1]!);
+  return word.startsWith("--") ? Object.hasOwn(flags, flagName(word.slice(2).split("=")[0]!)) : /^-\D$/.test(word) && byShort.has(word[1]!);
 }
 
 function nearestFlag(flags: Flags, name: string): string {
   const synonym = SYNONYMS.get(name);
   if (synonym !== undefined && Object.hasOwn(flags, synonym.split(" ")[0]!)) return `: did you mean "--${synonym}"?`;
-  // Kafka's tools have longer names for some flags, such as `--bootstrap-server`.
+  // Kafka's tools have longer names for some flags, such as `--timeout-ms`.
   const shorter = Object.keys(flags).find((known) => name.startsWith(`${known}-`));
   return suggestion(shorter ?? name, Object.keys(flags)).replace(/"(.+)"/, '"--$1"');
 }

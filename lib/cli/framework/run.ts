@@ -1,7 +1,8 @@
 /** Runs one command: parses its arguments, creates its context, handles signals and returns the exit code. */
 import type { HostProcess } from "../../io/real/process.ts";
-import type { CommonValues, Context, PropertyOptions } from "./context.ts";
-import type { Command } from "./declare.ts";
+import type { ClientConfig } from "./client_config.ts";
+import type { CommonValues, Context } from "./context.ts";
+import { type Command, DEFAULT_BOOTSTRAP } from "./declare.ts";
 import { endOf } from "./errors.ts";
 import { CommandFailed, ExitCode } from "./exit.ts";
 import { commandHelp } from "./help.ts";
@@ -9,6 +10,12 @@ import { diagnosed } from "./majority.ts";
 import type { OpenContext } from "./open_context.ts";
 import { Output } from "./output.ts";
 import { parseCommand } from "./parse.ts";
+
+const NO_CONFIG: ClientConfig = {
+  options: {},
+  registryLogin: undefined,
+  addresses: { bootstrap: null, adminUrl: null, registryUrl: null },
+};
 
 /** Runs the command and prints its error, if any. @returns the exit code. @throws {UsageError} if the command line is invalid. */
 export async function runCommand(
@@ -18,19 +25,14 @@ export async function runCommand(
   words: readonly string[],
   open?: OpenContext,
 ): Promise<number> {
-  let values = parseCommand(command, words, host.env);
+  const values = parseCommand(command, words, host.env);
   if (values.flags["help"] === true) {
     await host.write(commandHelp(path, command, host.columns()));
     return ExitCode.ok;
   }
-  let clientOptions: PropertyOptions = {};
-  let registryLogin: Context["registryLogin"];
-  if (command.connects || command.authenticates) {
-    const config = await (await import("./client_config.ts")).loadClientConfig(host, values.flags);
-    // The client properties may contain the defaults of --bootstrap and --url.
-    [values, clientOptions, registryLogin] = [parseCommand(command, words, config.env), config.options, config.registryLogin];
-  }
-  const common = values.flags as unknown as CommonValues;
+  const config = command.connects ? await (await import("./client_config.ts")).loadClientConfig(host, values.flags) : null;
+  const { options: clientOptions, registryLogin, addresses } = config ?? NO_CONFIG;
+  const common = { ...values.flags, bootstrap: config === null ? "" : addresses.bootstrap ?? DEFAULT_BOOTSTRAP } as unknown as CommonValues;
   const out = new Output(host, {
     json: common.json === true,
     quiet: common.quiet === true,
@@ -42,7 +44,7 @@ export async function runCommand(
   }
   const openContext = open ?? (await import("./open_context.ts")).openContext;
   const stopped = stopSignals(host, command.endsWhenInterrupted === true);
-  const context = { ...openContext({ host, out, common, clientOptions, interrupted: stopped.signal }), registryLogin };
+  const context = { ...openContext({ host, out, common, clientOptions, interrupted: stopped.signal }), registryLogin, addresses };
   try {
     await command.run(context, values);
     return stopped.exitCode() ?? ExitCode.ok;

@@ -93,6 +93,26 @@ export function parsePairs(flag: string, texts: readonly string[]): readonly (re
   });
 }
 
+/** Parses `NAME=VALUE` pairs of settings, whose values may have units. @throws {UsageError} */
+export const parseSettings = (flag: string, texts: readonly string[]): readonly (readonly [name: string, value: string])[] =>
+  parsePairs(flag, texts).map(([name, value]) => [name, withoutUnit(name, value)]);
+
+/** Milliseconds in the unit of a setting, by the end of its name. */
+const SETTING_UNITS = [[/\.ms(?:\.max)?$/, 1], [/\.seconds$/, 1000], [/\.minutes$/, 60_000], [/\.hours$/, 3_600_000]] as const;
+const SIZE_SETTING = /\bbytes\b|\.size$|\.throttled\.rate$/;
+
+/**
+ * Converts a value such as `7d` or `1GiB` to the number that the setting expects. Returns all other values unchanged, so that the broker
+ * explains invalid ones.
+ */
+export function withoutUnit(name: string, value: string): string {
+  if (!/[a-z]$/i.test(value)) return value;
+  const unitMs = SETTING_UNITS.find(([ending]) => ending.test(name))?.[1];
+  if (unitMs === undefined) return String((SIZE_SETTING.test(name) ? parseSize(value) : null) ?? value);
+  const ms = parseDuration(value);
+  return ms !== null && ms % unitMs === 0 ? String(ms / unitMs) : value;
+}
+
 /** Parses `orders` or `orders:0,3-5`. For `orders`, the returned partitions are null, which means all. @throws {UsageError} */
 export function parseTopicPartitions(
   flag: string,

@@ -4,6 +4,9 @@ import { command } from "../framework/declare.ts";
 import { UsageError } from "../framework/exit.ts";
 import { inOrder, settle } from "../framework/outcomes.ts";
 import { chosenPartitions, partitionText } from "../partitions.ts";
+import { counted } from "../framework/values.ts";
+
+const POSITION_IS_LOST = ", so that consumers skip records or read them again";
 
 export const deleteGroups = command({
   name: "delete",
@@ -16,8 +19,13 @@ export const deleteGroups = command({
   arguments: { ids: { label: "GROUP", help: "group id", many: true, completes: "group" } },
   examples: [{ command: "barnabas group delete billing --yes", does: "without confirmation" }],
   async run(context, { args }) {
-    await confirm(context, `Delete ${listed("group", args.ids)}`);
     const admin = await context.clients.admin();
+    await confirm(context, async () => {
+      const offsets = (await Promise.all(args.ids.map((id) => admin.listGroupOffsets(id)))).flat();
+      return `Delete ${listed("group", args.ids)}, with ${counted(offsets.length, "committed offset")}${
+        offsets.length > 0 ? POSITION_IS_LOST : ""
+      }`;
+    });
     const rows = inOrder(args.ids, await admin.deleteGroups(args.ids)).map(([groupId, outcome]) => ({ of: { groupId }, outcome }));
     await settle(context, rows, ({ of }) => `Deleted group "${of["groupId"]}"`);
   },
@@ -39,7 +47,10 @@ export const deleteOffsets = command({
     if (flags.topic.length === 0) throw new UsageError('Flag "--topic" is missing: name the topics');
     const admin = await context.clients.admin();
     const partitions = await chosenPartitions(admin, "--topic", flags.topic);
-    await confirm(context, `Delete the offsets of group ${args.group} in ${listed("partition", partitions.map(partitionText))}`);
+    await confirm(
+      context,
+      `Delete the offsets of group ${args.group} in ${listed("partition", partitions.map(partitionText))}${POSITION_IS_LOST}`,
+    );
     const done = await admin.deleteGroupOffsets(args.group, partitions);
     await settle(
       context,

@@ -12,7 +12,7 @@ export const describe = command({
   name: "describe",
   summary: "show members, offsets and lag of groups",
   connects: true,
-  hasShortTimeout: true,
+  timeout: "5s",
   json: "an array of groupId, state, protocolType, protocol, coordinator, members, offsets (with end and lag), lag (null if unknown)",
   flags: {},
   arguments: { ids: { label: "GROUP", help: "group id", many: true, completes: "group" } },

@@ -1,18 +1,21 @@
 /** `barnabas group reset-offsets`: shows the new offsets, and commits them with --execute. Source of the options: KIP-122. */
 import type { AdminApi, KafkaError, TopicPartition } from "../../client/mod.ts";
 import { resetOffset } from "../../protocol/mod.ts";
+import { confirm, listed } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";
 import { explained } from "../framework/errors.ts";
 import { CommandFailed, UsageError } from "../framework/exit.ts";
-import { chosenPartitions, endsOf, offsetsAt } from "../partitions.ts";
-import { OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "../framework/values.ts";
+import { chosenPartitions, endsOf, offsetsAt, partitionText } from "../partitions.ts";
+import { counted, OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "../framework/values.ts";
 
 export const resetOffsets = command({
   name: "reset-offsets",
   summary: "change the committed offsets of a group; shows a plan unless --execute is given",
-  details: "The group must have no active members. Offsets are limited to existing records. --shift needs a committed offset.",
+  details: "The group must have no active members. Offsets are limited to existing records. --shift needs a committed offset.\n" +
+    "--execute asks first if the group would skip records.",
   connects: true,
+  isDestructive: true,
   json: "groupId, executed, and offsets: topic, partition, current, next, and error and message where it failed",
   flags: {
     "topic": { type: "list", short: "t", value: "TOPIC[:PARTITIONS]", help: "for example orders or orders:0,3-5", completes: "topic" },
@@ -36,6 +39,7 @@ export const resetOffsets = command({
     const admin = await context.clients.admin();
     const plan = await planned(context, admin, args.group, flags.topic, target);
     if (plan.length === 0) throw new CommandFailed(`Group "${args.group}" has no committed offsets: choose partitions with --topic`);
+    if (flags.execute) await confirmSkipping(context, args.group, plan);
     const failures = flags.execute ? await execute(admin, args.group, plan) : new Map<Step, Failure>();
     await show(context, args.group, plan, flags.execute, failures);
   },
@@ -78,6 +82,14 @@ async function planned(
   };
   return partitions.map((partition, row) => ({ ...partition, current: at(partition), next: next(partition, row) }))
     .sort((a, b) => a.topic < b.topic ? -1 : a.topic > b.topic ? 1 : a.partition - b.partition);
+}
+
+async function confirmSkipping(context: Context, group: string, plan: readonly Step[]): Promise<void> {
+  const forward = plan.filter(({ current, next }) => current !== null && next > current);
+  if (forward.length === 0) return;
+  const count = forward.reduce((sum, { current, next }) => sum + next - current!, 0);
+  const partitions = listed("partition", forward.map(partitionText));
+  await confirm(context, `Make group ${group} skip up to ${counted(count, "record")} that it has not read, in ${partitions}`);
 }
 
 /** Commits the new offsets. Returns the error of each partition that failed. */

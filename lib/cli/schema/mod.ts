@@ -1,9 +1,8 @@
 /** `barnabas schema`: the subjects, versions and settings of a schema registry. */
 import type { Schema, SchemaType } from "../../formats/mod.ts";
-import { confirm } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
 import { command, type CommandGroup, type FlagValues } from "../framework/declare.ts";
-import { CommandFailed, UsageError } from "../framework/exit.ts";
+import { CheckFailed, CommandFailed, UsageError } from "../framework/exit.ts";
 import { visible } from "../framework/output.ts";
 import { parsePairs } from "../framework/values.ts";
 import { fileBytes, utf8Text, whole } from "../records/input.ts";
@@ -17,7 +16,6 @@ import {
   type SubjectVersion,
 } from "./registry_client.ts";
 
-const FLAGS = { "registry": REGISTRY_FLAG, "timeout": { type: "duration", default: "30s", help: "timeout of each request" } } as const;
 const VERSION = { type: "integer", value: "N", min: 1 } as const;
 const SUBJECT = { label: "SUBJECT", help: "usually TOPIC-value or TOPIC-key", completes: "subject" } as const;
 const DELETED = { type: "boolean", help: "include versions that are deleted, but not permanently" } as const;
@@ -28,9 +26,9 @@ const PARALLEL_REQUESTS = 8;
 const list = command({
   name: "list",
   summary: "list the subjects with their latest version, or the versions of one subject",
-  authenticates: true,
+  connects: true,
   json: "an array of subject, version, id, schemaType",
-  flags: { "deleted": DELETED, ...FLAGS },
+  flags: { "deleted": DELETED, "registry": REGISTRY_FLAG },
   arguments: { subject: { ...SUBJECT, optional: true } },
   examples: [
     { command: "barnabas schema list", does: "all subjects" },
@@ -63,13 +61,13 @@ const show = command({
   name: "show",
   summary: "print a schema",
   details: "Prints only the schema to standard output, and its version, id and references to standard error.",
-  authenticates: true,
+  connects: true,
   json: "schema, schemaType, references; for a subject also subject, version, id",
   flags: {
     "version": { ...VERSION, help: "version of the subject; default the latest" },
     "id": { ...VERSION, min: 0, help: "id of a schema, instead of a subject" },
     "deleted": DELETED,
-    ...FLAGS,
+    "registry": REGISTRY_FLAG,
   },
   arguments: { subject: { ...SUBJECT, optional: true } },
   examples: [
@@ -104,7 +102,7 @@ const FILE_FLAGS = {
     help: "a schema that this one uses; NAME is the Avro name, import path or $ref",
   },
   "normalize": { type: "boolean", help: "ignore any order in the schema that has no meaning" },
-  ...FLAGS,
+  "registry": REGISTRY_FLAG,
 } as const;
 const FILE_ARGUMENTS = { subject: SUBJECT, file: { label: "FILE", help: "the schema; - is standard input", completes: "file" } } as const;
 /** Plain ".json" is missing on purpose, because Avro schemas often have it too. */
@@ -130,7 +128,7 @@ const register = command({
   name: "register",
   summary: "add a schema as the next version of a subject",
   details: "Changes nothing if the subject already has the schema. The registry refuses an incompatible schema.",
-  authenticates: true,
+  connects: true,
   json: "subject, version, id",
   flags: FILE_FLAGS,
   arguments: FILE_ARGUMENTS,
@@ -161,7 +159,7 @@ const check = command({
   name: "check",
   summary: "check whether a schema is compatible with a subject; exit code 0 or 1",
   details: "Applies the compatibility level of the subject, and registers nothing.",
-  authenticates: true,
+  connects: true,
   json: "compatible, messages",
   flags: { "version": { ...VERSION, help: "compare only with this version" }, ...FILE_FLAGS },
   arguments: FILE_ARGUMENTS,
@@ -177,7 +175,7 @@ const check = command({
     const [compatible, messages] = [reply.is_compatible, reply.messages ?? []];
     const lines = [`The schema is ${compatible ? "" : "not "}compatible with "${subject}"`, ...messages.map((message) => `  ${message}`)];
     await context.out.result({ compatible, messages }, () => `${lines.map(visible).join("\n")}\n`);
-    if (!compatible) throw new CommandFailed("");
+    if (!compatible) throw new CheckFailed();
     if (await registry.request(versions, null).catch(nullFor(RegistryCode.unknownSubject)) === null) {
       context.out.note(`Subject "${subject}" does not exist yet, so every valid schema is compatible`);
     }
@@ -188,13 +186,13 @@ const remove = command({
   name: "delete",
   summary: "delete a subject or one of its versions",
   details: "Consumers can still read the records of a deleted schema, unless you add --permanent.",
-  authenticates: true,
+  connects: true,
   isDestructive: true,
   json: "subject, versions, permanent",
   flags: {
     "version": { ...VERSION, help: "delete only this version" },
     "permanent": { type: "boolean", help: "also remove the text of the schema, so that its records cannot be decoded" },
-    ...FLAGS,
+    "registry": REGISTRY_FLAG,
   },
   arguments: { subject: SUBJECT },
   examples: [{ command: "barnabas schema delete orders-value --version 3", does: "one version" }],
@@ -202,7 +200,8 @@ const remove = command({
     const registry = new RegistryClient(context, address);
     const path = `/subjects/${inPath(subject)}${version === null ? "" : `/versions/${version}`}`;
     const what = `${version === null ? "all versions" : `version ${version}`} of "${subject}"${permanent ? " permanently" : ""}`;
-    await confirm(context, `Delete ${what}`);
+    const effect = permanent ? "so that consumers can never decode its records again" : "so that producers can no longer look it up";
+    await registry.confirm(`Delete ${what}, ${effect}`);
     const send = (query: string) => registry.request<number | number[]>(path + query, null, { method: "DELETE" });
     // The API deletes permanently only after a soft deletion.
     if (permanent) await send("").catch(nullFor(RegistryCode.subjectDeleted, RegistryCode.versionDeleted, RegistryCode.unknownSubject));
@@ -218,13 +217,13 @@ const config = command({
   name: "config",
   summary: "show or change the compatibility level and the mode",
   details: "Prints the values in effect. DEFAULT removes a value, so that a subject follows the whole registry again.",
-  authenticates: true,
+  connects: true,
   json: "compatibility, mode",
   flags: {
     "compatibility": { type: "string", value: "LEVEL", help: LEVELS.join(", "), completes: LEVELS },
     "mode": { type: "string", value: "MODE", help: MODES.join(", "), completes: MODES },
     "force": { type: "boolean", help: "allow the mode IMPORT although schemas exist" },
-    ...FLAGS,
+    "registry": REGISTRY_FLAG,
   },
   arguments: { subject: { ...SUBJECT, help: "default: the whole registry", optional: true } },
   examples: [

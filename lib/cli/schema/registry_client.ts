@@ -10,7 +10,9 @@ import {
   type SchemaReference,
   sourceOf,
 } from "../../formats/mod.ts";
-import { type AdminChange, getAdmin, givenUrl, LOGIN_ADVICE } from "../admin_url.ts";
+import { confirm } from "../framework/confirm.ts";
+import { sendOverKafka } from "../http/over_kafka.ts";
+import { givenUrl, type HttpChange, jsonIn, LOGIN_ADVICE, sendToUrl } from "../http/url.ts";
 import type { Context } from "../framework/context.ts";
 import { causeOf } from "../framework/errors.ts";
 import { CommandFailed, ExitCode, UsageError } from "../framework/exit.ts";
@@ -18,9 +20,8 @@ import { CommandFailed, ExitCode, UsageError } from "../framework/exit.ts";
 export const REGISTRY_FLAG = {
   type: "string",
   value: "URL",
-  default: "127.0.0.1:8081",
-  env: "BARNABAS_SCHEMA_REGISTRY_URL",
-  help: "URL or HOST:PORT of the schema registry, or several with commas; client property schema.registry.url",
+  help:
+    "URL or HOST:PORT of a schema registry, or several with commas; default BARNABAS_SCHEMA_REGISTRY_URL, schema.registry.url of the profile, or the registry of the cluster",
 } as const;
 
 export interface SubjectVersion extends Schema {
@@ -66,21 +67,25 @@ export function parseSubjectVersion(text: string): readonly [subject: string, ve
 
 export class RegistryClient {
   readonly #context: Context;
+  /** Empty for the registry of the cluster at the bootstrap address. */
   readonly #urls: readonly string[];
-  readonly #timeoutMs: number;
 
   /** @param address the value of --registry. */
-  constructor(context: Context, address: string, timeoutMs = context.common.timeout) {
+  constructor(context: Context, address: string | null) {
     const { clientOptions, registryLogin } = context;
     this.#context = registryLogin ? { ...context, clientOptions: { ...clientOptions, sasl: registryLogin } } : context;
-    this.#urls = address.split(",").map((one) => givenUrl(context, one.trim(), "--registry"));
-    this.#timeoutMs = timeoutMs;
+    this.#urls = (address ?? context.addresses.registryUrl)?.split(",").map((one) => givenUrl(context, one.trim(), "--registry")) ?? [];
+  }
+
+  /** Asks for a confirmation that names this registry, or its cluster. */
+  confirm(what: string): Promise<void> {
+    return confirm(this.#context, what, this.#urls.length === 0 ? undefined : () => `Schema registry at ${this.#urls.join(", ")}`);
   }
 
   /** Returns the JSON of a response. @param field a field that the expected response has. @throws {CommandFailed} */
-  async request<T>(path: string, field: keyof T & string | null, change?: AdminChange): Promise<T> {
+  async request<T>(path: string, field: keyof T & string | null, change?: HttpChange): Promise<T> {
     const { url, status, text } = await this.#send(path, change);
-    const json = jsonOf(text);
+    const json = jsonIn<Record<string, unknown>>(text);
     if (status === 200 && json !== null && (field === null || json[field] !== undefined)) return json as T;
     if (status === 401) throw new CommandFailed(`The schema registry at "${url}" needs a valid login: ${LOGIN_ADVICE}`);
     if (typeof json?.["error_code"] === "number") throw new RegistryRefused(json["error_code"], String(json["message"]));
@@ -88,11 +93,14 @@ export class RegistryClient {
   }
 
   /** Sends a request to one URL after the other, until one responds. */
-  async #send(path: string, change: AdminChange | undefined) {
+  async #send(path: string, change: HttpChange | undefined) {
+    if (this.#urls.length === 0) {
+      return { url: this.#context.clients.bootstrap, ...await sendOverKafka(this.#context, "registry", path, change) };
+    }
     const failures: string[] = [];
     for (const url of this.#urls) {
       try {
-        return { url, ...await getAdmin(this.#context, url + path, this.#timeoutMs, change) };
+        return { url, ...await sendToUrl(this.#context, url + path, this.#context.clients.timeoutMs, change) };
       } catch (error) {
         failures.push(`"${url}": ${causeOf(error)}`);
       }
@@ -140,12 +148,3 @@ export class RegistryClient {
 
 /** The prefix of a subject in a context. A reference without one stays in the context of its schema. */
 const CONTEXT = /^:\.[^:]*:/;
-
-function jsonOf(text: string): Readonly<Record<string, unknown>> | null {
-  try {
-    return JSON.parse(text);
-  } catch (error) {
-    if (error instanceof SyntaxError) return null;
-    throw error;
-  }
-}

@@ -10,10 +10,10 @@ export interface ClientTarget {
   readonly user: string;
   /** Addresses for Kafka clients, separated by commas. Null if they are unknown. */
   readonly bootstrap: string | null;
-  readonly adminUrl: string | null;
   readonly registryUrl: string | null;
 }
 
+const HEADER = "# Barnabas may write this file again. To change it, make a copy.\n";
 const MECHANISM = "SCRAM-SHA-512";
 
 /** Returns whether a node takes its certificate and its first password from the secrets directory. Only then the client files work. */
@@ -22,12 +22,14 @@ export const usesOwnSecrets = ({ configured }: LoadedSettings): boolean =>
 
 export async function writeClientFiles(
   host: HostProcess,
-  { directory, user, bootstrap, adminUrl, registryUrl }: ClientTarget,
+  { directory, user, bootstrap, registryUrl }: ClientTarget,
 ): Promise<void> {
   const escaped = (text: string) => text.replaceAll("\\", "\\\\").replaceAll("\n", "\\n\\\n  ");
-  const write = (name: string, values: Readonly<Record<string, string | null>>, escape: (text: string) => string) => {
+  const write = async (name: string, values: Readonly<Record<string, string | null>>, escape: (text: string) => string) => {
     const lines = Object.entries(values).flatMap(([key, value]) => value === null ? [] : [`${key}=${escape(value)}\n`]);
-    return host.writeText(`${directory}/${name}`, `# Barnabas may write this file again. To change it, make a copy.\n${lines.join("")}`);
+    const path = `${directory}/${name}`;
+    if (await mayWrite(host, path)) await host.writeText(path, HEADER + lines.join(""));
+    else host.writeError(`Kept "${path}", because Barnabas has not written it. To get a new one, rename it and run this command again\n`);
   };
   try {
     const password = (await host.readText(`${directory}/${SECRET_FILES.password}`)).trim();
@@ -36,7 +38,6 @@ export async function writeClientFiles(
     // The certificate is inline, so that this one file is enough on another machine.
     await write("client.properties", {
       ...common,
-      "admin.url": adminUrl,
       "schema.registry.url": registryUrl,
       "sasl.jaas.config": `org.apache.kafka.common.security.scram.ScramLoginModule required ${login};`,
       "ssl.truststore.type": "PEM",
@@ -47,6 +48,14 @@ export async function writeClientFiles(
   } catch (error) {
     throw new CommandFailed(`Cannot write the files for clients in "${directory}": ${(error as Error).message}`, ExitCode.config);
   }
+}
+
+/** Returns false if the file belongs to the user. An empty file is the rest of an interrupted write. */
+async function mayWrite(host: HostProcess, path: string): Promise<boolean> {
+  const text = await host.readText(path).catch((error: Error & { readonly code?: string }) =>
+    error.code === "ENOENT" ? "" : Promise.reject(error)
+  );
+  return text === "" || text.startsWith(HEADER.trimEnd());
 }
 
 export function clientInstructions({ directory, user, bootstrap }: ClientTarget & { readonly bootstrap: string }): string {

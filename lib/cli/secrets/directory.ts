@@ -14,7 +14,7 @@ export function hasSecrets(host: HostProcess, directory: string): Promise<boolea
   });
 }
 
-/** Creates the secrets unless they exist, and returns whether it has. Never replaces a password or a cluster secret. */
+/** Creates the secrets unless they exist, and returns whether it has. Never overwrites a secret. */
 export async function ensureSecrets(io: Io, host: HostProcess, directory: string): Promise<boolean> {
   if (await hasSecrets(host, directory)) return false;
   const { certificate, key } = await createAuthority(io, `Barnabas CA ${randomText(io, 4)}`);
@@ -26,6 +26,13 @@ export async function ensureSecrets(io: Io, host: HostProcess, directory: string
     const existing = (await io.disk.list(directory, deadline)).map(({ name }) => name);
     if (!existing.includes(SECRET_FILES.password)) await write(SECRET_FILES.password, `${randomText(io, 16)}\n`);
     if (!existing.includes(SECRET_FILES.clusterSecret)) await write(SECRET_FILES.clusterSecret, `${randomText(io, 32)}\n`);
+    // A key without its certificate is usually the rest of an interrupted run, but may be the only key of the user's own authority.
+    const keyPath = `${directory}/${SECRET_FILES.key}`;
+    if (existing.includes(SECRET_FILES.key)) {
+      const kept = `${keyPath}.${randomText(io, 4)}.old`;
+      await io.disk.rename(keyPath, kept, deadline);
+      host.writeError(`Renamed "${keyPath}" to "${kept}", because its certificate ${SECRET_FILES.certificate} is missing\n`);
+    }
     await write(SECRET_FILES.key, key);
     await write(SECRET_FILES.certificate, certificate);
     return true;

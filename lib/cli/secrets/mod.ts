@@ -23,7 +23,7 @@ Existing secrets stay as they are, so the command can run again.`,
   async run({ io, host, out }, { flags, args }) {
     const directory = host.absolutePath(args.directory);
     const isNew = await ensureSecrets(io, host, directory);
-    await writeClientFiles(host, { directory, user: "admin", bootstrap: flags.bootstrap, adminUrl: null, registryUrl: null });
+    await writeClientFiles(host, { directory, user: "admin", bootstrap: flags.bootstrap, registryUrl: null });
     out.note(`${isNew ? "Created" : "Kept the existing"} secrets in ${directory}
 For the nodes: ${Object.values(SECRET_FILES).join(", ")}. Start each node with --secrets DIRECTORY
 For the administrator: client.properties, kcat.conf. Other users need only ${SECRET_FILES.certificate}`);

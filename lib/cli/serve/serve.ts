@@ -135,7 +135,6 @@ async function introduceClients(host: HostProcess, node: RunningNode, { secrets,
     directory: secrets.directory,
     user: config.values.bootstrapUserName,
     bootstrap: formatAddress(name, advertised?.port || bound.port),
-    adminUrl: urlOf(node.adminAddress),
     registryUrl: urlOf(node.registryAddress),
   };
   // The broker runs already, and is usable without these files.

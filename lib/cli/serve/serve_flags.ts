@@ -2,6 +2,7 @@
 import { brokerSettings, revealsSecret, type Setting, variableOf } from "../../config/mod.ts";
 import type { BootTopic } from "../../node/mod.ts";
 import type { Flags, FlagValues } from "../framework/declare.ts";
+import { withoutUnit } from "../framework/values.ts";
 
 export const SERVE_FLAGS = {
   "listen": {
@@ -128,7 +129,7 @@ export function assignments(flag: string, given: readonly string[], problems: st
     else if (revealsSecret(name, value)) {
       const others = `--${flag} ${name}.file=PATH, the variable ${variableOf(name, "BARNABAS_")} or the properties file`;
       problems.push(`Cannot take "${name}" from a flag, because all users of this machine can read flags. Use ${others}`);
-    } else found.set(name, value);
+    } else found.set(name, withoutUnit(name, value));
   }
   return found;
 }
@@ -146,5 +147,9 @@ function parseTopic(spec: string): BootTopic | string {
     else if (at < 1) return `"${part}" is not SETTING=VALUE`;
     else configs.set(last = part.slice(0, at), part.slice(at + 1));
   }
-  return { name: match[1]!, partitions: match[2] === undefined ? -1 : Number(match[2]), configs };
+  return {
+    name: match[1]!,
+    partitions: match[2] === undefined ? -1 : Number(match[2]),
+    configs: new Map(Array.from(configs, ([name, value]) => [name, withoutUnit(name, value)])),
+  };
 }

@@ -1,14 +1,16 @@
 /** `barnabas topic alter` changes the settings of topics. `barnabas topic add-partitions` increases their partition count. */
-import { changeConfigs } from "../config/change.ts";
+import { CHANGE_DETAILS, changeConfigs } from "../config/change.ts";
 import { command } from "../framework/declare.ts";
 import { UsageError } from "../framework/exit.ts";
 import { inOrder, settle } from "../framework/outcomes.ts";
-import { counted, parsePairs } from "../framework/values.ts";
+import { counted, parseSettings } from "../framework/values.ts";
 
 export const alter = command({
   name: "alter",
   summary: "change settings of topics",
+  details: CHANGE_DETAILS,
   connects: true,
+  isDestructive: true,
   json: "an array of resource, ok, or error and message",
   flags: {
     "set": { type: "list", short: "s", value: "NAME=VALUE", help: "the new value of a setting", completes: "topic-setting" },
@@ -16,10 +18,10 @@ export const alter = command({
     "validate-only": { type: "boolean", help: "check the request without changing anything" },
   },
   arguments: { names: { label: "TOPIC", help: "its name", many: true, completes: "topic" } },
-  examples: [{ command: "barnabas topic alter orders --set retention.ms=3600000 --unset segment.ms", does: "keep records for an hour" }],
+  examples: [{ command: "barnabas topic alter orders --set retention.ms=1h --unset segment.ms", does: "keep records for an hour" }],
   async run(context, { flags, args }) {
     const changes = [
-      ...parsePairs("--set", flags.set).map(([name, value]) => ({ name, operation: "set" as const, value })),
+      ...parseSettings("--set", flags.set).map(([name, value]) => ({ name, operation: "set" as const, value })),
       ...flags.unset.map((name) => ({ name, operation: "delete" as const })),
     ];
     if (changes.length === 0) throw new UsageError("Nothing to change: use --set NAME=VALUE or --unset NAME");

@@ -1,7 +1,7 @@
 /** `barnabas topic create`: creates topics, or only checks whether they could be created. */
 import { command } from "../framework/declare.ts";
 import { inOrder, settle } from "../framework/outcomes.ts";
-import { counted, parsePairs } from "../framework/values.ts";
+import { counted, parseSettings } from "../framework/values.ts";
 
 export const create = command({
   name: "create",
@@ -18,10 +18,10 @@ export const create = command({
   arguments: { names: { label: "TOPIC", help: "its name", many: true } },
   examples: [
     { command: "barnabas topic create orders --partitions 6", does: "one topic" },
-    { command: "barnabas topic create clicks views -p 12 -c retention.ms=3600000", does: "two topics that keep records for an hour" },
+    { command: "barnabas topic create clicks views -p 12 -c retention.ms=1h", does: "two topics that keep records for an hour" },
   ],
   async run(context, { flags, args }) {
-    const configs = Object.fromEntries(parsePairs("--config", flags.config));
+    const configs = Object.fromEntries(parseSettings("--config", flags.config));
     const topics = args.names.map((name) => ({
       name,
       configs,

@@ -3,8 +3,15 @@ import { confirm, listed } from "../framework/confirm.ts";
 import { command } from "../framework/declare.ts";
 import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { inOrder, settle } from "../framework/outcomes.ts";
-import { chosenPartitions, endsOf, offsetsAt, partitionText } from "../partitions.ts";
+import { chosenPartitions, endsOf, offsetsAt, partitionText, recordCounts, recordsText } from "../partitions.ts";
 import { counted, OFFSET_SPEC_FORM, parseOffsetSpec } from "../framework/values.ts";
+
+/** What the records of internal topics mean to users. */
+const INTERNAL_STATE = new Map([
+  ["__consumer_offsets", "the committed offsets of all groups"],
+  ["__transaction_state", "the state of all transactions"],
+  ["_schemas", "all schemas of the registry"],
+]);
 
 export const deleteTopics = command({
   name: "delete",
@@ -16,8 +23,12 @@ export const deleteTopics = command({
   arguments: { names: { label: "TOPIC", help: "its name", many: true, completes: "topic" } },
   examples: [{ command: "barnabas topic delete orders --yes", does: "without confirmation" }],
   async run(context, { flags, args }) {
-    await confirm(context, `Delete ${listed("topic", args.names)}`);
     const admin = await context.clients.admin();
+    await confirm(context, async () => {
+      const records = recordsText([...(await recordCounts(admin, args.names)).values()]);
+      const state = args.names.flatMap((name) => INTERNAL_STATE.get(name) ?? []);
+      return `Delete ${listed("topic", args.names)}, with ${[records, ...state].join(", and ")}`;
+    });
     const rows = inOrder(args.names, await admin.deleteTopics(args.names)).map(([name, outcome]) => {
       const isGone = flags["if-exists"] && !outcome.ok && outcome.error.error === "UNKNOWN_TOPIC_OR_PARTITION";
       return { of: { topic: name }, outcome: isGone ? { ok: true as const, value: undefined } : outcome };

@@ -15,7 +15,7 @@ export const describe = command({
   name: "describe",
   summary: "show partitions, leaders, offsets and settings of topics",
   connects: true,
-  hasShortTimeout: true,
+  timeout: "5s",
   json:
     "an array of name, topicId, isInternal, partitions with their leaders, replicas and offsets, configs, and impaired (partitions that are offline or under-replicated)",
   flags: {},

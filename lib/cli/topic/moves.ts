@@ -1,63 +1,42 @@
-/** `barnabas topic move`, `set-replicas`, `moves` and `cancel-move`: move partitions to other nodes through the HTTP admin API. */
-import { ADMIN_URL_FLAG, chosenAdminUrl, getJson } from "../admin_url.ts";
+/** `barnabas topic move`, `set-replicas`, `moves` and `cancel-move`: move partitions to other nodes. */
+import type { Responses } from "../../admin/mod.ts";
+import { type HttpApi, openApi, URL_FLAG } from "../http/api.ts";
 import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";
 import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { counted, parseTopicPartitions, sizeText } from "../framework/values.ts";
 
-interface Move {
-  readonly topic: string;
-  readonly partition: number;
-  readonly from: readonly number[];
-  readonly to: readonly number[];
-  readonly totalBytes: number;
-  readonly copiedBytes: number;
-  readonly obstacle: string | null;
-}
-
-interface Page {
-  readonly moves: readonly Move[];
-  readonly nextCursor: string | null;
-}
-
-interface Result {
-  readonly topic: string;
-  readonly partition: number;
-  readonly replicas: readonly number[] | null;
-  readonly problem: { readonly detail: string } | null;
-}
+type Move = Responses.Move;
+type Result = Responses.ChangedMoves["results"][number];
 
 const POLL_MS = 250;
 /** Time between two lines of progress. */
 const REPORT_MS = 5_000;
 const ROWS_MAX = 20;
 
-const API_FLAGS = { "url": ADMIN_URL_FLAG, "timeout": { type: "duration", default: "30s", help: "timeout of each request" } } as const;
 const WAIT = { type: "boolean", help: "show the progress until the moves have ended. Ctrl-C does not cancel them" } as const;
 const RESULTS = "an array of topic, partition, replicas, and problem (null if the change was accepted)";
 
-/** The operations on moves, at the node that the flags name. */
+/** The operations on moves. */
 class Moves {
   readonly #context: Context;
-  readonly #url: string;
-  readonly #timeoutMs: number;
+  readonly #http: HttpApi;
 
-  constructor(context: Context, flags: { readonly url: string | null; readonly timeout: number }) {
+  constructor(context: Context, http: HttpApi) {
     this.#context = context;
-    this.#url = `${chosenAdminUrl(flags.url, context, "restart the node with --admin HOST:PORT")}/v1`;
-    this.#timeoutMs = flags.timeout;
+    this.#http = http;
   }
 
   async change(method: string, path: string, body?: object): Promise<readonly Result[]> {
-    return (await getJson<{ results: Result[] }>(this.#context, this.#url + path, this.#timeoutMs, "results", { method, body })).results;
+    return (await this.#http.json<Responses.ChangedMoves>(`/v1${path}`, "results", { method, body })).results;
   }
 
   async list(topic: string | null): Promise<readonly Move[]> {
     const query = new URLSearchParams({ limit: "1000", ...topic !== null && { topic } });
     const moves: Move[] = [];
-    for (let page: Page | null = null; page?.nextCursor !== null;) {
+    for (let page: Responses.MovePage | null = null; page?.nextCursor !== null;) {
       if (page !== null) query.set("cursor", page.nextCursor);
-      page = await getJson<Page>(this.#context, `${this.#url}/moves?${query}`, this.#timeoutMs, "moves");
+      page = await this.#http.json<Responses.MovePage>(`/v1/moves?${query}`, "moves");
       moves.push(...page.moves);
     }
     return moves;
@@ -104,10 +83,11 @@ export const move = command({
   name: "move",
   summary: "move partitions to other nodes",
   details: `The new replicas copy the partition at the speed of the setting move.bytes.per.second, while clients continue. The
-other replicas are then deleted. Replaces a running move of the same partition. Uses the HTTP admin API of one node.`,
-  authenticates: true,
+other replicas are then deleted. Replaces a running move of the same partition. Asks first if a partition would have fewer replicas.`,
+  connects: true,
+  isDestructive: true,
   json: RESULTS,
-  flags: { "to": { type: "string", value: "NODE,…", help: "the target replicas, preferred leader first" }, "wait": WAIT, ...API_FLAGS },
+  flags: { "to": { type: "string", value: "NODE,…", help: "the target replicas, preferred leader first" }, "wait": WAIT, "url": URL_FLAG },
   arguments: { partitions: { label: "TOPIC:PARTITION,…", help: "the partitions", many: true, completes: "topic" } },
   examples: [{ command: "barnabas topic move orders:0,3-5 --to 4,2,3 --wait", does: "node 4 becomes the preferred leader" }],
   async run(context, { flags, args }) {
@@ -118,7 +98,7 @@ other replicas are then deleted. Replaces a running move of the same partition. 
       if (partitions === null) throw new UsageError(`Name the partitions of "${topic}", such as ${topic}:0,3-5`);
       return partitions.map((partition) => ({ topic, partition, replicas }));
     });
-    const moves = new Moves(context, flags);
+    const moves = new Moves(context, await openApi(context, flags));
     await moves.report(await moves.change("POST", "/moves", { moves: wanted }), "moves to", flags.wait);
   },
 });
@@ -126,21 +106,22 @@ other replicas are then deleted. Replaces a running move of the same partition. 
 export const setReplicas = command({
   name: "set-replicas",
   summary: "change the replication factor of topics",
-  details: `Adds or removes replicas while clients continue, and spreads them over the racks and the nodes. Uses the HTTP admin
-API of one node.`,
-  authenticates: true,
+  details: `Adds or removes replicas while clients continue, and spreads them over the racks and the nodes.
+Asks before it removes replicas.`,
+  connects: true,
+  isDestructive: true,
   json: RESULTS,
   flags: {
     "to": { type: "integer", value: "N", min: 1, help: "new number of replicas of each partition" },
     "validate-only": { type: "boolean", help: "show the new replicas without changing anything" },
     "wait": WAIT,
-    ...API_FLAGS,
+    "url": URL_FLAG,
   },
   arguments: { names: { label: "TOPIC", help: "its name", many: true, completes: "topic" } },
   examples: [{ command: "barnabas topic set-replicas orders payments --to 3 --wait", does: "after one node has grown into three" }],
   async run(context, { flags, args }) {
     if (flags.to === null) throw new UsageError('Flag "--to" is missing: give the new number of replicas');
-    const moves = new Moves(context, flags);
+    const moves = new Moves(context, await openApi(context, flags));
     const changeAll = async (validateOnly: boolean) => {
       const results: (readonly Result[])[] = [];
       for (const name of args.names) {
@@ -159,14 +140,14 @@ API of one node.`,
 export const listMoves = command({
   name: "moves",
   summary: "show the progress of moving partitions",
-  authenticates: true,
+  connects: true,
   json: "an array of topic, partition, from, to, totalBytes, copiedBytes, and obstacle (why the move waits, or null)",
-  flags: { "wait": WAIT, ...API_FLAGS },
+  flags: { "wait": WAIT, "url": URL_FLAG },
   arguments: { topic: { label: "TOPIC", help: "default all topics", optional: true, completes: "topic" } },
   examples: [{ command: "barnabas topic moves", does: "all moves, including those that the cluster has started itself" }],
   async run(context, { flags, args }) {
     const { out } = context;
-    const moves = new Moves(context, flags);
+    const moves = new Moves(context, await openApi(context, flags));
     const found = await moves.list(args.topic);
     const table = () =>
       out.table(
@@ -185,9 +166,9 @@ export const listMoves = command({
 export const cancelMove = command({
   name: "cancel-move",
   summary: "return moving partitions to their former replicas",
-  authenticates: true,
+  connects: true,
   json: RESULTS,
-  flags: { "all": { type: "boolean", help: "cancel the moves of all topics" }, ...API_FLAGS },
+  flags: { "all": { type: "boolean", help: "cancel the moves of all topics" }, "url": URL_FLAG },
   arguments: { partitions: { label: "TOPIC[:PARTITION,…]", help: "the partitions", many: true, optional: true, completes: "topic" } },
   examples: [{ command: "barnabas topic cancel-move orders", does: "all moving partitions of the topic" }],
   async run(context, { flags, args }) {
@@ -196,7 +177,7 @@ export const cancelMove = command({
       const { topic, partitions } = parseTopicPartitions("PARTITION", text);
       return partitions?.map((partition) => ({ topic, partition: String(partition) })) ?? [{ topic }];
     });
-    const moves = new Moves(context, flags);
+    const moves = new Moves(context, await openApi(context, flags));
     const results: (readonly Result[])[] = [];
     for (const query of queries) results.push(await moves.change("DELETE", `/moves?${new URLSearchParams(query)}`));
     await moves.report(results.flat(), "returns to", false);

@@ -7,7 +7,7 @@ export const offsets = command({
   name: "offsets",
   summary: "show the first and next offset of partitions, and offsets by time",
   connects: true,
-  hasShortTimeout: true,
+  timeout: "5s",
   json: "an array of topic, partition, start, end, and at with --at",
   flags: { "at": { type: "string", value: "PLACE", help: `also show the offset of this position: ${OFFSET_SPEC_FORM}` } },
   arguments: { topics: { label: "TOPIC[:PARTITIONS]", help: "for example orders or orders:0,3-5", many: true, completes: "topic" } },

@@ -4,6 +4,7 @@ import { KafkaError } from "../../client/mod.ts";
 import { confirm, listed } from "../framework/confirm.ts";
 import { command } from "../framework/declare.ts";
 import { inOrder, settle, valueOf } from "../framework/outcomes.ts";
+import { partitionText } from "../partitions.ts";
 
 export const abort = command({
   name: "abort",
@@ -24,7 +25,9 @@ export const abort = command({
     );
     const open = () => [...checked].flatMap(([id, { ok }]) => ok ? [id] : []);
     if (open().length > 0) {
-      await confirm(context, `Abort the open transaction of ${listed("producer", open())}`);
+      const partitions = new Set(open().flatMap((id) => valueOf(checked.get(id)!).partitions.map(partitionText)));
+      const loss = `and discard its records in ${listed("partition", [...partitions])}`;
+      await confirm(context, `Abort the open transaction of ${listed("producer", open())}, ${loss}`);
       // A transaction may have ended during the confirmation.
       const again = await admin.describeTransactions(open());
       for (const [id, outcome] of inOrder(open(), again)) checked.set(id, ifSame(id, valueOf(checked.get(id)!), ifOpen(id, outcome)));

@@ -70,7 +70,8 @@ export const abortHanging = command({
     const found = await hanging(admin, args.topics, flags["older-than"]);
     const transactions = transactionsOf(found);
     if (transactions.length > 0) {
-      await confirm(context, `Abort the hanging transactions in ${listed("partition", [...new Set(transactions.map(partitionText))])}`);
+      const partitions = listed("partition", [...new Set(transactions.map(partitionText))]);
+      await confirm(context, `Abort the hanging transactions in ${partitions}, and discard their records`);
     } else if (!context.out.isJson) context.out.note(noneFound(found, flags["older-than"]));
     const aborted = await Promise.all(transactions.map(async (one) => ({ one, outcome: await admin.abortTransaction(one) })));
     const failed = found.flatMap((row) => row.ok ? [] : [{ of: { topic: row.topic, partition: row.partition }, outcome: row }]);

@@ -48,7 +48,7 @@ onEachCluster((bootstrap) => {
     const [described] = await json("topic", "describe", topic);
     expect(described.partitions.map(({ start, end }: { start: number; end: number }) => [start, end])).toEqual([[0, 0], [0, 0]]);
     expect(described.configs).toContainEqual({ name: "retention.ms", value: "3600000", source: "topic", noEffect: null });
-    expect(await cli(["topic", "alter", topic, "--set", "retention.ms=7200000"])).toMatchObject({ code: 0 });
+    expect(await cli(["topic", "alter", topic, "--set", "retention.ms=7200000", "--yes"])).toMatchObject({ code: 0 });
     await eventually(["config", "get", `topic/${topic}`, "retention.ms"], ({ out }) => out.includes("7200000"));
     expect(await json("config", "get", `topic/${topic}`, "retention.ms")).toMatchObject([{ value: "7200000", source: "topic" }]);
     expect(await cli(["topic", "alter", topic, "--set", "retention.ms=soon"])).toMatchObject({ code: 1 });
@@ -144,13 +144,13 @@ onEachCluster((bootstrap) => {
   }, 120_000);
 
   test("config: set, get and unset of the default of all brokers", async () => {
-    expect(await cli(["config", "set", "broker", "log.retention.ms=86400000"])).toMatchObject({ code: 0 });
+    expect(await cli(["config", "set", "broker", "log.retention.ms=86400000", "--yes"])).toMatchObject({ code: 0 });
     await eventually(["config", "get", "broker", "log.retention.ms"], ({ code }) => code === 0);
     expect(await json("config", "get", "broker", "log.retention.ms")).toMatchObject([{
       value: "86400000",
       source: "dynamic-default-broker",
     }]);
-    expect(await cli(["config", "unset", "broker", "log.retention.ms"])).toMatchObject({ code: 0 });
+    expect(await cli(["config", "unset", "broker", "log.retention.ms", "--yes"])).toMatchObject({ code: 0 });
     await eventually(["config", "get", "broker"], ({ code, out }) => code === 0 && !out.includes("log.retention.ms"));
     expect((await json("config", "get", "broker/1", "--all")).length).toBeGreaterThan(50);
   }, 120_000);

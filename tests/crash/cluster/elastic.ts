@@ -56,8 +56,7 @@ export class ElasticCluster implements Cluster {
 
   /** Runs a command of the executable, and returns its output. @param line has no spaces inside arguments. @throws if the command fails. */
   async run(line: string, stdin = ""): Promise<string> {
-    const { kafka, admin } = this.#addresses[this.contact - 1]!;
-    const env = { BARNABAS_BOOTSTRAP: kafka, BARNABAS_ADMIN_URL: `http://${admin}` };
+    const env = { BARNABAS_BOOTSTRAP: this.#addresses[this.contact - 1]!.kafka };
     return (await mustRun([executable, ...line.split(" ")], { cwd: this.#directory, env, stdin, timeoutMs: 120_000 })).stdout;
   }
 

@@ -100,7 +100,7 @@ spec:
           # Delays the stop while the other nodes cannot take over.
           lifecycle:
             preStop:
-              exec: { command: [barnabas, cluster, may-stop, --wait, {{ int .Values.stopWaitSeconds }}s, --allow-downtime] }
+              exec: { command: [barnabas, cluster, may-stop, --local, --wait, {{ int .Values.stopWaitSeconds }}s, --allow-downtime] }
           resources: {{ toJson .Values.resources }}
   volumeClaimTemplates:
     - metadata: { name: data }

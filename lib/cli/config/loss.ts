@@ -1,0 +1,96 @@
+/** Finds the records that a change of settings lets the cluster delete. `lossOfSettings` has the rule; this file finds the values. */
+import type { AdminApi, ConfigChange, ConfigEntry, ConfigResource, Outcome } from "../../client/mod.ts";
+import { type EffectiveSettings, listDefault, lossOfSettings, type Setting, topicSettings } from "../../config/mod.ts";
+import { listed } from "../framework/confirm.ts";
+import { valueOf } from "../framework/outcomes.ts";
+import { recordCounts, recordsText } from "../partitions.ts";
+
+/** The broker settings from which topics inherit values. */
+const INHERITED = (topicSettings as readonly Setting[]).flatMap(({ synonyms = [] }) => synonyms.map(({ name }) => name));
+
+/** Sources of values, strongest first. */
+const SOURCES = ["topic", "dynamic-broker", "dynamic-default-broker", "static-broker", "default", "unknown"];
+
+type Loss = readonly [topic: string, records: string | null];
+
+/** Returns the question for the user, or null if the changes delete no records. @throws {KafkaError} if the settings are unknown. */
+export async function lossOfChanges(
+  admin: AdminApi,
+  resources: readonly ConfigResource[],
+  changes: readonly ConfigChange[],
+): Promise<string | null> {
+  const topics = resources.flatMap(({ type, name }) => type === "topic" ? [name] : []);
+  const brokers = resources.filter(({ type }) => type === "broker");
+  const ofBrokers = await Promise.all(brokers.map((broker) => lossesOfDefaults(admin, broker, changes)));
+  const losses = [...await lossesOfTopics(admin, topics, changes), ...ofBrokers.flat()].filter(([, records]) => records !== null);
+  if (losses.length === 0) return null;
+  const counts = await recordCounts(admin, losses.map(([topic]) => topic));
+  // Changing an empty topic is like creating it with the new settings.
+  const withRecords = losses.filter(([topic]) => counts.get(topic) !== 0);
+  const parts = Array.from(Map.groupBy(withRecords, ([, records]) => records), ([records, rows]) => {
+    const names = [...new Set(rows.map(([topic]) => topic))];
+    return `In ${listed("topic", names)}, with ${recordsText(names.map((name) => counts.get(name)))}, this can delete ${records}`;
+  });
+  return parts.length === 0 ? null : `${parts.join(". ")}. Change the settings`;
+}
+
+async function lossesOfTopics(admin: AdminApi, topics: readonly string[], changes: readonly ConfigChange[]): Promise<readonly Loss[]> {
+  return (await settingsOfTopics(admin, topics)).map((
+    [topic, entries],
+  ) => [topic, lossOfSettings(valuesAfter(entries, "topic", []), valuesAfter(entries, "topic", changes))]);
+}
+
+/** Checks each topic on each broker, because a topic or a broker may override the changed default. */
+async function lossesOfDefaults(admin: AdminApi, { name }: ConfigResource, changes: readonly ConfigChange[]): Promise<readonly Loss[]> {
+  if (!changes.some((change) => INHERITED.includes(change.name))) return [];
+  const ids = name === undefined ? (await admin.describeCluster()).nodes.map(({ id }) => String(id)) : [name];
+  const brokers = (await admin.describeConfigs(ids.map((id) => ({ type: "broker", name: id })))).map((outcome) => valueOf(outcome));
+  const topics = await settingsOfTopics(admin, (await admin.listTopics({ internal: true })).map((topic) => topic.name));
+  const source = name === undefined ? "dynamic-default-broker" : "dynamic-broker";
+  return brokers.flatMap((all) => {
+    const entries = all.filter((entry) => INHERITED.includes(entry.name)).map(withOwnValuesOnly);
+    const [before, after] = [valuesAfter(entries, source, []), valuesAfter(entries, source, changes)];
+    return topics.map(([topic, ofTopic]): Loss => {
+      const overrides = ofTopic.filter((entry) => entry.source === "topic").map((entry) => [entry.name, entry.value] as const);
+      return [topic, lossOfSettings(new Map([...before, ...overrides]), new Map([...after, ...overrides]))];
+    });
+  });
+}
+
+/** Removes defaults and the values of other settings. A default of `log.retention.ms` would hide a value of `log.retention.hours`. */
+function withOwnValuesOnly(entry: ConfigEntry): ConfigEntry {
+  const synonyms = entry.synonyms.filter(({ name, source }) => name === entry.name && source !== "default");
+  return { ...entry, synonyms, value: entry.source === "default" ? null : entry.value };
+}
+
+/** Leaves out topics that do not exist. The change itself reports them. */
+async function settingsOfTopics(admin: AdminApi, topics: readonly string[]) {
+  const outcomes = topics.length === 0 ? [] : await admin.describeConfigs(topics.map((name) => ({ type: "topic", name })));
+  const isMissing = (outcome: Outcome<unknown>) => !outcome.ok && outcome.error.error === "UNKNOWN_TOPIC_OR_PARTITION";
+  return outcomes.flatMap((outcome, at) => isMissing(outcome) ? [] : [[topics[at]!, valueOf(outcome)] as const]);
+}
+
+/** Returns the effective values after the changes are applied to one source. */
+function valuesAfter(entries: readonly ConfigEntry[], source: string, changes: readonly ConfigChange[]): EffectiveSettings {
+  return new Map(entries.map((entry) => {
+    const change = changes.findLast(({ name }) => name === entry.name);
+    const isOverridden = SOURCES.indexOf(entry.source) < SOURCES.indexOf(source);
+    return [entry.name, change === undefined || isOverridden ? entry.value : changedValue(entry, source, change)];
+  }));
+}
+
+function changedValue(entry: ConfigEntry, source: string, { operation, value = "" }: ConfigChange): string | null {
+  const itemsOf = (list: string | null) => (list ?? "").split(",").map((item) => item.trim()).filter((item) => item !== "");
+  // A list that this source does not set starts from Kafka's default, and not from the inherited value.
+  const items = itemsOf(entry.source === source ? entry.value : listDefault(source === "topic" ? "topic" : "broker", entry.name));
+  switch (operation) {
+    case "set":
+      return value;
+    case "delete":
+      return entry.synonyms.find((synonym) => synonym.source !== source)?.value ?? null;
+    case "append":
+      return [...items, ...itemsOf(value)].join();
+    case "subtract":
+      return items.filter((item) => !itemsOf(value).includes(item)).join();
+  }
+}

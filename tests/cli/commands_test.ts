@@ -88,7 +88,7 @@ describe("barnabas topic", () => {
       code: 64,
     });
     expect(await runWith({ admin, answer: "n" }, "topic", "delete", "a", "b")).toMatchObject({
-      error: expect.stringContaining("Delete 2 topics: a, b? [y/N] "),
+      error: expect.stringContaining("Delete 2 topics: a, b, with no records? [y/N] "),
       code: 1,
     });
     expect(asked).toEqual([]);

@@ -18,6 +18,7 @@ const REQUIRED: Readonly<Record<TierName, number | null>> = {
   metadata: null,
   peers: null,
   failover: null,
+  handover: null,
   unclean: null,
   access: null,
   upgrade: null,

@@ -29,6 +29,7 @@ import {
   stateHash,
   type TopicImage,
   VERSION_LEVELS,
+  versionLevel,
 } from "../state/mod.ts";
 import type { RaftStore } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
@@ -37,6 +38,7 @@ import { NotController } from "./errors.ts";
 import { quorumStatus } from "./quorum/quorum_status.ts";
 import { VoterChanges } from "./quorum/voter_changes.ts";
 import { LeaderTasks } from "./brokers/leader_tasks.ts";
+import { electPreferredLeaders } from "./brokers/planned_elections.ts";
 import { MetadataReads } from "./commands/metadata_reads.ts";
 import { type Peers, RaftDriver, type RaftHost } from "./quorum/raft_driver.ts";
 import { ProducerIds } from "./commands/producer_ids.ts";
@@ -139,10 +141,7 @@ export class NodeController implements Controller, RaftHost {
       remote,
       appliedIndex: () => this.#state.index,
     });
-    // This command changes nothing, but confirms this node's metadata: the leader checks that it still leads, and the command resolves when
-    // this node has applied the leader's state.
-    const confirm = (deadline: Deadline) => this.#commands.run({ kind: "createTopics", topics: [] }, deadline, true);
-    this.#reads = new MetadataReads(io, raft, settings.roundTrips, confirm);
+    this.#reads = new MetadataReads(io, raft, settings.roundTrips, (deadline) => this.catchUp(deadline));
     this.#remote = remote;
     const raise = (level: number, deadline: Deadline) => this.#commands.run({ kind: "raiseVersionLevel", level }, deadline);
     this.versions = new VersionLevels(io, settings, remote?.network ?? null, () => this.#state, raise);
@@ -157,6 +156,7 @@ export class NodeController implements Controller, RaftHost {
       raft,
       image: () => this.#state,
       proposals: this.#proposals,
+      electPreferred: (partitions, deadline) => this.electLeaders(partitions, false, deadline),
       peers,
       isStepping: () => this.#driver.stepping,
     });
@@ -230,6 +230,11 @@ export class NodeController implements Controller, RaftHost {
 
   current(deadline: Deadline): Promise<boolean> {
     return this.#reads.current(deadline);
+  }
+  async catchUp(deadline: Deadline): Promise<void> {
+    // This command changes nothing, but confirms this node's metadata: the leader checks that it still leads, and the command resolves when
+    // this node has applied the leader's state.
+    await this.#commands.run({ kind: "createTopics", topics: [] }, deadline, true);
   }
   get stats(): ControllerStats {
     return { reads: this.#reads.total, readsUnderLease: this.#reads.underLease, stepSeconds: this.#driver.stepSeconds.counts() };
@@ -309,7 +314,11 @@ export class NodeController implements Controller, RaftHost {
     return await this.#commands.run({ kind: "changeInSync", leader: this.#settings.nodeId, changes }, deadline);
   }
   async electLeaders(partitions: readonly PartitionKey[] | null, isUnclean: boolean, deadline: Deadline): Promise<readonly Election[]> {
-    return await this.#commands.run({ kind: "electLeaders", partitions, isUnclean }, deadline);
+    // Nodes of an older version cannot be asked to hand over.
+    const asksLeaders = !isUnclean && this.#remote !== null && versionLevel(this.#state) >= VERSION_LEVELS.elastic;
+    if (!asksLeaders) return await this.#commands.run({ kind: "electLeaders", partitions, isUnclean }, deadline);
+    const options = { commands: this.#commands, requests: this.#remote.elections, image: () => this.#state };
+    return await electPreferredLeaders(options, partitions, deadline);
   }
   async reassignPartitions(reassignments: readonly Reassignment[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]> {
     const tooOld = this.#refusalOfNew("move partitions");

@@ -71,6 +71,8 @@ export interface Controller {
    * @returns true if `image` is up to date, or false if catching up takes too long.
    */
   current(deadline: Deadline): Promise<boolean>;
+  /** Waits until this node has applied all changes that the controller has accepted so far. Unlike `current`, it always asks. */
+  catchUp(deadline: Deadline): Promise<void>;
   readonly readLease: Pick<ReadLease, "isValid" | "confirmed" | "suspend" | "maxMs" | "expiredMs">;
   readonly versions: Pick<VersionLevels, "levelMax" | "status" | "raise">;
   /** The round trips to the other nodes. Empty on a single node. */

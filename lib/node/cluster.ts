@@ -110,6 +110,7 @@ export class ClusterLinks {
     const lagMs = toNumberOrInfinity(settings.replicaLagTimeMaxMs);
     const rates = copyRates(io.clock, seat.nodeId, () => this.#controller!.image, { ...settings });
     this.replicator = new Replicator(network, inSyncController(io, () => this.#controller!), { lagMs, ...tuning }, rates);
+    this.commands.elections.onRequest = (partitions) => this.replicator.electPreferred(partitions);
     this.receiver = new ReplicaReceiver(network);
     this.incoming = new IncomingRequests(network);
     this.outgoing = new OutgoingRequests(network);

@@ -531,7 +531,8 @@ async function register(
   { server, listeners, rules }: Pick<NodeParts, "server" | "listeners"> & { readonly rules: MetadataRules },
 ): Promise<Membership> {
   const { directoryId } = storage.identity;
-  const membership = new Membership({ io, controller, id: nodeId, rules, onReplaced: () => server.refuseClients(DISK_STALLED) });
+  const departure = links?.replicator.departure ?? null;
+  const membership = new Membership({ io, controller, id: nodeId, rules, departure, onReplaced: () => server.refuseClients(DISK_STALLED) });
   attempt.onFailure(() => membership.close());
   const isReplacement = links !== null && hasLostData(controller.image, nodeId, directoryId);
   const shorterLogs = links === null || isReplacement ? [] : await attempt.unlessInterrupted(links.replicator.shorterLogs(replicas.all()));

@@ -41,7 +41,7 @@ export interface NodeParts {
 
 /** Maximum time to wait for other nodes to take over this node's partitions. */
 const LEAVE_MS = 2_000;
-/** Maximum time to wait until the other replicas have all records of the partitions that this node leads. */
+/** Maximum time to wait for the Produce requests in progress. After the handover, they would fail and be sent again. */
 const ACKNOWLEDGE_MS = 100;
 /** Maximum time that a stopping node waits for client connections to close after it has handed over leadership. */
 const RELEASE_MS = 100;
@@ -52,6 +52,8 @@ const RELEASE_MS = 100;
 const CATCH_UP_MS = 60;
 /** Fraction of the shutdown timeout for which HTTP requests in progress may delay the other steps. */
 const HTTP_SHARE = 0.25;
+/** Fraction of the remaining time in which followers may copy the records that were acknowledged with `acks=1`. */
+const COPY_SHARE = 0.6;
 /** Maximum time that the HTTP port stays open for clients that are still sending requests. */
 const HTTP_LINGER_MS = 500;
 /** Fraction of the remaining time that may be spent draining connections. The rest is reserved for the final disk writes. */
@@ -104,6 +106,7 @@ async function drain(parts: NodeParts, deadline: Deadline): Promise<void> {
   const drainHttp = (until: Deadline) => Promise.all([admin?.drain(until), registry?.drain(until)]);
   await drainHttp(narrow(deadline, "stop.http", clock.mono(), (deadline.at - clock.mono()) * HTTP_SHARE));
   links?.raft.reportProgress();
+  if (links !== null) await drainPartitions(links, narrow(deadline, "stop.copy", clock.mono(), (deadline.at - clock.mono()) * COPY_SHARE));
   // Without a majority, no other node can take over.
   if (links?.raft.hasMajority() === true) await handOver(parts, deadline);
   const draining = narrow(deadline, "stop.drain", clock.mono(), (deadline.at - clock.mono()) * DRAIN_SHARE);
@@ -114,6 +117,17 @@ async function drain(parts: NodeParts, deadline: Deadline): Promise<void> {
   await Promise.all([groups.stop(draining), transactions.stop(draining), drainHttp(draining)]);
   await drained;
   await admin?.whenQuiet(narrow(draining, "stop.linger", clock.mono(), HTTP_LINGER_MS));
+}
+
+/** Waits until the next leaders have the records that this node has acknowledged with `acks=1`. Later ones wait for the followers. */
+async function drainPartitions({ replicator: { departure } }: ClusterLinks, deadline: Deadline): Promise<void> {
+  departure.begin();
+  const behind = await departure.drained(deadline);
+  if (behind.length === 0) return;
+  log("warn", "Records that were acknowledged with acks=1 may be lost, because followers are too slow. Check their disks", {
+    partitions: behind.length,
+    first: behind[0],
+  });
 }
 
 /**

@@ -1,8 +1,9 @@
 /** Copies the records of the partitions that this node leads to their followers, and keeps the in-sync replicas up to date. */
 import type { PeerNetwork } from "../peers/mod.ts";
-import type { NodeId } from "../protocol/ids.ts";
+import type { NodeId, TopicIdPartition } from "../protocol/mod.ts";
 import { isMoving, type ShorterLog } from "../state/mod.ts";
 import { ByteBucket, type CopyRates, UNLIMITED_RATES } from "./leader/copy_throttle.ts";
+import { Departure } from "./leader/departure.ts";
 import { type FollowerLag, FollowerLags } from "./leader/follower_lags.ts";
 import { defaultSenderSettings, FollowerSender, type SenderEvents, type SenderSettings } from "./leader/sender.ts";
 import { FollowerProgress } from "./leader/follower_progress.ts";
@@ -15,6 +16,7 @@ import { RemoteReplicas } from "./comparison/remote_replicas.ts";
 
 export class Replicator implements ReplicationListener {
   readonly remote: RemoteReplicas;
+  readonly departure: Departure;
   readonly #network: PeerNetwork;
   readonly #senders: ReadonlyMap<NodeId, FollowerSender>;
   /** The partitions that this node leads. */
@@ -43,6 +45,7 @@ export class Replicator implements ReplicationListener {
       },
     };
     this.#inSync = new InSyncChanges(io, inSync, (partition, follower) => this.#isTooSlow(partition, follower));
+    this.departure = new Departure(io.deadlines, this.#led, (follower) => this.#senders.get(follower)?.isUnreachable ?? true);
     const events: SenderEvents = {
       progressed: (partition, follower, { durableEnd, logStart, next }) => {
         partition.followerDurable(follower, durableEnd, logStart);
@@ -50,13 +53,17 @@ export class Replicator implements ReplicationListener {
         if (partition.highWatermark < partition.logEndOffset) this.committed();
         if (next >= partition.logEndOffset) this.#inSync.approached(partition, follower);
         const { image } = partition;
-        if (image.isr.length < image.replicas.length || isMoving(image)) this.#inSync.check(partition);
+        if (image.isr.length < image.replicas.length || isMoving(image) || partition.isHandoverPlanned) this.#inSync.check(partition);
+        this.departure.check(partition);
       },
       lost: (partition, follower) => {
         partition.followerLost(follower);
         this.#lags.forget(partition, follower);
       },
-      tooSlow: (partition) => this.#inSync.check(partition),
+      tooSlow: (partition) => {
+        this.#inSync.check(partition);
+        this.departure.check(partition);
+      },
     };
     this.#outdated = new OutdatedMetadata(io, roundTrips, (isOutdated) => this.onOutdated(isOutdated));
     this.#unlisted = new SlowFollowerCheck(io, all, { isOpen: false }, events);
@@ -95,8 +102,18 @@ export class Replicator implements ReplicationListener {
     if (partition.isLeader && replicas.some((id) => id !== leader && !this.#senders.has(id))) {
       this.#unlisted.watch(partition, new FollowerProgress(partition.logEndOffset));
     } else this.#unlisted.forget(partition);
+    partition.setDeparting(partition.isLeader && this.departure.isActive);
     this.#inSync.check(partition);
+    this.departure.check(partition);
     this.#outdated.updated(partition);
+  }
+
+  /** Hands partitions over to their preferred leaders. Ignores those that this node does not lead. */
+  electPreferred(partitions: readonly TopicIdPartition[]): void {
+    const byTopic = Map.groupBy(partitions, ({ topicId }) => topicId);
+    for (const led of [...this.#led]) {
+      if (byTopic.get(led.topicId)?.some(({ partition }) => partition === led.partition)) this.#inSync.electPreferred(led);
+    }
   }
 
   /** Call this when brokers were fenced or unfenced. Followers on unfenced brokers can then join the in-sync replicas again. */
@@ -123,6 +140,7 @@ export class Replicator implements ReplicationListener {
     for (const sender of this.#senders.values()) this.#forget(sender, partition);
     this.#led.delete(partition);
     this.#unlisted.forget(partition);
+    this.departure.check(partition);
     this.#outdated.removed(partition);
   }
 

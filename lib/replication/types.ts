@@ -128,7 +128,10 @@ export interface Partition {
    * A duplicate marker is not appended. The result then holds the log's last offset, which the caller can wait on as usual.
    */
   endTransaction(marker: TransactionMarker): AppendResult;
-  /** Returns whether the record is synced to this node's disk (for `acks` 1) or below the high watermark (for `acks` -1). */
+  /**
+   * Returns whether the record is synced to this node's disk (for `acks` 1) or below the high watermark (for `acks` -1). While the leader
+   * hands over, `acks` 1 also needs the in-sync followers.
+   */
   isAcknowledged(lastOffset: number, acks: 1 | -1): boolean;
   /**
    * Calls `waiter` exactly once: when the append is acknowledged, or with an error if this node loses leadership or the deadline passes.

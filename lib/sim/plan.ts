@@ -11,6 +11,7 @@ export type TierName =
   | "broker"
   | "cluster"
   | "failover"
+  | "handover"
   | "unclean"
   | "access"
   | "upgrade"

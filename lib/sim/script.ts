@@ -83,6 +83,7 @@ const TIER_NAMES: readonly TierName[] = [
   "broker",
   "cluster",
   "failover",
+  "handover",
   "unclean",
   "access",
   "upgrade",

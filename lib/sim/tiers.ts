@@ -17,6 +17,11 @@ export const TIERS: Readonly<Partial<Record<TierName, () => Promise<Tier>>>> = {
     await loadBroker();
     return (await import("./cluster/failover_tier.ts")).failoverTier;
   },
+  handover: async () => {
+    const { loadBroker } = await import("./broker/tier.ts");
+    await loadBroker();
+    return (await import("./cluster/handover_tier.ts")).handoverTier;
+  },
   unclean: async () => {
     const { loadBroker } = await import("./broker/tier.ts");
     await loadBroker();

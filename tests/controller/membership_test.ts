@@ -27,7 +27,7 @@ async function registered() {
     handOverPartitions: call("hand over"),
   } as unknown as Controller;
   const rules = { minInSync: () => null } as unknown as MetadataRules;
-  const membership = new Membership({ io, controller, id: OWN, rules, onReplaced: call("replaced") });
+  const membership = new Membership({ io, controller, id: OWN, rules, departure: null, onReplaced: call("replaced") });
   await membership.register({ id: OWN, rack: null, endpoints: [] }, io.deadlines.in("test", 1_000));
   const pass = async (ms: number) => {
     await new Promise<void>((resolve) => setImmediate(resolve));

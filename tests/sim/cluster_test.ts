@@ -104,3 +104,12 @@ test("nodes read ahead in some runs of the tier unclean with a load balancer", a
   });
   expect(readsAhead).toBe(true);
 }, 120_000);
+
+test("planned changes of leaders lose no records of acks=1 in the tier handover", async () => {
+  const handover = await TIERS.handover!();
+  for (const seed of [1, 2]) {
+    const { violation, counts } = handover.run(handover.plan(seed));
+    expect([seed, violation]).toEqual([seed, null]);
+    expect(counts["acknowledged"]).toBeGreaterThan(500);
+  }
+}, 60_000);

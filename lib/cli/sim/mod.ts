@@ -74,6 +74,7 @@ Seeds are only valid for the same version; scripts also work with later versions
           "broker",
           "cluster",
           "failover",
+          "handover",
           "unclean",
           "access",
           "upgrade",

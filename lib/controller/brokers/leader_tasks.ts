@@ -1,7 +1,7 @@
 /** Background tasks of the Raft leader: fencing unresponsive brokers and electing preferred leaders. */
-import type { Io } from "../../io/mod.ts";
+import type { Deadline, Io } from "../../io/mod.ts";
 import type { Raft } from "../../raft/mod.ts";
-import type { MetadataDelta, MetadataImage, PartitionKey } from "../../state/mod.ts";
+import type { Election, MetadataDelta, MetadataImage, PartitionKey } from "../../state/mod.ts";
 import { BrokerSessions } from "./broker_sessions.ts";
 import type { Peers } from "../quorum/raft_driver.ts";
 import { PreferredLeaders } from "./preferred_leaders.ts";
@@ -18,6 +18,7 @@ export interface LeaderTasksOptions {
    * on which brokers the local node can reach.
    */
   readonly proposals: Proposals;
+  readonly electPreferred: (partitions: readonly PartitionKey[], deadline: Deadline) => Promise<readonly Election[]>;
   readonly peers: Peers | null;
   readonly isStepping: () => boolean;
 }
@@ -27,7 +28,7 @@ export class LeaderTasks {
   readonly #preferredLeaders: PreferredLeaders;
   readonly #image: () => MetadataImage;
 
-  constructor({ io, settings, raft, image, proposals, peers, isStepping }: LeaderTasksOptions) {
+  constructor({ io, settings, raft, image, proposals, electPreferred, peers, isStepping }: LeaderTasksOptions) {
     const { preferredLeaderDelayMs: delayMs, driver: { persistMs } } = settings;
     this.#image = image;
     this.#sessions = new BrokerSessions({
@@ -42,7 +43,7 @@ export class LeaderTasks {
       isStepping,
     });
     const elect = (partitions: readonly PartitionKey[]) =>
-      proposals.propose({ kind: "electLeaders", partitions, isUnclean: false }, io.deadlines.in("elect preferred leaders", persistMs));
+      electPreferred(partitions, io.deadlines.in("elect preferred leaders", persistMs));
     this.#preferredLeaders = new PreferredLeaders({ io, raft, image, elect, delayMs });
   }
 

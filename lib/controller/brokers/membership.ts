@@ -14,11 +14,13 @@ import type { BrokerRegistration, Controller } from "../types.ts";
 /** Delay before a fenced broker asks to be unfenced. Keeps partition leadership from flapping when the connection is unstable. */
 const RETURN_AFTER_MS = 200;
 const COMMAND_MS = 10_000;
+/** Longest wait for followers in one attempt to hand over. Meanwhile, the broker cannot react to a stall of its disk. */
+const DRAIN_MS = 1_000;
 
 /** The state of this broker's disk, as far as it concerns the cluster. */
 export type DiskState = "ok" | "full" | "stalled";
 
-type Change = "fence" | "unfence" | "handOver";
+type Change = "fence" | "unfence" | "handOver" | "stay";
 
 const LOG_LINES: Readonly<Record<Change, { readonly done: string; readonly failed: string }>> = {
   fence: { done: "Other brokers take over the partitions of this broker", failed: "Cannot fence this broker" },
@@ -27,13 +29,24 @@ const LOG_LINES: Readonly<Record<Change, { readonly done: string; readonly faile
     done: "The disk is full. Other brokers take over the partitions that have enough replicas without this broker",
     failed: "Cannot hand over the partitions of this broker",
   },
+  stay: { done: "The disk has space again. This broker keeps its other partitions", failed: "Cannot end the handover of partitions" },
 };
+
+/** Prepares the partitions of this broker for other leaders (`replication/leader/departure.ts`). */
+export interface Departure {
+  /** Makes `acks=1` wait for the in-sync followers, until the returned function is called. */
+  begin(): () => void;
+  /** Waits until the followers have all acknowledged records. Returns the partitions in which they do not at the deadline. */
+  drained(deadline: Deadline): Promise<readonly string[]>;
+}
 
 export interface MembershipOptions {
   readonly io: Io;
   readonly controller: Controller;
   readonly id: NodeId;
   readonly rules: MetadataRules;
+  /** Null on a single node. */
+  readonly departure: Departure | null;
   /** Called when other brokers have taken over because the disk is stalled. */
   readonly onReplaced: () => void;
 }
@@ -47,6 +60,9 @@ export class Membership {
   readonly #rules: MetadataRules;
   readonly #watching: { cancel(): void };
   readonly #onReplaced: () => void;
+  readonly #departure: Departure | null;
+  /** Ends the departure that a full disk has begun. Null without one. */
+  #endDeparture: (() => void) | null = null;
   #brokerEpoch: number | null = null;
   #disk: DiskState = "ok";
   /**
@@ -60,11 +76,12 @@ export class Membership {
   #timer: Timer | null = null;
   #isClosed = false;
 
-  constructor({ io, controller, id, rules, onReplaced }: MembershipOptions) {
+  constructor({ io, controller, id, rules, departure, onReplaced }: MembershipOptions) {
     this.#io = io;
     this.#controller = controller;
     this.#id = id;
     this.#rules = rules;
+    this.#departure = departure;
     this.#onReplaced = onReplaced;
     this.#watching = controller.onApplied(() => this.#check());
   }
@@ -107,6 +124,7 @@ export class Membership {
     if (this.#disk === "stalled") return own === undefined || own.brokerEpoch <= this.#brokerEpoch ? "fence" : null;
     if (own?.brokerEpoch !== this.#brokerEpoch) return null;
     if (own.fenced) return "unfence";
+    if (this.#disk === "ok" && this.#endDeparture !== null) return "stay";
     const isDue = this.#disk === "full" && image.index > this.#handedOverAt;
     return isDue && hasPartitionsToHandOver(image, this.#id, this.#rules) ? "handOver" : null;
   }
@@ -127,8 +145,10 @@ export class Membership {
 
   async #change(change: Change): Promise<void> {
     this.#isChanging = true;
-    const resumeReads = change === "unfence" ? null : this.#controller.readLease.suspend();
+    let resumeReads: (() => void) | null = null;
     try {
+      if (change === "handOver") await this.#drain();
+      if (change === "handOver" || change === "fence") resumeReads = this.#controller.readLease.suspend();
       await this.#request(change);
       log("info", LOG_LINES[change].done);
     } catch (error) {
@@ -138,6 +158,16 @@ export class Membership {
     if (resumeReads !== null) this.#io.timers.after(this.#controller.readLease.maxMs, resumeReads);
     // Check again only after some time, because this node may not have applied the change yet.
     if (!this.#isClosed) this.#checkLater();
+  }
+
+  /** Waits until the next leaders have the records that this broker has acknowledged with `acks=1`. */
+  async #drain(): Promise<void> {
+    if (this.#departure === null) return;
+    this.#endDeparture ??= this.#departure.begin();
+    const behind = await this.#departure.drained(this.#io.deadlines.in("drain partitions", DRAIN_MS));
+    if (behind.length > 0) {
+      throw new Error(`The followers of ${behind.length} partitions lack acknowledged records, such as "${behind[0]}"`);
+    }
   }
 
   /** Waits until the controller has committed the change. Does not wait until this node has applied it, because the disk may not work. */
@@ -151,6 +181,12 @@ export class Membership {
       case "handOver":
         await this.#controller.handOverPartitions(broker, deadline);
         this.#handedOverAt = index;
+        return;
+      case "stay":
+        // The controller may have executed a handover that this node has not applied yet.
+        await this.#controller.catchUp(deadline);
+        this.#endDeparture?.();
+        this.#endDeparture = null;
         return;
       case "fence":
         await this.#controller.fenceBrokers([broker], deadline, false);

@@ -4,7 +4,7 @@
  */
 import type { Io, Timer } from "../../io/mod.ts";
 import type { Raft } from "../../raft/mod.ts";
-import type { Election, MetadataImage, PartitionKey, TopicImage } from "../../state/mod.ts";
+import { type Election, mayElectPreferred, type MetadataImage, type PartitionKey, type TopicImage } from "../../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 
 export interface PreferredLeadersOptions {
@@ -52,7 +52,7 @@ export class PreferredLeaders {
         const elected = (await elect(partitions)).filter(({ row }) => row.ok);
         if (elected.length > 0) log("info", "Preferred leaders lead their partitions again", { partitions: elected.length });
       } catch (error) {
-        log("warn", "Cannot elect the preferred leaders", { cause: String(error) });
+        if (!this.#isClosed) log("warn", "Cannot elect the preferred leaders", { cause: String(error) });
       }
     }
     this.#timer = null;
@@ -64,9 +64,8 @@ export class PreferredLeaders {
 function withOtherLeader(topics: Iterable<TopicImage>, countMax: number): readonly PartitionKey[] {
   const found: PartitionKey[] = [];
   for (const { name, partitions } of topics) {
-    for (const { partition, leader, replicas, isr } of partitions) {
-      if (leader === replicas[0] || !isr.some((id) => id === replicas[0])) continue;
-      if (found.push({ topic: name, partition }) === countMax) return found;
+    for (const state of partitions) {
+      if (mayElectPreferred(state) && found.push({ topic: name, partition: state.partition }) === countMax) return found;
     }
   }
   return found;

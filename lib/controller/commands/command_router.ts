@@ -87,6 +87,16 @@ export class CommandRouter {
     throw new NotController(null, attempt !== command);
   }
 
+  /**
+   * Waits until a change of the metadata makes `isDone` true, but at most for `maxMs`.
+   * @throws {DeadlineExceeded}
+   * @throws {NotController} if this node stops.
+   */
+  async whenTrue(isDone: () => boolean, deadline: Deadline, target: string, maxMs: number): Promise<void> {
+    await this.#until(isDone, deadline, target, maxMs);
+    if (this.#isClosed) throw new NotController(null, true);
+  }
+
   /** Wakes commands that wait for a retry or for their result. Call this when the metadata, the leader or a connection changes. */
   changed(): void {
     this.#changes++;

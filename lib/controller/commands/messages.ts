@@ -12,9 +12,11 @@ import {
   PEER_MESSAGE_VERSIONS as versions,
   since,
   string,
+  uuid,
 } from "../../protocol/mod.ts";
 
 const COMMAND_KEY = 10_008;
+const YIELD_KEY = 10_009;
 const QUORUM_KEY = 10_010;
 const FACTS_KEY = 10_040;
 
@@ -50,6 +52,19 @@ export const Command = api(
       reply: bytes,
     },
   }),
+);
+
+/** Asks the leader of partitions to hand them over to their preferred leaders. Only sent from version level 2 on. */
+export const YieldLeadership = api(
+  "PeerYieldLeadership",
+  message({
+    name: "PeerYieldLeadershipRequest",
+    apiKey: YIELD_KEY,
+    versions,
+    flexible: 0,
+    fields: { partitions: array({ topicId: uuid, partition: int32 }) },
+  }),
+  message({ name: "PeerYieldLeadershipResponse", apiKey: YIELD_KEY, versions, flexible: 0, fields: {} }),
 );
 
 const quorumReplicas = array({ id: int32, logEndOffset: int64, lastFetchMs: int64, lastCaughtUpMs: int64 });

@@ -7,9 +7,10 @@ import { decode, DecodeError, type NodeId, nodeId, type Reader, type RequestPref
 import { decodeCommand, decodeReply, encodeCommand, encodeReply, type MetadataCommand, type MetadataReplies } from "../../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { CommandTooLarge, NotController } from "../errors.ts";
+import { ElectionRequests } from "./election_requests.ts";
 import { FactExchange } from "./fact_exchange.ts";
 import type { IncomingConnection, OutgoingConnection, PeerNetwork, PurposeHandler } from "../../peers/mod.ts";
-import { Command, DescribeQuorum, Facts } from "./messages.ts";
+import { Command, DescribeQuorum, Facts, YieldLeadership } from "./messages.ts";
 import type { QuorumStatus } from "../types.ts";
 
 export interface Executed<Kind extends MetadataCommand["kind"]> {
@@ -38,6 +39,7 @@ const log = logOf("controller");
 
 export class RemoteCommands implements PurposeHandler {
   readonly facts: FactExchange;
+  readonly elections: ElectionRequests;
   readonly #network: PeerNetwork;
   readonly #connections: ReadonlyMap<NodeId, OutgoingConnection>;
   /** Maximum size of a command or a reply. The receiver of a larger one would close the connection, which all commands share. */
@@ -50,6 +52,7 @@ export class RemoteCommands implements PurposeHandler {
     this.#bytesMax = network.context.settings.messageBytesMax - ENVELOPE_BYTES;
     this.#connections = network.perNode((node) => network.connectTo(node, PURPOSE, { onOpen: () => this.#executor?.onConnected() }));
     this.facts = new FactExchange(network.context.io, this.#connections);
+    this.elections = new ElectionRequests(network.nodeId, this.#connections);
     network.handle(PURPOSE, this);
   }
 
@@ -128,6 +131,10 @@ export class RemoteCommands implements PurposeHandler {
     if (apiKey === Facts.key) {
       decode(Facts.request, apiVersion, body);
       return void this.facts.answer(connection, correlationId);
+    }
+    if (apiKey === YieldLeadership.key) {
+      this.elections.onRequest(decode(YieldLeadership.request, apiVersion, body).partitions);
+      return connection.respond(YieldLeadership, correlationId, {});
     }
     if (apiKey !== Command.key) throw new DecodeError("request header", "apiKey", `${apiKey} is unknown`, 0);
     const { isDryRun, budgetMs, command } = decode(Command.request, apiVersion, body);

@@ -1,10 +1,11 @@
 /**
  * Asks the controller to change the in-sync replicas (ISR). A follower is added once it has all committed records, and removed if it is too
- * slow. Also asks to end a move. Changes to several partitions are batched into one request. Sources: KIP-497, KIP-455.
+ * slow. Also asks to end a move, and to elect the preferred leader. Changes to several partitions are batched into one request.
+ * Sources: KIP-497, KIP-455, decision 69.
  */
 import { type Io, stopIfBroken } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/ids.ts";
-import { type InSyncChange, isMoving, mayEndMove, type PartitionImage, type Row } from "../../state/mod.ts";
+import { type InSyncChange, isMoving, mayElectPreferred, mayEndMove, type PartitionImage, type Row } from "../../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import type { LocalPartition } from "../partition/partition.ts";
 
@@ -18,6 +19,8 @@ export interface InSyncController {
 
 /** Returns whether a follower has been behind the leader for too long. */
 export type IsTooSlow = (partition: LocalPartition, follower: NodeId) => boolean;
+
+type Change = Pick<InSyncChange, "isr" | "endsMove" | "electsPreferred">;
 
 const RETRY_MS = 200;
 /** Maximum number of partitions in one ISR change request to the controller. */
@@ -37,6 +40,8 @@ export class InSyncChanges {
   readonly #uncertain = new WeakSet<LocalPartition>();
   /** Partitions that wait for a new replica, or have just done so. */
   readonly #waited = new WeakSet<LocalPartition>();
+  /** Partitions whose preferred leader should take over, with the leader epoch in which that was requested. */
+  readonly #elections = new WeakMap<LocalPartition, number>();
   #isRequesting = false;
   #isScheduled = false;
 
@@ -48,9 +53,15 @@ export class InSyncChanges {
 
   /** Call this when a follower may have caught up, or may have been behind for too long. Changes the in-sync replicas if necessary. */
   check(partition: LocalPartition): void {
-    if (this.#due.has(partition) || this.#next(partition) === null && !endsMove(partition, partition.image.isr)) return;
+    if (this.#due.has(partition) || this.#changeOf(partition) === null) return;
     this.#due.add(partition);
     this.#schedule(0);
+  }
+
+  /** Hands a partition over to its preferred leader. Does nothing unless this node leads, and the preferred leader is in sync. */
+  electPreferred(partition: LocalPartition): void {
+    this.#elections.set(partition, partition.leaderEpoch);
+    this.check(partition);
   }
 
   /**
@@ -69,9 +80,27 @@ export class InSyncChanges {
     this.#io.timers.after(4 * waitMs, () => this.#waited.delete(partition));
   }
 
+  /** Returns the change to request now, or null. Begins the handover if the partition should get another leader. */
+  #changeOf(partition: LocalPartition): Change | null {
+    if (!partition.isLeader) return null;
+    const { image } = partition;
+    if (!mayElectPreferred(image)) this.#elections.delete(partition);
+    // The controller elects no leader in a request that changes the in-sync replicas.
+    const isr = this.#next(partition);
+    if (isr !== null) return { isr, ...endsMove(partition, isr) && { endsMove: true } };
+    const unchanged = { isr: image.isr };
+    const isMoveDone = endsMove(partition, image.isr);
+    if (isMoveDone && !image.removing?.includes(image.leader as NodeId)) return { ...unchanged, endsMove: true };
+    const isElectionDue = this.#elections.get(partition) === partition.leaderEpoch;
+    // A request without a change raises the partition epoch. That ends a handover which is no longer wanted.
+    if (!isMoveDone && !isElectionDue) return partition.isHandoverPlanned ? unchanged : null;
+    if (!partition.isHandoverPlanned) partition.planHandover();
+    if (partition.followersWithoutAcknowledged.length > 0) return null;
+    return isMoveDone ? { ...unchanged, endsMove: true } : { ...unchanged, electsPreferred: true };
+  }
+
   /** Returns the in-sync replicas that the partition should have, or null if nothing must change. */
   #next(partition: LocalPartition): readonly NodeId[] | null {
-    if (!partition.isLeader) return null;
     const { leader, isr, elr, replicas } = partition.image;
     let isChanged = false;
     const next: NodeId[] = [];
@@ -108,13 +137,12 @@ export class InSyncChanges {
       if (changes.length === CHANGES_MAX) break;
       this.#due.delete(partition);
       if (!partition.isLeader) this.#uncertain.delete(partition);
-      const isr = this.#next(partition) ??
-        (this.#uncertain.has(partition) || endsMove(partition, partition.image.isr) ? partition.image.isr : null);
-      if (isr === null) continue;
+      const change = this.#changeOf(partition) ?? (this.#uncertain.has(partition) ? { isr: partition.image.isr } : null);
+      if (change === null) continue;
       const { topicId, partition: index, image: { leaderEpoch, partitionEpoch } } = partition;
-      partition.inSyncRequested(isr);
+      partition.inSyncRequested(change.isr);
       partitions.push(partition);
-      changes.push({ topicId, partition: index, leaderEpoch, partitionEpoch, isr, ...endsMove(partition, isr) && { endsMove: true } });
+      changes.push({ topicId, partition: index, leaderEpoch, partitionEpoch, ...change });
     }
     if (changes.length === 0) return;
     this.#isRequesting = true;

@@ -158,6 +158,10 @@ export class FollowerSender {
     return this.#connection;
   }
 
+  get isUnreachable(): boolean {
+    return this.#slowCheck.isUnreachable;
+  }
+
   /** Lets the comparison of logs use the connection. See `ComparedNode`. */
   whileConnected(use: (connection: OutgoingConnection) => void): { cancel(): void } {
     const connection = this.#connection;

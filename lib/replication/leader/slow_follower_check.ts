@@ -50,6 +50,11 @@ export class SlowFollowerCheck {
     this.#events = events;
   }
 
+  /** Whether the connection has been closed for `unreachableMs`. */
+  get isUnreachable(): boolean {
+    return this.#isUnreachable;
+  }
+
   /** Starts checking the follower's progress in a partition. */
   watch(partition: LocalPartition, progress: FollowerProgress): void {
     this.#watched.set(partition, { progress, since: this.#io.clock.mono(), isTooSlow: false });

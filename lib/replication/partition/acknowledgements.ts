@@ -1,8 +1,8 @@
 /**
  * A queue of requests that wait for their records to be acknowledged, ordered by offset. One timer serves all deadlines in the queue.
  *
- * Each partition has two queues. Requests with `acks=1` wait for the sync to the local disk. Requests with `acks=all` wait for the high
- * watermark.
+ * Each partition has two queues. Requests with `acks=1` wait for the sync to the local disk, and during a handover also for the in-sync
+ * followers. Requests with `acks=all` wait for the high watermark.
  */
 import type { Deadline, Deadlines, TimerHandle } from "../../io/deadline.ts";
 import type { Clock } from "../../io/io.ts";

@@ -64,6 +64,13 @@ export class LocalPartition implements Partition {
    * (`coordinator/transactions/transaction_shard.ts`). So no follower may join the ISR before this node has synced them.
    */
   #aloneUntil = 0;
+  /** Log end offset after the latest append with `acks=1`. */
+  #acksOneEnd = 0;
+  /**
+   * All records that this node has acknowledged with `acks=1` are below this offset. It outlasts the leadership, because a leader that
+   * resigns for a newer epoch may lead in that epoch, too.
+   */
+  #acknowledgedEnd = 0;
   readonly #readableBytes: ReadableBytes;
   #settings: TopicConfig;
   #appendedBytes = 0;
@@ -188,7 +195,26 @@ export class LocalPartition implements Partition {
     return this.#onDisk.size + this.#replicated.size;
   }
 
+  /** Whether `planHandover` was called since the last change of the partition's metadata. */
+  get isHandoverPlanned(): boolean {
+    return this.#state.isHandoverPlanned;
+  }
+  /** The followers that may be elected, but may lack records that were acknowledged with `acks=1`. */
+  get followersWithoutAcknowledged(): readonly NodeId[] {
+    if (this.highWatermark >= this.#acknowledgedEnd) return [];
+    return this.#state.awaitedFollowers.filter((id) => (this.#state.followerEnd(id) ?? 0) < this.#acknowledgedEnd);
+  }
+
   append(records: Uint8Array, bufferRef: BufferRef, options: AppendOptions): AppendResult {
+    const result = this.#append(records, bufferRef, options);
+    if (result.ok && options.acks === 1) {
+      this.#acksOneEnd = Math.max(this.#acksOneEnd, result.lastOffset + 1);
+      this.#noteAcknowledged(); // A duplicate batch may be acknowledged at once.
+    }
+    return result;
+  }
+
+  #append(records: Uint8Array, bufferRef: BufferRef, options: AppendOptions): AppendResult {
     const refusal = this.#state.refusalOf(options.acks ?? -1);
     if (refusal !== null) return refused(this, refusal.error, refusal.why);
     const nowMs = this.#io.clock.wall();
@@ -242,7 +268,7 @@ export class LocalPartition implements Partition {
   }
 
   isAcknowledged(lastOffset: number, acks: 1 | -1): boolean {
-    return (acks === 1 ? this.#log.durableEndOffset : this.highWatermark) > lastOffset;
+    return (acks === 1 ? this.#leaderAckEnd : this.highWatermark) > lastOffset;
   }
 
   whenAcknowledged(lastOffset: number, acks: 1 | -1, deadline: Deadline, waiter: AcknowledgementWaiter, tag: number): void {
@@ -388,11 +414,25 @@ export class LocalPartition implements Partition {
     return this.#state.followerEnd(follower);
   }
 
-  /** Returns whether a follower may join the ISR: it must have all committed records and have applied every completed DeleteRecords. */
+  /**
+   * Returns whether a follower may join the ISR: it must have all committed records and have applied every completed DeleteRecords. During
+   * a handover, it must also have the records that were acknowledged with `acks=1`.
+   */
   mayJoinIsr(follower: NodeId): boolean {
     if (this.highWatermark < this.#aloneUntil) return false;
     const end = this.#state.followerEnd(follower);
-    return end !== null && end >= Math.max(this.highWatermark, this.#epochStart) && this.#deletions.hasAll(follower);
+    const neededEnd = Math.max(this.highWatermark, this.#epochStart, this.#state.isHandingOver ? this.#acknowledgedEnd : 0);
+    return end !== null && end >= neededEnd && this.#deletions.hasAll(follower);
+  }
+
+  /** Call this before asking the controller for another leader. Until the metadata changes, `acks=1` waits for the in-sync followers. */
+  planHandover(): void {
+    this.#step({ kind: "handoverPlanned" });
+  }
+
+  /** Sets whether this node hands over all its partitions. Meanwhile, `acks=1` waits for the in-sync followers. */
+  setDeparting(isDeparting: boolean): void {
+    if (isDeparting !== this.#state.isDeparting) this.#step({ kind: "departing", isDeparting });
   }
 
   /** Sets whether the high watermark waits for a follower that is about to join the ISR. */
@@ -414,7 +454,7 @@ export class LocalPartition implements Partition {
     invariant(!this.isLeader, "the log of a leader is never truncated");
     this.#state.step({ kind: "truncated", start: this.#log.logStartOffset, end: this.#log.logEndOffset });
     this.#readableBytes.truncated(this.#log.logEndOffset);
-    this.#aloneUntil = 0;
+    this.#aloneUntil = this.#acksOneEnd = this.#acknowledgedEnd = 0;
     const next = this.#nextImage;
     this.#nextImage = null;
     if (next !== null && !this.#isClosed) this.update(next);
@@ -470,18 +510,38 @@ export class LocalPartition implements Partition {
     if (error !== null) return this.#failWaiters("REQUEST_TIMED_OUT");
     const { durableEndOffset, logEndOffset } = this.#log;
     if (durableEndOffset < logEndOffset) this.#awaitSync();
-    this.#onDisk.advanceTo(durableEndOffset);
+    this.#acknowledgeAcksOne();
     this.#step({ kind: "durable", end: durableEndOffset });
   }
 
+  /** End of the records that may be acknowledged with `acks=1` now. */
+  get #leaderAckEnd(): number {
+    const { durableEndOffset } = this.#log;
+    return this.#state.isHandingOver ? Math.min(durableEndOffset, this.#state.copiedEnd) : durableEndOffset;
+  }
+
+  #noteAcknowledged(): void {
+    this.#acknowledgedEnd = Math.max(this.#acknowledgedEnd, Math.min(this.#acksOneEnd, this.#leaderAckEnd));
+  }
+
+  #acknowledgeAcksOne(): void {
+    this.#noteAcknowledged();
+    this.#onDisk.advanceTo(this.#leaderAckEnd);
+  }
+
   #step(input: PartitionInput): void {
-    const { leaderEpoch: epochBefore, highWatermark: committedBefore } = this.#state;
+    const { leaderEpoch: epochBefore, highWatermark: committedBefore, isHandingOver: wasHandingOver } = this.#state;
+
     const { hasLostLeadership, hasNewHighWatermark } = this.#state.step(input);
     invariant(this.#state.leaderEpoch >= epochBefore, "the leader epoch never decreases");
     invariant(this.#state.highWatermark >= committedBefore, "only a truncation lowers the high watermark");
     this.#checkOffsets(hasNewHighWatermark);
     if (hasLostLeadership) this.#failWaiters("NOT_LEADER_OR_FOLLOWER");
-    if (!hasNewHighWatermark) return;
+    if (hasNewHighWatermark) this.#committed();
+    if (wasHandingOver) this.#acknowledgeAcksOne();
+  }
+
+  #committed(): void {
     const { highWatermark } = this.#state;
     this.#log.advanceHighWatermark(highWatermark);
     const { lastStableOffset } = this;

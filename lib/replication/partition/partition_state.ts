@@ -32,6 +32,13 @@ export type PartitionInput =
   | { readonly kind: "followerJoining"; readonly follower: NodeId; readonly isJoining: boolean }
   /** The controller has refused all ISR changes that this leader has proposed since the last metadata update. */
   | { readonly kind: "inSyncRefused" }
+  /**
+   * The leader is about to ask for another leader. The handover lasts until the partition's metadata changes, because the controller may
+   * accept the request until then.
+   */
+  | { readonly kind: "handoverPlanned" }
+  /** This node starts or stops handing over all its partitions. */
+  | { readonly kind: "departing"; readonly isDeparting: boolean }
   /** This follower has received the leader's high watermark. Its log matches the leader's log up to offset `end`. */
   | { readonly kind: "leaderCommitted"; readonly highWatermark: number; readonly end: number }
   /**
@@ -92,6 +99,8 @@ export class PartitionState {
   /** Further followers that the high watermark waits for, if they have reported. Safety does not depend on them. */
   #joining: readonly NodeId[] = [];
   #highWatermark: number;
+  #isHandoverPlanned = false;
+  #isDeparting = false;
 
   /**
    * @param committedEnd initial high watermark.
@@ -126,6 +135,21 @@ export class PartitionState {
     return this.#hasLeadersRecords;
   }
 
+  get isDeparting(): boolean {
+    return this.#isDeparting;
+  }
+  get isHandoverPlanned(): boolean {
+    return this.#isHandoverPlanned;
+  }
+  /** Whether the controller may elect another leader although this one has not failed. `acks=1` then waits for `copiedEnd` (decision 69). */
+  get isHandingOver(): boolean {
+    return this.#isHandoverPlanned || this.#isDeparting;
+  }
+  /** End of the records that all awaited followers have. Unlike the high watermark, it also advances with too few in-sync replicas. */
+  get copiedEnd(): number {
+    return Math.max(this.#highWatermark, Math.min(...this.#awaitedEnds));
+  }
+
   step(input: PartitionInput): PartitionChange {
     if (this.#isClosed) return NOTHING;
     switch (input.kind) {
@@ -148,6 +172,12 @@ export class PartitionState {
       case "inSyncRefused":
         this.#setAwaited(this.#inSyncFollowers);
         return this.#commit();
+      case "handoverPlanned":
+        this.#isHandoverPlanned = true;
+        return NOTHING;
+      case "departing":
+        this.#isDeparting = input.isDeparting;
+        return NOTHING;
       case "leaderCommitted":
         this.#hasCopied = true;
         return this.#followLeader(Math.min(input.highWatermark, input.end));
@@ -225,7 +255,10 @@ export class PartitionState {
     this.#inSyncFollowers = isr.filter((id) => id !== this.#nodeId);
     // Forget the replicas of earlier `inSyncRequested` inputs only if the leader epoch or the partition epoch has changed. Until then, the
     // controller can still accept those requests.
-    if (leaderEpoch > this.#leaderEpoch || partitionEpoch > this.#partitionEpoch) this.#setAwaited(this.#inSyncFollowers);
+    if (leaderEpoch > this.#leaderEpoch || partitionEpoch > this.#partitionEpoch) {
+      this.#setAwaited(this.#inSyncFollowers);
+      this.#isHandoverPlanned = false;
+    }
     this.#leaderEpoch = leaderEpoch;
     this.#partitionEpoch = partitionEpoch;
     this.#image = image;

@@ -45,11 +45,12 @@ export class Nodes {
   /** The disk that was erased, and the ids of the records that were durable on it at that moment. Null if no disk was lost. */
   #lost: { readonly disk: PageCacheDisk; readonly recordIds: ReadonlySet<string> } | null = null;
 
-  constructor(world: World, network: Network, { nodes, knobs, workloads }: Plan, { hasAdminApi, onStarted }: NodesOptions) {
+  constructor(world: World, network: Network, { tier, nodes, knobs, workloads }: Plan, { hasAdminApi, onStarted }: NodesOptions) {
     this.#world = world;
     this.#damage = new FileDamage(world);
     const founders = knobs[FOUNDERS] ?? nodes;
-    this.#copiesMin = founders === 1 || allowsSingleCopy(workloads) ? 1 : COPIES_MIN;
+    // The producers of the tier `handover` use `acks=1`.
+    this.#copiesMin = founders === 1 || tier === "handover" || allowsSingleCopy(workloads) ? 1 : COPIES_MIN;
     this.#mayExit = !workloads.some(({ kind }) => kind === steadyThroughStalls.kind);
     this.#nodes = Array.from({ length: nodes }, (_, at) => {
       const name = nodeName(at + 1);

@@ -125,8 +125,11 @@ export class BrokerRun {
 
   #runToEnd(): void {
     const { tier, horizonMs, faults } = this.#plan;
-    if (tier === "failover") injectOneAtATime(this.#world, faults, () => this.#hasRecovered, (fault) => this.#apply(fault));
-    else for (const fault of faults) this.#world.after(fault.at, `fault.${fault.kind}`, null, () => this.#apply(fault));
+    const waitsForRecovery = ({ kind }: Fault) => tier === "failover" || tier === "handover" && (kind === "stop" || kind === "diskFull");
+    injectOneAtATime(this.#world, faults.filter(waitsForRecovery), () => this.#hasRecovered, (fault) => this.#apply(fault));
+    for (const fault of faults) {
+      if (!waitsForRecovery(fault)) this.#world.after(fault.at, `fault.${fault.kind}`, null, () => this.#apply(fault));
+    }
     this.#nodes.start();
     const all = this.#workloads.map(({ workload, context }) => this.#started(workload.run(context)));
     this.#world.run(horizonMs, () => this.#nodes.isGivenUp);

@@ -38,6 +38,9 @@ export const elections: Workload = {
   oracles: namedOracles(["monotonic-end"]),
 };
 
+/** The same workload beside producers with `acks=1`. Their records are acknowledged before the end offset includes them. */
+export const electionsWithAcksOne: Workload = { ...elections, kind: "electionsWithAcksOne", oracles: [] };
+
 async function runObserver(client: Client, budget: Budget): Promise<void> {
   const { context, draws, io } = client;
   const cluster = openCluster(io, clientOptions(context));

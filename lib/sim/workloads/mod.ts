@@ -1,7 +1,7 @@
 /** All workloads by name. A workload is a group of clients that tests certain features of a complete broker. */
 import { access } from "./access.ts";
 import { apiParity } from "./api_parity.ts";
-import { elections } from "./elections.ts";
+import { elections, electionsWithAcksOne } from "./elections.ts";
 import { firstBatches } from "./first_batches.ts";
 import { consumerGroups, groups } from "./groups.ts";
 import { httpCluster } from "./http_cluster.ts";
@@ -28,6 +28,7 @@ export const WORKLOADS: ReadonlyMap<string, Workload> = new Map(
 /** Workloads that are never picked at random, unlike `WORKLOADS`. A plan must add them explicitly by name. */
 const OTHERS: readonly Workload[] = [
   elections,
+  electionsWithAcksOne,
   transactions,
   consumerGroups,
   steady,

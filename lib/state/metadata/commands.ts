@@ -103,6 +103,8 @@ export interface InSyncChange {
   readonly isr: readonly NodeId[];
   /** Whether to end the move of the partition, too. `isr` still has the replicas that the move removes. */
   readonly endsMove?: boolean;
+  /** Whether to elect the preferred leader, too. Ignored if `isr` changes the in-sync replicas. */
+  readonly electsPreferred?: boolean;
 }
 
 export interface PartitionKey {

@@ -3,6 +3,8 @@ export * from "./commands.ts";
 export { decodeCommand, decodeReply, encodeCommand, encodeReply } from "./command_codec.ts";
 
 export { deltaBetween } from "./delta.ts";
+export { preferredElectionResult } from "./partitions/decide_leaders.ts";
+export { mayElectPreferred } from "./partitions/leadership.ts";
 export { hasPartitionsToHandOver, worksWithout } from "./partitions/full_disk.ts";
 export { FEATURE_LEVELS, featureLevel, featureLevels } from "./features.ts";
 export type * from "./image.ts";

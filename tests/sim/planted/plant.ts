@@ -20,6 +20,7 @@ const LISTS = [
   "broker",
   "cluster",
   "failover",
+  "handover",
   "unclean",
   "access",
   "upgrade",

@@ -3,7 +3,7 @@ import type { NodeId, Uuid } from "../../../protocol/mod.ts";
 import type { Decision } from "../../machine.ts";
 import { done, type Election, type InSyncChange, type MetadataCommand, type PartitionKey, refused, type Row } from "../commands.ts";
 import { changePartitions, isActive } from "../nodes/decide_brokers.ts";
-import type { PartitionImage, TopicImage } from "../image.ts";
+import type { MetadataImage, PartitionImage, TopicImage } from "../image.ts";
 import { electLeader, electPreferred, electUnclean, forgetReplica, withInSync } from "./leadership.ts";
 import { endMove, mayEndMove } from "./moves.ts";
 import type { MetadataRecord } from "../records.ts";
@@ -58,7 +58,7 @@ export function changeInSync(
     if (change.endsMove === true && (isSameIsr || !partition.removing?.includes(leader))) {
       if (mayEndMove(next, minInSync)) next = endMove(next);
       else if (isSameIsr) return refused("INVALID_REQUEST", "Too few replicas are in sync to end the move");
-    }
+    } else if (change.electsPreferred === true && isSameIsr) next = electPreferred(next);
     changed.add(topic, next);
     return done(next);
   });
@@ -114,6 +114,13 @@ export function electLeaders(
     return { ...key, row: done(next) };
   });
   return { records: changed.records(), reply };
+}
+
+/** Returns the result of a preferred leader election that the leader of the partition was asked to request. */
+export function preferredElectionResult({ topics }: MetadataImage, key: PartitionKey): Row<PartitionImage> {
+  const topic = topics.get(key.topic);
+  const partition = topic?.partitions[key.partition];
+  return partition === undefined ? unknown(key, topic) : notElected(partition, false, true);
 }
 
 function unknown({ topic, partition }: PartitionKey, image: TopicImage | undefined): Row<never> {

@@ -52,11 +52,14 @@ export function electLeader(partition: PartitionImage, isActive: IsActive, minIn
   return isr.includes(next) ? elected : { ...elected, isr: [next], elr: eligibleReplicas(partition, [next], minInSync) };
 }
 
+/** Returns whether the first replica is in sync, but does not lead. */
+export function mayElectPreferred({ leader, replicas: [preferred], isr }: PartitionImage): boolean {
+  return preferred !== undefined && leader !== preferred && isr.includes(preferred);
+}
+
 /** Makes the first replica the leader if it is in sync. */
 export function electPreferred(partition: PartitionImage): PartitionImage {
-  const [preferred] = partition.replicas;
-  const isPossible = preferred !== undefined && partition.leader !== preferred && partition.isr.includes(preferred);
-  return isPossible ? withLeader(partition, preferred) : partition;
+  return mayElectPreferred(partition) ? withLeader(partition, partition.replicas[0]!) : partition;
 }
 
 /** Performs an unclean election: if the partition has no leader, elects its first active replica. Committed records may be lost. */
